@@ -1,7 +1,7 @@
 /**
  * The input of every rule, derived once from the write, the facts and the settings.
  */
-import { expiryOf, timeOfWrite, type Expiry } from './expiry.ts';
+import { expiryOf, mayBeLive, timeOfWrite, type Expiry } from './expiry.ts';
 import type { Facts } from './facts.ts';
 import { hasAnotherIdentity, isExempt, relationTo, releasersGroup, type HolderRelation } from './identity.ts';
 import type { LockRecord, LockWrite } from './lock.ts';
@@ -64,10 +64,7 @@ export function isPermitted({ write, transition, settings }: Context): boolean {
 
 /** Whether the write takes a deleted lock, whose lease may still be live, under the identity of its last holder. */
 export function reusesDeletedHolder({ predecessor, after }: Context): boolean {
-  return (
-    (predecessor.verdict === 'live' || predecessor.verdict === 'doubt') &&
-    after?.holder === predecessor.holder
-  );
+  return mayBeLive(predecessor) && after?.holder === predecessor.holder;
 }
 
 /** Whether the write makes the holder's lease longer than it was. */

@@ -7,6 +7,7 @@
  */
 import { awaitsProcess, contextOf, isPermitted, isSuspicious, type Context } from './context.ts';
 import type { Attribution, Decision, Effect, Suspicion, Violation } from './decision.ts';
+import { mayBeLive } from './expiry.ts';
 import type { Facts, PodRef, ProcessQuestion } from './facts.ts';
 import type { Finding } from './finding.ts';
 import { isSystemDeleter, isExempt, podOf } from './identity.ts';
@@ -115,9 +116,7 @@ function questionOf(context: Context): ProcessQuestion | null {
     case 'renew':
       return isAsked && isSuspicious(context) ? aboutHolder() : null;
     case 'delete':
-      return (isAsked || (expiry.verdict === 'doubt' && relation === 'ask')) && isAttributed(context)
-        ? aboutHolder()
-        : null;
+      return mayBeLive(expiry) && relation === 'ask' && isAttributed(context) ? aboutHolder() : null;
     case 'create-held':
     case 'acquire':
     case 'takeover':

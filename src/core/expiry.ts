@@ -45,6 +45,10 @@ export function isTimed(expiry: Expiry): expiry is PromiseExpiry {
   return expiry.verdict !== 'free' && expiry.verdict !== 'untimed';
 }
 
+export function mayBeLive(expiry: Expiry): expiry is PromiseExpiry & { verdict: 'live' | 'doubt' } {
+  return expiry.verdict === 'live' || expiry.verdict === 'doubt';
+}
+
 /** LIMIT: API server clocks in one cluster agree within seconds. A stamp further ahead was forged, to hold the lock until then. */
 const stampAheadMaxMs = 10_000;
 

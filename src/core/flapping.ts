@@ -17,9 +17,9 @@ export interface HolderChanges {
 }
 
 /** Adds the observation that `holder` holds the lock at `at`. The same holder again, after a release, is no change. */
-export function withObservedHolder(hands: HolderChanges, holder: string, at: MonotonicMs): HolderChanges {
-  if (holder === hands.last) return hands;
-  return { last: holder, changedAt: [...hands.changedAt, at].slice(-flappingChanges) };
+export function withObservedHolder(changes: HolderChanges, holder: string, at: MonotonicMs): HolderChanges {
+  if (holder === changes.last) return changes;
+  return { last: holder, changedAt: [...changes.changedAt, at].slice(-flappingChanges) };
 }
 
 export function isFlapping({ changedAt }: HolderChanges, at: MonotonicMs): boolean {

@@ -27,6 +27,7 @@ import {
   tenureOf,
   upTo,
   type Assertion,
+  type Deletion,
   type LockFacts,
 } from './shared-facts.ts';
 import { recordOf, writtenEntry } from './stamps.ts';
@@ -35,6 +36,7 @@ import {
   isMeasurable,
   lastPod,
   observationOf,
+  pairOf,
   samePair,
   type Pair,
   type Stored,
@@ -137,11 +139,9 @@ export function afterDeleted(
   if (stored?.holder == null) return gone;
   const deletedLock = deletedLockOf(memory, stored);
   const { attribution, holderPod, judged } = deletedLock;
-  const isTold = judged && attribution !== 'suspected' && state !== null;
-  const deleted = isTold ? deletionOf(state, attribution, holderPod, serverNow) : null;
-  const own = mergeFacts(memory.own, { ...noFacts, deleted });
-  const known = mergeFacts(memory.known, { ...noFacts, deleted });
-  return { ...gone, own, known, deletedLock: attributed(deletedLock, known.deleted) };
+  const isShared = judged && attribution !== 'suspected' && state !== null;
+  const next = withOwnDeletion(gone, isShared ? deletionOf(state, attribution, holderPod, serverNow) : null);
+  return { ...next, deletedLock: attributed(deletedLock, next.known.deleted) };
 }
 
 /**
@@ -168,14 +168,8 @@ export function afterAttribution(
     isOf(deletedLock) ? { ...deletedLock, attribution, judged: true } : deletedLock;
   const deletedLock = [memory.deletedLock, memory.allowedDeletion].find(isOf);
   const last = deletedLock?.stored.state ?? state;
-  const told = {
-    asserted: [],
-    deleted: deletionOf(last, attribution, deletedLock?.holderPod ?? null, serverNow),
-  };
   return settled({
-    ...memory,
-    known: mergeFacts(memory.known, told),
-    own: mergeFacts(memory.own, told),
+    ...withOwnDeletion(memory, deletionOf(last, attribution, deletedLock?.holderPod ?? null, serverNow)),
     allowedDeletion: settledFor(memory.allowedDeletion),
     deletedLock: settledFor(memory.deletedLock),
   });
@@ -184,33 +178,27 @@ export function afterAttribution(
 /** Removes the protection of a lock that was deleted together with its namespace: the processes there have been ended. */
 export function afterNamespaceDeleted(memory: LockMemory): LockMemory {
   const { deleted } = memory.known;
-  const over = deleted === null ? null : asHarmless(deleted);
-  const told = { asserted: [], deleted: over };
-  return {
-    ...memory,
-    allowedDeletion: null,
-    deletedLock: null,
-    known: mergeFacts(memory.known, told),
-    own: mergeFacts(memory.own, told),
-  };
+  const harmless = deleted === null ? null : asHarmless(deleted);
+  return { ...withOwnDeletion(memory, harmless), allowedDeletion: null, deletedLock: null };
 }
 
 /** Takes in facts from another replica, or from this one before its restart. */
 export function afterFacts(memory: LockMemory, facts: LockFacts, at: MonotonicMs): LockMemory {
   const known = mergeFacts(memory.known, facts);
   if (known === memory.known) return memory;
-  const told = settled({ ...memory, known, learntAt: at });
-  const { deleted } = told.known;
+  const merged = settled({ ...memory, known, learntAt: at });
+  const { deleted } = merged.known;
   const { deletedLock, stored, heldAt } = memory;
-  if (deleted === null) return told;
+  if (deleted === null) return merged;
   if (deletedLock?.stored.state.uid === deleted.uid)
-    return { ...told, deletedLock: attributed(deletedLock, deleted) };
+    return { ...merged, deletedLock: attributed(deletedLock, deleted) };
   if (heldAt > deleted.version || (deletedLock !== null && deletedLock.stored.version > deleted.version))
-    return told;
+    return merged;
   // The watch has not reached the deletion yet, and will report it.
-  if (stored !== null && (stored.state.uid === deleted.uid || stored.version < deleted.version)) return told;
-  if (stored !== null && !neverHeld(recordOf(stored.state))) return told;
-  return { ...told, deletedLock: restored(deleted, at) };
+  if (stored !== null && (stored.state.uid === deleted.uid || stored.version < deleted.version))
+    return merged;
+  if (stored !== null && !neverHeld(recordOf(stored.state))) return merged;
+  return { ...merged, deletedLock: restored(deleted, at) };
 }
 
 /** The facts for a write that arrives at `at`. `voidBefore`: see `ServerClock.steppedAt`. */
@@ -221,9 +209,8 @@ export function factsFor(
   serverNow: Interval | null,
   voidBefore: MonotonicMs | null,
 ): Facts {
-  const before = recordOf(write.before);
-  const holder = write.after === null ? null : (recordOf(write.after)?.holder ?? null);
-  const pair = { holder: before?.holder ?? null, renewTime: before?.renewTime?.raw ?? null };
+  const holder = recordOf(write.after)?.holder ?? null;
+  const pair = pairOf(write.before);
   const deletedLock = deletedLockFor(memory, write, at);
   const { asserted } = memory.known;
   const tombstone =
@@ -270,11 +257,16 @@ function confirmed(memory: LockMemory, stored: Stored, live: boolean): LockMemor
  * need to know this as much as the deletion.
  */
 function settled(memory: LockMemory): LockMemory {
-  const { known, own, heldAt } = memory;
-  const over = known.deleted !== null && heldAt > known.deleted.version ? asHarmless(known.deleted) : null;
-  if (over === null) return memory;
-  const facts = { asserted: [], deleted: over };
-  return { ...memory, known: mergeFacts(known, facts), own: mergeFacts(own, facts) };
+  const { deleted } = memory.known;
+  const isHeldSince = deleted !== null && memory.heldAt > deleted.version;
+  return isHeldSince ? withOwnDeletion(memory, asHarmless(deleted)) : memory;
+}
+
+/** Adds a deletion to the facts that this replica knows and publishes. */
+function withOwnDeletion(memory: LockMemory, deleted: Deletion | null): LockMemory {
+  if (deleted === null) return memory;
+  const facts = { asserted: [], deleted };
+  return { ...memory, known: mergeFacts(memory.known, facts), own: mergeFacts(memory.own, facts) };
 }
 
 /** A list does not show what happened in between. A free lock that was held since the deletion needs no protection. */
@@ -287,8 +279,8 @@ function assertionOf(memory: LockMemory, stored: Stored, write: Pending | undefi
   const { holder, version, state } = stored;
   if (write === undefined || holder === null) return null;
   const { pod } = write;
-  const goesOn = memory.stored?.holder === holder && memory.stored.state.uid === state.uid;
-  if (goesOn) {
+  const isSameHolder = memory.stored?.holder === holder && memory.stored.state.uid === state.uid;
+  if (isSameHolder) {
     const known = lastPod(authorsOf(memory.stored, memory.known.asserted, Infinity));
     if (pod === null || pod.uid === known?.uid) return null;
   }
@@ -350,11 +342,11 @@ function deletedLockFor(memory: LockMemory, write: LockWrite, at: MonotonicMs): 
     isEmptied(write.before, allowedDeletion.stored.state)
   )
     return attributed(allowedDeletion, known.deleted);
-  const told = known.deleted;
-  if (told !== null && isEmptied(write.before, deletedState(told)))
-    return { ...restored(told, at), seen: true };
-  if (told === null || stored?.state.uid !== told.uid || !isReplaced(told.uid)) return deletedLock;
-  const replaced = { ...restored(told, at), seen: true };
+  const fact = known.deleted;
+  if (fact !== null && isEmptied(write.before, deletedState(fact)))
+    return { ...restored(fact, at), seen: true };
+  if (fact === null || stored?.state.uid !== fact.uid || !isReplaced(fact.uid)) return deletedLock;
+  const replaced = { ...restored(fact, at), seen: true };
   return samePair(stored, replaced.stored) ? { ...replaced, stored } : replaced;
 }
 
@@ -366,7 +358,7 @@ function isEmptied(now: LockState | null, then: LockState): boolean {
 
 /** Whether `after` shortens the lease of the same holder. That does not count as a renewal. */
 function isCutShort(before: LockState | undefined, after: LockState): boolean {
-  const [then, now] = [before === undefined ? null : recordOf(before), recordOf(after)];
+  const [then, now] = [recordOf(before ?? null), recordOf(after)];
   if (then === null || now === null || before?.uid !== after.uid || then.holder !== now.holder) return false;
   return (now.leaseDurationMs ?? Infinity) < (then.leaseDurationMs ?? 0);
 }
@@ -409,8 +401,8 @@ function authorsFor(memory: LockMemory, before: LockState, pair: Pair): readonly
   if (pair.holder === null) return [];
   if (stored !== null && samePair(stored, pair)) return authorsOf(stored, known.asserted);
   const upTo = before.version ?? Infinity;
-  const goesOn = stored?.holder === pair.holder && stored.state.uid === before.uid;
-  const told = goesOn
+  const isSameHolder = stored?.holder === pair.holder && stored.state.uid === before.uid;
+  const authors = isSameHolder
     ? authorsOf(stored, known.asserted, upTo)
     : tenureOf(known.asserted, {
         uid: before.uid,
@@ -423,15 +415,14 @@ function authorsFor(memory: LockMemory, before: LockState, pair: Pair): readonly
   // A holder that the watch has yet to show may have renewed since it took the lock.
   const write =
     pending.findLast((each) => samePair(each, pair)) ??
-    (goesOn ? undefined : pending.findLast((each) => each.holder === pair.holder));
-  if (write === undefined || (write.pod === null && goesOn)) return told;
-  return [...told, write.pod];
+    (isSameHolder ? undefined : pending.findLast((each) => each.holder === pair.holder));
+  if (write === undefined || (write.pod === null && isSameHolder)) return authors;
+  return [...authors, write.pod];
 }
 
 /** Wraps a state as `Stored`. A known pair keeps its times. A new pair was stored between its admission and `at`. */
 function storedAs(memory: LockMemory, state: LockState, at: MonotonicMs, live: boolean): Stored {
-  const record = recordOf(state);
-  const pair = { holder: record?.holder ?? null, renewTime: record?.renewTime?.raw ?? null };
+  const pair = pairOf(state);
   const before = memory.stored;
   const same = before !== null && samePair(before, pair);
   const version = Math.max(before?.version ?? 0, state.version ?? (before?.version ?? 0) + (same ? 0 : 1));

@@ -23,10 +23,10 @@ export function messageFor(finding: Finding, context: Context): string {
   const promise = promiseOf(finding, context);
   const rule = `[lockwarden ${finding.clause} ${finding.reason}, ${context.settings.policy}]`;
   const note = context.settings.note === '' ? [] : [context.settings.note];
-  const told = [`${describeLock(context.write.lock)}: ${what}`, ...promise, ...note];
-  const advised = [...told, ...releaseAdvice(finding, context), rule].join('; ');
+  const parts = [`${describeLock(context.write.lock)}: ${what}`, ...promise, ...note];
+  const advised = [...parts, ...releaseAdvice(finding, context), rule].join('; ');
   // If the message is too long, drop the advice first: the rule matters more.
-  const sentence = advised.length <= messageMaxLength ? advised : [...told, rule].join('; ');
+  const sentence = advised.length <= messageMaxLength ? advised : [...parts, rule].join('; ');
   return sentence.length <= messageMaxLength ? sentence : `${sentence.slice(0, messageMaxLength - 3)}...`;
 }
 

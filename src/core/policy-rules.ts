@@ -35,7 +35,7 @@ export const holderMismatch: Rule = (context) => {
   const { holder: rule, holderCondition } = settings.candidates;
   const holder = after?.holder ?? '';
   const pod = write.requester.pod?.name ?? null;
-  if (rule !== 'Any' && (pod === null || !agrees(rule, holder, pod))) {
+  if (rule !== 'Any' && (pod === null || !matchesPod(rule, holder, pod))) {
     const detail =
       pod === null ? 'the token is bound to no pod' : `the pod is ${quote(pod)}, the holder ${quote(holder)}`;
     return { clause: 'P3', reason: 'HolderMismatch', detail };
@@ -74,7 +74,7 @@ function unmet(
 }
 
 /** A prefix must end where the name does, or at a separator: `web-1` is no prefix of `web-10_uuid`. */
-function agrees(rule: 'PodName' | 'PodNamePrefix', holder: string, pod: string): boolean {
+function matchesPod(rule: 'PodName' | 'PodNamePrefix', holder: string, pod: string): boolean {
   if (holder === pod) return true;
   return rule === 'PodNamePrefix' && holder.startsWith(pod) && !/^[a-z0-9]/.test(holder.slice(pod.length));
 }

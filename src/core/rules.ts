@@ -4,7 +4,7 @@
  */
 import { skewed, staleRenewTime } from './clock-rules.ts';
 import { awaitsProcess, isPermitted, lengthens, reusesDeletedHolder, type Context } from './context.ts';
-import type { Clause } from './decision.ts';
+import { mayBeLive } from './expiry.ts';
 import type { Finding, Rule } from './finding.ts';
 import { isSystemDeleter, hasAnotherIdentity, isOfOnePod } from './identity.ts';
 import { seconds } from './message.ts';
@@ -30,7 +30,7 @@ const prematureTakeover: Rule = ({ expiry, before }) => {
 
 const prematureRecreation: Rule = (context) => {
   const { predecessor, predecessorRelation, facts, transition } = context;
-  if (predecessor.verdict !== 'live' && predecessor.verdict !== 'doubt') return null;
+  if (!mayBeLive(predecessor)) return null;
   const clause = transition === 'create-held' ? 'C3' : 'U3';
   if (facts.bindings.holderProcess === 'ended' || awaitsProcess(context)) return null;
   if (reusesDeletedHolder(context)) {
@@ -55,10 +55,12 @@ const prematureRecreation: Rule = (context) => {
   return { clause, reason: 'PrematureRecreation', detail: 'who deleted it is not known', atMost: 'Warn' };
 };
 
-const strippedTiming: Rule = ({ expiry }) =>
-  expiry.verdict === 'live'
-    ? { clause: 'U7', reason: 'StrippedTiming', detail: '' }
-    : doubtful(expiry.verdict, 'U7', 'its timing is removed');
+const strippedTiming: Rule = ({ expiry: { verdict } }) => {
+  if (verdict === 'live') return { clause: 'U7', reason: 'StrippedTiming', detail: '' };
+  if (verdict === 'doubt')
+    return { clause: 'U7', reason: 'UncertainExpiry', detail: 'its timing is removed' };
+  return null;
+};
 
 const strippedRecord: Rule = ({ expiry, write }) => {
   const reading = write.after?.reading;
@@ -128,16 +130,12 @@ const liveLockDeleted: Rule = ({ expiry, relation, write, settings }) => {
   return { clause: 'D4', reason: 'LiveLockDeleted', detail, atMost: 'Audit' };
 };
 
-const planted: Rule = (context) => {
-  const found = restoresEntries(context) ? null : findPlantedEntries(context.write);
-  return found === null ? null : { clause: found.clause, reason: 'EvidenceTampered', detail: found.what };
-};
+const planted: Rule = (context) => (restoresEntries(context) ? null : findPlantedEntries(context.write));
 
 const falsified: Rule = (context) => {
   const { write, expiry, settings } = context;
-  if ((expiry.verdict !== 'live' && expiry.verdict !== 'doubt') || restoresEntries(context)) return null;
-  const found = findFalsifiedStamps(write, settings.toleranceMs);
-  return found === null ? null : { clause: found.clause, reason: 'EvidenceTampered', detail: found.what };
+  if (!mayBeLive(expiry) || restoresEntries(context)) return null;
+  return findFalsifiedStamps(write, settings.toleranceMs);
 };
 
 const backward: Rule = ({ before, after }) => {
@@ -209,8 +207,4 @@ export function findings(context: Context): readonly Finding[] {
     if (finding !== null) found.push(finding);
   }
   return found;
-}
-
-function doubtful(verdict: Context['expiry']['verdict'], clause: Clause, detail: string): Finding | null {
-  return verdict === 'doubt' ? { clause, reason: 'UncertainExpiry', detail } : null;
 }

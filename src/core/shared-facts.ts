@@ -10,8 +10,7 @@ import type { Attribution, Suspicion } from './decision.ts';
 import type { PodRef } from './facts.ts';
 import { guardedMsMax, stampsAt, type LockRecord, type LockState, type RecordedTime } from './lock.ts';
 import { promisedAt, recordOf } from './stamps.ts';
-import type { Interval, ServerMs } from './time.ts';
-import { serverMs } from './time.ts';
+import { serverMs, type Interval, type ServerMs } from './time.ts';
 
 /** LIMIT: the pods of one election (rarely over five) and their recent predecessors. */
 export const assertionsMax = 16;
@@ -60,11 +59,11 @@ export interface LockFacts {
 export const noFacts: LockFacts = { asserted: [], deleted: null };
 
 /** Who deleted a lock, from the most to the least suspicious. */
-const innocence: readonly Suspicion[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
+const bySuspicion: readonly Suspicion[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
 
 /** Any of several attempts to delete an object may be the one that succeeded, so the least suspicious one counts. */
 export function leastSuspicious<T extends Suspicion>(a: T, b: T): T {
-  return innocence.indexOf(a) > innocence.indexOf(b) ? a : b;
+  return bySuspicion.indexOf(a) > bySuspicion.indexOf(b) ? a : b;
 }
 
 /** Marks a deletion as harmless, so that it leaves no tombstone. Null if it is already harmless. */

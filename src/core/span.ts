@@ -13,13 +13,11 @@ const units = [
 export function span(ms: number): string {
   const first = units.findIndex(([, unitMs]) => ms >= unitMs);
   if (first < 0) return '0s';
-  const { parts } = units.slice(first, first + 2).reduce<{ parts: readonly string[]; leftMs: number }>(
-    ({ parts: told, leftMs }, [unit, unitMs]) => {
-      const count = Math.floor(leftMs / unitMs);
-      const part = count === 0 ? [] : [`${String(count)}${unit}`];
-      return { parts: [...told, ...part], leftMs: leftMs - count * unitMs };
-    },
-    { parts: [], leftMs: ms },
-  );
+  const parts: string[] = [];
+  let restMs = ms;
+  for (const [unit, unitMs] of units.slice(first, first + 2)) {
+    if (restMs >= unitMs) parts.push(`${Math.floor(restMs / unitMs)}${unit}`);
+    restMs %= unitMs;
+  }
   return parts.join(' ');
 }

@@ -41,7 +41,7 @@ export function promisedAt({ stamps, createdAt }: LockState): ServerMs | null {
 export function writtenEntry(before: LockState | null, after: LockState): StampEntry | null {
   const now = recordOf(after);
   if (now === null) return null;
-  const then = before === null ? null : recordOf(before);
+  const then = recordOf(before);
   if (now.renewTime !== null && now.renewTime.raw !== then?.renewTime?.raw) {
     return soleOwner(after.stamps, 'ownsRenewTime');
   }

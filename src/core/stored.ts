@@ -4,6 +4,7 @@
 import type { Observation, PodRef } from './facts.ts';
 import type { LockState } from './lock.ts';
 import { tenureOf, type Assertion, type TenureMarks } from './shared-facts.ts';
+import { recordOf } from './stamps.ts';
 import type { Interval, MonotonicMs, ServerMs } from './time.ts';
 
 /** Identifies one promise. A renewal changes the pair, and ages are measured from when the pair was stored. */
@@ -28,6 +29,11 @@ export interface Stored extends Pair {
   readonly since: Interval;
   readonly stampedAt: ServerMs | null;
   readonly tenure: Tenure;
+}
+
+export function pairOf(state: LockState | null): Pair {
+  const record = recordOf(state);
+  return { holder: record?.holder ?? null, renewTime: record?.renewTime?.raw ?? null };
 }
 
 export function samePair(a: Pair, b: Pair): boolean {

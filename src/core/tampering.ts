@@ -4,7 +4,9 @@
  * change; and planting so many entries that the holder's renewals time out.
  */
 import type { Context } from './context.ts';
-import { stampEntriesMax, type LockRecord, type LockState, type LockWrite, type StampEntry } from './lock.ts';
+import { mayBeLive } from './expiry.ts';
+import type { Finding } from './finding.ts';
+import { stampEntriesMax, type LockState, type LockWrite, type StampEntry } from './lock.ts';
 import { recordOf, renewStamp, writtenEntry } from './stamps.ts';
 import { stampResolutionMs } from './time.ts';
 
@@ -15,12 +17,6 @@ import { stampResolutionMs } from './time.ts';
  */
 const mergedManager = 'ancient-changes';
 const adoptedManager = 'before-first-apply';
-
-/** The violated clause of docs/semantics.md, and a human-readable description. */
-export interface Tampering {
-  readonly clause: 'U18' | 'U19';
-  readonly what: string;
-}
 
 /**
  * LIMIT: the API server keeps the entries of ten updaters, and appliers are few. Half of the maximum leaves room for later writers of the
@@ -37,7 +33,7 @@ export function restoresEntries({ write, transition, expiry, facts }: Context): 
   if (after === null || after.stamps.count > restoredEntriesMax) return false;
   if (transition === 'create-free' || transition === 'create-held') return true;
   if (before === null || (transition !== 'unheld' && transition !== 'unchanged')) return false;
-  if (expiry.verdict !== 'live' && expiry.verdict !== 'doubt') return true;
+  if (!mayBeLive(expiry)) return true;
   const { holderPod } = facts.bindings;
   const mayBeCreator =
     holderPod === null ? wasStaleWhenCreated(before) : holderPod.uid === requester.pod?.uid;
@@ -64,24 +60,21 @@ function wasStaleWhenCreated(state: LockState): boolean {
 }
 
 /** Detects planted entries, whatever the state of the lock (clause U19). Null if there are none. */
-export function findPlantedEntries(write: LockWrite): Tampering | null {
+export function findPlantedEntries(write: LockWrite): Finding | null {
   const { before, after } = write;
   if (after === null) return null;
   if (after.stamps.count > stampEntriesMax && after.stamps.count > (before?.stamps.count ?? 0)) {
-    return { clause: 'U19', what: `managedFields grows to ${after.stamps.count} entries` };
+    return tampered('U19', `managedFields grows to ${after.stamps.count} entries`);
   }
   if (surplusEntries(before, after).every(({ key }) => entryOf(before, key) !== undefined)) return null;
-  return {
-    clause: 'U19',
-    what: 'managedFields gains entries that the API server did not write for this request',
-  };
+  return tampered('U19', 'managedFields gains entries that the API server did not write for this request');
 }
 
 /**
  * Stamps of the held record in `before` that are removed, forged or moved back (clause U18). Null when they are intact.
  * The caller decides whether the record was live: a promise that has run out needs no evidence.
  */
-export function findFalsifiedStamps(write: LockWrite, toleranceMs: number): Tampering | null {
+export function findFalsifiedStamps(write: LockWrite, toleranceMs: number): Finding | null {
   const { before, after } = write;
   if (before === null || after === null) return null;
   const then = recordOf(before);
@@ -90,16 +83,20 @@ export function findFalsifiedStamps(write: LockWrite, toleranceMs: number): Tamp
   if (then?.holder == null || now?.renewTime == null || stampBefore === null) return null;
 
   const stampAfter = renewStamp(after.stamps);
-  if (stampAfter === null) return { clause: 'U18', what: 'the stamp of the renew time is removed' };
-  if (surplusEntries(before, after).length > 0) return { clause: 'U18', what: 'a stamp is forged' };
-  if (!sameRenewTime(then, now)) return null;
+  if (stampAfter === null) return tampered('U18', 'the stamp of the renew time is removed');
+  if (surplusEntries(before, after).length > 0) return tampered('U18', 'a stamp is forged');
+  if (then.renewTime?.raw !== now.renewTime.raw) return null;
   // LIMIT: another API server may stamp by a clock that lags by up to the tolerance, and stamps are whole seconds.
   if (stampAfter < stampBefore - toleranceMs - stampResolutionMs) {
-    return { clause: 'U18', what: 'the stamp of the renew time is moved back' };
+    return tampered('U18', 'the stamp of the renew time is moved back');
   }
   if (!keepsAnOwner(before, after))
-    return { clause: 'U18', what: 'the stamp of the renew time is moved to another entry' };
+    return tampered('U18', 'the stamp of the renew time is moved to another entry');
   return null;
+}
+
+function tampered(clause: 'U18' | 'U19', detail: string): Finding {
+  return { clause, reason: 'EvidenceTampered', detail };
 }
 
 /** Changed entries that the request does not explain. The API server stamps only one entry per request: the requester's. */
@@ -117,10 +114,6 @@ function surplusEntries(before: LockState | null, after: LockState): readonly St
 function entryOf(state: LockState | null, key: string): StampEntry | undefined {
   // If several entries have the same key, the API server keeps the last.
   return state?.stamps.entries.findLast((entry) => entry.key === key);
-}
-
-function sameRenewTime(then: LockRecord, now: LockRecord): boolean {
-  return then.renewTime?.raw === now.renewTime?.raw;
 }
 
 /** An unchanged value keeps its owner, unless the API server merges old entries. */

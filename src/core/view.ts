@@ -2,8 +2,7 @@
  * A write as the expressions of policies see it: plain values without null, so that no expression fails for an absent
  * field. Text that is absent is empty, a number that is absent 0.
  */
-import type { Expiry } from './expiry.ts';
-import { isTimed } from './expiry.ts';
+import { isTimed, type Expiry } from './expiry.ts';
 import { accountOf } from './identity.ts';
 import type { LockKind, LockRecord, LockWrite } from './lock.ts';
 import type { Transition } from './transition.ts';

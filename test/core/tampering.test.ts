@@ -37,7 +37,11 @@ describe('a stamp moves back', () => {
     expect(movedBack(2000)).toBeNull());
 
   it('by more: tampering', () =>
-    expect(movedBack(3000)).toEqual({ clause: 'U18', what: 'the stamp of the renew time is moved back' }));
+    expect(movedBack(3000)).toEqual({
+      clause: 'U18',
+      reason: 'EvidenceTampered',
+      detail: 'the stamp of the renew time is moved back',
+    }));
 });
 
 describe('nothing is planted', () => {
