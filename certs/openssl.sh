@@ -3,10 +3,10 @@
 #
 #   certs/openssl.sh [DIRECTORY [HOST...]]
 #
-# DIRECTORY is certs/local (which git ignores) unless given. HOSTs are DNS names or IPv4 addresses; without any, the names of
-# the Service `lockwarden` in `lockwarden-system`. DAYS (30) and CA_DAYS (365) in the environment say how long they last.
-# The key of the authority is thrown away: nothing else can ever be signed with it. To renew, run it again: lockwarden
-# has API servers trust the new authority first, and the old one until every replica has moved.
+# DIRECTORY defaults to certs/local, which git ignores. HOSTs are DNS names or IPv4 addresses, by default the names of the Service
+# `lockwarden` in `lockwarden-system`. The variables DAYS (30) and CA_DAYS (365) set the lifetimes. The CA's key is discarded, so it can
+# sign nothing else. To renew, run the script again: lockwarden publishes the new CA first, and keeps the old one until every replica serves
+# the new certificate.
 set -eu
 umask 077
 
@@ -31,7 +31,7 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 mkdir -p "$directory"
 
-# A name of its own for each authority, so that two of them in one bundle can be told apart.
+# Each CA gets a unique name, so that two of them in one bundle can be distinguished.
 cat >"$work/ca.cnf" <<CONFIG
 [req]
 prompt = no

@@ -1,8 +1,7 @@
-# A serving certificate for lockwarden, issued and renewed by cert-manager, for `lockwarden start --tls-secret lockwarden-tls`.
+# A serving certificate for lockwarden, issued and renewed by cert-manager, for `lockwarden serve --tls-secret lockwarden-tls`.
 #
-# The authority is a root of its own (`lockwarden-ca`), which cert-manager signs itself and which issues nothing but this
-# certificate. To use an issuer that you have, keep only the last object, and point its `issuerRef` there: any issuer
-# will do that fills `ca.crt`.
+# The CA `lockwarden-ca` is self-signed and issues only this certificate. To use an existing issuer, keep only the last object and change
+# its `issuerRef`. The issuer must provide `ca.crt`.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:

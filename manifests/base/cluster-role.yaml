@@ -1,46 +1,45 @@
-# What lockwarden may do in all namespaces: read locks and policies, and keep its own registration. It writes no lock and
-# reads no Secret. test/conformance/rights.test.ts compares this, rule by rule, with what replicas do.
+# lockwarden's cluster-wide permissions: read locks and policies, and update its own webhook configuration. It writes no lock and reads no
+# Secret. test/conformance/rights.test.ts compares each rule with the requests that replicas make.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: lockwarden
 rules:
-  # Its registration, which every replica watches and the leader fills in. Nothing of another's, and no `create`, which cannot be
-  # limited to a name: so whoever deletes the configuration, in an emergency or an uninstall, has it deleted for good.
+  # Every replica watches the webhook configuration, and the leader fills it in. There is no `create`, because RBAC cannot limit it to a
+  # name. So a configuration that is deleted, in an emergency or an uninstall, stays deleted.
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingwebhookconfigurations]
     resourceNames: [lockwarden]
     verbs: [get, list, watch, update]
-  # What stands in for it while it is down, which the leader fills in and puts back. Nothing of another's, and no `create`, for the same reason.
+  # The admission policies that stand in while lockwarden is down. The leader fills them in and reverts edits. No `create` here either.
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
     resourceNames: [lockwarden-switch, lockwarden-guard]
     verbs: [get, list, watch, update]
-  # When locks were really written and deleted, by whomever: the evidence that lockwarden decides by. `get` is what the API server demands of
-  # whoever puts back that the switch reads a Lease, lockwarden's guard Lease: of all Leases, since a policy does not say which. What may be listed
-  # anyway is not read like that.
+  # The watch shows when locks were really written and deleted. The API server requires `get` on all Leases from anyone who writes an
+  # admission policy with a Lease parameter, as the switch has. It reveals no more than `list`.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, list, watch]
-  # Locks of older clients. Only metadata is asked for, and dropped unless it carries the leader annotation; but RBAC knows
-  # no right to metadata alone.
+  # Locks of older clients. lockwarden requests only metadata, and drops objects without the leader annotation. RBAC cannot grant access to
+  # metadata alone.
   - apiGroups: ['']
     resources: [configmaps, endpoints]
     verbs: [list, watch]
-  # Whether the process that holds a lock still runs: asked where a write hangs on nothing else. `watch` tells the last state of a pod that is
-  # gone, by name and for a moment.
+  # To look up whether a holder's process still runs, if a decision depends on it. A short `watch` by name returns the last state of a
+  # deleted pod.
   - apiGroups: ['']
     resources: [pods]
     verbs: [get, watch]
-  # Names and labels, by which policies select; and the uid of kube-system, by which a cluster is known.
+  # Policies select namespaces by name and label. The uid of kube-system identifies the cluster.
   - apiGroups: ['']
     resources: [namespaces]
     verbs: [list, watch]
-  # To tell of a refusal on the lock, wherever it is; and of elections and steps of a rotation. No Event is read or deleted.
+  # Events for refusals (in the lock's namespace), elections and rotation steps. No Event is read or deleted.
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # Policies, and what lockwarden has to say of them.
+  # Policies and their status.
   - apiGroups: [lockwarden.dev]
     resources: [clusterlockpolicies, lockpolicies]
     verbs: [list, watch]

@@ -4,9 +4,9 @@ metadata:
   name: lockwarden
   namespace: lockwarden-system
 spec:
-  # Every replica answers reviews; one, elected, does the rest. With two, one may go at any time.
+  # Every replica answers reviews, and the elected leader does the other tasks. With two, one may stop at any time.
   replicas: 2
-  # LIMIT: as far back as anybody rolls back.
+  # LIMIT: enough revisions for a rollback.
   revisionHistoryLimit: 5
   strategy:
     type: RollingUpdate
@@ -27,11 +27,11 @@ spec:
     spec:
       serviceAccountName: lockwarden
       automountServiceAccountToken: true
-      # NB: the Service is called `lockwarden`, so with links its pods would get `LOCKWARDEN_PORT=tcp://...`, which is a setting of lockwarden.
+      # The Service is called `lockwarden`, so service links would set `LOCKWARDEN_PORT=tcp://...`, which lockwarden reads as a setting.
       enableServiceLinks: false
-      # Evicted last, and scheduled before what waits for a leader.
+      # Evicted last, and scheduled before the workloads that wait for a leader.
       priorityClassName: system-cluster-critical
-      # LIMIT: `--shutdown-grace-period` (100 s: API servers keep idle connections for 90), and ten to end in.
+      # LIMIT: `--shutdown-grace-period` (100 s, because API servers keep idle connections for 90 s), plus 10 s to exit.
       terminationGracePeriodSeconds: 110
       securityContext:
         runAsNonRoot: true
@@ -39,7 +39,7 @@ spec:
         runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
-      # Both are wishes: a cluster of one node still gets its guard.
+      # Both are only preferences, so that lockwarden also runs on a single node.
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -54,7 +54,7 @@ spec:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          # Replicas of one revision among themselves, else those that are on their way out would count.
+          # Spread each revision separately, or terminating replicas would count.
           matchLabelKeys: [pod-template-hash]
           labelSelector:
             matchLabels:
@@ -84,20 +84,20 @@ spec:
             - name: health
               containerPort: 8080
               protocol: TCP
-          # LIMIT: a process is up within two seconds; a node that has just booted may take a minute over it.
+          # LIMIT: the process starts within two seconds, but may need a minute on a node that has just booted.
           startupProbe:
             httpGet: { path: /livez, port: health }
             periodSeconds: 1
             timeoutSeconds: 1
             failureThreshold: 60
-          # Answers as long as the process turns at all: an API server that is away must not have replicas restarted, which know what
-          # they have seen. LIMIT: a minute, since a restart forgets that.
+          # Succeeds as long as the process responds. An outage of the API server must not restart replicas, because they would lose their
+          # observations. LIMIT: a whole minute, for the same reason.
           livenessProbe:
             httpGet: { path: /livez, port: health }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # LIMIT: one that hangs is left out within six seconds; three tries, so that a stall of a moment leaves nobody without a replica.
+          # LIMIT: a hanging replica leaves the Service within six seconds. Three attempts, so that a short stall does not remove it.
           readinessProbe:
             httpGet: { path: /readyz, port: health }
             periodSeconds: 2
@@ -108,7 +108,7 @@ spec:
               cpu: 100m
               memory: 128Mi
             limits:
-              # No limit of processor time: whoever is throttled answers late, and after two seconds a write is not judged.
+              # No CPU limit: a throttled replica answers late, and after two seconds the write passes unchecked.
               memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,6 +1,6 @@
-# lockwarden, installed cluster-wide: two replicas, every namespace but the system's guarded by the built-in defaults.
-# docs/install.md says what each part is for; `manifests/components` change it, and are combined by a kustomization of your own.
-# NB: each object names its namespace itself. kustomize would put one on ValidatingAdmissionPolicies too, which are in none.
+# Installs lockwarden cluster-wide: two replicas protect all but the system namespaces with the built-in defaults. docs/install.md explains
+# each part. To add `manifests/components`, write your own kustomization. Each object sets its own namespace, because kustomize would also
+# set one on the cluster-scoped ValidatingAdmissionPolicies.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

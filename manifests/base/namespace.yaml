@@ -1,13 +1,13 @@
-# lockwarden's own namespace. No lock in it is judged, so nothing that lockwarden needs in order to start needs lockwarden.
-# Give nobody but administrators the right to write here: what stands in its ConfigMaps is believed (SECURITY.md).
+# Locks in this namespace are not checked, so lockwarden can start without itself. Only administrators should have write access here,
+# because replicas trust the content of its ConfigMaps (SECURITY.md).
 apiVersion: v1
 kind: Namespace
 metadata:
   name: lockwarden-system
   labels:
     pod-security.kubernetes.io/enforce: restricted
-    # As in the oldest Kubernetes that is supported, so that no upgrade of the cluster tightens it under a running lockwarden;
-    # what a newer one would say is told, and refuses nothing.
+    # Pinned to the oldest supported Kubernetes, so that a cluster upgrade cannot make it stricter for a running lockwarden. Newer rules are
+    # only reported.
     pod-security.kubernetes.io/enforce-version: v1.30
     pod-security.kubernetes.io/audit: restricted
     pod-security.kubernetes.io/audit-version: latest

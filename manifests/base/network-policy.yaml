@@ -1,4 +1,4 @@
-# Who may reach lockwarden, and whom it reaches. Without a network plugin that knows NetworkPolicies it changes nothing.
+# Limits traffic to and from lockwarden. It needs a network plugin that enforces NetworkPolicies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -11,12 +11,12 @@ spec:
       app.kubernetes.io/component: webhook
   policyTypes: [Ingress, Egress]
   ingress:
-    # Reviews. API servers call from addresses of nodes, of a tunnel or of the provider, which no selector can name; where
-    # yours are known, give them as `from: [{ ipBlock: { cidr: ... } }]` (SECURITY.md says what others could do).
+    # Reviews. API servers call from node, tunnel or provider addresses, which no selector matches. If you know yours, add `from: [{
+    # ipBlock: { cidr: ... } }]`. SECURITY.md describes the risk of leaving the port open.
     - ports:
         - port: 9443
           protocol: TCP
-    # Health and metrics: for pods of this namespace, and of those that are labelled for it. The node's own kubelet always may.
+    # Health and metrics, for pods in this namespace and in labelled ones. The node's kubelet always has access.
     - from:
         - podSelector: {}
         - namespaceSelector:
@@ -26,8 +26,8 @@ spec:
         - port: 8080
           protocol: TCP
   egress:
-    # The API server, whose address no selector can name either. LIMIT: the ports on which it is commonly found behind the
-    # Service `kubernetes`: providers, kubeadm and kind, minikube, MicroK8s.
+    # The API server, which no selector matches either. LIMIT: its usual ports behind the Service `kubernetes`, for cloud providers, kubeadm
+    # and kind, minikube, and MicroK8s.
     - ports:
         - port: 443
           protocol: TCP
@@ -37,7 +37,7 @@ spec:
           protocol: TCP
         - port: 16443
           protocol: TCP
-    # Names: some providers (AKS, Gardener) have pods find the API server by one. Gardener's DNS listens on 8053.
+    # DNS: on AKS and Gardener, pods find the API server by name. Gardener's DNS listens on 8053.
     # SOURCE: https://gardener.cloud/docs/gardener/networking/custom-dns-config/
     - ports:
         - port: 53

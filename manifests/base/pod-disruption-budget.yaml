@@ -5,7 +5,7 @@ metadata:
   namespace: lockwarden-system
 spec:
   maxUnavailable: 1
-  # A replica that is not ready guards nothing, so it must not hold up the drain of a node either.
+  # An unready replica protects nothing, so it must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

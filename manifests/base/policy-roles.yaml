@@ -1,5 +1,5 @@
-# For people: policies can be read by whoever may `view` a namespace, and written by its `admin`. Not by who may `edit` it: they
-# may write the locks, and a guard that they could call off would hold nobody back.
+# The `view` role of a namespace can read its policies, and `admin` can write them. `edit` cannot: it may write the locks, so it must not be
+# able to turn their protection off.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

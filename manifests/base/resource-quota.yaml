@@ -1,4 +1,4 @@
-# Some providers (GKE among them) admit pods of a critical priority outside kube-system only where a quota says so.
+# Some providers, such as GKE, admit pods of critical priority outside kube-system only if a quota allows them.
 # SOURCE: https://kubernetes.io/docs/concepts/policy/resource-quotas/#limit-priority-class-consumption-by-default
 apiVersion: v1
 kind: ResourceQuota
@@ -7,7 +7,7 @@ metadata:
   namespace: lockwarden-system
 spec:
   hard:
-    # LIMIT: three replicas, as many again in a rollout, and room for those that are on their way out.
+    # LIMIT: three replicas, three more during a rollout, and room for terminating ones.
     pods: '20'
   scopeSelector:
     matchExpressions:

@@ -1,4 +1,4 @@
-# What lockwarden may do in its own namespace. test/conformance/rights.test.ts compares this, rule by rule, with what replicas do.
+# lockwarden's permissions in its own namespace. test/conformance/rights.test.ts compares each rule with the requests that replicas make.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -10,12 +10,12 @@ rules:
     resources: [secrets]
     resourceNames: [lockwarden-certs]
     verbs: [get, list, watch, update]
-  # To make it in the first place: `create` cannot be limited to a name.
+  # RBAC cannot limit `create` to a name.
   - apiGroups: ['']
     resources: [secrets]
     verbs: [create]
-  # What each replica serves (`lockwarden-replicas`), and who wrote what to which lock (`lockwarden-facts-*`). These are found by
-  # label, and their names are not known beforehand, so no rule can name them.
+  # The certificate that each replica serves (`lockwarden-replicas`), and the facts about locks (`lockwarden-facts-*`). They are found by
+  # label. Their names are not known in advance, so the rule cannot list them.
   - apiGroups: ['']
     resources: [configmaps]
     verbs: [get, list, watch, create, update, patch]
@@ -24,18 +24,17 @@ rules:
     resources: [leases]
     resourceNames: [lockwarden]
     verbs: [get, update]
-  # The canary: a lock that each replica tries to steal, to see that it is refused. It is made anew when it was altered.
+  # The canary: a lock that each replica tries to steal, to check that it is refused. It is recreated if it was changed.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [lockwarden-canary]
     verbs: [get, update, delete]
-  # The guard Lease: as long as it is renewed, the switch knows that lockwarden is asked. Each replica watches it, and makes it anew when
-  # it was deleted.
+  # The guard Lease: the switch is inactive while it is renewed. Each replica watches it, and recreates it if it was deleted.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [lockwarden-guard]
     verbs: [get, list, watch, update]
-  # To make them.
+  # To create these Leases.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]

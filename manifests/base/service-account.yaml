@@ -3,5 +3,5 @@ kind: ServiceAccount
 metadata:
   name: lockwarden
   namespace: lockwarden-system
-# Only the pods of the Deployment get a token, and they ask for it.
+# Only the Deployment's pods get a token. They request it explicitly.
 automountServiceAccountToken: false

@@ -1,4 +1,4 @@
-# Where API servers find lockwarden. The certificate names it, and the registration that lockwarden writes, so neither name nor port may change.
+# API servers call this Service. The certificate and the webhook configuration refer to it, so do not change its name or port.
 apiVersion: v1
 kind: Service
 metadata:
@@ -14,7 +14,7 @@ spec:
       targetPort: webhook
       protocol: TCP
 ---
-# Where Prometheus finds it. Without an address of its own: each replica is scraped for itself.
+# For Prometheus. It is headless, because each replica is scraped separately.
 apiVersion: v1
 kind: Service
 metadata:
@@ -24,7 +24,7 @@ metadata:
     app.kubernetes.io/component: metrics
 spec:
   clusterIP: None
-  # One that is not ready is worth looking at most of all.
+  # The metrics of an unready replica matter most.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: lockwarden

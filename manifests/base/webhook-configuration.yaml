@@ -1,5 +1,5 @@
-# lockwarden's registration. INVARIANT: it has no field `webhooks`, not even an empty list. lockwarden's leader fills it in once it can answer, and what
-# this file does not mention no `kubectl apply` ever takes away. So an install that is cut short blocks nothing.
+# INVARIANT: there is no `webhooks` field, not even an empty list. The leader adds it once lockwarden can answer, and `kubectl apply` never
+# removes a field that this file does not mention. So an interrupted installation blocks nothing.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/managed-by: lockwarden
   annotations:
-    # AKS otherwise adds conditions of its own to each entry, and lockwarden would take them away again, for ever. lockwarden leaves kube-system
-    # alone by itself; a policy that names it should be believed. Elsewhere this means nothing.
+    # Without this, AKS adds its own selectors to each entry and lockwarden removes them, in an endless loop. lockwarden already skips
+    # kube-system unless a policy names it. Other clusters ignore this.
     # SOURCE: https://github.com/kyverno/kyverno/issues/9947, https://github.com/Azure/AKS/issues/1771
     admissions.enforcer/disabled: 'true'

@@ -1,5 +1,5 @@
-# The alerts, for the Prometheus Operator (whose CRDs have to be there already), and the dashboard, for Grafana's sidecar, which looks for
-# the label. Without either: load rules.yaml as a rules file, and import dashboard.json. How Prometheus finds lockwarden is not said here.
+# The alerts for the Prometheus Operator, which must be installed first, and the dashboard, labelled for Grafana's sidecar. Without them,
+# load rules.yaml as a rules file and import dashboard.json. Scraping is not configured here.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,12 +1,12 @@
 # Alerts about lockwarden, as a rules file of Prometheus. The PrometheusRule beside it is made from this file (`npm run generate`), and
 # docs/alerts.md has a section for each alert: what it means, and what to do at three in the morning.
 #
-# `cluster` is a label that some Prometheus give to what they scrape; where nobody does, it changes nothing.
+# Some Prometheus setups add a `cluster` label. The rules also work without it.
 groups:
   - name: lockwarden
     rules:
       - alert: LockwardenNotCalled
-        # LIMIT: the canary tries every three seconds and tells within ten; two minutes are a roll-out or a short outage of an API server.
+        # LIMIT: the canary runs every three seconds and reports within ten. Two minutes cover a rollout or a short API server outage.
         expr: lockwarden_canary_proven == 0
         for: 2m
         labels:
@@ -44,7 +44,7 @@ groups:
             condition and why. It can wait for the morning as long as another replica is ready.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenreplicanotready
       - alert: LockwardenReplicaMissing
-        # The median, so that a roll-out's extra replica does not count, and a smaller Deployment is taken for what it is within half an hour.
+        # The median ignores the extra replica of a rollout, and follows a scale-down within half an hour.
         expr: |-
           count by (cluster) (lockwarden_ready)
             < quantile_over_time(0.5, count by (cluster) (lockwarden_ready)[1h:1m])
@@ -96,7 +96,7 @@ groups:
             Lease is `lockwarden-system/lockwarden`. It can wait for the morning.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennoleader
       - alert: LockwardenTwoLeaders
-        # LIMIT: scrapes are not of one moment, so two may show for one interval after an election.
+        # LIMIT: replicas are scraped at different times, so two leaders may appear for one interval after an election.
         expr: sum by (cluster) (leader_election_master_status{name="lockwarden"}) > 1
         for: 2m
         labels:
@@ -108,7 +108,7 @@ groups:
             Prometheus without a `cluster` label, or this is a defect. Delete all pods but one, and report it with their logs.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardentwoleaders
       - alert: LockwardenRejectionsSpike
-        # LIMIT: a refused candidate tries again every two to four seconds, so twenty are one that goes on for a minute.
+        # LIMIT: a refused candidate retries every two to four seconds, so twenty refusals are about a minute of retries.
         expr: |-
           sum by (cluster, kind, reason) (
             increase(lockwarden_admission_decisions_total{outcome="Deny"}[10m])
@@ -134,7 +134,7 @@ groups:
             and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockflapping
       - alert: LockwardenWatchLag
-        # LIMIT: lockwarden allows every candidate a second; a watch that is late by more gives doubt in place of evidence, and doubt refuses nothing.
+        # LIMIT: the tolerance is one second. If the watch lags more, expiry becomes uncertain, and uncertain takeovers are allowed.
         expr: |-
           histogram_quantile(0.9,
             sum by (cluster, instance, kind, le) (rate(lockwarden_watch_lag_seconds_bucket[5m]))
@@ -149,7 +149,7 @@ groups:
             early takeovers are refused; nothing else suffers. Look at the load of API servers and of the pod.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenwatchlag
       - alert: LockwardenWatchSilent
-        # LIMIT: an API server sends a bookmark about once a minute, even where nothing happens.
+        # LIMIT: an API server sends a bookmark about once a minute, even if nothing changes.
         expr: lockwarden_watch_connected == 0 or lockwarden_watch_last_event_age_seconds > 180
         for: 2m
         labels:
@@ -171,7 +171,7 @@ groups:
             more processor. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenunjudged
       - alert: LockwardenSlow
-        # LIMIT: an API server waits for two seconds; what takes a quarter of it leaves no room for a bad moment.
+        # LIMIT: an API server waits two seconds. Answers that take a quarter of that leave no room for load spikes.
         expr: |-
           histogram_quantile(0.99,
             sum by (cluster, instance, le) (rate(lockwarden_admission_duration_seconds_bucket[5m]))

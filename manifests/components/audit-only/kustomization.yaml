@@ -1,5 +1,5 @@
-# Refuses nothing and warns nobody; records what would have been refused. The first step on a cluster that is in use.
-# Take it out to have locks guarded.
+# Only records what would have been refused, without refusals or warnings. Start with this on a cluster that is in use, and remove it to
+# protect locks.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

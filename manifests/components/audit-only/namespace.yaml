@@ -3,5 +3,5 @@ kind: Namespace
 metadata:
   name: lockwarden-system
   labels:
-    # Not a ClusterLockPolicy: the API server would refuse it until it serves the CRD, and until then locks would be guarded.
+    # A ClusterLockPolicy cannot be created until the API server serves the CRD, and writes would be refused until then.
     lockwarden.dev/enforcement: Audit

@@ -1,4 +1,4 @@
-# A serving certificate from cert-manager, which has to be there already, instead of lockwarden's own: certs/README.md.
+# Uses a serving certificate from cert-manager, which must be installed first (certs/README.md).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
@@ -9,7 +9,7 @@ patches:
       - op: add
         path: /spec/template/spec/containers/0/args/-
         value: --tls-secret=lockwarden-tls
-  # The certificate is read, and nothing of it is ever written.
+  # lockwarden only reads the certificate.
   - target: { kind: Role, name: lockwarden }
     patch: |
       - op: test

@@ -1,4 +1,4 @@
-# What releasing a lock takes. Not bound by itself: a RoleBinding grants it in one namespace, a ClusterRoleBinding in all.
+# The permissions to release a lock. Grant them with a RoleBinding in one namespace, or with a ClusterRoleBinding in all.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

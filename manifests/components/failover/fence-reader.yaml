@@ -1,4 +1,4 @@
-# Whether a fence refuses late writes of an old leader, which `ReleaseSilent` depends on.
+# `ReleaseSilent` must check that a fence refuses late writes of the old leader.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

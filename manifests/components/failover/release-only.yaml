@@ -1,5 +1,5 @@
-# RBAC lets lockwarden's account patch whole Leases. Outside its own namespace, this leaves it one change: from a holder to nobody. So whoever
-# steals its token can release locks, but never take or keep one.
+# RBAC lets lockwarden patch whole Leases. Outside its own namespace, this policy allows only one change: removing the holder. So a stolen
+# token can release locks, but cannot take or keep one.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

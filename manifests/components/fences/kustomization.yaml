@@ -1,5 +1,5 @@
-# LockFences (docs/fences.md): the leader writes an admission policy for each. Off without this, because it needs the right to create, change and
-# delete admission policies. The CRD comes with it.
+# Adds the LockFence CRD (docs/fences.md). The leader writes an admission policy for each fence. This is optional, because it needs
+# permission to create, change and delete admission policies.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

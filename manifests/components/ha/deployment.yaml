@@ -7,7 +7,7 @@ spec:
   replicas: 3
   strategy:
     rollingUpdate:
-      # On three nodes there is no room for a fourth, so one goes before its successor comes.
+      # Three nodes have no room for a fourth replica, so one stops before its replacement starts.
       maxUnavailable: 1
       maxSurge: 0
   template:

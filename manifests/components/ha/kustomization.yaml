@@ -1,4 +1,4 @@
-# Three replicas on three nodes, of which two are always there. Needs three nodes that take pods; on fewer, the third waits.
+# Three replicas on three nodes, with at least two available. With fewer schedulable nodes, the third stays pending.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -15,7 +15,7 @@ spec:
       dnsPolicy: ClusterFirstWithHostNet
       containers:
         - name: lockwarden
-          # Ports that nobody else is likely to have on a node; 8080 and 9443 are everybody's.
+          # Unusual ports, because 8080 and 9443 are often taken on a node.
           env:
             - name: LOCKWARDEN_PORT
               value: '19443'

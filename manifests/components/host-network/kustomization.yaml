@@ -1,5 +1,5 @@
-# For clusters whose API servers cannot reach pods (EKS with another network than Amazon's, for one): replicas listen on their nodes' addresses.
-# Pod Security `restricted` forbids that, so the namespace is `privileged`; everything else of the pod stays as strict as it was.
+# For clusters whose API servers cannot reach pods, such as EKS with a third-party network plugin: replicas listen on their nodes'
+# addresses. Pod Security `restricted` forbids that, so the namespace becomes `privileged`. The pod's other restrictions stay.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

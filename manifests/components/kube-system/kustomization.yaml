@@ -1,4 +1,4 @@
-# Guards the election locks of the control plane as well. policies/control-plane-guard/README.md says what to look at first.
+# Also protects the election locks of the control plane. Read policies/control-plane-guard/README.md first.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

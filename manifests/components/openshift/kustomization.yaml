@@ -1,4 +1,4 @@
-# For OpenShift, where each namespace has a range of users of its own, and a pod that names another user is not admitted.
+# OpenShift gives each namespace a range of user IDs, and refuses a pod that asks for another one.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

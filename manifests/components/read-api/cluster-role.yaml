@@ -1,5 +1,5 @@
-# What lockwarden may do besides, for the read API: ask whose token it is shown, ask whether they may, and read the keys that tokens are signed by.
-# test/conformance/read-api.test.ts compares this with what it does.
+# Additional permissions for the read API: authenticate a token, authorize its user, and read the cluster's signing keys.
+# test/conformance/read-api.test.ts compares them with the requests that it makes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -27,8 +27,8 @@ subjects:
     name: lockwarden
     namespace: lockwarden-system
 ---
-# To be bound to whoever may read: in a namespace by a RoleBinding, in all by a ClusterRoleBinding. The resources are virtual: no object of them exists,
-# and the API server serves none; lockwarden asks it whether somebody may.
+# Bind this to readers: with a RoleBinding for one namespace, or a ClusterRoleBinding for all. The resources are virtual. They exist only in
+# lockwarden's SubjectAccessReviews.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

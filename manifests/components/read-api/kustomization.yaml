@@ -1,5 +1,5 @@
-# The read API (docs/read-api.md): rejections and locks, for whom `lockwarden-review-reader` is bound. Off without this. With host-network, name
-# this one after it. Label the namespaces whose pods may reach it: kubectl label namespace portal lockwarden.dev/review=read
+# Turns on the read API (docs/read-api.md) for users with the role `lockwarden-review-reader`. List it after host-network, if you use both.
+# Label the namespaces whose pods may reach it: kubectl label namespace portal lockwarden.dev/review=read
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,5 +1,5 @@
-# Apart from the Service `lockwarden`, of which API servers are told. NB: the certificate is that of the webhook, so clients ask for, and verify, the
-# name `lockwarden.lockwarden-system.svc` (docs/decisions/0011-read-api.md).
+# Separate from the Service `lockwarden`, which API servers call. It uses the webhook's certificate, so clients must verify the name
+# `lockwarden.lockwarden-system.svc` (docs/decisions/0011-read-api.md).
 apiVersion: v1
 kind: Service
 metadata:

@@ -11,6 +11,6 @@ spec:
   endpoints:
     - port: health
       path: /metrics
-      # LIMIT: the canary notices within ten seconds, and half a minute is soon enough to be told.
+      # LIMIT: the canary detects a failure within ten seconds, and half a minute is soon enough for an alert.
       interval: 30s
       scrapeTimeout: 5s
