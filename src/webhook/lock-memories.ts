@@ -217,6 +217,8 @@ export class LockMemories {
   sweep(at: MonotonicMs): void {
     for (const [key, memory] of this.#memories) {
       if (memory.stored !== null || memory.allowedDeletion !== null || !isSpent(memory, at)) continue;
+      // The creation of a lock was admitted, and the watch may still show it.
+      if (memory.pending.some((write) => at - write.at < unknownLockGraceMs)) continue;
       const isSettled = this.isGone(refOf(key)) && at - (memory.learntAt ?? at) >= unknownLockGraceMs;
       if (memory.learntAt === null || isSettled) this.#memories.delete(key);
     }

@@ -94,8 +94,19 @@ describe('the memories of all locks', () => {
   it('let go of writes that were admitted and never stored', () => {
     const memories = new LockMemories();
     memories.admitted(lock, { kind: 'asserted', holder: 'b', renewTime: null, pod: null }, ms(0));
-    memories.sweep(ms(1));
+    memories.sweep(ms(60_000));
     expect(memories.size).toBe(0);
+  });
+
+  it('share who created a lock even if a sweep comes before the watch event', () => {
+    const memories = new LockMemories();
+    const shared: unknown[] = [];
+    memories.onFacts((_, facts) => shared.push(facts));
+    const renewTime = record({ holder: 'b' }).renewTime?.raw ?? null;
+    memories.admitted(lock, { kind: 'asserted', holder: 'b', renewTime, pod: null }, ms(0));
+    memories.sweep(ms(59_999));
+    memories.stored(lock, { ...taken, version: 6 }, ms(59_999), true);
+    expect(shared).toMatchObject([{ asserted: [{ holder: 'b', version: 6 }] }]);
   });
 
   it('tell what was judged here once it has come about, and only that', () => {
