@@ -177,7 +177,7 @@ export class Server {
       log.info({ readPort }, 'read API listening');
     }
     const heard = await this.#retry('API server not reached', () => this.#meetServer());
-    if (heard === null) return;
+    if (heard === null || this.#stopping.signal.aborted) return;
     this.#hasBegun = true;
     this.#waiting = setTimeout(() => {
       this.#caches.waited();

@@ -68,6 +68,18 @@ test('a guard that is stopped before the API server answers ends without a word 
   expect(messages()).toEqual(['health port listening', 'webhook listening']);
 });
 
+test('a server that is stopped during its last startup request starts nothing', async () => {
+  const guard = await createGuard();
+  const starting = guard.start();
+  await answerUntil((asked) => {
+    if (asked.url.pathname.endsWith('/selfsubjectreviews')) return false;
+    asked.reply(200, {});
+    return true;
+  });
+  await Promise.all([guard.stop(), starting]);
+  expect(server.waiting).toBe(0);
+});
+
 test('a guard next to an installation says so, ends, and has only read', async () => {
   const guard = await createGuard();
   const starting = guard.start();
