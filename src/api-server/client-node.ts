@@ -90,7 +90,7 @@ function tokenFile(user: JsonObject): JsonObject {
 function clusterInformation(cluster: JsonObject): JsonObject {
   const file = stringAt(cluster, 'certificate-authority');
   const { extensions, ...fields } = cluster;
-  const extension = arrayAt({ extensions }, 'extensions').find(
+  const extension = arrayAt(extensions).find(
     (each) => stringAt(each, 'name') === 'client.authentication.k8s.io/exec',
   );
   return {

@@ -5,19 +5,14 @@
  * provides the kubeconfig and its credentials (certificates, rotating tokens, exec plugins, OIDC), which are applied to each request. Its
  * fetch path builds a dispatcher per request and keeps no connection alive, so the transport is node:https with our own agent.
  */
-import { Agent as PlainAgent, type OutgoingHttpHeaders, type RequestOptions } from 'node:http';
-import { Agent as TlsAgent, type RequestOptions as TlsRequestOptions } from 'node:https';
+import * as http from 'node:http';
+import * as https from 'node:https';
+import { messageOf, systemCodeOf } from '../errors.ts';
+import { Deadline } from './deadline.ts';
 import { errorOfStatus, errorOfTransport, KubeError } from './errors.ts';
 import { loginMs } from './exec-plugin.ts';
-import {
-  chunksOf,
-  exchange,
-  readText,
-  StaleConnectionError,
-  withDeadline,
-  type Exchange,
-  type WaitLimits,
-} from './exchange.ts';
+import { parseJson } from './json.ts';
+import { addressOf } from './proxy.ts';
 
 /** A request. `path` starts with a slash and is percent-encoded; `body` is sent as JSON. */
 export interface KubeRequest {
@@ -88,7 +83,7 @@ export interface Impersonation {
 export interface ApiConfig {
   getCurrentCluster(): { readonly server: string; readonly proxyUrl?: string | undefined } | null;
   getCurrentUser(): { readonly name: string } | null;
-  applyToHTTPSOptions(options: TlsRequestOptions): Promise<void>;
+  applyToHTTPSOptions(options: https.RequestOptions): Promise<void>;
   /** Called after a 401 for a request sent at `sentMs`. Returns true if a retry may get new credentials. */
   renewCredentials?(sentMs: number): boolean;
 }
@@ -101,187 +96,201 @@ export interface KubeClientOptions {
 
 /** A client for the current context of `config`, with connections of its own. */
 export function createKubeClient(config: ApiConfig, options: KubeClientOptions = {}): KubeClient {
-  const { server = '', proxyUrl: proxy } = config.getCurrentCluster() ?? {};
-  const failure = (error: unknown): KubeError => errorOfTransport(error, server, proxy);
-  const base = new URL(server);
+  const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
   const agentOptions = { keepAlive: true, keepAliveMsecs: tcpKeepAliveMs, timeout: idleConnectionMs };
-  const agent = base.protocol === 'http:' ? new PlainAgent(agentOptions) : new TlsAgent(agentOptions);
-  const own = ownHeaders(options);
+  const base = new URL(server);
+  const agent = new (transportOf(base).Agent)(agentOptions);
 
-  async function open(request: KubeRequest): Promise<Exchange> {
-    const { opened, sentMs } = await send(request);
-    if (opened.response.statusCode !== 401 || config.renewCredentials?.(sentMs) !== true) return opened;
-    opened.release();
-    return (await send(request)).opened;
+  /** Resolves with a successful response as soon as its headers have arrived. */
+  async function open(
+    request: KubeRequest,
+    deadline: Deadline,
+    isRetry = false,
+  ): Promise<http.IncomingMessage> {
+    const credentials = await credentialsOf(config, deadline, request.timeoutMs ?? timeoutMsDefault);
+    const body = request.body === undefined ? undefined : JSON.stringify(request.body);
+    const requestOptions = {
+      ...credentials,
+      // A proxy in the kubeconfig needs client-node's agent, which keeps no connection alive.
+      agent: proxyUrl === undefined ? agent : credentials.agent,
+      port: addressOf(base).port,
+      method: request.method,
+      path: pathOf(base, request),
+      headers: { ...trimmed(credentials.headers), ...headersOf(request, body, options) },
+    };
+    const sentMs = performance.now();
+    const response = await send(base, requestOptions, body, deadline.signal);
+    const { statusCode: status = 0 } = response;
+    if (status >= 200 && status < 300) return response;
+    if (status === 401 && !isRetry && config.renewCredentials?.(sentMs) === true) {
+      response.destroy();
+      return open(request, deadline, true);
+    }
+    throw errorOfStatus(status, await readJson(response, request), retryAfterMsOf(response));
   }
 
-  async function send(request: KubeRequest): Promise<{ opened: Exchange; sentMs: number }> {
-    const patience: WaitLimits = { timeoutMs: request.timeoutMs ?? timeoutMsDefault, signal: request.signal };
-    const begunMs = performance.now();
-    const body = request.body === undefined ? null : JSON.stringify(request.body);
+  async function* chunksOf(response: AsyncIterable<Buffer>, deadline: Deadline): AsyncGenerator<Buffer> {
     try {
-      // An exec plugin may wait for a person for ever.
-      const mayLogin = config.renewCredentials !== undefined && process.stdin.isTTY;
-      const login = mayLogin ? { ...patience, timeoutMs: loginMs } : patience;
-      const prepared = await withDeadline(
-        credentials(config),
-        login,
-        'the credentials could not be obtained',
-      );
-      const built = requestOptions(request, base, prepared, own, body);
-      // A proxy in the kubeconfig needs client-node's agent, which keeps no connection alive.
-      const chosen = proxy === undefined ? agent : prepared.agent;
-      // The timeout includes the time spent on getting credentials, unless that may have been an interactive login.
-      const sentMs = performance.now();
-      const goneMs = mayLogin ? 0 : sentMs - begunMs;
-      const left = { ...patience, timeoutMs: Math.max(1, patience.timeoutMs - goneMs) };
-      const options = { ...built, ...(chosen === undefined ? {} : { agent: chosen }) };
-      return { opened: await attempt(options, body, left), sentMs };
+      yield* response;
     } catch (error) {
-      throw failure(error);
+      throw errorOfTransport(error, server, proxyUrl);
+    } finally {
+      deadline.dispose();
     }
   }
 
   return {
     server,
     request: async (request) => {
-      const opened = await open(request);
+      const deadline = new Deadline(request.signal);
       try {
-        return await readAnswer(opened, request.bytesMax ?? answerBytesMax);
+        return await readResponse(await open(request, deadline), request);
       } catch (error) {
-        throw failure(error);
+        throw errorOfTransport(error, server, proxyUrl);
       } finally {
-        opened.release();
+        deadline.dispose();
       }
     },
     stream: async (request) => {
-      const opened = await open(request);
-      if (isSuccess(opened)) return streamOf(opened, failure);
+      const deadline = new Deadline(request.signal);
+      const close = (): void => {
+        deadline.abort(new KubeError('aborted', 'the stream was closed'));
+        deadline.dispose();
+      };
       try {
-        await readAnswer(opened, request.bytesMax ?? answerBytesMax);
-        throw new KubeError('malformed', 'the API server answered neither with success nor with an error');
+        const response = await open(request, deadline);
+        deadline.clearTimeout();
+        return { chunks: chunksOf(response, deadline), close };
       } catch (error) {
-        throw failure(error);
-      } finally {
-        opened.release();
+        deadline.dispose();
+        throw errorOfTransport(error, server, proxyUrl);
       }
     },
     close: () => agent.destroy(),
   };
 }
 
-/** Headers and TLS options of the current user, as of now: tokens and certificates may have been rotated. */
-async function credentials(config: ApiConfig): Promise<TlsRequestOptions> {
-  const options: TlsRequestOptions = {};
+/**
+ * Gets the user's current headers and TLS options, because tokens and certificates rotate. Then sets the timeout for the response. The time
+ * spent here counts against it, unless an exec plugin may have waited for a person to log in.
+ */
+async function credentialsOf(
+  config: ApiConfig,
+  deadline: Deadline,
+  timeoutMs: number,
+): Promise<https.RequestOptions> {
+  const startedMs = performance.now();
+  const mayLogIn = config.renewCredentials !== undefined && process.stdin.isTTY;
+  const options: https.RequestOptions = {};
+  deadline.setTimeout('the credentials could not be obtained', mayLogIn ? loginMs : timeoutMs);
   try {
-    await config.applyToHTTPSOptions(options);
-  } catch (error) {
+    await deadline.race(config.applyToHTTPSOptions(options));
+  } catch (cause) {
+    deadline.signal.throwIfAborted();
     const user = config.getCurrentUser()?.name ?? '';
-    const why = error instanceof Error ? error.message.trim().split('\n').at(-1) : String(error);
-    throw new KubeError(
-      'unauthorized',
-      `the credentials of the user \`${user}\` cannot be obtained: ${why ?? ''}`,
-      {
-        cause: error,
-      },
-    );
+    const why = messageOf(cause).trim().split('\n').at(-1) ?? '';
+    const message = `the credentials of the user \`${user}\` cannot be obtained: ${why}`;
+    throw new KubeError('unauthorized', message, { cause });
   }
+  const spentMs = mayLogIn ? 0 : performance.now() - startedMs;
+  deadline.setTimeout('the API server did not answer', timeoutMs, spentMs);
   return options;
 }
 
-function requestOptions(
-  request: KubeRequest,
-  base: URL,
-  prepared: TlsRequestOptions,
-  own: OutgoingHttpHeaders,
-  body: string | null,
-): RequestOptions {
+function pathOf(base: URL, request: KubeRequest): string {
   const query = new URLSearchParams(request.query).toString();
-  const prefix = base.pathname.replace(/\/$/u, '');
-  const headers: OutgoingHttpHeaders = {
-    ...trimmed(prepared.headers),
-    ...own,
-    accept: request.accept ?? 'application/json',
-  };
-  if (body !== null) {
-    headers['content-type'] = request.contentType ?? 'application/json';
-    headers['content-length'] = Buffer.byteLength(body);
-  }
-  return {
-    ...prepared,
-    protocol: base.protocol,
-    // A URL has brackets around an IPv6 address, but a socket needs it without them.
-    hostname: base.hostname.replace(/^\[(.*)\]$/u, '$1'),
-    port: base.port === '' ? (base.protocol === 'http:' ? 80 : 443) : base.port,
-    method: request.method,
-    path: `${prefix}${request.path}${query === '' ? '' : `?${query}`}`,
-    headers,
-  };
+  return `${base.pathname.replace(/\/$/u, '')}${request.path}${query === '' ? '' : `?${query}`}`;
 }
 
-function ownHeaders({ userAgent = 'lockwarden', impersonate }: KubeClientOptions): OutgoingHttpHeaders {
-  return { 'user-agent': userAgent, ...(impersonate !== undefined && impersonationHeaders(impersonate)) };
+function headersOf(
+  { accept = 'application/json', contentType = 'application/json' }: KubeRequest,
+  body: string | undefined,
+  { userAgent = 'lockwarden', impersonate }: KubeClientOptions,
+): http.OutgoingHttpHeaders {
+  return {
+    'user-agent': userAgent,
+    ...(impersonate !== undefined && impersonationHeaders(impersonate)),
+    accept,
+    ...(body !== undefined && { 'content-type': contentType, 'content-length': Buffer.byteLength(body) }),
+  };
 }
 
 /** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/authentication/#user-impersonation */
-export function impersonationHeaders({
-  user,
-  uid = '',
-  groups,
-  extra = {},
-}: Impersonation): OutgoingHttpHeaders {
-  return {
-    'impersonate-user': user,
-    ...(uid !== '' && { 'impersonate-uid': uid }),
-    'impersonate-group': [...groups],
-    ...Object.fromEntries(
-      Object.entries(extra).map(([key, value]) => [
-        `impersonate-extra-${encodeURIComponent(key)}`,
-        typeof value === 'string' ? value : [...value],
-      ]),
-    ),
-  };
+export function impersonationHeaders(impersonation: Impersonation): http.OutgoingHttpHeaders {
+  const { user, uid = '', groups, extra = {} } = impersonation;
+  const headers: http.OutgoingHttpHeaders = { 'impersonate-user': user, 'impersonate-group': [...groups] };
+  if (uid !== '') headers['impersonate-uid'] = uid;
+  for (const [key, values] of Object.entries(extra))
+    headers[`impersonate-extra-${encodeURIComponent(key)}`] = [values].flat();
+  return headers;
 }
 
 /** Trims header values. A token file usually ends in a line feed, which is not allowed in a header. */
-export function trimmed(headers: RequestOptions['headers']): OutgoingHttpHeaders {
+export function trimmed(headers: http.RequestOptions['headers']): http.OutgoingHttpHeaders {
   if (headers === undefined || Array.isArray(headers)) return {};
   return Object.fromEntries(
     Object.entries(headers).map(([key, value]) => [key, typeof value === 'string' ? value.trim() : value]),
   );
 }
 
-async function attempt(
-  options: RequestOptions,
-  body: string | null,
-  patience: WaitLimits,
-): Promise<Exchange> {
-  try {
-    return await exchange(options, body, patience);
-  } catch (error) {
-    if (!(error instanceof StaleConnectionError)) throw error;
-    return await exchange({ ...options, agent: false }, body, patience);
-  }
+function transportOf(server: URL): typeof http | typeof https {
+  return server.protocol === 'http:' ? http : https;
 }
 
-function isSuccess(opened: Exchange): boolean {
-  const status = opened.response.statusCode ?? 0;
-  return status >= 200 && status < 300;
+/** Sends one request. If `signal` aborts, the request or the body of its response fails with the signal's reason. */
+function send(
+  server: URL,
+  options: https.RequestOptions,
+  body: string | undefined,
+  signal: AbortSignal,
+): Promise<http.IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const request = transportOf(server).request(server.origin, options);
+    let response: http.IncomingMessage | null = null;
+    // Once there is a response, destroying the request would end its body without an error.
+    signal.addEventListener('abort', () => (response ?? request).destroy(signal.reason as KubeError));
+    request.once('response', (incoming) => {
+      // Without a listener, an error between two reads would crash the process.
+      response = incoming.on('error', () => undefined);
+      resolve(response);
+    });
+    request.on('error', (error) => {
+      // The server may have closed a kept-alive connection. Only a GET is safe to repeat on a new one.
+      const isStale = request.reusedSocket && ['ECONNRESET', 'EPIPE'].includes(systemCodeOf(error) ?? '');
+      if (isStale && response === null && options.method === 'GET')
+        resolve(send(server, { ...options, agent: false }, body, signal));
+      else reject(error);
+    });
+    request.end(body);
+  });
 }
 
-async function readAnswer(opened: Exchange, bytesMax: number): Promise<KubeResponse> {
-  const { response } = opened;
-  const status = response.statusCode ?? 0;
-  const body = parse(await readText(response, bytesMax));
-  if (!isSuccess(opened)) {
-    const seconds = Number(response.headers['retry-after'] ?? 0);
-    throw errorOfStatus(status, body, Number.isFinite(seconds) ? Math.max(0, seconds) * 1000 : 0);
-  }
+async function readResponse(response: http.IncomingMessage, request: KubeRequest): Promise<KubeResponse> {
+  const body = await readJson(response, request);
   if (body === undefined)
     throw new KubeError('malformed', 'the API server answered with something that is not JSON');
   const dateMs = Date.parse(response.headers.date ?? '');
   const warnings = (response.headersDistinct['warning'] ?? []).flatMap(warningIn);
-  return { status, body, dateMs: Number.isNaN(dateMs) ? null : dateMs, warnings };
+  return { status: response.statusCode ?? 0, body, dateMs: Number.isNaN(dateMs) ? null : dateMs, warnings };
+}
+
+async function readJson(response: AsyncIterable<Buffer>, request: KubeRequest): Promise<unknown> {
+  const { bytesMax = answerBytesMax } = request;
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response) {
+    bytes += chunk.length;
+    if (bytes > bytesMax)
+      throw new KubeError('too-large', `the API server's answer is larger than ${bytesMax} bytes`);
+    chunks.push(chunk);
+  }
+  return parseJson(Buffer.concat(chunks, bytes).toString());
+}
+
+function retryAfterMsOf({ headers }: http.IncomingMessage): number {
+  const seconds = Number(headers['retry-after']);
+  return Number.isFinite(seconds) ? Math.max(0, seconds) * 1000 : 0;
 }
 
 /**
@@ -291,39 +300,4 @@ async function readAnswer(opened: Exchange, bytesMax: number): Promise<KubeRespo
 function warningIn(header: string): readonly string[] {
   const text = /^\d{3} \S+ "((?:[^"\\]|\\.)*)"/u.exec(Buffer.from(header, 'latin1').toString())?.[1];
   return text === undefined ? [] : [text.replaceAll(/\\(.)/gu, '$1')];
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
-function streamOf(opened: Exchange, failure: (error: unknown) => KubeError): KubeStream {
-  opened.lift();
-  let closed = false;
-  return {
-    chunks: guarded(opened, failure, () => closed),
-    close: () => {
-      closed = true;
-      opened.release();
-    },
-  };
-}
-
-async function* guarded(
-  opened: Exchange,
-  failure: (error: unknown) => KubeError,
-  isClosed: () => boolean,
-): AsyncGenerator<Buffer> {
-  try {
-    yield* chunksOf(opened.response);
-  } catch (error) {
-    if (isClosed()) throw new KubeError('aborted', 'the stream was closed');
-    throw failure(error);
-  } finally {
-    opened.release();
-  }
 }

@@ -1,6 +1,6 @@
 /** The errors of requests to the API server, each with a one-line message. */
 import { LockwardenError, messageOf, systemCodeOf } from '../errors.ts';
-import { isObject, objectAt, stringAt } from './json.ts';
+import { objectAt, stringAt } from './json.ts';
 
 /**
  * How a request failed. `gone`: the resource version is too old to watch or list from. `malformed`: the answer is not
@@ -31,13 +31,7 @@ export interface MissingPermission {
   readonly namespace: string | null;
 }
 
-interface KubeErrorDetails {
-  readonly status?: number;
-  readonly reason?: string;
-  readonly missing?: MissingPermission | null;
-  readonly retryAfterMs?: number;
-  readonly cause?: unknown;
-}
+type KubeErrorDetails = Partial<Pick<KubeError, 'status' | 'reason' | 'missing' | 'retryAfterMs' | 'cause'>>;
 
 /** A request that did not succeed. The message is one line: lower case, no full stop. */
 export class KubeError extends Error {
@@ -62,9 +56,16 @@ export class KubeError extends Error {
   }
 }
 
-/** Whether something that was thrown is a KubeError of this kind. */
 export function isKind(error: unknown, kind: KubeErrorKind): error is KubeError {
   return error instanceof KubeError && error.kind === kind;
+}
+
+/** For `catch`: returns null for a KubeError of this kind, and rethrows any other error. */
+export function nullIf(kind: KubeErrorKind): (error: unknown) => null {
+  return (error) => {
+    if (isKind(error, kind)) return null;
+    throw error;
+  };
 }
 
 /** Whether the API server does not serve the path at all. Such a 404 has no Status reason, unlike one for a missing object. */
@@ -75,23 +76,33 @@ export function isUnserved(error: unknown): boolean {
 /** Converts an error response to a KubeError. `body` is usually a Status, but may be anything. */
 export function errorOfStatus(status: number, body: unknown, retryAfterMs = 0): KubeError {
   const reason = stringAt(body, 'reason');
-  const said = stringAt(body, 'message');
-  const missing = status === 403 ? parseForbidden(said) : null;
+  const serverMessage = stringAt(body, 'message');
+  const missing = status === 403 ? parseForbidden(serverMessage) : null;
   const kind = kindOf(status, reason);
-  const message = missing === null ? sentenceOf(kind, status, said) : sentenceOfMissing(missing);
+  const message = missing === null ? sentenceOf(kind, status, serverMessage) : sentenceOfMissing(missing);
   return new KubeError(kind, message, { status, reason, missing, retryAfterMs });
 }
 
 /** Converts a transport error to a KubeError. A KubeError is returned unchanged. `proxy` is the proxy's URL, if one is used. */
 export function errorOfTransport(error: unknown, server: string, proxy?: string): KubeError {
   if (error instanceof KubeError) return error;
-  // Show only the host: the URL of a proxy may contain a password.
-  const way = proxy === undefined ? '' : ` through the proxy \`${new URL(proxy).host}\``;
-  const code = systemCodeOf(error) ?? '';
-  const told = transportSentences[code] ?? messageOf(error);
-  return new KubeError('unreachable', `the API server at \`${server}\` cannot be reached${way}: ${told}`, {
-    cause: error,
-  });
+  const route = proxy === undefined ? '' : ` through the proxy \`${withoutCredentials(proxy)}\``;
+  const why = transportSentences[systemCodeOf(error) ?? ''] ?? messageOf(error);
+  const message = `the API server at \`${server}\` cannot be reached${route}: ${why}`;
+  return new KubeError('unreachable', message, { cause: error });
+}
+
+/** Hides the user and password of a URL. Also works on a URL that is invalid because its password has an unescaped `#` or `/`. */
+export function withoutCredentials(url: string): string {
+  return url.replace(/^(\w+:\/\/)?.*@/s, '$1…@');
+}
+
+/** Converts the Status of a watch's `ERROR` event. */
+export function errorOfEvent(status: unknown): KubeError {
+  const { code } = objectAt(status);
+  const { retryAfterSeconds } = objectAt(status, 'details');
+  const retryAfterMs = typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1000 : 0;
+  return errorOfStatus(typeof code === 'number' ? code : 500, status, retryAfterMs);
 }
 
 /** Converts the error so that a command prints it as one sentence, without a stack trace. */
@@ -128,11 +139,11 @@ const sentences: Readonly<Partial<Record<KubeErrorKind, string>>> = {
   malformed: 'the answer is not that of an API server',
 };
 
-function sentenceOf(kind: KubeErrorKind, status: number, said: string): string {
-  const told = said.replaceAll(/\s+/gu, ' ').trim();
+function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string): string {
+  const detail = serverMessage.replaceAll(/\s+/gu, ' ').trim();
   const sentence = sentences[kind];
-  if (sentence === undefined) return told === '' ? `the API server answered with status ${status}` : told;
-  return told === '' ? `${sentence} (status ${status})` : `${sentence}: ${told}`;
+  if (sentence === undefined) return detail === '' ? `the API server answered with status ${status}` : detail;
+  return detail === '' ? `${sentence} (status ${status})` : `${sentence}: ${detail}`;
 }
 
 function sentenceOfMissing(missing: MissingPermission): string {
@@ -153,6 +164,7 @@ function parseForbidden(message: string): MissingPermission | null {
   return { user, verb, resource, apiGroup: group, namespace: namespace ?? null };
 }
 
+const untrusted = 'its certificate is not trusted; check the certificate authority of the cluster';
 const transportSentences: Readonly<Partial<Record<string, string>>> = {
   ECONNREFUSED: 'nothing listens there',
   ECONNRESET: 'the connection was reset',
@@ -163,23 +175,9 @@ const transportSentences: Readonly<Partial<Record<string, string>>> = {
   ENETUNREACH: 'there is no route to the network',
   ETIMEDOUT: 'the connection timed out',
   CERT_HAS_EXPIRED: 'its certificate has expired',
-  DEPTH_ZERO_SELF_SIGNED_CERT:
-    'its certificate is not trusted; check the certificate authority of the cluster',
-  SELF_SIGNED_CERT_IN_CHAIN: 'its certificate is not trusted; check the certificate authority of the cluster',
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-    'its certificate is not trusted; check the certificate authority of the cluster',
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
-    'its certificate is not trusted; check the certificate authority of the cluster',
+  DEPTH_ZERO_SELF_SIGNED_CERT: untrusted,
+  SELF_SIGNED_CERT_IN_CHAIN: untrusted,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: untrusted,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: untrusted,
   ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another host name',
 };
-
-/** The failure that an `ERROR` event of a watch carries: its object is a Status. */
-export function errorOfEvent(object: unknown): KubeError {
-  const code = isObject(object) ? object['code'] : undefined;
-  const retryAfterSeconds = objectAt(object, 'details')['retryAfterSeconds'];
-  return errorOfStatus(
-    typeof code === 'number' ? code : 500,
-    object,
-    typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1000 : 0,
-  );
-}

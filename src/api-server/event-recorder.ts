@@ -3,9 +3,9 @@
  * written are dropped and counted. An event that repeats soon increases the count of the existing Event.
  */
 import { randomBytes } from 'node:crypto';
-import { Backoff, type BackoffOptions } from './backoff.ts';
+import { Backoff } from './backoff.ts';
 import type { KubeClient } from './client.ts';
-import { KubeError } from './errors.ts';
+import { KubeError, nullIf, type KubeErrorKind } from './errors.ts';
 import { eventName, eventOf, eventsPath, keyOf, seriesOf, type EventContent, type Series } from './event.ts';
 import { Loop } from './loop.ts';
 import { timerSleep, type Logger, type MonotonicClock, type Sleep } from './ports.ts';
@@ -19,9 +19,6 @@ export interface EventRecorderOptions {
   /** Called for each dropped event: the queue was full or closed, or the write failed. */
   readonly onDrop?: (why: 'noRoom' | 'notWritten') => void;
   readonly sleep?: Sleep;
-  readonly backoff?: BackoffOptions;
-  /** Sixteen characters that make an Event's name unique. Default: random. */
-  readonly suffix?: () => string;
 }
 
 /** LIMIT: an entry takes about 1 KiB. Elections and rotations come one at a time, so only an event storm needs more. */
@@ -35,14 +32,16 @@ const attemptsMax = 4;
 const timeoutMs = 5_000;
 /** LIMIT: flushing the last Events must not delay shutdown noticeably. */
 const flushMs = 1_000;
+const transientErrors: readonly KubeErrorKind[] = ['unreachable', 'timeout', 'throttled', 'server-error'];
 
 interface QueuedSeries extends Series {
-  /** When it was last seen, on the monotonic clock. */
-  readonly seenAt: number;
-  /** The part of `count` that needs no more writing. 0 if the Event has not been created yet. */
-  readonly told: number;
-  /** When the next write is due. */
-  readonly dueAt: number;
+  count: number;
+  lastMs: number;
+  /** The part of `count` that was written or dropped. 0 if the Event has not been created yet. */
+  handled: number;
+  /** When it was last seen and when its next write is due, on the monotonic clock. */
+  seenAt: number;
+  dueAt: number;
 }
 
 export class EventRecorder {
@@ -50,7 +49,7 @@ export class EventRecorder {
   readonly #options: EventRecorderOptions;
   readonly #sleep: Sleep;
   /** In the order in which they were last seen. */
-  readonly #kept = new Map<string, QueuedSeries>();
+  readonly #queue = new Map<string, QueuedSeries>();
   readonly #loop: Loop;
   /** Resolves when the queue is empty after `stop`. */
   readonly #flushed = Promise.withResolvers<undefined>();
@@ -70,31 +69,32 @@ export class EventRecorder {
   }
 
   /** Queues an event that occurred `times` times. */
-  record(happening: EventContent, times = 1): void {
-    const { clock, nowMs, suffix = randomSuffix } = this.#options;
-    const now = clock.monotonicMs();
-    const key = keyOf(happening);
-    const known = this.#kept.get(key);
-    if (this.#closed || (known === undefined && !this.#makeRoom(now))) {
+  record(content: EventContent, times = 1): void {
+    const [now, nowMs] = [this.#options.clock.monotonicMs(), this.#options.nowMs()];
+    const key = keyOf(content);
+    let series = this.#queue.get(key);
+    if (this.#closed || (series === undefined && !this.#makeRoom(now))) {
       this.#drop('noRoom', times);
       return;
     }
-    const atMs = nowMs();
-    const kept: QueuedSeries =
-      known !== undefined && now - known.seenAt < seriesWindowMs
-        ? { ...known, count: known.count + times, lastMs: atMs, seenAt: now }
-        : {
-            happening,
-            name: eventName(happening, suffix()),
-            count: times,
-            firstMs: atMs,
-            lastMs: atMs,
-            seenAt: now,
-            told: 0,
-            dueAt: now,
-          };
-    this.#kept.delete(key);
-    this.#kept.set(key, kept);
+    if (series === undefined || series.count === 0 || now - series.seenAt >= seriesWindowMs) {
+      const name = eventName(content, randomBytes(8).toString('hex'));
+      series = {
+        happening: content,
+        name,
+        count: 0,
+        handled: 0,
+        firstMs: nowMs,
+        lastMs: nowMs,
+        seenAt: now,
+        dueAt: now,
+      };
+    }
+    series.count += times;
+    series.lastMs = nowMs;
+    series.seenAt = now;
+    this.#queue.delete(key);
+    this.#queue.set(key, series);
     this.#loop.start();
     this.#loop.wake();
   }
@@ -104,126 +104,82 @@ export class EventRecorder {
     this.#closed = true;
     this.#loop.start();
     this.#loop.wake();
-    const patience = new AbortController();
-    await Promise.race([this.#flushed.promise, this.#sleep(flushMs, patience.signal)]);
-    patience.abort();
+    const timer = new AbortController();
+    await Promise.race([this.#flushed.promise, this.#sleep(flushMs, timer.signal)]);
+    timer.abort();
     await this.#loop.stop();
   }
 
   /** Evicts fully written series: the ended ones, and the oldest if the map is full. Returns false if it is still full. */
   #makeRoom(now: number): boolean {
-    for (const [key, { seenAt, told, count }] of this.#kept) {
-      const isFull = this.#kept.size >= seriesMax;
-      if (told === count && (isFull || now - seenAt >= seriesWindowMs)) this.#kept.delete(key);
+    for (const [key, { seenAt, handled, count }] of this.#queue) {
+      const isFull = this.#queue.size >= seriesMax;
+      if (handled === count && (isFull || count === 0 || now - seenAt >= seriesWindowMs))
+        this.#queue.delete(key);
     }
-    return this.#kept.size < seriesMax;
+    return this.#queue.size < seriesMax;
   }
 
   /** Writes the next series if it is due. Resolves to the delay before the next check. */
   async #writeNext(signal: AbortSignal): Promise<number> {
-    const next = this.#next();
-    if (next === null) {
+    const { clock } = this.#options;
+    const pending = [...this.#queue.values()].filter(({ handled, count }) => handled < count);
+    const [series] = pending.sort((a, b) => a.dueAt - b.dueAt);
+    if (series === undefined) {
       if (this.#closed) this.#flushed.resolve(undefined);
       return Infinity;
     }
-    const waitMs = this.#closed ? 0 : next[1].dueAt - this.#options.clock.monotonicMs();
+    const waitMs = this.#closed ? 0 : series.dueAt - clock.monotonicMs();
     if (waitMs > 0) return waitMs;
-    await this.#tell(...next, signal);
+
+    // A copy, because the event may repeat during the write.
+    const sent = { ...series };
+    const isWritten = await this.#writeWithRetries(sent, signal);
+    if (!isWritten) this.#drop('notWritten', sent.count - sent.handled);
+    if (isWritten || sent.handled > 0) {
+      series.handled = sent.count;
+      series.dueAt = clock.monotonicMs() + recountMs;
+    } else series.count -= sent.count;
     return 0;
   }
 
-  /** The series with an unwritten count that is due first. */
-  #next(): readonly [string, QueuedSeries] | null {
-    let next: readonly [string, QueuedSeries] | null = null;
-    for (const entry of this.#kept) {
-      const [, { told, count, dueAt }] = entry;
-      if (told < count && (next === null || dueAt < next[1].dueAt)) next = entry;
-    }
-    return next;
-  }
-
-  async #tell(key: string, kept: QueuedSeries, signal: AbortSignal): Promise<void> {
-    const written = await this.#write(kept, signal);
-    if (!written) this.#drop('notWritten', kept.count - kept.told);
-    const present = this.#kept.get(key);
-    // A new series may have replaced this one during the write.
-    if (present?.name !== kept.name) return;
-    if (!written && kept.told === 0) {
-      if (present.count === kept.count) this.#kept.delete(key);
-      else this.#kept.set(key, { ...present, count: present.count - kept.count });
-      return;
-    }
-    this.#kept.set(key, {
-      ...present,
-      told: kept.count,
-      dueAt: this.#options.clock.monotonicMs() + recountMs,
-    });
-  }
-
-  /** Writes with retries. Resolves to whether the write succeeded. */
-  async #write(kept: QueuedSeries, signal: AbortSignal): Promise<boolean> {
-    const backoff = new Backoff(this.#options.backoff);
-    while (!signal.aborted) {
+  /** Resolves to whether the write succeeded. */
+  async #writeWithRetries(series: QueuedSeries, signal: AbortSignal): Promise<boolean> {
+    const backoff = new Backoff();
+    for (let attempt = 1; ; attempt += 1) {
       try {
-        await this.#request(kept, signal);
+        await this.#write(series, signal);
         this.#isFailing = false;
         return true;
       } catch (error) {
         if (!(error instanceof KubeError) || error.kind === 'aborted') return false;
-        if (transientErrors.includes(error.kind) && backoff.attempts + 1 < attemptsMax) {
-          await this.#sleep(backoff.nextMs(error.retryAfterMs), signal);
-        } else {
-          this.#warn(error);
+        if (!transientErrors.includes(error.kind) || attempt === attemptsMax) {
+          if (!this.#isFailing) this.#options.logger.warn({ reason: error.message }, 'events not written');
+          this.#isFailing = true;
           return false;
         }
+        await this.#sleep(backoff.nextMs(error.retryAfterMs), signal);
       }
     }
-    return false;
   }
 
-  async #request(kept: QueuedSeries, signal: AbortSignal): Promise<void> {
-    const path = eventsPath(kept.happening);
-    const query = { fieldManager: 'lockwarden' };
-    if (kept.told > 0) {
-      try {
-        await this.#client.request({
-          method: 'PATCH',
-          path: `${path}/${kept.name}`,
-          query,
-          contentType: 'application/merge-patch+json',
-          body: seriesOf(kept),
-          timeoutMs,
-          signal,
-        });
-        return;
-      } catch (error) {
+  async #write(series: QueuedSeries, signal: AbortSignal): Promise<void> {
+    const path = eventsPath(series.happening);
+    const common = { query: { fieldManager: 'lockwarden' }, timeoutMs, signal };
+    if (series.handled > 0) {
+      const patch = { contentType: 'application/merge-patch+json', body: seriesOf(series) };
+      const patched = await this.#client
+        .request({ ...common, ...patch, method: 'PATCH', path: `${path}/${series.name}` })
         // Events are kept for an hour, and may be deleted before.
-        if (!(error instanceof KubeError) || error.kind !== 'not-found') throw error;
-      }
+        .catch(nullIf('not-found'));
+      if (patched !== null) return;
     }
-    const body = eventOf(kept, this.#options.instance);
-    try {
-      await this.#client.request({ method: 'POST', path, query, body, timeoutMs, signal });
-    } catch (error) {
-      // An earlier attempt got no answer, but was stored.
-      if (!(error instanceof KubeError) || error.kind !== 'already-exists') throw error;
-    }
+    const body = eventOf(series, this.#options.instance);
+    // An earlier attempt may have been stored although it got no answer.
+    await this.#client.request({ ...common, method: 'POST', path, body }).catch(nullIf('already-exists'));
   }
 
   #drop(why: 'noRoom' | 'notWritten', count: number): void {
     for (let dropped = 0; dropped < count; dropped += 1) this.#options.onDrop?.(why);
   }
-
-  #warn(error: KubeError): void {
-    if (this.#isFailing) return;
-    this.#isFailing = true;
-    this.#options.logger.warn({ reason: error.message }, 'events not written');
-  }
-}
-
-/** Transient errors, which are retried. */
-const transientErrors: readonly KubeError['kind'][] = ['unreachable', 'timeout', 'throttled', 'server-error'];
-
-function randomSuffix(): string {
-  return randomBytes(8).toString('hex');
 }

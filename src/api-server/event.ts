@@ -34,8 +34,6 @@ export interface Series {
   readonly lastMs: number;
 }
 
-export const reportingController = 'lockwarden.dev/lockwarden';
-
 /** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/apis/core/validation/events.go (NoteLengthLimit; reason, action, instance) */
 const noteBytesMax = 1024;
 const wordLengthMax = 128;
@@ -66,14 +64,14 @@ export function eventName({ regarding: { name } }: EventContent, suffix: string)
 
 /** The Event, to be created. `instance` is the replica. */
 export function eventOf(series: Series, instance: string): JsonObject {
-  const { happening, name, count, firstMs } = series;
-  const { regarding, type, reason, action, note } = happening;
+  const { name, count, firstMs } = series;
+  const { regarding, type, reason, action, note } = series.happening;
   return {
     apiVersion: 'events.k8s.io/v1',
     kind: 'Event',
     metadata: { name, namespace: namespaceOf(regarding.namespace) },
     eventTime: microTime(firstMs),
-    reportingController,
+    reportingController: 'lockwarden.dev/lockwarden',
     reportingInstance: instance.slice(0, wordLengthMax),
     type,
     reason: reason.slice(0, wordLengthMax),
@@ -98,12 +96,7 @@ export function cutNote(note: string, end = ''): string {
   const bytes = Buffer.from(note, 'utf8');
   if (bytes.length + Buffer.byteLength(end) <= noteBytesMax) return note + end;
   const ellipsis = `…${end}`;
+  const start = bytes.subarray(0, Math.max(0, noteBytesMax - Buffer.byteLength(ellipsis)));
   // In stream mode, the decoder leaves out an incomplete last character.
-  const kept = new TextDecoder().decode(
-    bytes.subarray(0, Math.max(0, noteBytesMax - Buffer.byteLength(ellipsis))),
-    {
-      stream: true,
-    },
-  );
-  return `${kept}${ellipsis}`;
+  return new TextDecoder().decode(start, { stream: true }) + ellipsis;
 }

@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { systemClock } from '../clock.ts';
 import { systemCodeOf } from '../errors.ts';
-import { arrayAt, isObject, stringAt, type JsonObject } from './json.ts';
+import { arrayAt, isObject, objectAt, parseJson, stringAt, type JsonObject } from './json.ts';
 
 /** The `exec` fields of a kubeconfig, and the cluster information to pass to the command, if any. */
 export interface ExecPlugin {
@@ -23,7 +23,7 @@ export interface PluginCredential {
 }
 
 interface Run {
-  readonly begunMs: number;
+  readonly startedMs: number;
   readonly credential: Promise<PluginCredential>;
 }
 
@@ -39,14 +39,14 @@ const runs = new Map<string, Run>();
 /** The plugin's credential, cached until it expires. @throws Error with one sentence */
 export async function credentialOf(plugin: ExecPlugin): Promise<PluginCredential> {
   const key = JSON.stringify(plugin);
-  const known = runs.get(key);
-  if (known !== undefined) {
-    const credential = await known.credential;
+  const cached = runs.get(key);
+  if (cached !== undefined) {
+    const credential = await cached.credential;
     // A missing timestamp parses as NaN, so such a credential never expires.
     if (!(Date.parse(credential.expirationTimestamp) <= clock.wallMs())) return credential;
-    if (runs.get(key) === known) runs.delete(key);
+    if (runs.get(key) === cached) runs.delete(key);
   }
-  const run = runs.get(key) ?? { begunMs: performance.now(), credential: credentialFrom(plugin) };
+  const run = runs.get(key) ?? { startedMs: performance.now(), credential: runPlugin(plugin) };
   runs.set(key, run);
   try {
     return await run.credential;
@@ -59,10 +59,10 @@ export async function credentialOf(plugin: ExecPlugin): Promise<PluginCredential
 /** Discards the cached credential, unless the plugin has run since the refused request was sent. */
 export function renewCredential(plugin: ExecPlugin, sentMs: number): void {
   const key = JSON.stringify(plugin);
-  if ((runs.get(key)?.begunMs ?? 0) < sentMs) runs.delete(key);
+  if ((runs.get(key)?.startedMs ?? 0) < sentMs) runs.delete(key);
 }
 
-async function credentialFrom({ exec, cluster }: ExecPlugin): Promise<PluginCredential> {
+async function runPlugin({ exec, cluster }: ExecPlugin): Promise<PluginCredential> {
   const command = stringAt(exec, 'command');
   const mode = stringAt(exec, 'interactiveMode');
   const interactive = mode !== 'Never' && process.stdin.isTTY;
@@ -73,9 +73,8 @@ async function credentialFrom({ exec, cluster }: ExecPlugin): Promise<PluginCred
     kind: 'ExecCredential',
     spec: { ...(cluster !== null && { cluster }), interactive },
   };
-  const printed = await outputOf(exec, interactive, JSON.stringify(information));
-  const status = statusIn(printed);
-  if (status === null) throw new Error(`\`${command}\` did not print an ExecCredential as JSON`);
+  const { status } = objectAt(parseJson(await outputOf(exec, interactive, JSON.stringify(information))));
+  if (!isObject(status)) throw new Error(`\`${command}\` did not print an ExecCredential as JSON`);
   return {
     token: stringAt(status, 'token'),
     clientCertificateData: stringAt(status, 'clientCertificateData'),
@@ -84,38 +83,23 @@ async function credentialFrom({ exec, cluster }: ExecPlugin): Promise<PluginCred
   };
 }
 
-function statusIn(printed: string): JsonObject | null {
-  try {
-    const value: unknown = JSON.parse(printed);
-    return isObject(value) && isObject(value['status']) ? value['status'] : null;
-  } catch {
-    return null;
-  }
-}
-
 async function outputOf(exec: JsonObject, interactive: boolean, information: string): Promise<string> {
   const command = stringAt(exec, 'command');
+  const env = arrayAt(exec, 'env').map((each) => [stringAt(each, 'name'), stringAt(each, 'value')] as const);
   const child = spawn(command, arrayAt(exec, 'args').map(String), {
     stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'pipe'],
     timeout: interactive ? loginMs : nonInteractiveTimeoutMs,
-    env: {
-      ...process.env,
-      ...Object.fromEntries(
-        arrayAt(exec, 'env').map((each) => [stringAt(each, 'name'), stringAt(each, 'value')]),
-      ),
-      KUBERNETES_EXEC_INFO: information,
-    },
+    env: { ...process.env, ...Object.fromEntries(env), KUBERNETES_EXEC_INFO: information },
   });
   // Plugins print login prompts to stderr.
   if (process.stderr.isTTY) child.stderr.pipe(process.stderr, { end: false });
   const { promise: ended, resolve, reject } = Promise.withResolvers<number | null>();
   child.once('error', reject).once('close', resolve);
   try {
-    const [printed, complaint, code] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
-    if (code === 0) return printed;
-    const last = complaint.trim().split('\n').at(-1) ?? '';
-    const how =
-      code === null ? `was ended by ${String(child.signalCode)}` : `ended with exit code ${String(code)}`;
+    const [stdout, stderr, code] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
+    if (code === 0) return stdout;
+    const last = stderr.trim().split('\n').at(-1) ?? '';
+    const how = code === null ? `was ended by ${String(child.signalCode)}` : `ended with exit code ${code}`;
     throw new Error(last === '' ? `\`${command}\` ${how}` : last);
   } catch (error) {
     if (systemCodeOf(error) !== 'ENOENT') throw error;

@@ -7,14 +7,12 @@ import type { ProcessQuestion } from '../core/facts.ts';
 import { processState, type PodReport, type ProcessState } from '../core/process.ts';
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
-import { podReportOf } from './pod-report.ts';
-import { podReports } from './pod-reports.ts';
+import { podReportOf, podReports } from './pod-reports.ts';
 
-export interface HolderProcessesOptions {
-  /** Default: `deadlineMsDefault`. */
-  readonly deadlineMs?: number;
-  /** Default: `inFlightMaxDefault`. */
-  readonly inFlightMax?: number;
+/** `soon` is the state known by the review's deadline, and `late` the final state. Neither rejects. */
+export interface ProcessAnswer {
+  readonly soon: Promise<ProcessState>;
+  readonly late: Promise<ProcessState>;
 }
 
 /** LIMIT: the API server waits two seconds, of which a decision may take one (`requestLimits`). Only handovers wait for this. */
@@ -22,28 +20,22 @@ const deadlineMsDefault = 800;
 /** LIMIT: an answer after five seconds is too late to stop the next step of a theft. */
 const lateMs = 5_000;
 /** LIMIT: the API server replays past watch events immediately, so waiting longer gains nothing. */
-const lookBackMs = 1_000;
+const replayMs = 1_000;
 /** LIMIT: only handovers cause lookups. It takes many restarting electors and a slow API server to reach 64 at once. */
-const inFlightMaxDefault = 64;
+const inFlightMax = 64;
 
 export class HolderProcesses {
   readonly #client: KubeClient;
   readonly #deadlineMs: number;
-  readonly #inFlightMax: number;
   /** Keyed by pod uid. Concurrent lookups of one pod share a request, even for different locks. */
   readonly #inFlight = new Map<string, Promise<PodReport | null>>();
 
-  constructor(client: KubeClient, options: HolderProcessesOptions = {}) {
+  constructor(client: KubeClient, deadlineMs = deadlineMsDefault) {
     this.#client = client;
-    this.#deadlineMs = options.deadlineMs ?? deadlineMsDefault;
-    this.#inFlightMax = options.inFlightMax ?? inFlightMaxDefault;
+    this.#deadlineMs = deadlineMs;
   }
 
-  /** `soon` resolves by the deadline, and `late` with the final result. Neither rejects. */
-  ask(question: ProcessQuestion): {
-    readonly soon: Promise<ProcessState>;
-    readonly late: Promise<ProcessState>;
-  } {
+  ask(question: ProcessQuestion): ProcessAnswer {
     const late = this.#report(question).then((report) => processState(report, question.tenancy));
     const { promise: overdue, resolve } = Promise.withResolvers<ProcessState>();
     const timer = setTimeout(resolve, this.#deadlineMs, 'unknown');
@@ -57,39 +49,35 @@ export class HolderProcesses {
     if (namespace === '' || name === '' || uid === '') return Promise.resolve(null);
     const shared = this.#inFlight.get(uid);
     if (shared !== undefined) return shared;
-    if (this.#inFlight.size >= this.#inFlightMax) return Promise.resolve(null);
-    const asked = this.#find(question)
+    if (this.#inFlight.size >= inFlightMax) return Promise.resolve(null);
+    const lookup = this.#find(question)
       .catch(() => null)
       .finally(() => this.#inFlight.delete(uid));
-    this.#inFlight.set(uid, asked);
-    return asked;
+    this.#inFlight.set(uid, lookup);
+    return lookup;
   }
 
   async #find(question: ProcessQuestion): Promise<PodReport | null> {
     const { namespace, name, uid } = question.pod;
-    const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods`;
+    const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}`;
     try {
-      const { body } = await this.#client.request({
-        method: 'GET',
-        path: `${path}/${encodeURIComponent(name)}`,
-        timeoutMs: lateMs,
-      });
+      const { body } = await this.#client.request({ method: 'GET', path, timeoutMs: lateMs });
       const found = podReportOf(body, false);
       if (found === null || found.uid === uid) return found;
     } catch (error) {
       // A 404 without a reason comes from a proxy, and does not mean that the pod is gone.
       if (!(error instanceof KubeError) || error.reason !== 'NotFound') throw error;
     }
-    return this.#lookBack(question);
+    return this.#findDeleted(question);
   }
 
   /**
    * Finds the last state of a deleted pod by watching from the version of the lock's last renewal, which is early enough. The API server
    * keeps its watch history for a minute or more.
    */
-  async #lookBack({ pod, version }: ProcessQuestion): Promise<PodReport | null> {
+  async #findDeleted({ pod, version }: ProcessQuestion): Promise<PodReport | null> {
     if (version === null) return null;
-    for await (const report of podReports(this.#client, { pod, version }, AbortSignal.timeout(lookBackMs)))
+    for await (const report of podReports(this.#client, { pod, version }, AbortSignal.timeout(replayMs)))
       if (report.isDeleted) return report;
     return null;
   }

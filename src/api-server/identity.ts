@@ -4,8 +4,9 @@
  */
 import { KubeConfig } from '@kubernetes/client-node';
 import type { KubeClient } from './client.ts';
-import { isKind } from './errors.ts';
+import { nullIf } from './errors.ts';
 import { objectAt, stringAt } from './json.ts';
+import { ownUser } from './own-user.ts';
 import { until } from './until.ts';
 
 export interface NamespacedName {
@@ -41,7 +42,7 @@ export async function grant(
   { namespace, name }: NamespacedName,
   { rules, subjects }: { readonly rules: readonly PolicyRule[]; readonly subjects: readonly Subject[] },
 ): Promise<void> {
-  const rbac = rbacPath(namespace);
+  const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}`;
   await create(admin, `${rbac}/roles`, { metadata: { name }, rules });
   await create(admin, `${rbac}/rolebindings`, {
     metadata: { name },
@@ -74,7 +75,7 @@ export async function createPod(
       ],
     },
   });
-  return { namespace, name, uid: stringAt(objectAt(pod, 'metadata'), 'uid') };
+  return { namespace, name, uid: stringAt(pod, 'metadata', 'uid') };
 }
 
 /** Requests a token for a ServiceAccount. It is bound to `pod`, unless that is null. */
@@ -90,7 +91,7 @@ export async function requestToken(
     kind: 'TokenRequest',
     spec: { audiences: [], expirationSeconds, ...boundObjectRef },
   });
-  return stringAt(objectAt(request, 'status'), 'token');
+  return stringAt(request, 'status', 'token');
 }
 
 /** A config for the same cluster that authenticates with `token`. */
@@ -107,17 +108,8 @@ export async function untilAuthenticated(
   who: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const review = { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' };
-  const ask = async (): Promise<true | null> => {
-    try {
-      await create(client, '/apis/authentication.k8s.io/v1/selfsubjectreviews', review);
-      return true;
-    } catch (error) {
-      if (isKind(error, 'unauthorized')) return null;
-      throw error;
-    }
-  };
-  await until(ask, { what: `the API server knows ${who}`, timeoutMs: authenticatedMs, signal });
+  const check = () => ownUser(client).catch(nullIf('unauthorized'));
+  await until(check, { what: `the API server knows ${who}`, timeoutMs: authenticatedMs, signal });
 }
 
 export interface Access {
@@ -139,17 +131,13 @@ export async function untilAllowed(
     kind: 'SelfSubjectAccessReview',
     spec: { resourceAttributes: access },
   };
-  const ask = async (): Promise<true | null> => {
-    try {
-      const body = await create(client, '/apis/authorization.k8s.io/v1/selfsubjectaccessreviews', review);
-      return objectAt(body, 'status')['allowed'] === true ? true : null;
-    } catch (error) {
-      if (isKind(error, 'unauthorized')) return null;
-      throw error;
-    }
+  const path = '/apis/authorization.k8s.io/v1/selfsubjectaccessreviews';
+  const check = async (): Promise<true | null> => {
+    const body = await create(client, path, review).catch(nullIf('unauthorized'));
+    return objectAt(body, 'status')['allowed'] === true ? true : null;
   };
   const what = `the API server lets ${who} ${access.verb} ${access.resource}`;
-  await until(ask, { what, timeoutMs: authenticatedMs, signal });
+  await until(check, { what, timeoutMs: authenticatedMs, signal });
 }
 
 async function create(client: KubeClient, path: string, body: object): Promise<unknown> {
@@ -158,8 +146,4 @@ async function create(client: KubeClient, path: string, body: object): Promise<u
 
 function accountsPath(namespace: string): string {
   return `/api/v1/namespaces/${namespace}/serviceaccounts`;
-}
-
-function rbacPath(namespace: string): string {
-  return `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}`;
 }

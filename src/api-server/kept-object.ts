@@ -11,7 +11,6 @@ import { objectAt, stringAt, type JsonObject } from './json.ts';
 import { retryOnConflict } from './retry-on-conflict.ts';
 import type { MonotonicClock } from './ports.ts';
 
-/** Which object, and how to compare it. */
 export interface KeptObjectOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
@@ -24,7 +23,6 @@ export interface KeptObjectOptions {
   readonly backoff?: BackoffOptions;
 }
 
-/** The conditions under which the object may be written. */
 export interface WriteConditions {
   /** Aborts reads only. A write is always awaited, because it may be stored once it was sent. */
   readonly signal: AbortSignal;
@@ -48,8 +46,6 @@ const repairCapMs = 30_000;
 const quietMs = 2 * repairCapMs;
 /** LIMIT: a newly granted create permission is used within ten seconds. One refused request in that time is cheap. */
 const createRefusedMs = 10_000;
-
-const fieldManager = { fieldManager: 'lockwarden' };
 
 export class KeptObject {
   readonly #options: KeptObjectOptions;
@@ -77,7 +73,7 @@ export class KeptObject {
 
   /** Whether this process created the object, rather than somebody else with the same name. */
   isCreator(stored: JsonObject): boolean {
-    return stringAt(objectAt(stored, 'metadata'), 'uid') === this.#createdUid;
+    return stringAt(stored, 'metadata', 'uid') === this.#createdUid;
   }
 
   /** The object may have changed in the cluster: the next `keep` reads it. */
@@ -86,44 +82,36 @@ export class KeptObject {
   }
 
   /** Writes `desired` if the stored object differs from it. @throws KubeError, or what `writeTimeoutMs` throws */
-  async keep(desired: JsonObject, terms: WriteConditions): Promise<KeepResult> {
+  async keep(desired: JsonObject, conditions: WriteConditions): Promise<KeepResult> {
     const isApplied = this.#applied !== null && JSON.stringify(desired) === JSON.stringify(this.#applied);
     if (isApplied && !this.#mayHaveChanged) return { kind: 'kept', changed: [], wasEdited: false };
     try {
-      return await retryOnConflict(() => this.#keepOnce(desired, isApplied, terms), isRaced);
+      return await retryOnConflict(() => this.#keepOnce(desired, isApplied, conditions), isConflict);
     } catch (error) {
       this.#mayHaveChanged = true;
       throw error;
     }
   }
 
-  /**
-   * Deletes the object if it exists and `isOurs`.
-   *
-   * @returns whether it was there to be deleted
-   * @throws KubeError
-   */
+  /** Deletes the object if it exists and `isOurs`. Resolves to whether it did. @throws KubeError */
   remove(isOurs: (stored: JsonObject) => boolean, signal: AbortSignal): Promise<boolean> {
     const { client } = this.#options;
     return retryOnConflict(async () => {
       const stored = await this.#read(signal);
       if (stored === null || !isOurs(stored)) return false;
-      const metadata = objectAt(stored, 'metadata');
-      const preconditions = {
-        uid: stringAt(metadata, 'uid'),
-        resourceVersion: stringAt(metadata, 'resourceVersion'),
-      };
+      const { uid, resourceVersion } = objectAt(stored, 'metadata');
+      const preconditions = { uid, resourceVersion };
       await client.request({ method: 'DELETE', path: this.#path, body: { preconditions }, signal });
       this.#applied = null;
       return true;
-    }, isRaced);
+    }, isConflict);
   }
 
-  async #keepOnce(desired: JsonObject, isApplied: boolean, terms: WriteConditions): Promise<KeepResult> {
+  async #keepOnce(desired: JsonObject, isApplied: boolean, conditions: WriteConditions): Promise<KeepResult> {
     const { drift } = this.#options;
     // INVARIANT: reset before the read, so that a change during the read causes another one.
     this.#mayHaveChanged = false;
-    const stored = await this.#read(terms.signal);
+    const stored = await this.#read(conditions.signal);
     const changed = stored === null ? ['the whole object'] : drift(stored, desired);
     if (changed.length > 0) {
       const waitMs = isApplied ? this.#nextRepairAt - this.#options.clock.monotonicMs() : 0;
@@ -132,10 +120,10 @@ export class KeptObject {
         return { kind: 'contested', waitMs };
       }
       if (stored === null) {
-        const missing = await this.#create(desired, terms);
+        const missing = await this.#create(desired, conditions);
         if (missing !== null) return missing;
-      } else await this.#replace(stored, desired, terms);
-      if (isApplied) this.#repaired();
+      } else await this.#replace(stored, desired, conditions);
+      if (isApplied) this.#delayNextRepair();
     }
     this.#refused = null;
     this.#applied = desired;
@@ -145,45 +133,33 @@ export class KeptObject {
   async #read(signal: AbortSignal): Promise<JsonObject | null> {
     try {
       const { body } = await this.#options.client.request({ method: 'GET', path: this.#path, signal });
-      return objectAt({ body }, 'body');
+      return objectAt(body);
     } catch (error) {
-      if (isKind(error, 'not-found') && !isUnserved(error)) return null;
+      if (isMissing(error)) return null;
       throw error;
     }
   }
 
   /** Preserves the stored metadata. Its resource version makes the write a compare-and-swap. */
-  async #replace(stored: JsonObject, desired: JsonObject, terms: WriteConditions): Promise<void> {
+  async #replace(stored: JsonObject, desired: JsonObject, conditions: WriteConditions): Promise<void> {
     const metadata = objectAt(stored, 'metadata');
-    const labels = { ...objectAt(metadata, 'labels'), ...objectAt(objectAt(desired, 'metadata'), 'labels') };
+    const labels = { ...objectAt(metadata, 'labels'), ...objectAt(desired, 'metadata', 'labels') };
     const body = { ...desired, metadata: { ...metadata, labels } };
-    const timeoutMs = timeoutOf(terms);
-    await this.#options.client.request({
-      method: 'PUT',
-      path: this.#path,
-      query: fieldManager,
-      body,
-      timeoutMs,
-    });
+    await this.#write('PUT', this.#path, body, conditions);
   }
 
   /** Resolves to null if the object was created. */
-  async #create(desired: JsonObject, terms: WriteConditions): Promise<KeepResult | null> {
-    const { client, clock, collection } = this.#options;
-    if (!terms.mayCreate) return { kind: 'missing', refusal: null };
+  async #create(desired: JsonObject, conditions: WriteConditions): Promise<KeepResult | null> {
+    const { clock, collection } = this.#options;
+    if (!conditions.mayCreate) return { kind: 'missing', refusal: null };
     const at = clock.monotonicMs();
     if (this.#refused === null || at - this.#refused.at >= createRefusedMs) {
       try {
-        const timeoutMs = timeoutOf(terms);
-        const query = fieldManager;
-        const { body } = await client.request({
-          method: 'POST',
-          path: collection,
-          query,
-          body: desired,
-          timeoutMs,
-        });
-        this.#createdUid = stringAt(objectAt(objectAt({ body }, 'body'), 'metadata'), 'uid');
+        this.#createdUid = stringAt(
+          await this.#write('POST', collection, desired, conditions),
+          'metadata',
+          'uid',
+        );
         return null;
       } catch (error) {
         // Other errors may be transient. A missing create permission is the administrator's decision.
@@ -195,8 +171,20 @@ export class KeptObject {
     return { kind: 'missing', refusal: this.#refused.refusal };
   }
 
+  async #write(
+    method: 'PUT' | 'POST',
+    path: string,
+    body: JsonObject,
+    conditions: WriteConditions,
+  ): Promise<unknown> {
+    if (conditions.signal.aborted) throw new KubeError('aborted', 'the object is not kept any more');
+    const timeoutMs = Math.min(conditions.writeTimeoutMs(), timeoutMsDefault);
+    const query = { fieldManager: 'lockwarden' };
+    return (await this.#options.client.request({ method, path, query, body, timeoutMs })).body;
+  }
+
   /** The first repair comes at once. When the object is changed again soon, the next one waits, longer each time. */
-  #repaired(): void {
+  #delayNextRepair(): void {
     const now = this.#options.clock.monotonicMs();
     if (now - this.#lastRepairAt > quietMs) this.#repairs.reset();
     this.#lastRepairAt = now;
@@ -204,16 +192,11 @@ export class KeptObject {
   }
 }
 
-function timeoutOf({ signal, writeTimeoutMs }: WriteConditions): number {
-  if (signal.aborted) throw new KubeError('aborted', 'the object is not kept any more');
-  return Math.min(writeTimeoutMs(), timeoutMsDefault);
+function isMissing(error: unknown): boolean {
+  return isKind(error, 'not-found') && !isUnserved(error);
 }
 
-/** Somebody else has written in between. */
-function isRaced(error: unknown): boolean {
-  return (
-    isKind(error, 'conflict') ||
-    isKind(error, 'already-exists') ||
-    (isKind(error, 'not-found') && !isUnserved(error))
-  );
+/** Whether somebody else has written between the read and the write. */
+function isConflict(error: unknown): boolean {
+  return isKind(error, 'conflict') || isKind(error, 'already-exists') || isMissing(error);
 }

@@ -11,6 +11,7 @@ import { textOf } from '../input/decode.ts';
 import { whyUnreadable } from '../input/files.ts';
 import { readYaml } from '../input/yaml.ts';
 import { KubectlConfig, podConfig } from './client-node.ts';
+import { withoutCredentials } from './errors.ts';
 import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from './json.ts';
 import { proxyOf, type Environment } from './proxy.ts';
 
@@ -37,10 +38,10 @@ const podTokenFile = '/var/run/secrets/kubernetes.io/serviceaccount/token';
 export function loadKubeconfig(source: KubeconfigSource = {}): KubeConfig {
   const environment = source.environment ?? process.env;
   const files = kubeconfigFiles(source, environment);
-  if (files.length > 0) return chosen(files.map(readKubeconfig), source, environment);
+  if (files.length > 0) return chooseContext(files.map(readKubeconfig), source, environment);
   if (environment['KUBERNETES_SERVICE_HOST'] === undefined || !existsSync(podTokenFile))
     throw missing(
-      'no cluster is given: neither --kubeconfig nor KUBECONFIG nor ~/.kube/config names one, and this is no pod; give --kubeconfig',
+      'no cluster is given: neither --kubeconfig nor KUBECONFIG nor ~/.kube/config names one, and this is not a pod; give --kubeconfig',
     );
   return podConfig(source.server);
 }
@@ -58,8 +59,8 @@ function kubeconfigFiles(source: KubeconfigSource, environment: Environment): re
       `no file of KUBECONFIG=\`${listed.join(delimiter)}\` exists; correct it or give --kubeconfig`,
     );
   }
-  const ofHome = join(source.home ?? homedir(), '.kube', 'config');
-  return existsSync(ofHome) ? [ofHome] : [];
+  const inHome = join(source.home ?? homedir(), '.kube', 'config');
+  return existsSync(inHome) ? [inHome] : [];
 }
 
 /** A file and its content, which is an empty object if the file is empty. */
@@ -83,11 +84,11 @@ function readKubeconfig(file: string): Kubeconfig {
     throw unreadable(`line ${String(line)}: ${message}`);
   }
   const content = yaml.documents[0]?.value ?? {};
-  if (!isObject(content)) throw unreadable('it is no kubeconfig');
+  if (!isObject(content)) throw unreadable('it is not a kubeconfig');
   return { file, content };
 }
 
-function chosen(
+function chooseContext(
   files: readonly Kubeconfig[],
   source: KubeconfigSource,
   environment: Environment,
@@ -96,19 +97,19 @@ function chosen(
   const name = source.context ?? current.find((each) => each !== '');
   const where = files.map(({ file }) => `\`${file}\``).join(', ');
   if (name === undefined) throw missing(`the kubeconfig ${where} has no current context; give --context`);
-  const context = entry(files, 'context', name);
+  const context = findEntry(files, 'context', name);
   if (context === null) {
     const known = files.flatMap(({ content }) => arrayAt(content, 'contexts'));
     const names = known.map((each) => `\`${stringAt(each, 'name')}\``).join(', ');
     throw missing(`the kubeconfig has no context \`${name}\`; it has ${names === '' ? 'none' : names}`);
   }
   const clusterName = stringAt(context, 'cluster');
-  const cluster = entry(files, 'cluster', clusterName) ?? {};
+  const cluster = findEntry(files, 'cluster', clusterName) ?? {};
   const server = source.server ?? serverOf(cluster);
   if (server === '')
     throw missing(`the context \`${name}\` names the cluster \`${clusterName}\`, which has no server`);
   const userName = stringAt(context, 'user');
-  const user = userName === '' ? {} : entry(files, 'user', userName);
+  const user = userName === '' ? {} : findEntry(files, 'user', userName);
   if (user === null)
     throw missing(`the context \`${name}\` names the user \`${userName}\`, which the kubeconfig lacks`);
   const url = serverUrl(server, clusterName);
@@ -130,7 +131,7 @@ function chosen(
 }
 
 /** The named context, cluster or user, from the first file that defines it. */
-function entry(
+function findEntry(
   files: readonly Kubeconfig[],
   kind: 'context' | 'cluster' | 'user',
   name: string,
@@ -159,24 +160,24 @@ function withAbsolutePaths(value: JsonObject, folder: string): JsonObject {
 function serverOf(cluster: JsonObject): string {
   const server = stringAt(cluster, 'server');
   if (server === '' || server.includes('://')) return server;
-  const authority = ['certificate-authority', 'certificate-authority-data'].map((key) =>
-    stringAt(cluster, key),
-  );
-  const isTls = cluster['insecure-skip-tls-verify'] === true || authority.some((each) => each !== '');
+  const authority =
+    stringAt(cluster, 'certificate-authority') || stringAt(cluster, 'certificate-authority-data');
+  const isTls = cluster['insecure-skip-tls-verify'] === true || authority !== '';
   return `${isTls ? 'https' : 'http'}://${server}`;
 }
 
 function serverUrl(server: string, cluster: string): URL {
-  const url = URL.canParse(server) ? new URL(server) : null;
+  const url = URL.parse(server);
   if (url?.protocol === 'https:' || url?.protocol === 'http:') return url;
   throw unsupported(`the cluster \`${cluster}\` has the server \`${server}\`; write https://HOST:PORT`);
 }
 
-function checkProxy(proxy: string | null, whose: string): void {
+function checkProxy(proxy: string | null, origin: string): void {
   if (proxy === null || (/^(https?|socks5h?):\/\/[^/]/.test(proxy) && URL.canParse(proxy))) return;
-  // A password with a `#` or `/` that is not escaped makes a URL invalid, and must not be shown.
-  const shown = proxy.replace(/^(\w+:\/\/)?.*@/, '$1…@');
-  throw unsupported(`${whose} \`${shown}\`; write http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT`);
+  const shown = withoutCredentials(proxy);
+  throw unsupported(
+    `${origin} \`${shown}\`; write http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT`,
+  );
 }
 
 /** Rejects unsupported users. With an unknown auth provider, client-node would send requests without credentials. */

@@ -1,11 +1,11 @@
 /** Listing a collection page by page, so that no more than a page of it is ever in memory. */
 import type { KubeClient } from './client.ts';
-import { isKind, KubeError } from './errors.ts';
+import { KubeError, nullIf } from './errors.ts';
+import { arrayAt, stringAt } from './json.ts';
 import {
   acceptFor,
-  pageOf,
   selectorsOf,
-  type Page,
+  watchedObject,
   type WatchedObject,
   type WatchedResource,
 } from './resource.ts';
@@ -19,6 +19,8 @@ const pageObjects = 500;
 const pageBytesMax = 64 * 1024 * 1024;
 /** LIMIT: five million objects; an API server that continues a list beyond that is broken. */
 const pagesMax = 10_000;
+/** LIMIT: the API server's own timeout for a request that is not a watch. */
+const listTimeoutMs = 60_000;
 
 /** The version that a list would have now: that of etcd, not of a cache that lags behind. */
 export async function presentVersion(
@@ -26,8 +28,7 @@ export async function presentVersion(
   resource: WatchedResource,
   signal: AbortSignal,
 ): Promise<string> {
-  const page = await getPage(client, resource, { limit: 1, next: '' }, signal);
-  return page === 'too-large' ? '' : page.resourceVersion;
+  return (await getPage(client, resource, { limit: 1, next: '' }, signal)).version;
 }
 
 /**
@@ -44,12 +45,13 @@ export async function listPages(
   let next = '';
   let limit = pageObjects;
   for (let pages = 0; pages < pagesMax; pages += 1) {
-    const page = await getPage(client, resource, { limit, next }, signal);
-    if (page === 'too-large') {
+    const request = getPage(client, resource, { limit, next }, signal);
+    const page = await (limit > 1 ? request.catch(nullIf('too-large')) : request);
+    if (page === null) {
       limit = Math.ceil(limit / 10);
       continue;
     }
-    onPage(page.items, page.resourceVersion);
+    onPage(page.items, page.version);
     if (page.next === '') return;
     next = page.next;
   }
@@ -59,32 +61,21 @@ export async function listPages(
 async function getPage(
   client: KubeClient,
   resource: WatchedResource,
-  place: { readonly limit: number; readonly next: string },
+  { limit, next }: { readonly limit: number; readonly next: string },
   signal: AbortSignal,
-): Promise<Page | 'too-large'> {
-  try {
+): Promise<{ items: WatchedObject[]; version: string; next: string }> {
+  const { body } = await client.request({
+    method: 'GET',
+    path: resource.path,
+    accept: acceptFor(resource, 'list'),
     // No resourceVersion: the most recent state, never an older one from a cache that lags behind.
-    const { body } = await client.request({
-      method: 'GET',
-      path: resource.path,
-      accept: acceptFor(resource, 'list'),
-      query: {
-        limit: String(place.limit),
-        ...(place.next === '' ? {} : { continue: place.next }),
-        ...selectorsOf(resource),
-      },
-      bytesMax: pageBytesMax,
-      timeoutMs: listTimeoutMs,
-      signal,
-    });
-    const page = pageOf(body);
-    if (page === null) throw new KubeError('malformed', `the answer for \`${resource.path}\` is no list`);
-    return page;
-  } catch (error) {
-    if (isKind(error, 'too-large') && place.limit > 1) return 'too-large';
-    throw error;
-  }
+    query: { limit: String(limit), ...(next !== '' && { continue: next }), ...selectorsOf(resource) },
+    bytesMax: pageBytesMax,
+    timeoutMs: listTimeoutMs,
+    signal,
+  });
+  const version = stringAt(body, 'metadata', 'resourceVersion');
+  if (version === '') throw new KubeError('malformed', `the answer for \`${resource.path}\` is no list`);
+  const items = arrayAt(body, 'items').flatMap((item) => watchedObject(item) ?? []);
+  return { items, version, next: stringAt(body, 'metadata', 'continue') };
 }
-
-/** LIMIT: the API server's own timeout for a request that is not a watch. */
-const listTimeoutMs = 60_000;

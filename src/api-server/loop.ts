@@ -16,7 +16,7 @@ export interface LoopOptions {
   readonly backoff?: BackoffOptions;
   /** A fixed delay after each error, instead of a back-off; `wake` ends it early. For cheap periodic checks. */
   readonly retryMs?: number;
-  readonly sleep?: Sleep;
+  readonly sleep?: Sleep | undefined;
 }
 
 /** LIMIT: a timer of more than 24.8 days fires at once. One extra check a day is harmless. */

@@ -1,10 +1,10 @@
 /** The latest state of one object of the cluster, by a watch. */
-import type { KubeClient, KubeRequest } from './client.ts';
-import { isKind } from './errors.ts';
+import type { KubeClient, KubeRequest, KubeResponse } from './client.ts';
+import { nullIf } from './errors.ts';
 import type { JsonObject } from './json.ts';
 import type { Logger, MonotonicClock, Sleep } from './ports.ts';
 import { watchedObject, type WatchedObject } from './resource.ts';
-import { Watch } from './watch.ts';
+import { Watch, type WatchSink } from './watch.ts';
 
 /** `collection` is the path of the object's collection, including the namespace if it has one. */
 export interface ObjectPlace {
@@ -41,34 +41,30 @@ export class ObservedObject {
     this.#onChange = options.onChange;
     const { client, clock, logger, what, onLost, sleep } = options;
     const resource = { path: place.collection, fieldSelector: `metadata.name=${place.name}` };
-    const take = (object: WatchedObject): void => this.#take(object);
-    this.#watch = new Watch(
-      client,
-      resource,
-      {
-        listed: (objects) => {
-          for (const object of objects) this.#latest = object;
-        },
-        synced: () => {
-          this.#changes += 1;
-          this.#known = true;
-          this.#onChange();
-        },
-        added: take,
-        modified: take,
-        deleted: () => this.#take(null),
-        // No `onChange` yet: the list may still show a new object of the same name, and `synced` reports both changes.
-        deletedUnseen: () => {
-          this.#latest = null;
-        },
-        connected: () => undefined,
-        disconnected: ({ message: reason }, retryInMs) => {
-          logger.warn({ object: what, reason, retryInMs }, 'watch of an object interrupted');
-          onLost?.(reason, retryInMs);
-        },
+    const update = (object: WatchedObject): void => this.#update(object);
+    const sink: WatchSink = {
+      listed: (objects) => {
+        for (const object of objects) this.#latest = object;
       },
-      { clock, logger, ...(sleep === undefined ? {} : { sleep }) },
-    );
+      synced: () => {
+        this.#changes += 1;
+        this.#known = true;
+        this.#onChange();
+      },
+      added: update,
+      modified: update,
+      deleted: () => this.#update(null),
+      // No `onChange` yet: the list may still show a new object of the same name, and `synced` reports both changes.
+      deletedUnseen: () => {
+        this.#latest = null;
+      },
+      connected: () => undefined,
+      disconnected: ({ message: reason }, retryInMs) => {
+        logger.warn({ object: what, reason, retryInMs }, 'watch of an object interrupted');
+        onLost?.(reason, retryInMs);
+      },
+    };
+    this.#watch = new Watch(client, resource, sink, { clock, logger, sleep });
   }
 
   /** Whether it is known if the object exists. It stays known when the watch is lost: what was last seen counts. */
@@ -96,33 +92,26 @@ export class ObservedObject {
 
   /** Reads the object directly, for callers that cannot accept the watch's delay. @throws KubeError */
   async refresh(): Promise<void> {
-    await this.#ask({ method: 'GET', path: this.#path });
+    await this.#updateFrom(
+      this.#client.request({ method: 'GET', path: this.#path }).catch(nullIf('not-found')),
+    );
   }
 
   /** Writes the object. What was stored is known at once, and not only when the watch shows it. @throws KubeError */
   async write(request: KubeRequest): Promise<void> {
-    await this.#ask(request);
+    await this.#updateFrom(this.#client.request(request));
   }
 
-  async #ask(request: KubeRequest): Promise<void> {
+  async #updateFrom(response: Promise<KubeResponse | null>): Promise<void> {
     const before = this.#changes;
-    const stored = await this.#answer(request);
+    const stored = watchedObject((await response)?.body);
     // INVARIANT: a response must not overwrite a later version, or a deletion, that the watch has shown in the meantime.
     if (this.#changes !== before) return;
     this.#known = true;
-    this.#take(stored);
+    this.#update(stored);
   }
 
-  async #answer(request: KubeRequest): Promise<WatchedObject | null> {
-    try {
-      return watchedObject((await this.#client.request(request)).body);
-    } catch (error) {
-      if (request.method === 'GET' && isKind(error, 'not-found')) return null;
-      throw error;
-    }
-  }
-
-  #take(object: WatchedObject | null): void {
+  #update(object: WatchedObject | null): void {
     this.#changes += 1;
     this.#latest = object;
     this.#onChange();

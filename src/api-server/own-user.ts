@@ -14,9 +14,9 @@ export async function ownUser(client: KubeClient, signal?: AbortSignal): Promise
     method: 'POST',
     path: '/apis/authentication.k8s.io/v1/selfsubjectreviews',
     body: { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' },
-    ...(signal !== undefined && { signal }),
+    signal,
   });
-  const info = objectAt(objectAt(body, 'status'), 'userInfo');
+  const info = objectAt(body, 'status', 'userInfo');
   const groups = arrayAt(info, 'groups').filter((each) => typeof each === 'string');
   return { name: stringAt(info, 'username'), groups };
 }

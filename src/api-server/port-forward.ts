@@ -3,8 +3,9 @@ import { Duplex, PassThrough, Writable } from 'node:stream';
 import type { ReadableWritablePair } from 'node:stream/web';
 import { PortForward, type KubeConfig } from '@kubernetes/client-node';
 import { messageOf } from '../errors.ts';
+import { Deadline } from './deadline.ts';
 import { KubeError } from './errors.ts';
-import { withDeadline } from './exchange.ts';
+import { objectAt } from './json.ts';
 
 export interface ForwardTarget {
   readonly namespace: string;
@@ -33,48 +34,35 @@ export async function forwardTo(config: KubeConfig, target: ForwardTarget): Prom
   // An error may occur before the caller listens. The caller then finds the stream destroyed.
   socket.on('error', () => undefined);
   // The kubelet reports errors on this channel, such as a closed port. Its first message contains only the port.
-  const complaints = new Writable({
+  const errors = new Writable({
     write: (chunk: Buffer, _encoding, done) => {
-      const complaint = chunk.toString().trim();
-      if (complaint !== '') socket.destroy(new Error(complaint));
+      const message = chunk.toString().trim();
+      if (message !== '') socket.destroy(new Error(message));
       done();
     },
   });
   const { namespace, pod, port } = target;
   const forward = new PortForward(config);
+  const deadline = new Deadline();
+  deadline.setTimeout('the API server did not begin a port-forward', timeoutMs);
   try {
-    const opening = forward.portForward(
-      namespace,
-      encodeURIComponent(pod),
-      [port],
-      fromPod,
-      complaints,
-      toPod,
-    );
-    const tunnel = (await withDeadline(
-      opening,
-      { timeoutMs },
-      'the API server did not begin a port-forward',
-    )) as unknown as Tunnel;
-    tunnel.onclose = () => {
-      fromPod.end();
-    };
-    socket.on('close', () => tunnel.close());
-    return socket;
+    const opening = forward.portForward(namespace, encodeURIComponent(pod), [port], fromPod, errors, toPod);
+    const tunnel = (await deadline.race(opening)) as unknown as Tunnel;
+    tunnel.onclose = () => fromPod.end();
+    return socket.on('close', () => tunnel.close());
   } catch (error) {
     socket.destroy();
-    if (error instanceof KubeError) throw error;
-    throw new KubeError('unreachable', `port-forward to the pod \`${pod}\` failed: ${complaintOf(error)}`, {
-      cause: error,
-    });
+    throw error instanceof KubeError ? error : forwardError(pod, error);
+  } finally {
+    deadline.dispose();
   }
 }
 
 /** client-node rejects with an event whose message contains only the HTTP status. */
-function complaintOf(error: unknown): string {
-  const told =
-    typeof error === 'object' && error !== null && 'message' in error
-      ? String(error.message)
-      : messageOf(error);
-  return told.includes('403') ? `${told}; it needs \`get\` and \`create\` on \`pods/portforward\`` : told;
+function forwardError(pod: string, cause: unknown): KubeError {
+  const why = messageOf(objectAt(cause)['message'] ?? cause);
+  const advice = why.includes('403') ? '; it needs `get` and `create` on `pods/portforward`' : '';
+  return new KubeError('unreachable', `port-forward to the pod \`${pod}\` failed: ${why}${advice}`, {
+    cause,
+  });
 }

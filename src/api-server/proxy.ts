@@ -10,12 +10,16 @@ export type Environment = Readonly<Partial<Record<string, string>>>;
 /** A URL, or null: the server is reached without a proxy. */
 export function proxyOf(server: URL, environment: Environment): string | null {
   const proxy = variable(environment, server.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY');
-  const host = server.hostname.replace(/^\[(.*)\]$/, '$1').toLowerCase();
-  const port = server.port === '' ? (server.protocol === 'https:' ? '443' : '80') : server.port;
+  const { host, port } = addressOf(server);
   const exceptions = ['localhost', '127.0.0.0/8', '::1', ...variable(environment, 'NO_PROXY').split(',')];
   if (proxy === '' || exceptions.some((each) => isExcepted(each.trim().toLowerCase(), host, port)))
     return null;
   return proxy.includes('://') ? proxy : `http://${proxy}`;
+}
+
+/** The host and port to connect to. A URL omits a default port, and has brackets around an IPv6 address. */
+export function addressOf({ protocol, hostname, port }: URL): { host: string; port: string } {
+  return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: port || (protocol === 'http:' ? '80' : '443') };
 }
 
 function variable(environment: Environment, name: string): string {

@@ -1,5 +1,5 @@
 /** Collections that can be listed and watched, and the fields that identify their objects. */
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from './json.ts';
+import { isObject, objectAt, stringAt, type JsonObject } from './json.ts';
 
 /** A collection of the API, as this layer reads it. */
 export interface WatchedResource {
@@ -26,20 +26,17 @@ export function scopedToNamespace(resource: WatchedResource, namespace: string |
 }
 
 export function labelsOf(object: unknown): Readonly<Record<string, string>> {
-  const labels = objectAt(objectAt(object, 'metadata'), 'labels');
+  const labels = objectAt(object, 'metadata', 'labels');
   return Object.fromEntries(
     Object.entries(labels).filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
   );
 }
 
 /** The part of a query that selects objects. */
-export function selectorsOf({
-  fieldSelector,
-  labelSelector,
-}: WatchedResource): Readonly<Record<string, string>> {
+export function selectorsOf({ fieldSelector, labelSelector }: WatchedResource): Record<string, string> {
   return {
-    ...(fieldSelector === undefined ? {} : { fieldSelector }),
-    ...(labelSelector === undefined ? {} : { labelSelector }),
+    ...(fieldSelector !== undefined && { fieldSelector }),
+    ...(labelSelector !== undefined && { labelSelector }),
   };
 }
 
@@ -60,11 +57,7 @@ export function isOlder(version: string, than: string): boolean {
 }
 
 /** A deleted object whose last state was not seen. */
-export interface VanishedObject {
-  readonly namespace: string;
-  readonly name: string;
-  readonly uid: string;
-}
+export type VanishedObject = Pick<WatchedObject, 'namespace' | 'name' | 'uid'>;
 
 /** Null if the object lacks a name or a version. */
 export function watchedObject(value: unknown): WatchedObject | null {
@@ -79,26 +72,6 @@ export function watchedObject(value: unknown): WatchedObject | null {
     uid: stringAt(metadata, 'uid'),
     resourceVersion,
     object: value,
-  };
-}
-
-/** One page of a list. `next` continues it; empty at the end. */
-export interface Page {
-  readonly items: readonly WatchedObject[];
-  readonly resourceVersion: string;
-  readonly next: string;
-}
-
-/** Null if `body` is not a list. */
-export function pageOf(body: unknown): Page | null {
-  const metadata = objectAt(body, 'metadata');
-  const resourceVersion = stringAt(metadata, 'resourceVersion');
-  if (resourceVersion === '') return null;
-  const items = arrayAt(body, 'items').map((each) => watchedObject(each));
-  return {
-    items: items.filter((each) => each !== null),
-    resourceVersion,
-    next: stringAt(metadata, 'continue'),
   };
 }
 

@@ -1,17 +1,17 @@
 /** LIMIT: each conflict means that somebody else has written; after five in a row a back-off has to take over. */
 const conflictsMaxDefault = 5;
 
-/** Retries `attempt` up to `conflictsMax` times on errors that `isRaced` accepts. Other errors are rethrown. */
+/** Retries `attempt` up to `conflictsMax` times on errors that `isConflict` accepts. Other errors are rethrown. */
 export async function retryOnConflict<T>(
   attempt: () => Promise<T>,
-  isRaced: (error: unknown) => boolean,
+  isConflict: (error: unknown) => boolean,
   conflictsMax = conflictsMaxDefault,
 ): Promise<T> {
   for (let conflicts = 0; ; conflicts += 1) {
     try {
       return await attempt();
     } catch (error) {
-      if (!isRaced(error) || conflicts === conflictsMax) throw error;
+      if (!isConflict(error) || conflicts === conflictsMax) throw error;
     }
   }
 }

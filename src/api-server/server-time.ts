@@ -26,19 +26,17 @@ const timeoutMs = 2_000;
 export async function sampleServerTime(
   client: KubeClient,
   clock: MonotonicClock,
-  patience: Pick<KubeRequest, 'signal' | 'timeoutMs'> = {},
+  limits: Pick<KubeRequest, 'signal' | 'timeoutMs'> = {},
 ): Promise<ServerTimeSample | null> {
   const sentAt = clock.monotonicMs();
-  const { dateMs } = await client.request({ method: 'GET', path: '/version', ...patience });
+  const { dateMs } = await client.request({ method: 'GET', path: '/version', ...limits });
   return dateMs === null ? null : { sentAt, receivedAt: clock.monotonicMs(), dateMs };
 }
 
 /** Takes a sample periodically and passes it to `onSample`. */
-export class ServerTimeSamples {
-  readonly #loop: Loop;
-
+export class ServerTimeSamples extends Loop {
   constructor(client: KubeClient, { clock, onSample, sleep }: ServerTimeOptions) {
-    this.#loop = new Loop({
+    super({
       check: async (signal) => {
         const sample = await sampleServerTime(client, clock, { timeoutMs, signal });
         if (sample !== null && !signal.aborted) onSample(sample);
@@ -47,16 +45,7 @@ export class ServerTimeSamples {
       // A failed sample is skipped. The earlier samples stay in use.
       onError: () => undefined,
       retryMs: intervalMs,
-      ...(sleep !== undefined && { sleep }),
+      sleep,
     });
-  }
-
-  start(): void {
-    this.#loop.start();
-  }
-
-  /** Ends; no sample is passed on once it has resolved. */
-  stop(): Promise<void> {
-    return this.#loop.stop();
   }
 }

@@ -13,14 +13,14 @@ export interface Wait {
 const pollMs = 100;
 
 /**
- * Polls `look` until it returns something other than null, and resolves to that.
+ * Polls `check` until it returns something other than null, and resolves to that.
  *
  * @throws LockwardenError `ScenarioFailed` when it is never found; the reason of `signal` when that aborts
  */
-export async function until<T>(look: () => Promise<T | null> | T | null, wait: Wait): Promise<T> {
+export async function until<T>(check: () => Promise<T | null> | T | null, wait: Wait): Promise<T> {
   for (let waitedMs = 0; waitedMs <= wait.timeoutMs; waitedMs += pollMs) {
     wait.signal.throwIfAborted();
-    const found = await look();
+    const found = await check();
     if (found !== null) return found;
     await sleep(pollMs, undefined, { signal: wait.signal });
   }

@@ -50,15 +50,15 @@ export interface WatchSink {
 }
 
 /** A sink for callers that only need to know that something may have changed. */
-export function changeSink(look: () => void, disconnected: WatchSink['disconnected']): WatchSink {
+export function changeSink(onChange: () => void, disconnected: WatchSink['disconnected']): WatchSink {
   const ignore = (): void => undefined;
   return {
     listed: ignore,
-    synced: look,
-    added: look,
-    modified: look,
-    deleted: look,
-    deletedUnseen: look,
+    synced: onChange,
+    added: onChange,
+    modified: onChange,
+    deleted: onChange,
+    deletedUnseen: onChange,
     connected: ignore,
     disconnected,
   };
@@ -68,7 +68,7 @@ export function changeSink(look: () => void, disconnected: WatchSink['disconnect
 export interface WatchOptions {
   readonly clock: MonotonicClock;
   readonly logger: Logger;
-  readonly sleep?: Sleep;
+  readonly sleep?: Sleep | undefined;
   readonly backoff?: BackoffOptions;
   /** Silence after which a connection counts as dead. */
   readonly idleMs?: number;

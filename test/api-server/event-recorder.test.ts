@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 import { EventRecorder } from '../../src/api-server/event-recorder.ts';
 import type { EventContent } from '../../src/api-server/event.ts';
+import { stringAt } from '../../src/api-server/json.ts';
 import { failure, startFakeApiServer, type Asked, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
 import { RecordingLogger } from './support/recorder.ts';
@@ -19,7 +20,6 @@ beforeEach(async () => {
   time = new ManualTime();
   logger = new RecordingLogger();
   dropped = [];
-  let made = 0;
   recorder = new EventRecorder(server.client, {
     instance: 'lockwarden-0',
     clock: time,
@@ -27,8 +27,6 @@ beforeEach(async () => {
     logger,
     onDrop: (why) => void dropped.push(why),
     sleep: time.sleep,
-    backoff: { baseMs: 100, random: () => 0 },
-    suffix: () => String((made += 1)),
   });
 });
 
@@ -44,6 +42,17 @@ function happening(note = 'n', name = 'lock'): EventContent {
   return { regarding, type: 'Normal', reason: 'LeaderElected', action: 'Elect', note };
 }
 
+const nameOf = ({ body }: Asked): string => stringAt(body, 'metadata', 'name');
+
+/** Records an event, and accepts its creation. Resolves to the name of the Event. */
+async function create(): Promise<string> {
+  recorder.record(happening());
+  const request = await expectNext('POST', events, { note: 'n' });
+  expect(request.body).not.toHaveProperty('series');
+  request.reply(201, {});
+  return nameOf(request);
+}
+
 async function expectNext(method: string, path: string, body: object): Promise<Asked> {
   const asked = await server.next();
   expect([asked.method, asked.url.pathname]).toEqual([method, path]);
@@ -56,7 +65,7 @@ describe('a happening', () => {
     recorder.record(happening('one'));
     recorder.record(happening('two'));
     const first = await expectNext('POST', events, {
-      metadata: { name: 'lock.1', namespace: 'team' },
+      metadata: { name: expect.stringMatching(/^lock\.[0-9a-f]{16}$/) as string, namespace: 'team' },
       note: 'one',
       eventTime: '2026-03-01T12:00:00.000000Z',
       reportingInstance: 'lockwarden-0',
@@ -85,8 +94,7 @@ describe('a happening', () => {
   });
 
   test('that is repeated later is counted in its Event, not more than twice a minute', async () => {
-    recorder.record(happening());
-    (await expectNext('POST', events, { note: 'n' })).reply(201, {});
+    const name = await create();
     for (let count = 0; count < 3; count += 1) {
       time.advance(1_000);
       recorder.record(happening());
@@ -94,7 +102,7 @@ describe('a happening', () => {
     expect(server.waiting).toBe(0);
     await time.asleep(1, 30_000);
     time.advance(30_000);
-    const patched = await expectNext('PATCH', `${events}/lock.1`, {
+    const patched = await expectNext('PATCH', `${events}/${name}`, {
       series: { count: 4, lastObservedTime: '2026-03-01T12:00:03.000000Z' },
     });
     expect(patched.headers['content-type']).toBe('application/merge-patch+json');
@@ -102,23 +110,18 @@ describe('a happening', () => {
   });
 
   test('whose Event is gone is told of anew, with its count', async () => {
-    recorder.record(happening());
-    (await expectNext('POST', events, { note: 'n' })).reply(201, {});
+    const name = await create();
     recorder.record(happening());
     await time.asleep(1, 30_000);
     time.advance(30_000);
-    (await expectNext('PATCH', `${events}/lock.1`, {})).reply(404, failure(404, 'NotFound'));
-    (await expectNext('POST', events, { metadata: { name: 'lock.1' }, series: { count: 2 } })).reply(201, {});
+    (await expectNext('PATCH', `${events}/${name}`, {})).reply(404, failure(404, 'NotFound'));
+    (await expectNext('POST', events, { metadata: { name }, series: { count: 2 } })).reply(201, {});
   });
 
   test('that is repeated after some minutes is another', async () => {
-    recorder.record(happening());
-    (await expectNext('POST', events, { metadata: { name: 'lock.1' } })).reply(201, {});
+    const name = await create();
     time.advance(360_000);
-    recorder.record(happening());
-    const other = await expectNext('POST', events, { metadata: { name: 'lock.2' } });
-    expect(other.body).not.toHaveProperty('series');
-    other.reply(201, {});
+    expect(await create()).not.toBe(name);
   });
 });
 
@@ -126,8 +129,7 @@ describe('an API server', () => {
   test('that is away for a moment is asked again; an Event that it has after all is no failure', async () => {
     recorder.record(happening());
     (await expectNext('POST', events, {})).reply(503, failure(503, 'ServiceUnavailable'));
-    await time.asleep(1, 100);
-    time.advance(100);
+    time.advance(await time.asleep(250, 500));
     (await expectNext('POST', events, {})).reply(409, failure(409, 'AlreadyExists'));
     await recorder.stop();
     expect([dropped, logger.lines]).toEqual([[], []]);
@@ -152,10 +154,7 @@ describe('an API server', () => {
     recorder.record(happening());
     for (let attempt = 0; attempt < 4; attempt += 1) {
       (await expectNext('POST', events, {})).reply(503, failure(503, 'ServiceUnavailable'));
-      if (attempt < 3) {
-        await time.asleep(1, 1_000);
-        time.advance(1_000);
-      }
+      if (attempt < 3) time.advance(await time.asleep(250, 2_000));
     }
     await logger.until('warn events not written');
     expect(dropped).toEqual(['notWritten']);
@@ -168,7 +167,7 @@ describe('an API server', () => {
     // What has been told makes room.
     recorder.record(happening('n', 'late'));
     expect(dropped).toHaveLength(44);
-    (await expectNext('POST', events, { metadata: { name: 'late.257' } })).reply(201, {});
+    (await expectNext('POST', events, { regarding: { name: 'late' } })).reply(201, {});
   });
 });
 
@@ -186,12 +185,11 @@ describe('the end', () => {
   });
 
   test('tells a count that was not due yet', async () => {
-    recorder.record(happening());
-    (await expectNext('POST', events, {})).reply(201, {});
+    const name = await create();
     recorder.record(happening());
     await time.asleep(1, 30_000);
     const stopping = recorder.stop();
-    (await expectNext('PATCH', `${events}/lock.1`, { series: { count: 2 } })).reply(200, {});
+    (await expectNext('PATCH', `${events}/${name}`, { series: { count: 2 } })).reply(200, {});
     await stopping;
   });
 

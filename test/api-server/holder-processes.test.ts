@@ -26,7 +26,7 @@ const pod = (uid: string, state: object = running): object => ({
   status: { phase: 'Running', containerStatuses: [{ name: 'main', state }] },
 });
 const notFound = failure(404, 'NotFound', 'pods "a" not found');
-const patient = { deadlineMs: 15_000 };
+const patient = 15_000;
 
 describe('the process that holds a lock', () => {
   test('runs while its pod is there', async () => {
@@ -88,7 +88,7 @@ describe('the process that holds a lock', () => {
   });
 
   test('is unknown at the deadline, and known when the answer comes at last', async () => {
-    const { soon, late } = new HolderProcesses(server.client, { deadlineMs: 20 }).ask(about());
+    const { soon, late } = new HolderProcesses(server.client, 20).ask(about());
     expect(await soon).toBe('unknown');
     (await server.next()).reply(200, pod('uid-1'));
     expect(await late).toBe('running');
@@ -115,11 +115,12 @@ describe('the process that holds a lock', () => {
   });
 
   test('is unknown at once beyond the bound, and what was under way frees its place', async () => {
-    const processes = new HolderProcesses(server.client, { ...patient, inFlightMax: 1 });
-    const first = processes.ask(about());
-    expect(await processes.ask(about('uid-2', 'b')).soon).toBe('unknown');
-    (await server.next()).reply(200, pod('uid-1'));
-    expect(await first.soon).toBe('running');
+    const processes = new HolderProcesses(server.client, patient);
+    const pending = Array.from({ length: 64 }, (_, index) => processes.ask(about(`uid-${index}`)).soon);
+    expect(await processes.ask(about('uid-64')).soon).toBe('unknown');
+    for (let answers = 0; answers < 64; answers += 1) (await server.next()).reply(500, {});
+    await Promise.all(pending);
+    expect(server.waiting).toBe(0);
     const freed = processes.ask(about('uid-1', 'c'));
     (await server.next()).reply(200, pod('uid-1'));
     expect(await freed.soon).toBe('running');

@@ -36,7 +36,7 @@ describe('localAddress', () => {
   it('is not known behind a proxy, whose password is not shown', async () => {
     await expect(localAddress(clusterAt(url(), 'http://jane:secret@proxy:3128'))).rejects.toMatchObject({
       code: 'UsageInvalid',
-      message: expect.stringMatching(/`http:\/\/proxy:3128`.*give --webhook-url/) as unknown,
+      message: expect.stringMatching(/`http:\/\/…@proxy:3128`.*give --webhook-url/) as unknown,
     });
   });
 

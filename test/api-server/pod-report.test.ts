@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { podReportOf } from '../../src/api-server/pod-report.ts';
+import { podReportOf } from '../../src/api-server/pod-reports.ts';
 
 const at = (second: number): string => `2026-01-01T00:00:${String(second).padStart(2, '0')}Z`;
 const terminated = { containerID: 'containerd://1', finishedAt: at(30), reason: 'Error', exitCode: 137 };

@@ -1,0 +1,40 @@
+import { KubeError } from './errors.ts';
+
+/** Aborts one request with a KubeError, on a timeout or if the caller's signal aborts. `dispose` must be called afterwards. */
+export class Deadline extends AbortController {
+  readonly #caller: AbortSignal | undefined;
+  readonly #onAbort = (): void => this.abort(new KubeError('aborted', 'the request was given up'));
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(caller?: AbortSignal) {
+    super();
+    this.#caller = caller;
+    caller?.addEventListener('abort', this.#onAbort);
+    if (caller?.aborted === true) this.#onAbort();
+  }
+
+  /** Replaces the timeout, of which `spentMs` have passed already. `failure` is the start of the error message. */
+  setTimeout(failure: string, timeoutMs: number, spentMs = 0): void {
+    this.clearTimeout();
+    const expire = (): void => this.abort(new KubeError('timeout', `${failure} within ${timeoutMs} ms`));
+    this.#timer = setTimeout(expire, Math.max(1, timeoutMs - spentMs));
+  }
+
+  clearTimeout(): void {
+    clearTimeout(this.#timer);
+  }
+
+  /** Waits for work that cannot be aborted, but not beyond the deadline. */
+  race<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      work.then(resolve, reject);
+      this.signal.throwIfAborted();
+      this.signal.addEventListener('abort', () => reject(this.signal.reason as KubeError));
+    });
+  }
+
+  dispose(): void {
+    this.clearTimeout();
+    this.#caller?.removeEventListener('abort', this.#onAbort);
+  }
+}
