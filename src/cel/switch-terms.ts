@@ -21,32 +21,32 @@ const builtIn = [
 /** LIMIT: not a valid namespace name, so it can stand for all namespaces that have not been seen yet. */
 const unseen = '-';
 
-interface Known {
+interface KeyedTerms {
   readonly terms: Terms | null;
   readonly key: string;
 }
 
 /** A cache keyed by a namespace's policy array, which is replaced on any change. So one tenant's change recomputes no others. */
-const known = new WeakMap<readonly Policy[], Known>();
+const cache = new WeakMap<readonly Policy[], KeyedTerms>();
 
-function knownTermsIn(store: PolicyStore, namespace: string): Known {
+function cachedTermsIn(store: PolicyStore, namespace: string): KeyedTerms {
   const policies = store.policiesFor(namespace);
-  const before = known.get(policies);
-  if (before !== undefined) return before;
+  const cached = cache.get(policies);
+  if (cached !== undefined) return cached;
   const terms = termsIn(store, namespace);
-  const derived = { terms, key: JSON.stringify(terms) };
-  known.set(policies, derived);
-  return derived;
+  const entry = { terms, key: JSON.stringify(terms) };
+  cache.set(policies, entry);
+  return entry;
 }
 
 /** The scope that the policies in force ask for. */
 export function switchScope(store: PolicyStore, ownNamespace: string): SwitchScope {
-  const { terms: others, key: otherKey } = knownTermsIn(store, unseen);
+  const { terms: others, key: otherKey } = cachedTermsIn(store, unseen);
   const classes = new Map<string, { readonly terms: Terms; readonly namespaces: string[] }>();
   const unguarded = new Set([ownNamespace]);
   for (const namespace of new Set([...builtIn, ...[...store.namespaces].sort()])) {
     if (namespace === ownNamespace) continue;
-    const { terms, key } = knownTermsIn(store, namespace);
+    const { terms, key } = cachedTermsIn(store, namespace);
     if (terms === null) unguarded.add(namespace);
     else if (key !== otherKey || unguardedNamespaces.includes(namespace)) {
       const same = classes.get(key) ?? { terms, namespaces: [] };
@@ -68,29 +68,30 @@ export function switchScope(store: PolicyStore, ownNamespace: string): SwitchSco
 /** Terms for the Leases of a namespace; null: the switch stands in for none of them. */
 function termsIn(store: PolicyStore, namespace: string): Terms | null {
   const policies = store.policiesFor(namespace).filter(({ scope }) => scope.kinds.includes('Lease'));
-  const named = policies.filter(({ scope }) => !scope.allNames);
-  // The settings for the locks that no policy names.
-  const base = settingsFor(store, namespace, '*');
-  const isBaseDenied = refuses(base);
-  const probed = named
-    .map(({ scope }) => scope.patterns.names ?? ['*'])
-    .map((names) => ({ names, settings: names.map((name) => settingsFor(store, namespace, name)) }));
-  const raising = probed.filter(({ settings }) => settings.every(refuses));
-  if (!isBaseDenied && raising.length === 0) return null;
-  const lowering = probed.filter((each) => !raising.includes(each));
-  const leftOut = named
-    .flatMap(({ scope }) => scope.patterns.excludeNames)
-    .map((name) => ({ name, settings: settingsFor(store, namespace, name) }));
+  // The real locks are not known here, so a made-up name stands for each pattern.
+  const settingsFor = (pattern: string): Settings | undefined =>
+    store.effectiveFor({ kind: 'Lease', namespace, name: typicalName(pattern) })?.settings;
+  const isGuarded = (pattern: string): boolean => refusesTakeovers(settingsFor(pattern));
+
+  const matches = policies.map(({ spec }) => spec.match ?? {});
+  const nameLists = matches
+    .filter((match) => match.names ?? match.excludeNames)
+    .map(({ names = ['*'] }) => names);
+  const guarded = nameLists.filter((names) => names.every(isGuarded)).flat();
+  if (!isGuarded('*') && guarded.length === 0) return null;
+  const unguarded = nameLists.filter((names) => !names.every(isGuarded)).flat();
+  const excluded = matches.flatMap(({ excludeNames = [] }) => excludeNames);
+
   // Names whose settings do not refuse takeovers are excluded, and do not affect the terms of the rest.
-  const refusing = [base, ...[...raising, ...leftOut].flatMap(({ settings }) => settings)].filter(refuses);
+  const refusing = ['*', ...guarded, ...excluded].map(settingsFor).filter(refusesTakeovers);
   const denied = (...rules: readonly Reason[]): boolean =>
     refusing.every((each) => rules.every((rule) => each.enforcement[rule] === 'Deny'));
   return {
     toleranceMs: Math.max(...refusing.map((each) => each.toleranceMs)),
-    names: isBaseDenied ? null : raising.flatMap(({ names }) => names).sort(),
+    names: isGuarded('*') ? null : guarded.sort(),
     excludeNames: union([
-      lowering.flatMap(({ names }) => names),
-      leftOut.filter(({ settings }) => !refuses(settings)).map(({ name }) => name),
+      unguarded,
+      excluded.filter((name) => !isGuarded(name)),
       builtInExceptions(namespace),
     ]),
     exempt: {
@@ -102,19 +103,13 @@ function termsIn(store: PolicyStore, namespace: string): Terms | null {
   };
 }
 
-/** The settings for a made-up lock name that matches `pattern`, because the real locks are not known here. */
-function settingsFor(store: PolicyStore, namespace: string, pattern: string): Settings | null {
-  const name = typicalName(pattern);
-  return store.effectiveFor({ kind: 'Lease', namespace, name })?.settings ?? null;
-}
-
-function refuses(settings: Settings | null): settings is Settings {
+function refusesTakeovers(settings: Settings | undefined): settings is Settings {
   return settings?.enforcement.PrematureTakeover === 'Deny';
 }
 
 function builtInExceptions(namespace: string): readonly string[] {
   const names = notLocks.filter((each) => each.namespace === namespace).map(({ name }) => name);
-  return namespace === takesByPriority.namespace ? [...names, `${takesByPriority.namePrefix}*`] : names;
+  return namespace === takesByPriority.namespace ? [...names, takesByPriority.pattern] : names;
 }
 
 function union(lists: readonly (readonly string[])[]): readonly string[] {

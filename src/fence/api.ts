@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { enforcements } from '../core/reasons.ts';
 import { lockPolicy, type ApiKind } from '../policy/api.ts';
-import type { PrinterColumn } from '../policy/crd.ts';
+import { column } from '../policy/crd.ts';
 import { labelKey, labelValue } from '../policy/selector.ts';
 
 /** LIMIT: the API server's maximum length for the name of a ServiceAccount or a Lease. */
@@ -64,7 +64,6 @@ const spec = z
   })
   .describe('The lock, its candidates, and what they write.');
 
-export type LockFenceSpec = z.infer<typeof spec>;
 export type FenceEntry = z.infer<typeof entry>;
 
 export const lockFence = {
@@ -79,18 +78,14 @@ export const lockFence = {
 } as const satisfies ApiKind;
 
 /** What `kubectl get lockfences` prints. */
-export const fenceColumns: readonly PrinterColumn[] = [
+export const fenceColumns: readonly object[] = [
   column('Lock', '.spec.lock', 'The Lease.'),
   column('Enforcement', '.spec.enforcement', 'What happens to late writes. Deny, if empty.'),
   column('Ready', '.status.conditions[?(@.type=="Ready")].status', 'Whether it is enforced.'),
 ];
 
-function column(name: string, jsonPath: string, description: string): PrinterColumn {
-  return { name, type: 'string', description, jsonPath };
-}
-
 /** A parsed, valid fence. */
-export interface LockFence extends LockFenceSpec {
+export interface LockFence extends z.infer<typeof spec> {
   readonly name: string;
   readonly namespace: string;
 }

@@ -1,129 +1,65 @@
 /** Expressions that compare a variable with a value that it never has. */
 import { parse, type ASTNode } from '@marcbachmann/cel-js';
 import type { Expiry } from '../core/expiry.ts';
-import type { LockKind, LockWrite } from '../core/lock.ts';
+import { lockKinds, type LockWrite } from '../core/lock.ts';
 import type { Transition } from '../core/transition.ts';
-import { nearest } from '../input/nearest.ts';
 import type { Path } from '../input/yaml.ts';
-import type { Remark } from './finding.ts';
 import { childrenOf } from '../policy/expression.ts';
-import type { FilePolicy } from './read-policy.ts';
+import type { Policy } from '../policy/policy.ts';
+import { didYouMean, quotedList, type Remark } from './finding.ts';
 
-/** The values of a variable. False: the value exists, but the expression is never evaluated with it. */
-type Values<Value extends string> = Readonly<Record<Value, boolean>>;
+/** The transitions for which a holder expression is evaluated (docs/semantics.md, P3). */
+const acquisitions: readonly Transition[] = ['create-held', 'acquire', 'takeover'];
+const endings: readonly Transition[] = ['release', 'shorten', 'strip-timing', 'strip-record', 'delete'];
+/** The transitions for which conditions are evaluated (P4). */
+const changes: readonly Transition[] = ['create-free', ...acquisitions, ...endings];
 
-/** docs/semantics.md, P4: everything but renewals and writes that change no promise. */
-const conditionTransitions: Values<Transition> = {
-  'create-free': true,
-  'create-held': true,
-  acquire: true,
-  takeover: true,
-  release: true,
-  shorten: true,
-  'strip-timing': true,
-  'strip-record': true,
-  delete: true,
-  renew: false,
-  unchanged: false,
-  unheld: false,
-};
+const enumVariables = new Map<string, readonly string[]>([
+  ['transition', [...changes, 'renew', 'unchanged', 'unheld'] satisfies Transition[]],
+  ['operation', ['CREATE', 'UPDATE', 'DELETE'] satisfies LockWrite['operation'][]],
+  ['lease.state', ['free', 'untimed', 'live', 'expired', 'doubt'] satisfies Expiry['verdict'][]],
+  ['lock.kind', lockKinds],
+]);
 
-/** docs/semantics.md, P3: the writes that take a lock. */
-const takingTransitions: Values<string> = {
-  ...Object.fromEntries(Object.keys(conditionTransitions).map((name) => [name, false])),
-  'create-held': true,
-  acquire: true,
-  takeover: true,
-};
-
-const operations: Values<LockWrite['operation']> = { CREATE: true, UPDATE: true, DELETE: true };
-const verdicts: Values<Expiry['verdict']> = {
-  free: true,
-  untimed: true,
-  live: true,
-  expired: true,
-  doubt: true,
-};
-const lockKinds: Values<LockKind> = { Lease: true, ConfigMap: true, Endpoints: true };
-
-/** The enum-valued variables, by their names in expressions. */
-type Variables = ReadonlyMap<string, Values<string>>;
-
-function variablesWith(transition: Values<string>): Variables {
-  return new Map<string, Values<string>>([
-    ['transition', transition],
-    ['operation', operations],
-    ['lease.state', verdicts],
-    ['lock.kind', lockKinds],
-  ]);
+export function* comparisonRemarks({ spec: { conditions = [], candidates } }: Policy): Generator<Remark> {
+  for (const [index, { expression }] of conditions.entries())
+    yield* remarksOn(expression, changes, ['spec', 'conditions', index, 'expression']);
+  if (candidates?.holderExpression !== undefined)
+    yield* remarksOn(candidates.holderExpression, acquisitions, ['spec', 'candidates', 'holderExpression']);
 }
 
-const ofConditions = variablesWith(conditionTransitions);
-const ofHolders = variablesWith(takingTransitions);
-
-export function* comparisonRemarks({ spec }: FilePolicy): Generator<Remark> {
-  for (const [index, { expression }] of (spec.conditions ?? []).entries()) {
-    yield* remarksOn(expression, ofConditions, ['spec', 'conditions', index, 'expression']);
-  }
-  const { holderExpression } = spec.candidates ?? {};
-  if (holderExpression !== undefined)
-    yield* remarksOn(holderExpression, ofHolders, ['spec', 'candidates', 'holderExpression']);
-}
-
-function* remarksOn(expression: string, variables: Variables, path: Path): Generator<Remark> {
-  for (const { variable, text } of comparisons(parse(expression).ast)) {
-    const values = variables.get(variable);
-    if (values !== undefined && values[text] !== true) yield remarkOn(variable, text, values, path);
+function* remarksOn(expression: string, transitions: readonly string[], path: Path): Generator<Remark> {
+  for (const [left, { op, args: text }] of comparedPairs(parse(expression).ast)) {
+    const variable = nameOf(left) ?? '';
+    const values = enumVariables.get(variable);
+    if (values === undefined || op !== 'value' || typeof text !== 'string') continue;
+    const possible = variable === 'transition' ? transitions : values;
+    if (possible.includes(text)) continue;
+    yield {
+      rule: 'ImpossibleComparison',
+      path,
+      message: `\`${variable}\` is never \`${text}\`${values.includes(text) ? ' where this expression is asked' : ''}`,
+      suggestion: didYouMean(text, possible) ?? `it is one of ${quotedList(possible)}`,
+    };
   }
 }
 
-function remarkOn(variable: string, text: string, values: Values<string>, path: Path): Remark {
-  const asked = Object.keys(values).filter((each) => values[each] === true);
-  const meant = nearest(text, asked);
-  const where = text in values ? ' where this expression is asked' : '';
-  return {
-    rule: 'ImpossibleComparison',
-    path,
-    message: `\`${variable}\` is never \`${text}\`${where}`,
-    suggestion:
-      meant === null
-        ? `it is one of ${asked.map((each) => `\`${each}\``).join(', ')}`
-        : `did you mean \`${meant}\`?`,
-  };
-}
-
-interface Comparison {
-  readonly variable: string;
-  readonly text: string;
-}
-
-/** Every comparison of a variable with a string literal by `==`, `!=` or `in`. */
-function* comparisons(node: ASTNode): Generator<Comparison> {
+/** The operands of `==` and `!=` in both orders, and the left operand of `in` with each element of its list. */
+function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
   if (node.op === '==' || node.op === '!=') {
-    const [left, right] = node.args;
-    yield* compared(left, [right]);
-    yield* compared(right, [left]);
+    yield node.args;
+    yield [node.args[1], node.args[0]];
   }
-  if (node.op === 'in') {
-    const [left, right] = node.args;
-    if (right.op === 'list') yield* compared(left, right.args);
-  }
-  for (const child of childrenOf(node)) yield* comparisons(child);
-}
-
-function* compared(side: ASTNode, others: readonly ASTNode[]): Generator<Comparison> {
-  const variable = nameOf(side);
-  if (variable === null) return;
-  for (const other of others) {
-    if (other.op === 'value' && typeof other.args === 'string') yield { variable, text: other.args };
-  }
+  if (node.op === 'in' && node.args[1].op === 'list')
+    for (const element of node.args[1].args) yield [node.args[0], element];
+  for (const child of childrenOf(node)) yield* comparedPairs(child);
 }
 
 /** The dotted name of a variable, such as `transition` or `lease.state`; null for other nodes. */
 function nameOf(node: ASTNode): string | null {
   if (node.op === 'id') return node.args;
   if (node.op !== '.') return null;
-  const [of, field] = node.args;
-  const parent = nameOf(of);
+  const [object, field] = node.args;
+  const parent = nameOf(object);
   return parent === null ? null : `${parent}.${field}`;
 }

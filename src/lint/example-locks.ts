@@ -1,8 +1,10 @@
 /** Example locks that two policies cover. Resolving the settings of an example shows how the policies affect each other. */
-import { lockKinds, type LockKind, type LockRef } from '../core/lock.ts';
-import { selects, type Labels, type LabelSelector } from '../policy/selector.ts';
-import { beginAlike, intersectPatterns, nameFor, type Named } from './names.ts';
-import type { FilePolicy } from './read-policy.ts';
+import type { LockRef } from '../core/lock.ts';
+import type { Effective } from '../policy/effective.ts';
+import type { Policy } from '../policy/policy.ts';
+import { resolve } from '../policy/resolve.ts';
+import { nameLabel, selects, type Labels, type LabelSelector, type Requirement } from '../policy/selector.ts';
+import { haveSamePrefix, intersectPatterns, nameFor, type NameKind } from './names.ts';
 
 export interface LintContext {
   readonly ownNamespace: string;
@@ -10,145 +12,90 @@ export interface LintContext {
   readonly namespaces: ReadonlyMap<string, Labels>;
 }
 
-/** A lock, and the labels of its namespace. */
-export interface ExampleLock {
-  readonly lock: LockRef;
-  readonly namespaceLabels: Labels;
-}
+type Example = Effective & { readonly lock: LockRef };
 
 /** LIMIT: two policies may each have 64 patterns for names and for namespaces. Only this many combinations are checked. */
-const witnessesMax = 256;
+const examplesMax = 256;
 
-/** A placeholder for any label value that no selector mentions. */
-const anyOther = 'any-other';
-
-/** The label that the API server gives each namespace. */
-const nameLabel = 'kubernetes.io/metadata.name';
-
-/** Locks that both policies could cover: one for each pair of overlapping patterns. */
-export function sharedLocks(a: FilePolicy, b: FilePolicy, around: LintContext): readonly ExampleLock[] {
-  const kind = mayShareLocks(a, b) ? sharedKind(a, b) : null;
-  if (kind === null) return [];
-  const names = shared(a.spec.match?.names, b.spec.match?.names, 'lock');
-  const witnesses: ExampleLock[] = [];
-  for (const namespace of sharedNamespaces(a, b)) {
-    const namespaceLabels = labelsOf(namespace, a, b, around);
+/** Resolves one lock for each pair of overlapping patterns, and yields those that both policies cover. */
+export function* resolveSharedLocks(a: Policy, b: Policy, context: LintContext): Generator<Example> {
+  const kind = a.scope.kinds.find((each) => b.scope.kinds.includes(each));
+  if (kind === undefined || !mayShareLocks(a, b)) return;
+  const { ownNamespace } = context;
+  const names = sharedNames('lock', a.spec.match?.names, b.spec.match?.names);
+  let count = 0;
+  for (const namespace of sharedNames('namespace', namespacesOf(a), namespacesOf(b))) {
+    const namespaceLabels = labelsOf(namespace, [a, b], context);
     if (namespaceLabels === null) continue;
     for (const name of names) {
-      witnesses.push({ lock: { kind, namespace, name }, namespaceLabels });
-      if (witnesses.length === witnessesMax) return witnesses;
+      const lock = { kind, namespace, name };
+      const effective = resolve({ lock, namespaceLabels, policies: [a, b], ownNamespace });
+      if (effective?.policies.length === 2) yield { ...effective, lock };
+      count += 1;
+      if (count === examplesMax) return;
     }
   }
-  return witnesses;
 }
 
 /** A cheap pre-check: thousands of policies make millions of pairs, and most have nothing in common. */
-export function mayShareLocks(a: FilePolicy, b: FilePolicy): boolean {
-  const [one, other] = [a.spec.match, b.spec.match];
+export function mayShareLocks(a: Policy, b: Policy): boolean {
   return (
-    mayMeet(one?.names, other?.names) &&
-    !contradict(one?.namespaceSelector?.matchLabels, other?.namespaceSelector?.matchLabels) &&
-    mayMeet(namespacesOf(a), namespacesOf(b))
+    mayOverlap(a.spec.match?.names, b.spec.match?.names) &&
+    !disagree(a.spec.match?.namespaceSelector?.matchLabels, b.spec.match?.namespaceSelector?.matchLabels) &&
+    mayOverlap(namespacesOf(a), namespacesOf(b))
   );
 }
 
-function mayMeet(some?: readonly string[], others?: readonly string[]): boolean {
-  if (some === undefined || others === undefined) return true;
-  for (const pattern of some) for (const other of others) if (beginAlike(pattern, other)) return true;
-  return false;
+function mayOverlap(a?: readonly string[], b?: readonly string[]): boolean {
+  return a === undefined || b === undefined || a.some((one) => b.some((other) => haveSamePrefix(one, other)));
 }
 
-function contradict(a: Labels = {}, b: Labels = {}): boolean {
+/** Whether both have a key with different values. */
+export function disagree(a: Labels = {}, b: Labels = {}): boolean {
   for (const key in a) if (Object.hasOwn(b, key) && b[key] !== a[key]) return true;
   return false;
 }
 
-function sharedKind(a: FilePolicy, b: FilePolicy): LockKind | null {
-  const kinds: readonly LockKind[] = a.spec.match?.kinds ?? lockKinds;
-  return kinds.find((kind) => b.spec.match?.kinds?.includes(kind) ?? true) ?? null;
+function sharedNames(kind: NameKind, a = ['*'], b = ['*']): ReadonlySet<string> {
+  const patterns = a.flatMap((one) => b.flatMap((other) => intersectPatterns(one, other) ?? []));
+  return new Set(patterns.flatMap((pattern) => nameFor(pattern, kind) ?? []));
 }
 
-function shared(
-  a: readonly string[] = ['*'],
-  b: readonly string[] = ['*'],
-  named: Named = 'lock',
-): ReadonlySet<string> {
-  const names = new Set<string>();
-  for (const one of a) {
-    for (const other of b) {
-      const both = intersectPatterns(one, other);
-      const name = both === null ? null : nameFor(both, named);
-      if (name !== null) names.add(name);
-    }
-  }
-  return names;
-}
-
-function sharedNamespaces(a: FilePolicy, b: FilePolicy): ReadonlySet<string> {
-  return shared(namespacesOf(a), namespacesOf(b), 'namespace');
-}
-
-/** The namespace patterns of a policy. Names selected by the `kubernetes.io/metadata.name` label take precedence. */
-function namespacesOf({ policy, spec }: FilePolicy): readonly string[] | undefined {
-  if (policy.ref.kind === 'LockPolicy') return [policy.ref.namespace];
-  const { namespaces, namespaceSelector } = spec.match ?? {};
-  if (namespaceSelector === undefined) return namespaces;
-  const named = valuesOf([namespaceSelector], nameLabel);
-  return named.length === 0 ? namespaces : named;
+/** The namespace patterns of a policy. Names that its selector asks for take precedence. */
+function namespacesOf({ ref, spec: { match } }: Policy): string[] | undefined {
+  if (ref.kind === 'LockPolicy') return [ref.namespace];
+  if (match?.namespaceSelector === undefined) return match?.namespaces;
+  const names = listedValues(requirementsOf(match.namespaceSelector).filter(({ key }) => key === nameLabel));
+  return names.length === 0 ? match.namespaces : names;
 }
 
 /** The known labels of a namespace. For an unknown namespace and two ClusterLockPolicies, labels that satisfy both selectors. */
-function labelsOf(namespace: string, a: FilePolicy, b: FilePolicy, around: LintContext): Labels | null {
-  const known = around.namespaces.get(namespace);
-  const isNamed = [a, b].some(({ policy }) => policy.ref.kind === 'LockPolicy');
-  if (known !== undefined || isNamed) return { ...known, [nameLabel]: namespace };
-  const selectors = [a, b]
-    .map(({ spec }) => spec.match?.namespaceSelector)
-    .filter((each) => each !== undefined);
-  return labelsFor(selectors, namespace);
+function labelsOf(namespace: string, policies: readonly Policy[], context: LintContext): Labels | null {
+  const known = context.namespaces.get(namespace);
+  const exists = known !== undefined || policies.some(({ ref }) => ref.kind === 'LockPolicy');
+  const selectors = policies.map(({ spec }) => spec.match?.namespaceSelector ?? {});
+  const name = { [nameLabel]: namespace };
+  return exists ? { ...known, ...name } : labelsFor([{ matchLabels: name }, ...selectors]);
 }
 
-/** Labels that satisfy all selectors; null if that is impossible. If `namespace` is null, it may have any name. */
-export function labelsFor(selectors: readonly LabelSelector[], namespace: string | null): Labels | null {
-  const labels: Record<string, string> = namespace === null ? {} : { [nameLabel]: namespace };
-  for (const key of keysOf(selectors)) {
-    // The requirements of different keys are independent, so each key is solved separately.
-    const about = selectors.map((selector) => onlyAbout(selector, key));
-    const isFixed = key === nameLabel && namespace !== null;
-    const options = isFixed ? [namespace] : [null, anyOther, ...valuesOf(selectors, key)];
-    const option = options.find((value) =>
-      about.every((selector) => selects(selector, value === null ? {} : { [key]: value })),
-    );
-    if (option === undefined) return null;
-    if (option !== null) labels[key] = option;
+/** Labels that satisfy all selectors; null if that is impossible. */
+export function labelsFor(selectors: readonly LabelSelector[]): Labels | null {
+  const labels = {};
+  // The requirements of different keys are independent, so each key is solved separately.
+  for (const [key, matchExpressions] of Map.groupBy(selectors.flatMap(requirementsOf), (each) => each.key)) {
+    const options = ['any-other', ...listedValues(matchExpressions)].map((value) => ({ [key]: value }));
+    const solution = [{}, ...options].find((option) => selects({ matchExpressions }, option));
+    if (solution === undefined) return null;
+    Object.assign(labels, solution);
   }
   return labels;
 }
 
-function keysOf(selectors: readonly LabelSelector[]): ReadonlySet<string> {
-  return new Set(
-    selectors.flatMap(({ matchLabels = {}, matchExpressions = [] }) => [
-      ...Object.keys(matchLabels),
-      ...matchExpressions.map(({ key }) => key),
-    ]),
-  );
+function requirementsOf({ matchLabels = {}, matchExpressions = [] }: LabelSelector): readonly Requirement[] {
+  const equals = ([key, value]: [string, string]): Requirement => ({ key, operator: 'In', values: [value] });
+  return [...Object.entries(matchLabels).map(equals), ...matchExpressions];
 }
 
-function valuesOf(selectors: readonly LabelSelector[], wanted: string): readonly string[] {
-  return selectors.flatMap(({ matchLabels = {}, matchExpressions = [] }) => [
-    ...Object.entries(matchLabels).flatMap(([key, value]) => (key === wanted ? [value] : [])),
-    ...matchExpressions.flatMap(({ key, operator, values = [] }) =>
-      key === wanted && operator === 'In' ? values : [],
-    ),
-  ]);
-}
-
-function onlyAbout(
-  { matchLabels = {}, matchExpressions = [] }: LabelSelector,
-  wanted: string,
-): LabelSelector {
-  return {
-    matchLabels: Object.fromEntries(Object.entries(matchLabels).filter(([key]) => key === wanted)),
-    matchExpressions: matchExpressions.filter(({ key }) => key === wanted),
-  };
+function listedValues(requirements: readonly Requirement[]): string[] {
+  return requirements.flatMap(({ operator, values = [] }) => (operator === 'In' ? values : []));
 }

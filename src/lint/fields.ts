@@ -1,27 +1,33 @@
 /** Fields and values that the API server or lockwarden refuses. */
-import { nearest } from '../input/nearest.ts';
 import { quoted, valueAt, type Manifest } from '../input/manifests.ts';
-import type { Path } from '../input/yaml.ts';
 import { unknownFields } from '../input/unknown-fields.ts';
+import type { Path } from '../input/yaml.ts';
+import { clusterLockPolicy, lockPolicy } from '../policy/api.ts';
+import { objectSchemaOf, type JsonSchema } from '../policy/json-schema.ts';
+import { describePath, type Fault } from '../policy/policy.ts';
 import { labelKey, labelValue } from '../policy/selector.ts';
-import type { JsonSchema } from '../policy/json-schema.ts';
-import type { Fault } from '../policy/policy.ts';
-import type { PolicyRef } from '../policy/policy-ref.ts';
-import type { Remark } from './finding.ts';
-import { findField, pathOf, schemaAt, schemas, textOf } from './schema.ts';
+import { didYouMean, quotedList, type Remark } from './finding.ts';
 
-type Kind = PolicyRef['kind'];
+const schemas = {
+  LockPolicy: objectSchemaOf(lockPolicy),
+  ClusterLockPolicy: objectSchemaOf(clusterLockPolicy),
+};
 
-export function* fieldRemarks(value: Manifest['value'], kind: Kind): Generator<Remark> {
+type Kind = keyof typeof schemas;
+
+/** @param faults what `parsePolicy` has found */
+export function* fieldRemarks({ value }: Manifest, kind: Kind, faults: readonly Fault[]): Generator<Remark> {
+  yield* metadataRemarks(value, kind);
   for (const { path } of unknownFields(value, schemas[kind])) yield unknownField(path, kind);
   yield* duplicates(value, schemas[kind], []);
+  for (const fault of faults) yield faultRemark(fault, value, kind);
 }
 
 /** The API server ignores case when it validates annotation keys. */
 const annotationKey = new RegExp(labelKey, 'i');
 
 /** Remarks about labels, annotations, and fields of a wrong type. */
-export function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<Remark> {
+function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<Remark> {
   for (const [field, content] of Object.entries(valueAt(value, ['metadata']) ?? {}) as [string, unknown][]) {
     const type = schemaAt(schemas[kind], ['metadata', field])?.type;
     if (content === null || type === undefined || type === typeOf(content)) continue;
@@ -63,8 +69,8 @@ const labelSelection = /^((lock|object|label)?selector|(match)?labels|matchexpre
 function unknownField(path: Path, kind: Kind): Remark {
   const name = String(path.at(-1));
   const parent = path.slice(0, -1);
-  const where = parent.length === 0 ? 'a policy' : `\`${textOf(parent)}\``;
-  if (labelSelection.test(name) && /^spec(\.match)?$/.test(textOf(parent))) {
+  const where = parent.length === 0 ? 'a policy' : `\`${describePath(parent)}\``;
+  if (labelSelection.test(name) && /^spec(\.match)?$/.test(describePath(parent))) {
     return {
       rule: 'LabelSelection',
       path,
@@ -84,8 +90,9 @@ function advice(name: string, parent: Path, kind: Kind): string {
   const other: Kind = kind === 'LockPolicy' ? 'ClusterLockPolicy' : 'LockPolicy';
   if (schemaAt(schemas[other], [...parent, name]) !== undefined) return `only a ${other} has it`;
   const known = Object.keys(schemaAt(schemas[kind], parent)?.properties ?? {});
-  const meant = nearest(name, known) ?? findField(schemas[kind], name)?.join('.');
-  return meant === undefined ? `it has ${listed(known)}` : `did you mean \`${meant}\`?`;
+  const elsewhere = findField(schemas[kind], name);
+  const fallback = elsewhere === null ? `it has ${quotedList(known)}` : `did you mean \`${elsewhere}\`?`;
+  return didYouMean(name, known) ?? fallback;
 }
 
 /** Finds duplicates in lists that the API server treats as sets or keyed maps. */
@@ -110,7 +117,7 @@ function* duplicateEntries(list: readonly unknown[], schema: JsonSchema, path: P
       yield {
         rule: 'DuplicateEntry',
         path: [...path, ...at],
-        message: `\`${id}\` stands twice in \`${textOf(path)}\`, and the API server takes each once`,
+        message: `\`${id}\` stands twice in \`${describePath(path)}\`, and the API server takes each once`,
         suggestion: 'remove one of the two',
       };
     }
@@ -118,40 +125,50 @@ function* duplicateEntries(list: readonly unknown[], schema: JsonSchema, path: P
   }
 }
 
-/** Converts a fault from `parsePolicy` to a remark. */
-export function faultRemark({ field, why }: Fault, value: Manifest['value'], kind: Kind): Remark {
+function faultRemark({ field, why }: Fault, value: Manifest['value'], kind: Kind): Remark {
   const path = pathOf(field);
   const found = valueAt(value, path);
   const values = schemaAt(schemas[kind], path)?.enum;
-  const remark = (message: string, suggestion = describedAt(path, kind)): Remark => ({
-    rule: 'InvalidValue',
-    path,
-    message: `\`${field}\`${message}`,
-    suggestion,
-  });
-  if (found === undefined) return remark(' is missing');
-  if (values !== undefined) return remark(` does not take ${quoted(found)}`, oneOf(found, values));
-  if (typeof found === 'string' && why.includes('pattern')) return remark(` does not take ${quoted(found)}`);
-  return remark(`: ${why.charAt(0).toLowerCase()}${why.slice(1)}`);
+  const remark = { rule: 'InvalidValue', path, suggestion: descriptionAt(path, kind) } as const;
+  if (found === undefined) return { ...remark, message: `\`${field}\` is missing` };
+  const message = `\`${field}\` does not take ${quoted(found)}`;
+  if (values !== undefined) return { ...remark, message, suggestion: oneOf(found, values) };
+  if (typeof found === 'string' && why.includes('pattern')) return { ...remark, message };
+  return { ...remark, message: `\`${field}\`: ${why.charAt(0).toLowerCase()}${why.slice(1)}` };
 }
 
 function oneOf(found: unknown, values: readonly string[]): string {
-  const text = typeof found === 'string' ? found : '';
-  const meant = nearest(text, values);
-  if (meant !== null) return `did you mean \`${meant}\`?`;
-  const begun = text === '' ? [] : values.filter((each) => each.startsWith(text));
-  return `it takes ${listed(begun.length > 0 ? begun : values)}`;
+  const completions = typeof found === 'string' ? values.filter((each) => each.startsWith(found)) : [];
+  return didYouMean(found, values) ?? `it takes ${quotedList(completions.length > 0 ? completions : values)}`;
 }
 
-/** The schema's description of a field, or of its nearest parent that has one. */
-function describedAt(path: Path, kind: Kind): string {
-  for (let length = path.length; length > 0; length -= 1) {
-    const { description } = schemaAt(schemas[kind], path.slice(0, length)) ?? {};
-    if (description !== undefined) return `${textOf(path.slice(0, length))}: ${description}`;
+/** The schema's description of a field, or of its nearest parent that has one. `spec` has one. */
+function descriptionAt(path: Path, kind: Kind): string {
+  const description = schemaAt(schemas[kind], path)?.description;
+  if (description === undefined) return descriptionAt(path.slice(0, -1), kind);
+  return `${describePath(path)}: ${description}`;
+}
+
+function schemaAt(schema: JsonSchema, path: Path): JsonSchema | undefined {
+  return path.reduce<JsonSchema | undefined>(
+    (current, step) => (typeof step === 'number' ? current?.items : current?.properties?.[String(step)]),
+    schema,
+  );
+}
+
+/** The dotted path of the first field with this name; null if there is none. */
+function findField({ properties = {}, items }: JsonSchema, name: string): string | null {
+  if (name in properties) return name;
+  for (const [key, property] of Object.entries(properties)) {
+    const found = findField(property, name);
+    if (found !== null) return `${key}.${found}`;
   }
-  return schemas[kind].description ?? '';
+  return items === undefined ? null : findField(items, name);
 }
 
-function listed(names: readonly string[]): string {
-  return names.map((each) => `\`${each}\``).join(', ');
+/** `spec.rules[0]` as `['spec', 'rules', 0]`. */
+function pathOf(text: string): Path {
+  return [...text.matchAll(/([^.[\]]+)|\[(\d+)\]/g)].map(([, key, index]) =>
+    index === undefined ? (key ?? '') : Number(index),
+  );
 }

@@ -1,5 +1,6 @@
 /** Lint rules and findings. */
 import type { Manifest } from '../input/manifests.ts';
+import { nearest } from '../input/nearest.ts';
 import type { Path, Place } from '../input/yaml.ts';
 
 /** With an error, the policy does not do what it says. A warning may be intentional. */
@@ -29,7 +30,7 @@ export const lintRules = {
   NoLeasePossible: 'error',
   /** A tolerance that leaves no lease protected. */
   NeverProtected: 'error',
-  /** `Fail` where lockwarden, or the cluster, could not start without lockwarden. */
+  /** `Fail` in a namespace in which lockwarden, or the cluster, could not start without lockwarden. */
   FailWhereNeeded: 'error',
   /** An expression compares a variable with a value that it never has. */
   ImpossibleComparison: 'error',
@@ -71,15 +72,10 @@ export interface Remark {
   readonly suggestion: string;
 }
 
-/** A remark with its place in a file. Lines and columns are counted from 1. */
-export interface Finding {
+/** A remark with its place in a file. */
+export interface Finding extends Omit<Remark, 'path'>, Place {
   readonly file: string;
-  readonly line: number;
-  readonly column: number;
   readonly severity: Severity;
-  readonly rule: LintRule;
-  readonly message: string;
-  readonly suggestion: string;
 }
 
 /** LIMIT: many errors of one kind in a policy usually have one cause, and the first few show it. */
@@ -95,10 +91,17 @@ export function findingsOf({ file, placeOf }: Manifest, remarks: Iterable<Remark
   return findings;
 }
 
-export function findingAt(
-  file: string,
-  { line, column }: Place,
-  { rule, message, suggestion }: Omit<Remark, 'path'>,
-): Finding {
+export function findingAt(file: string, { line, column }: Place, remark: Omit<Remark, 'path'>): Finding {
+  const { rule, message, suggestion } = remark;
   return { file, line, column, severity: lintRules[rule], rule, message, suggestion };
+}
+
+/** A suggestion for a misspelled name; null if no known name is similar. */
+export function didYouMean(name: unknown, known: readonly string[]): string | null {
+  const meant = typeof name === 'string' ? nearest(name, known) : null;
+  return meant === null ? null : `did you mean \`${meant}\`?`;
+}
+
+export function quotedList(names: readonly string[]): string {
+  return names.map((name) => `\`${name}\``).join(', ');
 }

@@ -2,49 +2,43 @@
 import { matchesPattern } from '../policy/pattern.ts';
 
 /** The kind of name. Locks follow the rules for most objects; namespaces have stricter rules. */
-export type Named = 'lock' | 'namespace';
+export type NameKind = 'lock' | 'namespace';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ (DNS subdomain, DNS label) */
-const forms: Readonly<Record<Named, { readonly form: RegExp; readonly lengthMax: number }>> = {
-  lock: {
-    form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/,
-    lengthMax: 253,
-  },
+const forms: Readonly<Record<NameKind, { readonly form: RegExp; readonly lengthMax: number }>> = {
+  lock: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/, lengthMax: 253 },
   namespace: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/, lengthMax: 63 },
 };
 
 /** Whether Kubernetes allows the name. */
-export function isName(name: string, named: Named): boolean {
-  const { form, lengthMax } = forms[named];
+export function isName(name: string, kind: NameKind): boolean {
+  const { form, lengthMax } = forms[kind];
   return name.length <= lengthMax && form.test(name);
 }
 
 /** A name that the pattern matches and Kubernetes allows, or null when there is none. */
-export function nameFor(pattern: string, named: Named): string | null {
+export function nameFor(pattern: string, kind: NameKind): string | null {
   const shortest = pattern.replaceAll(/\*+/g, (_, at: number) => {
     const before = pattern[at - 1] ?? '';
     const after = /[^*]/.exec(pattern.slice(at))?.[0] ?? '';
-    return canMeet(before, after) ? '' : 'x';
+    return mayBeAdjacent(before, after) ? '' : 'x';
   });
-  return isName(shortest, named) ? shortest : null;
+  return isName(shortest, kind) ? shortest : null;
 }
 
-/** Whether two characters may be adjacent in a name. An empty string means the start or end of the name. */
-function canMeet(before: string, after: string): boolean {
+/** An empty string means the start or end of the name. */
+function mayBeAdjacent(before: string, after: string): boolean {
   return before === '' || after === '' ? /[a-z0-9]/.test(before + after) : !/[-.]\.|\.-/.test(before + after);
 }
 
 /** Whether two patterns are equal up to the first star or the end of either. Called for millions of pairs. */
-export function beginAlike(a: string, b: string): boolean {
+export function haveSamePrefix(a: string, b: string): boolean {
   for (let at = 0; at < a.length && at < b.length; at += 1) {
-    const [one, other] = [a.charCodeAt(at), b.charCodeAt(at)];
-    if (one === star || other === star) return true;
-    if (one !== other) return false;
+    if (a[at] === '*' || b[at] === '*') return true;
+    if (a[at] !== b[at]) return false;
   }
   return true;
 }
-
-const star = '*'.charCodeAt(0);
 
 /** A pattern whose names match both `a` and `b`; null if there are no such names. It may cover only part of the intersection. */
 export function intersectPatterns(a: string, b: string): string | null {

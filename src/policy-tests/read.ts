@@ -146,8 +146,8 @@ class SuiteReader {
     this.#faults.push(...faults);
     if (policy === null) return [];
     const named =
-      policy.policy.ref.kind === 'LockPolicy' && (valueAt(value, ['metadata', 'namespace']) ?? '') !== '';
-    return [{ ref: policy.policy.ref, named, spec: policy.spec }];
+      policy.ref.kind === 'LockPolicy' && (valueAt(value, ['metadata', 'namespace']) ?? '') !== '';
+    return [{ ref: policy.ref, named, spec: policy.spec }];
   }
 
   #namespaces(): ReadonlyMap<string, Labels> {

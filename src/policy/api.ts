@@ -6,8 +6,8 @@
  * is set together with its parent object. Defaults and `x-kubernetes-` keys are copied into the CRDs, and only the API server
  * applies them: code that reads a policy must not rely on them.
  */
-import { lockKinds } from '../core/lock.ts';
 import { z } from 'zod';
+import { lockKinds } from '../core/lock.ts';
 import { enforcements, reasons, type Reason } from '../core/reasons.ts';
 import { durationForm } from './duration.ts';
 
@@ -19,7 +19,7 @@ const nameMaxLength = 253;
 /** LIMIT: lists should stay readable. For more entries, use a pattern or another policy. */
 const listMaxItems = 64;
 /** LIMIT: keeps expressions simple, and bounds their run time. */
-export const expressionMaxLength = 1024;
+const expressionMaxLength = 1024;
 
 /** Actions for a lock whose holder has died, mildest first. */
 export const deadHolderActions = ['Wait', 'Record', 'Release', 'ReleaseSilent'] as const;
@@ -51,23 +51,33 @@ const expression = (description: string): z.ZodString =>
   z.string().min(1).max(expressionMaxLength).describe(description);
 
 /** A CEL validation rule for the API server. lockwarden also refuses such values itself, or makes them harmless. */
-const validation = (
-  rule: string,
-  message: string,
-): {
-  readonly 'x-kubernetes-validations': readonly { readonly rule: string; readonly message: string }[];
-} => ({
-  'x-kubernetes-validations': [{ rule, message }],
-});
+function validation(rule: string, message: string): z.GlobalMeta {
+  return { 'x-kubernetes-validations': [{ rule, message }] };
+}
 
-const takesValues = ({
-  operator,
-  values = [],
-}: {
-  operator: string;
-  values?: string[] | undefined;
-}): boolean => (operator === 'In' || operator === 'NotIn') === values.length > 0;
-const takesValuesMessage = 'values go with In and NotIn, and only with those';
+/** Marks a list whose entries are unique by `key`. */
+function keyedBy(key: string): z.GlobalMeta {
+  return { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': [key] };
+}
+
+const valuesRule = "(self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)";
+const valuesMessage = 'values go with In and NotIn, and only with those';
+
+const requirement = z
+  .object({
+    key: z.string().min(1).max(317).describe('The label’s key.'),
+    operator: z.enum(['In', 'NotIn', 'Exists', 'DoesNotExist']).describe('How the label is compared.'),
+    values: z
+      .array(z.string().max(63))
+      .max(listMaxItems)
+      .optional()
+      .describe('For In and NotIn, the values.'),
+  })
+  .refine(
+    ({ operator, values = [] }) => ['In', 'NotIn'].includes(operator) === values.length > 0,
+    valuesMessage,
+  )
+  .meta(validation(valuesRule, valuesMessage));
 
 const labelSelector = z
   .object({
@@ -76,27 +86,7 @@ const labelSelector = z
       .optional()
       .describe('Labels that must all be there with these values.'),
     matchExpressions: z
-      .array(
-        z
-          .object({
-            key: z.string().min(1).max(317).describe('The label’s key.'),
-            operator: z
-              .enum(['In', 'NotIn', 'Exists', 'DoesNotExist'])
-              .describe('How the label is compared.'),
-            values: z
-              .array(z.string().max(63))
-              .max(listMaxItems)
-              .optional()
-              .describe('For In and NotIn, the values.'),
-          })
-          .refine(takesValues, takesValuesMessage)
-          .meta(
-            validation(
-              "(self.operator in ['In', 'NotIn']) == (has(self.values) && size(self.values) > 0)",
-              takesValuesMessage,
-            ),
-          ),
-      )
+      .array(requirement)
       .max(listMaxItems)
       .optional()
       .describe('Requirements that must all be met.'),
@@ -130,17 +120,12 @@ const clusterMatch = z
   })
   .describe('Which locks of the cluster. All, if absent.');
 
-const ruleEnforcements = z
-  .array(
-    z.object({
-      reason: z.enum(reasonNames).describe('The rule, by the reason that its denials carry.'),
-      enforcement: enforcement.describe('What a violation of this rule causes.'),
-    }),
-  )
-  .min(1)
-  .max(listMaxItems)
-  .optional()
-  .meta({ 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': ['reason'] });
+const rule = z.object({
+  reason: z.enum(reasonNames).describe('The rule, by the reason that its denials carry.'),
+  enforcement: enforcement.describe('What a violation of this rule causes.'),
+});
+
+const ruleEnforcements = z.array(rule).min(1).max(listMaxItems).optional().meta(keyedBy('reason'));
 
 const leaseDuration = z
   .object({
@@ -248,7 +233,7 @@ const settings = {
     .array(condition)
     .max(16)
     .optional()
-    .meta({ 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': ['name'] })
+    .meta(keyedBy('name'))
     .describe(
       'What must also be true of a write that changes a promise (ConditionNotMet). Those of all policies of a lock add up.',
     ),
@@ -310,27 +295,22 @@ const clusterSpec = z
   })
   .describe('How which locks of the cluster are guarded.');
 
+const count = (description: string): z.ZodOptional<z.ZodInt> =>
+  z.int().min(0).optional().describe(description);
+
 const status = z
   .object({
-    observedGeneration: z.int().min(0).optional().describe('The generation that the rest is about.'),
-    locksMatched: z
-      .int()
-      .min(0)
-      .optional()
-      .describe('How many locks there are that the policy has a say in.'),
-    rejections: z
-      .int()
-      .min(0)
-      .optional()
-      .describe(
-        'How many writes have been refused under it, counted from when the counting replica started.',
-      ),
+    observedGeneration: count('The generation that the rest is about.'),
+    locksMatched: count('How many locks there are that the policy has a say in.'),
+    rejections: count(
+      'How many writes have been refused under it, counted from when the counting replica started.',
+    ),
     conditions: z
       .array(
         z.object({
           type: z.string().max(316).describe('Ready, Conflicted, Invalid, StandIn or EarlyRelease.'),
           status: z.enum(['True', 'False', 'Unknown']).describe('Whether it holds.'),
-          observedGeneration: z.int().min(0).optional().describe('The generation it was seen at.'),
+          observedGeneration: count('The generation it was seen at.'),
           lastTransitionTime: z.string().meta({ format: 'date-time' }).describe('Since when.'),
           reason: z.string().min(1).max(1024).describe('Why, in one word.'),
           message: z.string().max(32_768).describe('Why, in a sentence.'),
@@ -338,7 +318,7 @@ const status = z
       )
       .max(16)
       .optional()
-      .meta({ 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': ['type'] })
+      .meta(keyedBy('type'))
       .describe('What there is to say about the policy.'),
   })
   .describe('What lockwarden makes of the policy.');
@@ -354,13 +334,7 @@ export interface ApiKind {
   readonly status: z.ZodType;
 }
 
-export interface PolicyKind<Spec extends z.ZodType> extends ApiKind {
-  readonly kind: 'LockPolicy' | 'ClusterLockPolicy';
-  readonly spec: Spec;
-  readonly status: typeof status;
-}
-
-export const lockPolicy: PolicyKind<typeof localSpec> = {
+export const lockPolicy = {
   kind: 'LockPolicy',
   plural: 'lockpolicies',
   shortName: 'lockpol',
@@ -368,9 +342,9 @@ export const lockPolicy: PolicyKind<typeof localSpec> = {
   description: 'LockPolicy says how the election locks of its namespace are guarded.',
   spec: localSpec,
   status,
-};
+} as const satisfies ApiKind;
 
-export const clusterLockPolicy: PolicyKind<typeof clusterSpec> = {
+export const clusterLockPolicy = {
   kind: 'ClusterLockPolicy',
   plural: 'clusterlockpolicies',
   shortName: 'clockpol',
@@ -379,7 +353,7 @@ export const clusterLockPolicy: PolicyKind<typeof clusterSpec> = {
     'ClusterLockPolicy says how election locks of the whole cluster are guarded, and what the policies of namespaces cannot go below.',
   spec: clusterSpec,
   status,
-};
+} as const satisfies ApiKind;
 
 export type LockPolicySpec = z.infer<typeof localSpec>;
 export type ClusterLockPolicySpec = z.infer<typeof clusterSpec>;

@@ -3,8 +3,9 @@
  * They depend only on names, never on content that a writer can put into an object.
  */
 import type { LockRef } from '../core/lock.ts';
-import { severity, type Enforcement, type Reason } from '../core/reasons.ts';
+import { severity, type Enforcement } from '../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../core/settings.ts';
+import { matchesPattern } from './pattern.ts';
 import type { Labels } from './selector.ts';
 
 /**
@@ -55,54 +56,36 @@ export const notLocks: readonly { readonly namespace: string; readonly name: str
  * Istio's control planes take live locks from each other by revision.
  * SOURCE: https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go
  */
-export const takesByPriority = { namespace: 'istio-system', namePrefix: 'istio-' };
+export const takesByPriority = { namespace: 'istio-system', pattern: 'istio-*' };
 
 const warnOnly: Settings = {
   ...builtInDefaults,
   policy: 'built-in defaults for Istio',
-  enforcement: { ...builtInDefaults.enforcement, ...warnInsteadOfDeny(builtInDefaults.enforcement) },
+  enforcement: {
+    ...builtInDefaults.enforcement,
+    PrematureTakeover: 'Warn',
+    ForeignRelease: 'Warn',
+    PrematureRecreation: 'Warn',
+  },
 };
 
-/**
- * What a policy must name to cover `lock`: nothing special (null), the exact namespace, or the lock (by a pattern with more than `*`).
- * `never`: no policy covers lockwarden's own locks.
- */
-export function requiredNaming(lock: LockRef, ownNamespace: string): 'never' | 'namespace' | 'name' | null {
-  if (lock.namespace === ownNamespace) return 'never';
-  if (unguardedNamespaces.includes(lock.namespace)) return 'namespace';
-  const { namespace, namePrefix } = takesByPriority;
-  const isStealer = lock.namespace === namespace && lock.name.startsWith(namePrefix);
-  return isStealer || isNoLock(lock) ? 'name' : null;
+/** The settings of a lock without a policy; null: it is not judged. */
+export function builtInSettings({ namespace, name }: LockRef, ownNamespace: string): Settings | null {
+  if (isSystemNamespace(namespace, ownNamespace)) return null;
+  if (notLocks.some((each) => each.namespace === namespace && each.name === name)) return null;
+  const isIstio = namespace === takesByPriority.namespace && matchesPattern(takesByPriority.pattern, name);
+  return isIstio ? warnOnly : builtInDefaults;
+}
+
+/** Whether a namespace is unguarded by default and never waits for lockwarden. */
+export function isSystemNamespace(namespace: string, ownNamespace: string): boolean {
+  return namespace === ownNamespace || unguardedNamespaces.includes(namespace);
 }
 
 /** Why a lock without effective settings is not judged, as a clause for messages. */
-export function whyUnguarded(lock: LockRef, ownNamespace: string): string {
-  switch (requiredNaming(lock, ownNamespace)) {
-    case 'never':
-      return 'it is lockwarden’s own';
-    case 'namespace':
-      return `locks in ${lock.namespace} are judged only where a ClusterLockPolicy gives that name`;
-    case 'name':
-    case null:
-      return 'it is known to elect nobody';
-  }
-}
-
-function isNoLock({ namespace, name }: LockRef): boolean {
-  return notLocks.some((each) => each.namespace === namespace && each.name === name);
-}
-
-/** The settings for `lock` when there is no policy; null means that it is not judged at all. */
-export function builtInSettings(lock: LockRef, ownNamespace: string): Settings | null {
-  if (lock.namespace === ownNamespace || unguardedNamespaces.includes(lock.namespace)) return null;
-  if (isNoLock(lock)) return null;
-  const { namespace, namePrefix } = takesByPriority;
-  return lock.namespace === namespace && lock.name.startsWith(namePrefix) ? warnOnly : builtInDefaults;
-}
-
-function warnInsteadOfDeny(enforcement: Settings['enforcement']): Partial<Record<Reason, Enforcement>> {
-  const takeover: readonly Reason[] = ['PrematureTakeover', 'ForeignRelease', 'PrematureRecreation'];
-  return Object.fromEntries(
-    takeover.map((reason) => [reason, enforcement[reason] === 'Deny' ? 'Warn' : enforcement[reason]]),
-  );
+export function whyUnguarded({ namespace }: LockRef, ownNamespace: string): string {
+  if (namespace === ownNamespace) return 'it is lockwarden’s own';
+  return unguardedNamespaces.includes(namespace)
+    ? `locks in ${namespace} are judged only where a ClusterLockPolicy gives that name`
+    : 'it is known to elect nobody';
 }

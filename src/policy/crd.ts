@@ -1,72 +1,34 @@
 /** The CustomResourceDefinitions of the policy API, generated from api.ts. */
 import { apiGroup, apiVersion, type ApiKind } from './api.ts';
-import { structuralSchemaOf, type JsonSchema } from './json-schema.ts';
+import { structuralSchemaOf } from './json-schema.ts';
 
 export interface CustomResourceDefinition {
-  readonly apiVersion: 'apiextensions.k8s.io/v1';
-  readonly kind: 'CustomResourceDefinition';
-  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
-  readonly spec: {
-    readonly group: string;
-    readonly scope: 'Namespaced' | 'Cluster';
-    readonly names: {
-      readonly kind: string;
-      readonly listKind: string;
-      readonly plural: string;
-      readonly singular: string;
-      readonly shortNames: readonly string[];
-      readonly categories: readonly string[];
-    };
-    readonly versions: readonly {
-      readonly name: string;
-      readonly served: boolean;
-      readonly storage: boolean;
-      readonly schema: { readonly openAPIV3Schema: JsonSchema };
-      readonly subresources: { readonly status: object };
-      readonly additionalPrinterColumns: readonly PrinterColumn[];
-    }[];
-  };
+  readonly apiVersion: string;
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly labels: object };
+  readonly spec: object;
 }
 
 /** A column of `kubectl get`. */
-export interface PrinterColumn {
-  readonly name: string;
-  readonly type: 'string' | 'integer' | 'date';
-  readonly description: string;
-  readonly jsonPath: string;
+export function column(name: string, jsonPath: string, description: string, type = 'string'): object {
+  return { name, type, description, jsonPath };
 }
 
-const policyColumns: readonly PrinterColumn[] = [
-  {
-    name: 'Enforcement',
-    type: 'string',
-    description: 'What violations cause. Empty where less specific policies decide.',
-    jsonPath: '.spec.enforcement',
-  },
-  {
-    name: 'Locks',
-    type: 'integer',
-    description: 'How many locks there are that the policy has a say in.',
-    jsonPath: '.status.locksMatched',
-  },
-  {
-    name: 'Rejections',
-    type: 'integer',
-    description: 'How many writes have been refused under it.',
-    jsonPath: '.status.rejections',
-  },
-  {
-    name: 'Ready',
-    type: 'string',
-    description: 'Whether the policy is in force.',
-    jsonPath: '.status.conditions[?(@.type=="Ready")].status',
-  },
-  {
-    name: 'Age',
-    type: 'date',
-    description: 'How long the policy has existed.',
-    jsonPath: '.metadata.creationTimestamp',
-  },
+const policyColumns: readonly object[] = [
+  column(
+    'Enforcement',
+    '.spec.enforcement',
+    'What violations cause. Empty where less specific policies decide.',
+  ),
+  column(
+    'Locks',
+    '.status.locksMatched',
+    'How many locks there are that the policy has a say in.',
+    'integer',
+  ),
+  column('Rejections', '.status.rejections', 'How many writes have been refused under it.', 'integer'),
+  column('Ready', '.status.conditions[?(@.type=="Ready")].status', 'Whether the policy is in force.'),
+  column('Age', '.metadata.creationTimestamp', 'How long the policy has existed.', 'date'),
 ];
 
 /** The CRD of a kind, by default with the columns for policies. `kubectl get lockwarden` lists all kinds. */

@@ -1,17 +1,15 @@
-/** The result of policy resolution: the settings of a lock, and their sources. */
-import type { Reason } from '../core/reasons.ts';
+/** Merges the policies that cover a lock into its effective settings, and records the source of each value. */
+import { compatible, milder, severity, strict, type Enforcement, type Reason } from '../core/reasons.ts';
 import type { Settings } from '../core/settings.ts';
-import type { DeadHolder, Layer } from './policy.ts';
-import type { PolicyRef } from './policy-ref.ts';
+import { deadHolderActions } from './api.ts';
+import { enforcementLabel } from './built-in.ts';
+import { durationMs } from './duration.ts';
+import { waiting, type DeadHolder, type Layer, type Policy, type Values } from './policy.ts';
+import { describePolicy, type PolicyRef } from './policy-ref.ts';
 
-/** The name of a policy field. A single rule is written `rules[REASON]`. */
-export type Field =
-  | Exclude<keyof Layer, 'rules' | 'toleranceMs' | 'leaseDurationMs'>
-  | 'tolerance'
-  | 'leaseDuration'
-  | `rules[${Reason}]`;
+export type Field = keyof Values | 'conditions';
 
-/** Two policies that are equally specific and disagree. */
+/** Policies that are equally specific and disagree. */
 export interface Conflict {
   readonly field: Field;
   readonly between: readonly PolicyRef[];
@@ -28,4 +26,144 @@ export interface Effective {
   /** The policy or floor that each value comes from. Absent fields come from the built-in defaults. */
   readonly sources: ReadonlyMap<Field, string>;
   readonly conflicts: readonly Conflict[];
+}
+
+const rules = (Object.keys(compatible) as Reason[]).map((reason) => [reason, `rules[${reason}]`] as const);
+
+const strictness = (enforcement: Enforcement): number => severity[enforcement];
+
+/** Apply the groups of equally specific policies from the least to the most specific, then call `build` once. */
+export class SettingsBuilder {
+  readonly #base: Settings;
+  readonly #values: Layer = {};
+  readonly #policies: Policy[] = [];
+  readonly #sources = new Map<Field, string>();
+  readonly #conflicts: Conflict[] = [];
+  /** The exemptions from ClusterLockPolicies alone. They are restored if a floor forbids those of a LockPolicy. */
+  #clusterExempt: Layer['exempt'];
+
+  /** @param ceiling the strictest enforcement, unless a policy sets another */
+  constructor(base: Settings, ceiling: Enforcement) {
+    this.#base = base;
+    if (ceiling !== 'Deny') this.#set('enforcement', ceiling, `the label ${enforcementLabel}`);
+    // The built-in settings relax some rules for Istio.
+    for (const [reason, field] of rules)
+      if (base.enforcement[reason] !== compatible[reason])
+        this.#values[field] = milder(base.enforcement[reason], ceiling);
+  }
+
+  applyGroup(group: readonly Policy[]): void {
+    this.#policies.push(...group);
+    // Enforcement and profile override the single rules of less specific policies too.
+    if (group.some(({ layer }) => (layer.enforcement ?? layer.profile) !== undefined))
+      for (const [, field] of rules) {
+        this.#values[field] = undefined;
+        this.#sources.delete(field);
+      }
+    this.#pick(group, 'profile', (profile) => Number(profile === 'Strict'));
+    this.#pick(group, 'enforcement', strictness);
+    for (const [, field] of rules) this.#pick(group, field, strictness);
+    this.#pick(group, 'tolerance', (ms) => -ms);
+    this.#pick(group, 'leaseDuration');
+    this.#pick(group, 'candidates');
+    this.#pick(group, 'deletion', (deletion) => Number(deletion === 'Deny'));
+    this.#pick(group, 'exempt');
+    this.#pick(group, 'message');
+    this.#pick(group, 'inspectRenewals', Number);
+    // Here the milder value wins: a conflict must neither block a cluster nor release a lock.
+    this.#pick(group, 'failurePolicy', (policy) => Number(policy === 'Ignore'));
+    this.#pick(group, 'deadHolder', ({ action }) => -deadHolderActions.indexOf(action));
+    if (group[0]?.ref.kind === 'ClusterLockPolicy') this.#clusterExempt = this.#values.exempt;
+  }
+
+  build(): Effective {
+    for (const policy of this.#policies) this.#applyFloor(policy);
+    const withConditions = this.#policies.filter(({ conditions }) => conditions.length > 0);
+    if (withConditions.length > 0)
+      this.#sources.set('conditions', withConditions.map(({ ref }) => describePolicy(ref)).join(', '));
+    return {
+      settings: this.#settings(),
+      renewals: this.#values.inspectRenewals === true ? 'inspect' : 'skip',
+      failurePolicy: this.#values.failurePolicy ?? 'Ignore',
+      deadHolder: this.#values.deadHolder ?? waiting,
+      policies: this.#policies.map(({ ref }) => ref),
+      sources: this.#sources,
+      conflicts: this.#conflicts,
+    };
+  }
+
+  /** Sets a field to the group's value, if it has one. In a conflict the highest priority wins, then the first policy. */
+  #pick<F extends keyof Values>(
+    group: readonly Policy[],
+    field: F,
+    priority: (value: Values[F]) => number = () => 0,
+  ): void {
+    const setters = group.filter(({ layer }) => layer[field] !== undefined);
+    if (setters.length === 0) return;
+    const valueOf = ({ layer }: Policy): Values[F] => layer[field] as Values[F];
+    const winner = setters.reduce((a, b) => (priority(valueOf(b)) > priority(valueOf(a)) ? b : a));
+    this.#set(field, winner.layer[field], describePolicy(winner.ref));
+    if (setters.some((policy) => !isSame(valueOf(policy), valueOf(winner))))
+      this.#conflicts.push({ field, between: setters.map(({ ref }) => ref), winner: winner.ref });
+  }
+
+  #applyFloor({ ref, spec: { floor } }: Policy): void {
+    if (floor === undefined) return;
+    const source = `floor of ${describePolicy(ref)}`;
+    const enforcement = this.#enforcement();
+    const limitsAllRules = this.#isLimited('enforcement') || this.#isLimited('profile');
+    for (const [reason, field] of rules) {
+      const least =
+        floor.rules?.findLast((rule) => rule.reason === reason)?.enforcement ??
+        milder(compatible[reason], floor.enforcement ?? 'Audit');
+      const isLimited = this.#sources.has(field) ? this.#isLimited(field) : limitsAllRules;
+      if (isLimited && severity[least] > severity[enforcement[reason]]) this.#set(field, least, source);
+    }
+
+    const toleranceMax = durationMs(floor.toleranceMax ?? '') ?? Infinity;
+    if (this.#isLimited('tolerance') && (this.#values.tolerance ?? 0) > toleranceMax)
+      this.#set('tolerance', toleranceMax, source);
+
+    if (floor.exemptions !== 'Allowed' && this.#values.exempt !== this.#clusterExempt)
+      this.#set('exempt', this.#clusterExempt, source);
+  }
+
+  /** Floors limit the values of LockPolicies, also those that a lower floor has raised. Values of ClusterLockPolicies stay. */
+  #isLimited(field: Field): boolean {
+    return /^(lockpolicy\/|floor of )/.test(this.#sources.get(field) ?? '');
+  }
+
+  #set<F extends keyof Values>(field: F, value: Layer[F], source: string): void {
+    this.#values[field] = value;
+    this.#sources.set(field, source);
+  }
+
+  #enforcement(): Settings['enforcement'] {
+    const { profile, enforcement: ceiling = 'Deny' } = this.#values;
+    const result = { ...(profile === 'Strict' ? strict : compatible) };
+    for (const [reason, field] of rules)
+      result[reason] = this.#values[field] ?? milder(result[reason], ceiling);
+    return result;
+  }
+
+  #settings(): Settings {
+    const { tolerance, deletion, exempt, leaseDuration, candidates, message } = this.#values;
+    const mostSpecific = this.#policies.at(-1);
+    return {
+      policy: mostSpecific === undefined ? this.#base.policy : describePolicy(mostSpecific.ref),
+      toleranceMs: tolerance ?? this.#base.toleranceMs,
+      enforcement: this.#enforcement(),
+      deletion: deletion ?? this.#base.deletion,
+      exempt: exempt ?? this.#base.exempt,
+      leaseDurationMs: leaseDuration ?? this.#base.leaseDurationMs,
+      candidates: candidates ?? this.#base.candidates,
+      conditions: this.#policies.flatMap(({ conditions }) => conditions),
+      note: message ?? this.#base.note,
+    };
+  }
+}
+
+/** Compiled conditions are compared by name and message, because each compilation creates new functions. */
+function isSame(a: unknown, b: unknown): boolean {
+  return a === b || JSON.stringify(a) === JSON.stringify(b);
 }

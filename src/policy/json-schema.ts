@@ -92,8 +92,8 @@ export function structuralSchemaOf({ description, spec, status }: ApiKind): Json
 /** The schema for editors. It forbids unknown fields and omits the `x-kubernetes-` keywords. */
 export function editorSchemaOf(policyKind: ApiKind): JsonSchema {
   const closed = rewrite(objectSchemaOf(policyKind), (schema) => {
-    const ours = Object.keys(schema).filter((keyword) => keyword.startsWith('x-kubernetes-'));
-    const rest = without(schema, ours);
+    const extensions = Object.keys(schema).filter((keyword) => keyword.startsWith('x-kubernetes-'));
+    const rest = without(schema, extensions);
     return schema.properties === undefined ? rest : { ...rest, additionalProperties: false };
   });
   return { $schema: 'http://json-schema.org/draft-07/schema#', title: policyKind.kind, ...closed };

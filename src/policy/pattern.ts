@@ -13,12 +13,12 @@ export function patternOf(pattern: string): (name: string) => boolean {
   return (name) => {
     if (name.length < first.length + last.length || !name.startsWith(first) || !name.endsWith(last))
       return false;
-    return holdsInOrder(pieces, name.slice(first.length, name.length - last.length));
+    return containsInOrder(pieces, name.slice(first.length, name.length - last.length));
   };
 }
 
 /** INVARIANT: matching each piece at its first occurrence leaves the most text for the later pieces, so no other choice is better. */
-function holdsInOrder(pieces: readonly string[], text: string): boolean {
+function containsInOrder(pieces: readonly string[], text: string): boolean {
   let from = 0;
   for (const piece of pieces) {
     const at = text.indexOf(piece, from);

@@ -12,16 +12,21 @@ export const labelValue = /^([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?$/;
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** Whether `labels` meet every requirement. An empty selector selects everything. */
-export function selects(selector: LabelSelector, labels: Labels): boolean {
-  const equal = Object.entries(selector.matchLabels ?? {}).every(([key, value]) => labels[key] === value);
-  return equal && (selector.matchExpressions ?? []).every((each) => meets(each, labels));
+/**
+ * The immutable label that the API server gives each namespace.
+ * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/#kubernetes-io-metadata-name
+ */
+export const nameLabel = 'kubernetes.io/metadata.name';
+
+export type Requirement = NonNullable<LabelSelector['matchExpressions']>[number];
+
+/** An empty selector selects everything. */
+export function selects({ matchLabels = {}, matchExpressions = [] }: LabelSelector, labels: Labels): boolean {
+  const hasLabels = Object.entries(matchLabels).every(([key, value]) => labels[key] === value);
+  return hasLabels && matchExpressions.every((requirement) => meets(requirement, labels));
 }
 
-function meets(
-  { key, operator, values = [] }: NonNullable<LabelSelector['matchExpressions']>[number],
-  labels: Labels,
-): boolean {
+function meets({ key, operator, values = [] }: Requirement, labels: Labels): boolean {
   const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
   switch (operator) {
     case 'In':

@@ -1,5 +1,5 @@
 /** Computes the status of a policy. Pure. */
-import { apiGroup, type PolicyStatus } from './api.ts';
+import { apiVersion, type PolicyStatus } from './api.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { Conflict } from './effective.ts';
 import type { StoredPolicy } from './store.ts';
@@ -18,120 +18,85 @@ export interface StatusFacts {
   readonly ifHoldersDied: Readonly<Partial<Record<string, number>>>;
 }
 
-type Conditions = NonNullable<PolicyStatus['conditions']>;
-type Condition = Omit<Conditions[number], 'lastTransitionTime' | 'observedGeneration'>;
+type Condition = readonly [status: 'True' | 'False' | 'Unknown', reason: string, message: string];
 
-/** LIMIT: the first few conflicts show where to look, and a status should stay short. */
-const conflictsShownMax = 5;
+/** LIMIT: the first few conflicts or reasons show where to look, and a status should stay short. */
+const shownMax = 5;
 
 /**
- * The status of a policy.
- *
  * @param before the current status; a condition keeps its transition time as long as its status stays the same
  * @param now RFC 3339, in whole seconds
  */
 export function statusOf(facts: StatusFacts, before: PolicyStatus, now: string): PolicyStatus {
-  const observedGeneration = facts.policy.generation;
-  const told = [ready(facts), invalid(facts), conflicted(facts), standIn(facts), ...earlyRelease(facts)];
-  const conditions = told.map((condition) => {
-    const known = before.conditions?.find(({ type }) => type === condition.type);
-    const lastTransitionTime = known?.status === condition.status ? known.lastTransitionTime : now;
-    return { ...condition, observedGeneration, lastTransitionTime };
+  const { policy, locksMatched, rejections } = facts;
+  const observedGeneration = policy.generation;
+  const byType = {
+    Ready: ready(policy),
+    Invalid: invalid(policy),
+    Conflicted: conflicted(facts),
+    StandIn: standIn(facts),
+    ...(policy.inForce?.spec.deadHolder !== undefined && { EarlyRelease: earlyRelease(facts) }),
+  };
+  const conditions = Object.entries(byType).map(([type, [status, reason, message]]) => {
+    const known = before.conditions?.find((condition) => condition.type === type);
+    const lastTransitionTime = known?.status === status ? known.lastTransitionTime : now;
+    return { type, status, reason, message, observedGeneration, lastTransitionTime };
   });
-  const { locksMatched, rejections } = facts;
   return { observedGeneration, locksMatched, rejections, conditions };
 }
 
-function ready({ policy }: StatusFacts): Condition {
-  const { inForce, faults } = policy;
-  if (faults.length === 0)
-    return { type: 'Ready', status: 'True', reason: 'InForce', message: 'the policy is in force' };
-  return inForce === null
-    ? {
-        type: 'Ready',
-        status: 'False',
-        reason: 'Invalid',
-        message: 'the policy has no say until it is corrected',
-      }
-    : {
-        type: 'Ready',
-        status: 'False',
-        reason: 'LastGoodInForce',
-        message: `generation ${String(inForce.generation)} stays in force until the policy is corrected`,
-      };
+function ready({ inForce, faults }: StoredPolicy): Condition {
+  if (faults.length === 0) return ['True', 'InForce', 'the policy is in force'];
+  if (inForce === null) return ['False', 'Invalid', 'the policy has no say until it is corrected'];
+  const message = `generation ${inForce.generation} stays in force until the policy is corrected`;
+  return ['False', 'LastGoodInForce', message];
 }
 
-function invalid({ policy: { faults } }: StatusFacts): Condition {
-  if (faults.length === 0)
-    return { type: 'Invalid', status: 'False', reason: 'Valid', message: 'nothing is wrong with it' };
-  const message = faults.map(({ field, why }) => `${field}: ${why}`).join('; ');
-  return { type: 'Invalid', status: 'True', reason: 'FieldInvalid', message };
+function invalid({ faults }: StoredPolicy): Condition {
+  if (faults.length === 0) return ['False', 'Valid', 'nothing is wrong with it'];
+  return ['True', 'FieldInvalid', faults.map(({ field, why }) => `${field}: ${why}`).join('; ')];
 }
 
 function conflicted({ policy, conflicts }: StatusFacts): Condition {
-  if (conflicts.length === 0) {
-    return {
-      type: 'Conflicted',
-      status: 'False',
-      reason: 'Undisputed',
-      message: 'no equally specific policy disagrees',
-    };
-  }
-  const self = describePolicy(policy.ref);
-  const told = conflicts.slice(0, conflictsShownMax).map(({ field, between, winner }) => {
-    const others = between.map(describePolicy).filter((each) => each !== self);
+  if (conflicts.length === 0) return ['False', 'Undisputed', 'no equally specific policy disagrees'];
+  const messages = conflicts.slice(0, shownMax).map(({ field, between, winner }) => {
+    const others = between.map(describePolicy).filter((name) => name !== describePolicy(policy.ref));
     return `${field}: ${others.join(', ')} is as specific and disagrees; what ${describePolicy(winner)} says holds`;
   });
-  return { type: 'Conflicted', status: 'True', reason: 'EquallySpecific', message: told.join('; ') };
+  return ['True', 'EquallySpecific', messages.join('; ')];
 }
 
-const tooLarge = {
-  status: 'False',
-  reason: 'TooLarge',
-  message:
-    'while lockwarden is down, nothing guards its locks: the policies for them are too long to be included in the API server’s own. Shorten the lists of names, users and groups',
-} as const;
+const tooLarge =
+  'while lockwarden is down, nothing guards its locks: the policies for them are too long to be included in the API server’s own. Shorten the lists of names, users and groups';
 
-/** What guards the policy's locks while lockwarden is down. The reason is `Mixed` if that differs between locks. */
 function standIn({ whileDown, isTooLarge }: StatusFacts): Condition {
-  const counts = Object.entries(whileDown).sort(([a], [b]) => (a < b ? -1 : 1));
-  const [first] = counts;
-  const type = 'StandIn';
-  if (isTooLarge && (first === undefined || 'Nothing' in whileDown)) return { type, ...tooLarge };
-  if (first === undefined)
-    return { type, status: 'Unknown', reason: 'NoLocks', message: 'there is no lock that the policy covers' };
-  const reason = counts.length === 1 ? first[0] : 'Mixed';
-  const status = 'Nothing' in whileDown ? 'False' : 'True';
-  const each = counts.map(([word, locks]) => `${word} for ${String(locks)}`).join(', ');
-  return { type, status, reason, message: `while lockwarden is down, its locks are guarded by: ${each}` };
+  const protections = Object.keys(whileDown).sort();
+  const hasGap = protections.includes('Nothing');
+  if (isTooLarge && (protections.length === 0 || hasGap)) return ['False', 'TooLarge', tooLarge];
+  if (protections.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
+  const counts = protections.map((protection) => `${protection} for ${whileDown[protection] ?? 0}`);
+  const message = `while lockwarden is down, its locks are guarded by: ${counts.join(', ')}`;
+  return [hasGap ? 'False' : 'True', commonReason(protections), message];
 }
 
-/** LIMIT: there are few reasons, and each may name a namespace. */
-const reasonsShownMax = 5;
-
-/** Only policies that set `deadHolder` get this condition. */
-function earlyRelease({ policy, ifHoldersDied }: StatusFacts): readonly Condition[] {
-  if (policy.inForce?.layer.deadHolder === undefined) return [];
-  const type = 'EarlyRelease';
-  const counts = Object.entries(ifHoldersDied).sort(([a], [b]) => (a < b ? -1 : 1));
-  const [first, ...others] = [...new Set(counts.map(([what]) => what.split(':')[0] ?? ''))];
-  if (first === undefined)
-    return [
-      { type, status: 'Unknown', reason: 'NoLocks', message: 'nobody holds a lock that the policy covers' },
-    ];
-  const told = counts.slice(0, reasonsShownMax).map(([what, locks]) => `${what} (${counted(locks ?? 0)})`);
-  const message = `if the holders of its locks died now: ${told.join('; ')}`;
-  const status = counts.every(([what]) => what.startsWith('Release')) ? 'True' : 'False';
-  return [{ type, status, reason: others.length === 0 ? first : 'Mixed', message }];
+function earlyRelease({ ifHoldersDied }: StatusFacts): Condition {
+  const outlooks = Object.keys(ifHoldersDied).sort();
+  if (outlooks.length === 0) return ['Unknown', 'NoLocks', 'nobody holds a lock that the policy covers'];
+  const counts = outlooks.slice(0, shownMax).map((outlook) => {
+    const locks = ifHoldersDied[outlook] ?? 0;
+    return `${outlook} (${locks} ${locks === 1 ? 'lock' : 'locks'})`;
+  });
+  const actions = outlooks.map((outlook) => outlook.split(':')[0] ?? '');
+  const status = actions.every((action) => action.startsWith('Release')) ? 'True' : 'False';
+  return [status, commonReason(actions), `if the holders of its locks died now: ${counts.join('; ')}`];
 }
 
-function counted(locks: number): string {
-  return locks === 1 ? '1 lock' : `${String(locks)} locks`;
+function commonReason([first = '', ...others]: readonly string[]): string {
+  return others.every((reason) => reason === first) ? first : 'Mixed';
 }
 
 export function statusPath({ ref }: StoredPolicy): string {
-  const api = `/apis/${apiGroup}/v1alpha1`;
   return ref.kind === 'LockPolicy'
-    ? `${api}/namespaces/${ref.namespace}/lockpolicies/${ref.name}/status`
-    : `${api}/clusterlockpolicies/${ref.name}/status`;
+    ? `/apis/${apiVersion}/namespaces/${ref.namespace}/lockpolicies/${ref.name}/status`
+    : `/apis/${apiVersion}/clusterlockpolicies/${ref.name}/status`;
 }

@@ -10,8 +10,8 @@ import { labelledEnforcement } from './built-in.ts';
 import { parsePolicy, type Fault, type ParsedPolicy, type Policy, type PolicyObject } from './policy.ts';
 import { describePolicy, type PolicyRef } from './policy-ref.ts';
 import type { Effective } from './effective.ts';
-import { effectiveOf, resolutionInputsOf } from './resolve.ts';
-import type { Labels } from './selector.ts';
+import { resolve } from './resolve.ts';
+import { nameLabel, type Labels } from './selector.ts';
 
 export interface StoredPolicy {
   readonly ref: PolicyRef;
@@ -29,7 +29,6 @@ export interface StoredPolicy {
  */
 const resolvedMax = 100_000;
 
-/** The cache of one namespace. */
 interface NamespaceCache {
   /** The policies that may cover its locks. */
   readonly policies: readonly Policy[];
@@ -37,16 +36,15 @@ interface NamespaceCache {
   readonly resolved: Map<string, Effective | null>;
 }
 
-/** All methods are synchronous. */
 export class PolicyStore {
   readonly #ownNamespace: string;
   readonly #policies = new Map<string, StoredPolicy>();
   readonly #namespaces = new Map<string, Labels>();
   /** Cached by namespace, so that a change for one tenant does not invalidate ten thousand others. */
-  readonly #derived = new Map<string, NamespaceCache>();
+  readonly #caches = new Map<string, NamespaceCache>();
   #resolvedCount = 0;
   /** Results that locks share, by the key of their inputs. */
-  readonly #made = new Map<string, Effective | null>();
+  readonly #shared = new Map<string, Effective>();
   /** Policies by namespace, so that a change need not scan all of them. ClusterLockPolicies are under the empty string. */
   readonly #inForce = new Map<string, Map<string, Policy>>();
   #version = 0;
@@ -115,51 +113,46 @@ export class PolicyStore {
   /** The settings of a lock; null: it is not judged. */
   effectiveFor(lock: LockRef): Effective | null {
     const key = `${lock.kind}/${lock.name}`;
-    const known = this.#derivedFor(lock.namespace).resolved.get(key);
+    const known = this.#cacheOf(lock.namespace).resolved.get(key);
     if (known !== undefined) return known;
     const effective = this.resolve(lock);
-    if (this.#resolvedCount >= resolvedMax) this.#forget();
+    if (this.#resolvedCount >= resolvedMax) this.#clearCaches();
     this.#resolvedCount += 1;
-    this.#derivedFor(lock.namespace).resolved.set(key, effective);
+    this.#cacheOf(lock.namespace).resolved.set(key, effective);
     return effective;
   }
 
   /** Like `effectiveFor`, for names that should not displace real locks from its cache. */
   resolve(lock: LockRef): Effective | null {
-    const ingredients = resolutionInputsOf({
+    const request = {
       lock,
       namespaceLabels: this.labelsOf(lock.namespace),
       policies: this.policiesFor(lock.namespace),
       ownNamespace: this.#ownNamespace,
       enforcement: this.enforcement,
-    });
-    if (ingredients === null) return null;
-    const known = this.#made.get(ingredients.key);
-    if (known !== undefined) return known;
-    const effective = effectiveOf(ingredients);
-    this.#made.set(ingredients.key, effective);
-    return effective;
+    };
+    return resolve(request, this.#shared);
   }
 
   /** The policies that may cover locks of a namespace: the same array until one of them, or the namespace, has changed. */
   policiesFor(namespace: string): readonly Policy[] {
-    return this.#derivedFor(namespace).policies;
+    return this.#cacheOf(namespace).policies;
   }
 
-  #derivedFor(namespace: string): NamespaceCache {
-    const known = this.#derived.get(namespace);
+  #cacheOf(namespace: string): NamespaceCache {
+    const known = this.#caches.get(namespace);
     if (known !== undefined) return known;
     const labels = this.labelsOf(namespace);
     const inForce = [...this.#groupOf('').values(), ...(this.#inForce.get(namespace)?.values() ?? [])];
-    const policies = inForce.filter(({ scope }) => scope.namespace(namespace, labels) !== null);
-    const derived = { policies, resolved: new Map<string, Effective | null>() };
-    this.#derived.set(namespace, derived);
-    return derived;
+    const policies = inForce.filter(({ scope }) => scope.namespaceRank(namespace, labels) !== null);
+    const cache = { policies, resolved: new Map<string, Effective | null>() };
+    this.#caches.set(namespace, cache);
+    return cache;
   }
 
   /** The API server labels each namespace with its name, so that label is known before the namespace has been seen. */
   labelsOf(namespace: string): Labels {
-    return this.#namespaces.get(namespace) ?? { 'kubernetes.io/metadata.name': namespace };
+    return this.#namespaces.get(namespace) ?? { [nameLabel]: namespace };
   }
 
   #groupOf(namespace: string): Map<string, Policy> {
@@ -172,18 +165,18 @@ export class PolicyStore {
   #changed(namespace: string): void {
     this.#version += 1;
     // The keys contain the names of policies but not their content, so any entry may be stale.
-    this.#made.clear();
+    this.#shared.clear();
     // A label of lockwarden's own namespace sets the default enforcement for all namespaces.
-    if (namespace === '' || namespace === this.#ownNamespace) this.#forget();
+    if (namespace === '' || namespace === this.#ownNamespace) this.#clearCaches();
     else {
-      this.#resolvedCount -= this.#derived.get(namespace)?.resolved.size ?? 0;
-      this.#derived.delete(namespace);
+      this.#resolvedCount -= this.#caches.get(namespace)?.resolved.size ?? 0;
+      this.#caches.delete(namespace);
     }
   }
 
-  #forget(): void {
-    this.#derived.clear();
-    this.#made.clear();
+  #clearCaches(): void {
+    this.#caches.clear();
+    this.#shared.clear();
     this.#resolvedCount = 0;
   }
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { beginAlike, isName, isWithin, intersectPatterns, nameFor } from '../../src/lint/names.ts';
+import { haveSamePrefix, isName, isWithin, intersectPatterns, nameFor } from '../../src/lint/names.ts';
 import { labelsFor } from '../../src/lint/example-locks.ts';
 import { matchesPattern } from '../../src/policy/pattern.ts';
 import { selects, type LabelSelector } from '../../src/policy/selector.ts';
@@ -80,6 +80,8 @@ describe('nameFor', () => {
 });
 
 describe('labelsFor', () => {
+  const isTeam = { matchLabels: { 'kubernetes.io/metadata.name': 'team' } };
+
   it.each<[string, readonly LabelSelector[]]>([
     ['nothing', []],
     ['an empty selector', [{}]],
@@ -105,7 +107,7 @@ describe('labelsFor', () => {
     ['absence', [{ matchExpressions: [{ key: 'a', operator: 'DoesNotExist' }] }]],
     ['the name of the namespace', [{ matchLabels: { 'kubernetes.io/metadata.name': 'team' } }]],
   ])('meets %s', (_, selectors) => {
-    const labels = labelsFor(selectors, 'team');
+    const labels = labelsFor([isTeam, ...selectors]);
     expect(labels).not.toBeNull();
     for (const selector of selectors) expect(selects(selector, labels ?? {})).toBe(true);
   });
@@ -117,12 +119,12 @@ describe('labelsFor', () => {
       [{ matchLabels: { a: '1' }, matchExpressions: [{ key: 'a', operator: 'DoesNotExist' }] }],
     ],
     ['another name of the namespace', [{ matchLabels: { 'kubernetes.io/metadata.name': 'other' } }]],
-  ])('gives up on %s', (_, selectors) => expect(labelsFor(selectors, 'team')).toBeNull());
+  ])('gives up on %s', (_, selectors) => expect(labelsFor([isTeam, ...selectors])).toBeNull());
 });
 
 it('compares the beginnings of patterns only up to a star', () => {
-  expect(beginAlike('*-lock', '*lock')).toBe(true);
-  expect(beginAlike('a*', 'b*')).toBe(false);
+  expect(haveSamePrefix('*-lock', '*lock')).toBe(true);
+  expect(haveSamePrefix('a*', 'b*')).toBe(false);
 });
 
 it('takes no property of JavaScript objects for a label', () =>

@@ -5,9 +5,10 @@ import { z } from 'zod';
 import { clusterLockPolicy, lockPolicy } from '../../src/policy/api.ts';
 import { crdOf } from '../../src/policy/crd.ts';
 import { editorSchemaOf, structuralSchemaOf, type JsonSchema } from '../../src/policy/json-schema.ts';
-import { parsePolicy, type PolicyObject } from '../../src/policy/policy.ts';
+import { parsePolicy } from '../../src/policy/policy.ts';
 import { generated } from '../../tools/generate.ts';
 import { files, read } from '../style/tree.ts';
+import { cluster, local, lock, storeWith } from './policies.ts';
 import { refusals } from './refusals.ts';
 
 const kinds = [lockPolicy, clusterLockPolicy];
@@ -125,12 +126,8 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
 });
 
 describe('a default of the CRD', () => {
-  const meaning = (spec: object): object => {
-    const ref: PolicyObject['ref'] = { kind: 'ClusterLockPolicy', namespace: '', name: 'p' };
-    const parsed = parsePolicy({ ref, generation: 1, spec });
-    if (!parsed.ok) throw new Error('the policy is refused');
-    return { layer: parsed.policy.layer, floor: parsed.policy.floor };
-  };
+  const tenant = local('team', 'p', { enforcement: 'Audit', exempt: { users: ['jane'] } });
+  const meaning = (spec: object) => storeWith(cluster('p', spec), tenant).effectiveFor(lock);
 
   it.each(['candidates.holder', 'floor.enforcement', 'floor.exemptions'])(
     '%s is what a policy means without it',

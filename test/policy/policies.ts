@@ -1,6 +1,17 @@
 /** Policies for tests. */
+import type { LockRef } from '../../src/core/lock.ts';
 import type { ClusterLockPolicySpec, LockPolicySpec } from '../../src/policy/api.ts';
 import { parsePolicy, type Policy } from '../../src/policy/policy.ts';
+import { PolicyStore } from '../../src/policy/store.ts';
+
+export const ownNamespace = 'lockwarden-system';
+export const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
+
+export function storeWith(...policies: readonly Policy[]): PolicyStore {
+  const store = new PolicyStore(ownNamespace);
+  for (const policy of policies) store.put(policy);
+  return store;
+}
 
 /** A policy of a namespace. */
 export function local(namespace: string, name: string, spec: LockPolicySpec): Policy {

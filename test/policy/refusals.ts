@@ -1,9 +1,9 @@
 /** Policies that the CRDs' CEL rules refuse: each of them once. */
-import type { PolicyKind } from '../../src/policy/api.ts';
+import type { PolicyRef } from '../../src/policy/policy-ref.ts';
 
 export interface Refusal {
   readonly name: string;
-  readonly kind: PolicyKind<never>['kind'];
+  readonly kind: PolicyRef['kind'];
   readonly spec: object;
   readonly field: string;
   readonly message: string;
