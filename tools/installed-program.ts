@@ -1,9 +1,9 @@
 /** Programs that only tests and tools need: the one in the path, else a pinned version that is built from its Go module, which takes minutes. */
 import { spawnSync } from 'node:child_process';
-import { ensureGoProgram, type GoProgram, type GoProgramOptions } from '../src/sandbox/go-program.ts';
+import { ensureGoProgram, type GoProgram, type BuildOptions } from '../src/sandbox/go-program.ts';
 
 /** What to call it by. @throws LockwardenError `ToolMissing`, `ToolFailed` */
-export async function installedProgram(program: GoProgram, options: GoProgramOptions = {}): Promise<string> {
+export async function installedProgram(program: GoProgram, options: BuildOptions = {}): Promise<string> {
   const { status } = spawnSync(program.name, ['--help'], { env: options.env, stdio: 'ignore' });
   return status === 0 ? program.name : ensureGoProgram(program, options);
 }

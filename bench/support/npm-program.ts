@@ -30,7 +30,7 @@ export async function ensureNpmProgram(name: string, folder: string, progress: P
   };
   const key = await digestOf(folder, files);
   const entry = { name: `${name}-${key}`, files: [...files, installed], make };
-  return (await ensureEntry(root, entry, { progress })).folder;
+  return ensureEntry(root, entry, { progress });
 }
 
 async function install(folder: string, logFile: string): Promise<void> {

@@ -10,23 +10,30 @@ import { randomUUID } from 'node:crypto';
 import { readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 
 import { systemCodeOf } from '../errors.ts';
 import type { Progress } from './progress.ts';
 
-/** The defaults suit builds that take minutes. */
 export interface CacheLockOptions {
-  readonly progress: Progress;
-  readonly signal?: AbortSignal | undefined;
-  readonly pollMs?: number;
-  readonly staleMs?: number;
+  readonly progress?: Progress;
+  readonly signal?: AbortSignal;
+}
+
+interface Owner {
+  /** The content of the lock file: process ID, host name and a random ID. */
+  readonly text: string;
+  readonly pid: number;
+  readonly host: string;
+  readonly mtimeMs: number;
 }
 
 /** LIMIT: the owner refreshes ten times within this; a machine that swaps may miss several. */
-const defaultStaleMs = 60_000;
-
+const staleMs = 60_000;
 /** LIMIT: short compared with a build, long compared with reading a file. */
-const defaultPollMs = 500;
+const pollMs = 500;
+
+const ownText = `${process.pid} ${hostname()} ${randomUUID()}\n`;
 
 /** Runs `work` while holding the lock file `path`. If it must wait, it reports the owner once. */
 export async function withCacheLock<T>(
@@ -34,68 +41,44 @@ export async function withCacheLock<T>(
   options: CacheLockOptions,
   work: () => Promise<T>,
 ): Promise<T> {
-  const { progress, signal, pollMs = defaultPollMs, staleMs = defaultStaleMs } = options;
-  let told = false;
-  let seen = '';
-  let unchangedMs = 0;
-  while (!(await tryAcquire(path))) {
-    const owner = await readOwner(path);
-    if (owner === null) continue;
-    unchangedMs = owner.state === seen ? unchangedMs + pollMs : 0;
-    seen = owner.state;
-    if (!isAlive(owner) || unchangedMs > staleMs) {
-      progress(`breaking the lock \`${path}\` that process ${owner.pid} left behind`);
-      await breakLock(path, owner);
-      continue;
-    }
-    if (!told) progress(`waiting for process ${owner.pid}, which is filling the cache (lock \`${path}\`)`);
-    told = true;
-    await sleep(pollMs, undefined, { signal });
-  }
+  await acquire(path, options);
   let refreshes = 0;
   const refresh = setInterval(() => {
     refreshes += 1;
     // The mtime only needs to differ from the last one. A failed refresh makes the lock look stale, which is harmless.
     utimes(path, refreshes, refreshes).catch(() => undefined);
-  }, staleMs / 10);
-  refresh.unref();
+  }, staleMs / 10).unref();
   try {
     return await work();
   } finally {
     clearInterval(refresh);
-    await releaseLock(path);
+    if ((await nullOn('ENOENT', readFile(path, 'utf8'))) === ownText) await rm(path, { force: true });
   }
 }
 
-interface Owner {
-  readonly pid: number;
-  readonly host: string;
-  readonly text: string;
-  /** Changes with every refresh. */
-  readonly state: string;
-}
-
-const ownText = `${process.pid} ${hostname()} ${randomUUID()}\n`;
-
-async function tryAcquire(path: string): Promise<boolean> {
-  try {
-    await writeFile(path, ownText, { flag: 'wx', mode: 0o600 });
-    return true;
-  } catch (error) {
-    if (systemCodeOf(error) === 'EEXIST') return false;
-    throw error;
+async function acquire(path: string, { progress, signal }: CacheLockOptions): Promise<void> {
+  let previous: Owner | null = null;
+  let unchangedMs = 0;
+  while ((await nullOn('EEXIST', writeFile(path, ownText, { flag: 'wx', mode: 0o600 }))) === null) {
+    const owner = await nullOn('ENOENT', readOwner(path));
+    if (owner === null) continue;
+    unchangedMs = isDeepStrictEqual(owner, previous) ? unchangedMs + pollMs : 0;
+    if (!isAlive(owner) || unchangedMs > staleMs) {
+      progress?.(`breaking the lock \`${path}\` that process ${owner.pid} left behind`);
+      await nullOn('ENOENT', breakLock(path, owner));
+      continue;
+    }
+    if (previous === null)
+      progress?.(`waiting for process ${owner.pid}, which is filling the cache (lock \`${path}\`)`);
+    previous = owner;
+    await sleep(pollMs, undefined, { signal });
   }
 }
 
-async function readOwner(path: string): Promise<Owner | null> {
-  try {
-    const [text, { mtimeMs }] = await Promise.all([readFile(path, 'utf8'), stat(path)]);
-    const [pid, host] = text.split(' ');
-    return { pid: Number(pid), host: host ?? '', text, state: `${text}${mtimeMs}` };
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return null;
-    throw error;
-  }
+async function readOwner(path: string): Promise<Owner> {
+  const [text, { mtimeMs }] = await Promise.all([readFile(path, 'utf8'), stat(path)]);
+  const [pid, host = ''] = text.split(' ');
+  return { text, pid: Number(pid), host, mtimeMs };
 }
 
 function isAlive(owner: Owner): boolean {
@@ -112,18 +95,16 @@ function isAlive(owner: Owner): boolean {
 /** Renames the lock before deleting it, so that only one waiter breaks it. Restores it if its owner has changed meanwhile. */
 async function breakLock(path: string, owner: Owner): Promise<void> {
   const aside = `${path}.${randomUUID()}`;
-  try {
-    await rename(path, aside);
-  } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return;
-    throw error;
-  }
+  await rename(path, aside);
   const taken = await readFile(aside, 'utf8');
   if (taken !== owner.text) await writeFile(path, taken, { flag: 'wx' }).catch(() => undefined);
   await rm(aside, { force: true });
 }
 
-async function releaseLock(path: string): Promise<void> {
-  const owner = await readOwner(path);
-  if (owner?.text === ownText) await rm(path, { force: true });
+/** Resolves to null if the operation fails with this error code. */
+function nullOn<T>(code: string, operation: Promise<T>): Promise<T | null> {
+  return operation.catch((error: unknown) => {
+    if (systemCodeOf(error) === code) return null;
+    throw error;
+  });
 }

@@ -1,131 +1,61 @@
-import { spawn, type ChildProcess } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { LockwardenError } from '../errors.ts';
-import { endWithParent } from './parent-watch.ts';
-import { reasonOf } from './reason-of.ts';
+import { Subprocess } from './subprocess.ts';
 
-/** One server process of the control plane. It can be stopped, killed, paused, and restarted at the same address. */
-export interface Component {
-  /** Starts it and resolves once it is ready. Does nothing while it runs. */
+/** One server of the control plane. Unlike a `Subprocess`, it can be started again. */
+export interface Component extends Pick<Subprocess, 'kill' | 'pause' | 'resume'> {
+  /** Resolves once it is ready. Does nothing while it runs. */
   start(): Promise<void>;
-  /** Ends it with SIGTERM, and with SIGKILL when that is not enough. Resolves once it is gone. */
+  /** Stops it gracefully, and kills it if that takes too long. */
   stop(): Promise<void>;
-  /** Ends it with SIGKILL, as a crash. Resolves once it is gone. */
-  kill(): Promise<void>;
-  /** Freezes it (SIGSTOP): connections stay open and nobody answers. */
-  pause(): void;
-  /** Continues it after `pause` (SIGCONT). */
-  resume(): void;
 }
 
-/** What to run, and how to tell that it is ready. */
 export interface ComponentOptions {
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
-  /** Resolves to true once the process serves; false and rejections mean not yet. */
+  /** A rejection counts as false. */
   readonly isReady: () => Promise<boolean>;
-  readonly readyTimeoutMs?: number;
 }
 
 /** LIMIT: ready within 10 s on two idle cores; a machine busy with a compiler takes several times that. */
-const defaultReadyTimeoutMs = 90_000;
-
+const readyTimeoutMs = 90_000;
 /** LIMIT: kube-apiserver drains for some seconds after SIGTERM; nothing in a sandbox is worth a longer wait. */
 const stopTimeoutMs = 5_000;
-
 const pollMs = 50;
 
-/** LIMIT: enough for the error that ended a process and what led to it. */
-const keptLogLines = 15;
-
-/** A component that is not running yet. */
-export function createComponent(options: ComponentOptions): Component {
-  let running: RunningProcess | null = null;
-  const end = async (signal: 'SIGTERM' | 'SIGKILL'): Promise<void> => {
-    const ending = running;
-    running = null;
-    await ending?.end(signal);
-  };
+/** Returns a component that is not running yet. */
+export function createComponent({ name, command, args, cwd, env, isReady }: ComponentOptions): Component {
+  let server: Subprocess | undefined;
   return {
     start: async () => {
-      if (running?.isAlive() === true) return;
-      const started = startProcess(options);
-      running = started;
-      try {
-        await waitUntilReady(started, options);
-      } catch (error) {
-        await end('SIGKILL');
-        throw error;
-      }
+      if (server?.hasEnded === false) return;
+      server = new Subprocess(command, args, { cwd, env });
+      await readyOrKill(name, server, isReady);
     },
-    stop: () => end('SIGTERM'),
-    kill: () => end('SIGKILL'),
-    pause: () => running?.signal('SIGSTOP'),
-    resume: () => running?.signal('SIGCONT'),
+    stop: async () => {
+      const timeout = setTimeout(() => void server?.kill(), stopTimeoutMs);
+      await server?.stop();
+      clearTimeout(timeout);
+    },
+    kill: async () => server?.kill(),
+    pause: () => server?.pause(),
+    resume: () => server?.resume(),
   };
 }
 
-interface RunningProcess {
-  isAlive(): boolean;
-  lastLines(): string;
-  signal(signal: NodeJS.Signals): void;
-  end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
-}
-
-function startProcess({ command, args, cwd, env }: ComponentOptions): RunningProcess {
-  // A separate process group does not get the terminal's Ctrl-C, so the caller can stop the components in order.
-  const child = spawn(command, args, { cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
-  const callOff = child.pid === undefined ? () => undefined : endWithParent(child.pid);
-  let tail = '';
-  let failure: string | null = null;
-  const gone = new Promise<void>((resolve) => {
-    child.once('close', () => resolve());
-    child.once('error', (error) => {
-      failure = reasonOf(error);
-      resolve();
-    });
-  }).then(callOff);
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding('utf8').on('data', (text: string) => {
-      tail = `${tail}${text}`.slice(-16_384);
-    });
-  }
-  return {
-    isAlive: () => failure === null && child.exitCode === null && child.signalCode === null,
-    lastLines: () => failure ?? tail.trim().split('\n').slice(-keptLogLines).join('\n'),
-    signal: (signal) => child.kill(signal),
-    end: (signal) => endProcess(child, gone, signal),
-  };
-}
-
-async function endProcess(child: ChildProcess, gone: Promise<void>, signal: NodeJS.Signals): Promise<void> {
-  child.kill(signal);
-  // A paused process handles SIGTERM only after SIGCONT.
-  child.kill('SIGCONT');
-  const kill = setTimeout(() => child.kill('SIGKILL'), stopTimeoutMs);
-  await gone;
-  clearTimeout(kill);
-}
-
-async function waitUntilReady(process: RunningProcess, options: ComponentOptions): Promise<void> {
-  const { name, isReady, readyTimeoutMs = defaultReadyTimeoutMs } = options;
+async function readyOrKill(name: string, server: Subprocess, isReady: () => Promise<boolean>): Promise<void> {
   const deadline = AbortSignal.timeout(readyTimeoutMs);
-  while (!deadline.aborted) {
-    if (!process.isAlive()) {
-      throw new LockwardenError(
-        'ToolFailed',
-        `${name} ended before it was ready; its last lines:\n${process.lastLines()}`,
-      );
-    }
+  while (!deadline.aborted && !server.hasEnded) {
     if (await isReady().catch(() => false)) return;
     await sleep(pollMs);
   }
-  throw new LockwardenError(
-    'ToolFailed',
-    `${name} was not ready within ${readyTimeoutMs / 1_000} s; its last lines:\n${process.lastLines()}`,
-  );
+  const problem = server.hasEnded
+    ? 'ended before it was ready'
+    : `was not ready within ${readyTimeoutMs / 1_000} s`;
+  await server.kill();
+  throw new LockwardenError('ToolFailed', `${name} ${problem}; its last lines:\n${server.lastLines}`);
 }

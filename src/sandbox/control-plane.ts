@@ -3,30 +3,27 @@
  * test run. It has no controllers, scheduler or kubelets, so objects stay as they were written.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { LockwardenError } from '../errors.ts';
-import { createApiProbe } from './api-probe.ts';
+import { messageOf } from '../errors.ts';
 import { createComponent, type Component } from './component.ts';
 import type { ControlPlaneBinaries } from './control-plane-binaries.ts';
 import { createCredentials, type Credentials } from './credentials.ts';
 import { freePorts, loopback } from './free-port.ts';
 import { formatKubeconfig } from './kubeconfig.ts';
 import { removeWithParent } from './parent-watch.ts';
-import { apiserverFlags, etcdFlags, lockAuditPolicy, type ControlPlanePorts } from './server-flags.ts';
+import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
 
-/** Extra flags come last and override the sandbox's own. */
 export interface StartControlPlaneOptions {
   readonly binaries: ControlPlaneBinaries;
   /** Writes an audit log of requests and answers about Leases, ConfigMaps and Endpoints. */
   readonly audit?: boolean;
+  /** These override the sandbox's own flags. */
   readonly apiserverFlags?: readonly string[];
-  readonly etcdFlags?: readonly string[];
-  readonly env?: NodeJS.ProcessEnv;
 }
 
-/** A running control plane. */
 export interface ControlPlane {
   /** Path of the administrator's kubeconfig (mode 0600). */
   readonly kubeconfig: string;
@@ -48,6 +45,8 @@ export interface ControlPlane {
 
 /** LIMIT: another process rarely takes a port between choosing and binding it. Three failures in a row have another cause. */
 const attempts = 3;
+/** LIMIT: a loopback response takes milliseconds. A readiness probe that hangs is repeated. */
+const probeTimeoutMs = 2_000;
 
 /**
  * Starts a control plane and resolves once the API server is ready and has its own namespaces.
@@ -59,117 +58,82 @@ export async function startControlPlane(options: StartControlPlaneOptions): Prom
     try {
       return await startOnce(options);
     } catch (error) {
-      if (attempt === attempts || !isPortTaken(error)) throw error;
+      if (attempt === attempts || !messageOf(error).includes('address already in use')) throw error;
     }
   }
 }
 
 async function startOnce(options: StartControlPlaneOptions): Promise<ControlPlane> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-'));
-  const callOff = removeWithParent(folder);
-  const removeFolder = async (): Promise<void> => {
+  const cancelRemoval = removeWithParent(folder);
+  let plane: Omit<ControlPlane, 'stop'> | undefined;
+  const stop = async (): Promise<void> => {
+    await plane?.apiserver.stop();
+    await plane?.etcd.stop();
     await rm(folder, { recursive: true, force: true });
-    callOff();
+    cancelRemoval();
   };
   try {
-    const plane = await describe(folder, options);
-    const stop = async (): Promise<void> => {
-      await plane.apiserver.stop();
-      await plane.etcd.stop();
-      await removeFolder();
-    };
-    try {
-      await plane.etcd.start();
-      await plane.apiserver.start();
-    } catch (error) {
-      await stop();
-      throw error;
-    }
+    plane = await configure(folder, options);
+    await plane.etcd.start();
+    await plane.apiserver.start();
     return { ...plane, stop };
   } catch (error) {
-    await removeFolder();
+    await stop();
     throw error;
   }
 }
 
-async function describe(
+async function configure(
   folder: string,
-  options: StartControlPlaneOptions,
+  { binaries, audit = false, apiserverFlags: extraFlags = [] }: StartControlPlaneOptions,
 ): Promise<Omit<ControlPlane, 'stop'>> {
-  const { binaries, audit = false } = options;
   const credentials = await createCredentials(folder);
-  const ports = await choosePorts();
-  const server = `https://${loopback}:${ports.apiserver}`;
   const { authority, admin } = credentials;
+  const ports = await freePorts(3);
+  const [server = '', etcdUrl = '', peerUrl = ''] = ports.map((port) => `https://${loopback}:${port}`);
+
   const kubeconfig = join(folder, 'kubeconfig');
   const content = formatKubeconfig({ name: 'lockwarden-sandbox', server, authority, user: admin });
   await writeFile(kubeconfig, content, { mode: 0o600 });
+
   const auditPolicy = join(folder, 'audit-policy.yaml');
   await writeFile(auditPolicy, lockAuditPolicy);
   const auditLog = audit ? join(folder, 'audit.log') : null;
-  const flags = [
-    ...apiserverFlags(ports, credentials, auditLog === null ? {} : { auditPolicy, auditLog }),
-    ...(options.apiserverFlags ?? []),
-  ];
-  return {
-    kubeconfig,
-    server,
-    authority,
-    version: binaries.version,
-    auditLog,
-    apiserverFlags: flags,
-    etcd: describeEtcd(folder, ports, credentials, options),
-    apiserver: describeApiserver(folder, ports, credentials, flags, options),
-  };
-}
+  const args = apiserverFlags(folder, server, etcdUrl);
+  if (auditLog !== null) args.push(`--audit-policy-file=${auditPolicy}`, `--audit-log-path=${auditLog}`);
+  args.push(...extraFlags);
 
-function describeEtcd(
-  folder: string,
-  ports: ControlPlanePorts,
-  credentials: Credentials,
-  { binaries, env = process.env, etcdFlags: extra = [] }: StartControlPlaneOptions,
-): Component {
-  const probe = createApiProbe(ports.etcd, credentials);
-  return createComponent({
+  const etcd = createComponent({
     name: 'etcd',
     command: binaries.etcd,
-    args: [...etcdFlags(folder, ports, credentials), ...extra],
+    args: etcdFlags(folder, etcdUrl, peerUrl),
     cwd: folder,
-    env: withoutEtcdSettings(env),
-    isReady: async () => (await probe.status('/readyz')) === 200,
+    // etcd treats every `ETCD_*` variable as a flag.
+    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_'))),
+    isReady: () => answersOk(`${etcdUrl}/readyz`, credentials),
   });
-}
-
-function describeApiserver(
-  folder: string,
-  ports: ControlPlanePorts,
-  credentials: Credentials,
-  args: readonly string[],
-  { binaries, env = process.env }: StartControlPlaneOptions,
-): Component {
-  const probe = createApiProbe(ports.apiserver, credentials);
-  return createComponent({
+  const apiserver = createComponent({
     name: 'kube-apiserver',
     command: binaries.kubeApiserver,
     args,
     cwd: folder,
-    env,
+    env: process.env,
     // The API server creates its namespaces only after it is ready. Until then, writes to them would be refused.
     isReady: async () =>
-      (await probe.status('/readyz')) === 200 && (await probe.status('/api/v1/namespaces/default')) === 200,
+      (await answersOk(`${server}/readyz`, credentials)) &&
+      answersOk(`${server}/api/v1/namespaces/default`, credentials),
   });
+  const { version } = binaries;
+  return { kubeconfig, server, authority, version, auditLog, apiserverFlags: args, etcd, apiserver };
 }
 
-async function choosePorts(): Promise<ControlPlanePorts> {
-  const [apiserver = 0, etcd = 0, etcdPeer = 0] = await freePorts(3);
-  return { apiserver, etcd, etcdPeer };
-}
-
-/** etcd treats every `ETCD_*` variable as a flag. */
-function withoutEtcdSettings(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !name.startsWith('ETCD_')));
-}
-
-function isPortTaken(error: unknown): boolean {
-  return error instanceof LockwardenError && error.message.includes('address already in use');
+function answersOk(url: string, { authority, admin }: Credentials): Promise<boolean> {
+  const tls = { ca: authority, cert: admin.certificate, key: admin.key };
+  return new Promise((resolve) => {
+    // Each probe has its own connection, so there is no agent to close.
+    get(url, { ...tls, agent: false, signal: AbortSignal.timeout(probeTimeoutMs) })
+      .on('response', (response) => resolve(response.resume().statusCode === 200))
+      .on('error', () => resolve(false));
+  });
 }

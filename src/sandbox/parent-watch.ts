@@ -7,16 +7,16 @@ import { spawn } from 'node:child_process';
  * always closes a dead process's pipes. The shell has its own process group, so it survives a Ctrl-C.
  */
 export function endWithParent(pid: number): () => void {
-  return atParentsEnd('kill -KILL "$1"', String(pid));
+  return runAfterExit('kill -KILL "$1"', String(pid));
 }
 
 /** Like `endWithParent`, but deletes `folder`. */
 export function removeWithParent(folder: string): () => void {
   // Processes that are still ending may write more files, so delete again a second later.
-  return atParentsEnd('rm -rf "$1"; sleep 1; rm -rf "$1"', folder);
+  return runAfterExit('rm -rf "$1"; sleep 1; rm -rf "$1"', folder);
 }
 
-function atParentsEnd(script: string, argument: string): () => void {
+function runAfterExit(script: string, argument: string): () => void {
   const shell = spawn('/bin/sh', ['-c', `read -r _; ${script}`, 'sh', argument], {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],

@@ -22,8 +22,10 @@ export const oldestGo = { major: 1, minor: 26 } as const;
  */
 export const oldestKubernetes = { major: 1, minor: 30 } as const;
 
+export const installGo = `install Go >= ${oldestGo.major}.${oldestGo.minor}`;
+
 /** The advice at the end of an error message if the binaries cannot be obtained. */
-export const installAdvice = `install Go >= ${oldestGo.major}.${oldestGo.minor}, or set \`KUBEBUILDER_ASSETS\` to a folder with kube-apiserver and etcd`;
+export const installAdvice = `${installGo}, or set \`KUBEBUILDER_ASSETS\` to a folder with kube-apiserver and etcd`;
 
 /** Folder of the committed Go module `name`. */
 export function moduleFolder(name: 'kube-apiserver' | 'etcd'): string {

@@ -1,4 +1,4 @@
-import { systemClock, type Clock } from '../clock.ts';
+import { systemClock } from '../clock.ts';
 import { printable } from '../print/text.ts';
 
 /** Receives one progress line, without a line ending. */
@@ -32,36 +32,34 @@ export function showProgress(stream: ProgressStream): ShownProgress {
       done: () => undefined,
     };
   }
-  let begun: string | null = null;
+  let current: string | null = null;
   return {
     progress: (line) => {
-      if (begun === null || !line.startsWith(begun)) {
-        if (begun !== null) stream.write('\n');
-        begun = line;
+      if (current === null || !line.startsWith(current)) {
+        if (current !== null) stream.write('\n');
+        current = line;
       }
       stream.write(`\r\x1b[2K${printable(line)}`);
     },
     intervalMs: terminalIntervalMs,
     done: () => {
-      if (begun !== null) stream.write('\n');
-      begun = null;
+      if (current !== null) stream.write('\n');
+      current = null;
     },
   };
 }
 
-/** Where and how often elapsed time is shown; by default every 15 s. */
-export interface ElapsedOptions {
-  readonly progress: Progress;
-  readonly intervalMs?: number | undefined;
-  readonly clock?: Clock;
-}
+/** By default, no progress is shown. */
+export type ProgressOptions = Partial<Pick<ShownProgress, 'progress' | 'intervalMs'>>;
 
 /** Prints `line` now, then with the elapsed time every `intervalMs` while `work` runs, and finally with the total time. */
 export async function withElapsed<T>(
   line: string,
-  { progress, intervalMs = logIntervalMs, clock = systemClock() }: ElapsedOptions,
+  { progress, intervalMs = logIntervalMs }: ProgressOptions,
   work: () => Promise<T>,
 ): Promise<T> {
+  if (progress === undefined) return work();
+  const clock = systemClock();
   const startedMs = clock.monotonicMs();
   const elapsed = (): string => formatSeconds(clock.monotonicMs() - startedMs);
   progress(line);

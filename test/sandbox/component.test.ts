@@ -1,111 +1,71 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { describe, expect, it, vi } from 'vitest';
-import { systemCodeOf } from '../../src/errors.ts';
-import { createComponent, type ComponentOptions } from '../../src/sandbox/component.ts';
-import { createSurroundings, type Surroundings } from './surroundings.ts';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { createComponent, type Component } from '../../src/sandbox/component.ts';
+import { Machine } from './machine.ts';
 
-/** A component that writes its process id to `pid` once it is ready. */
-const options = async ({ folder, env, script }: Surroundings, body: string): Promise<ComponentOptions> => ({
-  name: 'server',
-  command: await script('server', body),
-  args: [],
-  cwd: folder,
-  env,
-  isReady: async () => (await pidIn(folder)) !== null,
+let machine: Machine;
+/** A script that writes its process ID to the file `pid`, and keeps running. */
+let server: string;
+
+beforeEach(() => {
+  machine = new Machine();
+  machine.write('pid', '');
+  server = machine.script('server', 'echo $$ > pid; exec sleep 1000');
 });
 
-const pidIn = async (folder: string): Promise<number | null> =>
-  Number(await readFile(join(folder, 'pid'), 'utf8').catch(() => '')) || null;
+const pid = (): number => Number(machine.read('pid'));
+const expectEnded = (): void => expect(() => process.kill(pid(), 0)).toThrow('ESRCH');
 
-const isAlive = (pid: number): boolean => {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return systemCodeOf(error) !== 'ESRCH';
-  }
-};
-
-const serves = 'echo $$ > pid; exec sleep 1000';
+function componentOf(command: string, isReady = () => Promise.resolve(pid() > 0)): Component {
+  return createComponent({ name: 'server', command, args: [], cwd: machine.home, env: machine.env, isReady });
+}
 
 describe('a component', () => {
-  it('runs once it is started, and is gone once it is stopped', async () => {
-    await using machine = await createSurroundings();
-    const component = createComponent(await options(machine, serves));
+  it.each(['running', 'paused'])('starts once, and can be stopped while it is %s', async (state) => {
+    const component = componentOf(server);
     await component.start();
-    const pid = await pidIn(machine.folder);
-    expect(isAlive(pid!)).toBe(true);
+    const first = pid();
+    expect(process.kill(first, 0)).toBe(true);
     await component.start();
-    expect(await pidIn(machine.folder)).toBe(pid);
+    expect(pid()).toBe(first);
+    if (state === 'paused') component.pause();
     await component.stop();
-    expect(isAlive(pid!)).toBe(false);
+    expectEnded();
     await component.stop();
   });
 
-  it('can be stopped while it is frozen', async () => {
-    await using machine = await createSurroundings();
-    const component = createComponent(await options(machine, serves));
-    await component.start();
-    component.pause();
-    await component.stop();
-    expect(isAlive((await pidIn(machine.folder))!)).toBe(false);
-  });
-
-  it('that ends before it is ready says so in its own last lines', async () => {
-    await using machine = await createSurroundings();
-    const component = createComponent(
-      await options(machine, 'echo starting; echo "no such flag" >&2; exit 1'),
-    );
-    await expect(component.start()).rejects.toMatchObject({
+  it('reports its last lines if it ends before it is ready', () =>
+    expect(
+      componentOf(machine.script('bad', 'echo "no such flag" >&2; exit 1')).start(),
+    ).rejects.toMatchObject({
       code: 'ToolFailed',
-      message: expect.stringMatching(
-        /^server ended before it was ready; its last lines:\n[^]*no such flag/,
-      ) as string,
-    });
-  });
+      message: 'server ended before it was ready; its last lines:\nno such flag',
+    }));
 
-  it('that is not there says so', async () => {
-    await using machine = await createSurroundings();
-    const component = createComponent({ ...(await options(machine, '')), command: '/no/such/server' });
-    await expect(component.start()).rejects.toThrow('spawn /no/such/server ENOENT');
-  });
+  it('reports a missing program', () =>
+    expect(componentOf('/no/such/server').start()).rejects.toThrow('spawn /no/such/server ENOENT'));
 
-  it('that never becomes ready is ended', async () => {
-    await using machine = await createSurroundings();
-    const never = { isReady: () => Promise.resolve(false), readyTimeoutMs: 100 };
-    const component = createComponent({ ...(await options(machine, serves)), ...never });
-    await expect(component.start()).rejects.toThrow('server was not ready within 0.1 s; its last lines:');
-    const pid = await pidIn(machine.folder);
-    expect(pid === null || !isAlive(pid)).toBe(true);
+  it('is killed if it never becomes ready', async () => {
+    const deadline = new AbortController();
+    vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(deadline.signal);
+    const starting = componentOf(server, () => Promise.resolve(false)).start();
+    await vi.waitUntil(pid, 10_000);
+    deadline.abort();
+    await expect(starting).rejects.toThrow('server was not ready within 90 s; its last lines:');
+    expectEnded();
   });
+});
 
-  it('does not outlive a process that was killed', async () => {
-    await using machine = await createSurroundings();
-    const { command } = await options(machine, serves);
-    const component = fileURLToPath(new URL('../../src/sandbox/component.ts', import.meta.url));
-    const program = `
-      import { createComponent } from ${JSON.stringify(component)};
-      const isReady = () => Promise.resolve(true);
-      await createComponent({ name: 'server', command: ${JSON.stringify(command)}, args: [], cwd: '.', env: process.env, isReady }).start();
-      console.log('started');
-    `;
-    const parent = spawn(process.execPath, ['--input-type=module', '--eval', program], {
-      cwd: machine.folder,
-    });
-    // Its own process may write before whoever is to end it has been started.
-    await once(parent.stdout, 'data');
-    const pid = await vi.waitFor(async () => {
-      const found = await pidIn(machine.folder);
-      expect(found).not.toBeNull();
-      return found!;
-    }, 10_000);
-    const gone = once(parent, 'exit');
-    parent.kill('SIGKILL');
-    await gone;
-    await vi.waitFor(() => expect(isAlive(pid)).toBe(false), 10_000);
-  });
+it('a subprocess does not outlive a parent that was killed', async () => {
+  const program = `
+    import { Subprocess } from '${new URL('../../src/sandbox/subprocess.ts', import.meta.url).href}';
+    new Subprocess('./server', []);
+    console.log('started');`;
+  const parent = spawn(process.execPath, ['--input-type=module', '--eval', program], { cwd: machine.home });
+  // The server may write its process ID before the shell that will kill it has started.
+  await once(parent.stdout, 'data');
+  await vi.waitUntil(pid, 10_000);
+  parent.kill('SIGKILL');
+  await vi.waitFor(expectEnded, 10_000);
 });

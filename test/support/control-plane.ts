@@ -17,7 +17,7 @@ const clientGo = fileURLToPath(new URL('../client-go', import.meta.url));
 /** Finds or makes everything and starts the control plane; says what takes long, the first time, on standard error. */
 export async function prepareGround(): Promise<IntegrationGround> {
   const { progress, intervalMs, done } = showProgress(process.stderr);
-  const options = { progress, progressIntervalMs: intervalMs };
+  const options = { progress, intervalMs };
   try {
     const binaries = await ensureControlPlane(options);
     const elector = await ensureGoProgram(

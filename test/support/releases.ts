@@ -35,7 +35,7 @@ export function isInHistory({ commit }: Release): boolean {
 export async function buildRelease({ commit }: Release): Promise<BuiltRelease> {
   const program = 'program/lockwarden.js';
   const manifests = 'manifests/install.yaml';
-  const { folder } = await ensureEntry(
+  const folder = await ensureEntry(
     cacheFolder(process.env),
     {
       name: `release-${commit}`,

@@ -10,8 +10,8 @@ import { fileURLToPath } from 'node:url';
 import { messageOf } from '../../src/errors.ts';
 import { cacheFolder, ensureEntry } from '../../src/sandbox/cache-entry.ts';
 import { ensureControlPlane } from '../../src/sandbox/control-plane-binaries.ts';
-import { buildGoProgram } from '../../src/sandbox/go-toolchain.ts';
-import { oldestGo, oldestKubernetes } from '../../src/sandbox/pins.ts';
+import { goBuild } from '../../src/sandbox/go-program.ts';
+import { oldestKubernetes } from '../../src/sandbox/pins.ts';
 import { showProgress, withElapsed, type Progress } from '../../src/sandbox/progress.ts';
 
 const moduleDir = fileURLToPath(new URL('kube-apiserver', import.meta.url));
@@ -25,25 +25,23 @@ async function assets(progress: Progress): Promise<string> {
   const root = cacheFolder(env);
   const name = `control-plane-v${version}`;
   const make = async (folder: string): Promise<string> => {
-    const build = {
+    const program = {
+      name: 'kube-apiserver',
       moduleDir,
       packagePath: 'k8s.io/kubernetes/cmd/kube-apiserver',
       // NB: without a stamp it calls itself v0.0.0-master, and clients that compare versions refuse it.
       linkerFlags: `-s -w -X k8s.io/component-base/version.gitVersion=v${version}`,
-      output: join(folder, 'kube-apiserver'),
-      logFile: join(root, 'logs', `kube-apiserver-${version}.log`),
     };
-    const advice = `install Go >= ${oldestGo.major}.${oldestGo.minor}`;
     await withElapsed(
       `building kube-apiserver ${version} from Go modules (once, some minutes)`,
       { progress },
-      () => buildGoProgram(build, { env, advice }),
+      () => goBuild(program, folder, { env }),
     );
     await copyFile(etcd, join(folder, 'etcd'));
     return 'build';
   };
   const entry = { name, files: ['kube-apiserver', 'etcd'], make };
-  return (await ensureEntry(root, entry, { progress })).folder;
+  return ensureEntry(root, entry, { progress });
 }
 
 async function run(folder: string, args: readonly string[]): Promise<number> {

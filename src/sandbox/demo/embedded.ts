@@ -1,35 +1,20 @@
-/**
- * Runs the demo on a throwaway cluster: an embedded control plane that lockwarden guards.
- */
+/** Runs the demo on a throwaway cluster: an embedded control plane that lockwarden guards. */
 import { existsSync } from 'node:fs';
+import type { KubeClient } from '../../api-server/client.ts';
 import type { Clock } from '../../clock.ts';
-import { serveConfigOf, type ServeConfig } from '../../config.ts';
+import { serveConfigOf } from '../../config.ts';
 import { LockwardenError } from '../../errors.ts';
-import { Server } from '../../serve/server.ts';
-import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
-import { grant } from '../../api-server/identity.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
-import { collectionOf } from '../../cel/admission-paths.ts';
-import { fenceObjects } from '../../fence/objects.ts';
 import type { Log } from '../../records/logger.ts';
+import { Server } from '../../serve/server.ts';
 import { shippedPath } from '../../version.ts';
-import { ensureControlPlane } from '../control-plane-binaries.ts';
+import { ensureControlPlane, type ControlPlaneBinaries } from '../control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../control-plane.ts';
 import { loopback } from '../free-port.ts';
 import { ensureGoProgram } from '../go-program.ts';
 import type { ShownProgress } from '../progress.ts';
-import {
-  clientOf,
-  createActor,
-  createCandidate,
-  createNamespace,
-  createPolicyKinds,
-  namespace,
-  type Actor,
-} from './actors.ts';
-import { Cleanup } from './cleanup.ts';
+import * as cluster from './cluster.ts';
 import { Elector } from './elector.ts';
-import { play } from './play.ts';
+import { durations, Scenario } from './scenario.ts';
 
 export interface EmbeddedOptions {
   /** Prints one line of the demo's narration. */
@@ -44,17 +29,7 @@ export interface EmbeddedOptions {
   readonly afterwards: (kubeconfig: string) => Promise<void>;
 }
 
-/** lockwarden's namespace. */
-const ownNamespace = 'lockwarden-system';
-const lock = 'orders';
-/** The ConfigMap that the leader writes. */
-const numbers = 'numbers';
 const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
-const rogueName = 'rogue';
-/** LIMIT: long enough to see what happens, short enough to wait for; client-go's defaults are 15, 10 and 2 s. */
-const durations = { leaseDurationMs: 6_000, renewDeadlineMs: 4_000, retryPeriodMs: 1_000 };
-
-const clientGo = shippedPath('test/client-go');
 
 /**
  * Starts everything, runs the demo, and always shuts everything down again.
@@ -62,73 +37,43 @@ const clientGo = shippedPath('test/client-go');
  * @throws LockwardenError if the demo is not installed, or the startup or a step fails; the reason of `signal` if it aborts
  */
 export async function playEmbedded(options: EmbeddedOptions): Promise<void> {
-  checkParts();
-  const cleanup = new Cleanup();
+  const { binaries, elector } = await ensurePrograms(options).finally(options.progress.done);
+  const plane = await startControlPlane({ binaries });
+  const admin = cluster.connect(plane.kubeconfig);
   try {
-    const ground = await findPrograms(options);
-    const plane = await startControlPlane({ binaries: ground.binaries });
-    cleanup.add(() => plane.stop());
+    await cluster.createObjects(admin);
     options.signal.throwIfAborted();
-    const admin = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
-    cleanup.add(() => admin.close());
-    await createNamespace(admin, ownNamespace);
-    await createPolicyKinds(admin);
-    await startLockwarden(plane, options, cleanup);
-    options.tell(
-      `lockwarden is registered with ${plane.server}, an embedded kube-apiserver ${plane.version}; no other cluster is touched.`,
-    );
-    await playOn({ plane, admin, binary: ground.elector }, options, cleanup);
-    tellWhatToTry(plane, options.tell);
-    await options.afterwards(plane.kubeconfig);
+    await withLockwarden(plane, options, () => runScenario(plane, admin, elector, options));
   } finally {
-    await cleanup.run();
+    admin.close();
+    await plane.stop();
   }
 }
 
-/** The container image has only what is needed to guard a cluster, so it lacks the demo's files. */
-function checkParts(): void {
-  if (existsSync(clientGo)) return;
-  throw new LockwardenError(
-    'ToolMissing',
-    'the embedded control plane is not part of an image: install the npm package or use a checkout, or name a cluster with --kubeconfig',
-  );
-}
-
-async function findPrograms({ progress: { progress, intervalMs, done }, signal }: EmbeddedOptions): Promise<{
-  readonly binaries: Awaited<ReturnType<typeof ensureControlPlane>>;
-  readonly elector: string;
-}> {
-  const told = { progress, progressIntervalMs: intervalMs, signal };
-  try {
-    const binaries = await ensureControlPlane(told);
-    const program = { name: 'elector', moduleDir: clientGo, packagePath: './elector' };
-    const elector = await ensureGoProgram(program, told);
-    progress(`starting kube-apiserver ${binaries.version} and etcd`);
-    return { binaries, elector };
-  } finally {
-    done();
-  }
-}
-
-async function startLockwarden(
-  plane: ControlPlane,
+async function ensurePrograms(
   options: EmbeddedOptions,
-  cleanup: Cleanup,
-): Promise<void> {
-  const { log, clock, signal } = options;
-  const guard = new Server(configFor(plane), { log, clock });
-  cleanup.add(() => guard.stop());
-  const stopEarly = (): void => void guard.stop();
-  signal.addEventListener('abort', stopEarly, { once: true });
-  await guard.start();
-  signal.removeEventListener('abort', stopEarly);
-  signal.throwIfAborted();
+): Promise<{ binaries: ControlPlaneBinaries; elector: string }> {
+  const moduleDir = shippedPath('test/client-go');
+  // The container image has only what is needed to guard a cluster.
+  if (!existsSync(moduleDir)) {
+    const advice = 'install the npm package or use a checkout, or name a cluster with --kubeconfig';
+    throw new LockwardenError('ToolMissing', `the embedded control plane is not part of an image: ${advice}`);
+  }
+  const build = { ...options.progress, signal: options.signal };
+  const binaries = await ensureControlPlane(build);
+  const elector = await ensureGoProgram({ name: 'elector', moduleDir, packagePath: './elector' }, build);
+  build.progress(`starting kube-apiserver ${binaries.version} and etcd`);
+  return { binaries, elector };
 }
 
-function configFor(plane: ControlPlane): ServeConfig {
-  return serveConfigOf({
+async function withLockwarden(
+  plane: ControlPlane,
+  { log, clock, signal, tell }: EmbeddedOptions,
+  work: () => Promise<void>,
+): Promise<void> {
+  const config = serveConfigOf({
     kubeconfig: plane.kubeconfig,
-    namespace: ownNamespace,
+    namespace: cluster.lockwardenNamespace,
     port: '0',
     healthPort: '0',
     bindAddress: loopback,
@@ -136,75 +81,49 @@ function configFor(plane: ControlPlane): ServeConfig {
     inspectRenewals: false,
     logLevel: 'warn',
   });
+  const server = new Server(config, { log, clock });
+  const abortStartup = (): void => void server.stop();
+  try {
+    signal.addEventListener('abort', abortStartup, { once: true });
+    await server.start();
+    signal.removeEventListener('abort', abortStartup);
+    signal.throwIfAborted();
+    tell(
+      `lockwarden is registered with ${plane.server}, an embedded kube-apiserver ${plane.version}; no other cluster is touched.`,
+    );
+    await work();
+  } finally {
+    await server.stop();
+  }
 }
 
-async function playOn(
-  {
-    plane,
-    admin,
-    binary,
-  }: { readonly plane: ControlPlane; readonly admin: KubeClient; readonly binary: string },
-  { tell, clock, signal }: EmbeddedOptions,
-  cleanup: Cleanup,
+async function runScenario(
+  plane: ControlPlane,
+  admin: KubeClient,
+  binary: string,
+  { tell, clock, signal, afterwards }: EmbeddedOptions,
 ): Promise<void> {
-  await createNamespace(admin, namespace);
-  await createCandidate(admin, lock, ['get', 'create', 'update']);
-  await protectNumbers(admin);
-  await createCandidate(admin, rogueName, ['get', 'create', 'update', 'patch', 'delete']);
-  const pods = await Promise.all(
-    candidateNames.map((name) => createActor(plane, admin, { name, account: lock, signal })),
-  );
-  const rogue = clientOf(await createActor(plane, admin, { name: rogueName, account: rogueName, signal }));
-  cleanup.add(() => rogue.close());
-  const raiseCandidates = (): readonly Elector[] => pods.map((pod) => candidate(pod, binary, cleanup));
-  await play({
-    lock,
-    leaseDurationMs: durations.leaseDurationMs,
-    raiseCandidates,
-    admin,
-    rogue: { name: rogueName, client: rogue },
-    clock,
-    signal,
-    tell,
-  });
-}
+  const { namespace, lock, numbers, rogueName } = cluster;
+  const podOf = (name: string, account: string) => cluster.createPod(plane, admin, { name, account, signal });
+  const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
+  const rogue = cluster.connect((await podOf(rogueName, rogueName)).kubeconfig);
+  const scenario = new Scenario({ admin, rogue, clock, signal, print: tell });
+  let electors: Elector[] = [];
+  try {
+    await scenario.untilGuarded();
+    electors = pods.map(
+      (pod) => new Elector({ ...pod, ...durations, binary, namespace, name: lock, numbers }),
+    );
+    await scenario.run(electors);
 
-/** Creates the ConfigMap with the leader's counter, and a fence that refuses writes by the other candidates. */
-async function protectNumbers(admin: KubeClient): Promise<void> {
-  const path = `/api/v1/namespaces/${namespace}/configmaps`;
-  await admin.request({ method: 'POST', path, body: { metadata: { name: numbers }, data: { last: '0' } } });
-  await grant(
-    admin,
-    { namespace, name: numbers },
-    {
-      rules: [{ apiGroups: [''], resources: ['configmaps'], verbs: ['get', 'patch'] }],
-      subjects: [{ kind: 'ServiceAccount', name: lock, namespace }],
-    },
-  );
-  const writes = [{ resources: ['configmaps'], namespaces: [namespace] }];
-  const fence = { name: lock, namespace, lock, candidates: { serviceAccount: lock }, writes };
-  for (const body of fenceObjects(fence))
-    await admin.request({ method: 'POST', path: collectionOf(body), body });
-}
-
-function candidate({ name, kubeconfig }: Actor, binary: string, cleanup: Cleanup): Elector {
-  const elector = new Elector({
-    binary,
-    kubeconfig,
-    namespace,
-    name: lock,
-    identity: name,
-    numbers,
-    ...durations,
-  });
-  cleanup.add(() => elector.kill());
-  return elector;
-}
-
-function tellWhatToTry({ kubeconfig }: ControlPlane, tell: (line: string) => void): void {
-  const kubectl = `kubectl --kubeconfig ${kubeconfig} -n ${namespace}`;
-  tell('');
-  tell(`The scene is over. The kubeconfig of this control plane is ${kubeconfig}. Try:`);
-  tell(`  ${kubectl} get lease ${lock} --watch`);
-  tell(`  ${kubectl} patch lease ${lock} --type=merge -p '{"spec":{"holderIdentity":"me"}}'`);
+    const kubectl = `kubectl --kubeconfig ${plane.kubeconfig} -n ${namespace}`;
+    tell('');
+    tell(`The demo is over. The kubeconfig of this control plane is ${plane.kubeconfig}. Try:`);
+    tell(`  ${kubectl} get lease ${lock} --watch`);
+    tell(`  ${kubectl} patch lease ${lock} --type=merge -p '{"spec":{"holderIdentity":"me"}}'`);
+    await afterwards(plane.kubeconfig);
+  } finally {
+    await Promise.all(electors.map((elector) => elector.kill()));
+    rogue.close();
+  }
 }
