@@ -7,6 +7,7 @@
 import { createGzip } from 'node:zlib';
 import { Readable } from 'node:stream';
 
+import { processIo } from '../src/cli/io.ts';
 import { replay } from '../src/cli/replay/replay.ts';
 import { writeResult } from './support/result.ts';
 
@@ -131,10 +132,9 @@ const source = Readable.from(log());
 await replay(
   { files: ['-'], policies: [], output: 'json', records: false, lockwardenNamespace: 'lockwarden-system' },
   {
+    ...processIo(),
     stdout: { write: (part) => (text += part) },
-    stderr: process.stderr,
     stdin: () => (isPacked ? (source.pipe(createGzip({ level: 1 })) as AsyncIterable<Buffer>) : source),
-    env: process.env,
   },
 );
 const took = processorSeconds() - from - made;

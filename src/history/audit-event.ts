@@ -2,40 +2,42 @@
  * Extracts the writes to locks from an audit event. Never throws, because a log file may contain anything.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/apis/audit/v1/types.go
  */
+import { objectAt } from '../api-server/json.ts';
 import type { LockKind, LockRef, Requester } from '../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../core/time.ts';
 import { at, isObject, listAt, textAt, type JsonObject } from '../locks/json.ts';
 import { lockKindOf } from '../locks/registry.ts';
 import { requesterOf } from '../locks/write.ts';
-import type { SeenWrite } from './seen-write.ts';
+import type { AuditedRequest, SeenWrite } from './seen-write.ts';
 
 /**
- * `not-an-event`: the value is not an audit event. `other`: it is not a write to a lock kind.
- * `unfinished`: it is from a stage before the response, which has its own event.
- * `no-objects`: its audit level is too low, or it was truncated because of its size.
- * `refused`: the write failed, so the log has no resulting object; `by` says who refused it.
+ * Why an event has no write to judge. `other`: it is not a write to a lock kind. `unfinished`: it is from a stage before the response,
+ * which has its own event. The last three are writes that failed.
  */
-export type AuditReading =
-  | { readonly kind: 'writes'; readonly writes: readonly SeenWrite[] }
-  | { readonly kind: 'not-an-event' | 'other' | 'unfinished' }
-  | {
-      readonly kind: 'no-objects';
-      readonly level: string;
-      readonly resource: string;
-      /** The name is empty for a collection. Null for a dry run, or for a create with a generated name. */
-      readonly lock: LockRef | null;
-      readonly storedAt: MonotonicMs;
-    }
-  | { readonly kind: 'refused'; readonly by: 'conflict' | 'lockwarden' | 'another' };
+export type SkipReason =
+  'notEvents' | 'other' | 'unfinished' | 'conflict' | 'refusedByLockwarden' | 'refusedByOthers';
 
-const resources: Readonly<Partial<Record<string, LockKind>>> = {
-  leases: 'Lease',
-  configmaps: 'ConfigMap',
-  endpoints: 'Endpoints',
-};
+/** A write whose content is not in the log, because the audit level is too low or the event was truncated. */
+export interface UnseenWrite {
+  readonly shows: 'nothing';
+  /** For example `leases at Metadata`. */
+  readonly loggedAs: string;
+  /** The name is empty for a collection. Null for a dry run, or for a create with a generated name. */
+  readonly lock: LockRef | null;
+  readonly storedAt: MonotonicMs;
+}
 
-/** LIMIT: a client reads its clock for the renew time before it connects; on a healthy path that is far less than a second. */
-const onTheWayMs = 1_000;
+export type LoggedWrite = SeenWrite | UnseenWrite;
+
+type Content = Pick<SeenWrite, 'shows' | 'object'>;
+
+const kindsByResource: ReadonlyMap<string, LockKind> = new Map([
+  ['leases', 'Lease'],
+  ['configmaps', 'ConfigMap'],
+  ['endpoints', 'Endpoints'],
+]);
+
+const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
 /** Events in a list may omit `kind` and `apiVersion`. */
 export function isAuditEvent(value: JsonObject): boolean {
@@ -43,97 +45,104 @@ export function isAuditEvent(value: JsonObject): boolean {
   return value['kind'] === 'Event' && textAt(value, 'apiVersion').startsWith('audit.k8s.io/');
 }
 
-export function readAuditEvent(value: JsonObject): AuditReading {
-  if (!isAuditEvent(value)) return { kind: 'not-an-event' };
-  const resource = textAt(value, 'objectRef', 'resource');
-  const kind = kindOf(value, resource);
-  const verb = textAt(value, 'verb');
-  if (kind === null || !verbs.includes(verb)) return { kind: 'other' };
-  if (textAt(value, 'stage') !== 'ResponseComplete') return { kind: 'unfinished' };
+/** `event` must pass `isAuditEvent`. */
+export function readAuditEvent(event: JsonObject): readonly LoggedWrite[] | SkipReason {
+  const kind = kindOf(event);
+  const verb = textAt(event, 'verb');
+  if (kind === null || !verbs.includes(verb)) return 'other';
+  if (textAt(event, 'stage') !== 'ResponseComplete') return 'unfinished';
   // Some exports write numbers as text.
-  const status = Number(at(value, 'responseStatus', 'code') ?? NaN);
-  if (Number.isNaN(status)) return { kind: 'not-an-event' };
-  if (status < 200 || status >= 300) return { kind: 'refused', by: refuserOf(value, status) };
-  const level = textAt(value, 'level');
-  const isTruncated = at(value, 'annotations', 'audit.k8s.io/truncated') === 'true';
-  const event = eventOf(value, kind, status);
-  if (event === null) return { kind: 'not-an-event' };
-  if (isTruncated || (level !== 'RequestResponse' && level !== 'Request'))
-    return withoutObjects(event, isTruncated ? 'truncated' : level, resource);
-  return level === 'Request' ? sentOf(event, resource) : writesOf(event, resource);
+  const status = Number(at(event, 'responseStatus', 'code') ?? NaN);
+  if (Number.isNaN(status)) return 'notEvents';
+  if (status < 200 || status >= 300) return failureOf(event, status);
+  const arrivedAt = instantOf(textAt(event, 'requestReceivedTimestamp'));
+  if (arrivedAt === null) return 'notEvents';
+  const storedAt = instantOf(textAt(event, 'stageTimestamp')) ?? arrivedAt;
+
+  const isCreate = verb === 'create' || status === 201;
+  const operation = verb.startsWith('delete') ? 'DELETE' : isCreate ? 'CREATE' : 'UPDATE';
+  const contents = contentsOf(event, kind, isCreate);
+  if (typeof contents === 'string') return [unseenWrite(event, kind, contents, storedAt)];
+  return contents.map(({ shows, object }, index) => {
+    const lock = lockOf(event, kind, object);
+    return { lock, operation, shows, object, arrivedAt, storedAt, request: requestOf(event, index) };
+  });
 }
 
-const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
-
-interface Event {
-  readonly value: JsonObject;
-  readonly kind: LockKind;
-  readonly verb: string;
-  readonly status: number;
-  readonly arrivedAt: MonotonicMs;
-  readonly storedAt: MonotonicMs;
-  readonly requester: Requester;
+function kindOf(event: JsonObject): LockKind | null {
+  const kind = kindsByResource.get(textAt(event, 'objectRef', 'resource'));
+  if (kind === undefined || textAt(event, 'objectRef', 'subresource') !== '') return null;
+  return lockKindOf({ group: textAt(event, 'objectRef', 'apiGroup'), kind });
 }
 
-function kindOf(value: JsonObject, resource: string): LockKind | null {
-  const kind = Object.hasOwn(resources, resource) ? resources[resource] : undefined;
-  if (kind === undefined || textAt(value, 'objectRef', 'subresource') !== '') return null;
-  return lockKindOf({ group: textAt(value, 'objectRef', 'apiGroup'), kind });
+function failureOf(event: JsonObject, status: number): SkipReason {
+  if (status === 409 || status === 404) return 'conflict';
+  const isOwn = /admission webhook "[^"]*lockwarden\.dev" denied/.test(
+    textAt(event, 'responseStatus', 'message'),
+  );
+  return isOwn ? 'refusedByLockwarden' : 'refusedByOthers';
 }
 
-function eventOf(value: JsonObject, kind: LockKind, status: number): Event | null {
-  const arrivedAt = instantOf(textAt(value, 'requestReceivedTimestamp'));
-  if (arrivedAt === null) return null;
-  const storedAt = instantOf(textAt(value, 'stageTimestamp')) ?? arrivedAt;
-  const user = at(value, 'impersonatedUser');
-  const requester = userOf(isObject(user) ? user : at(value, 'user'));
-  return { value, kind, verb: textAt(value, 'verb'), status, arrivedAt, storedAt, requester };
+/** The objects that an event shows. If it has none that can be used, returns a description of its audit level. */
+function contentsOf(event: JsonObject, kind: LockKind, isCreate: boolean): readonly Content[] | string {
+  const level = textAt(event, 'level');
+  if (at(event, 'annotations', 'audit.k8s.io/truncated') === 'true') return 'truncated';
+  if (level === 'Request') return fromRequest(event, kind, isCreate) ?? level;
+  if (level !== 'RequestResponse') return level;
+  return fromResponse(event, kind) ?? fromRequest(event, kind, isCreate) ?? `${level} without the object`;
 }
 
-function writesOf(event: Event, resource: string): AuditReading {
-  const { value, kind, verb } = event;
-  const response = at(value, 'responseObject');
+function fromResponse(event: JsonObject, kind: LockKind): readonly Content[] | null {
+  const { verb, responseObject: response } = event;
   if (verb === 'deletecollection') {
     const items = listAt(response, 'items').filter(isObject);
-    return { kind: 'writes', writes: items.map((item, index) => deletion(event, item, index)) };
+    return items.map((object) => ({ shows: 'deleted', object }));
   }
-  if (verb === 'delete') {
-    const isKept = isObject(response) && textAt(response, 'kind') === kind && isTerminating(response);
-    return { kind: 'writes', writes: [isKept ? change(event, response, 'stored') : deletion(event, null)] };
-  }
-  if (!isObject(response) || isPartial(response, kind)) return sentOf(event, resource);
-  return { kind: 'writes', writes: [change(event, response, 'stored')] };
+  if (!isObject(response)) return null;
+  const responseKind = textAt(response, 'kind');
+  if (verb === 'delete' && !(responseKind === kind && isTerminating(response))) return null;
+  // A client that asks for metadata only, such as the garbage collector, gets a Lease without its spec. The other kinds keep their
+  // record in the metadata.
+  if (kind === 'Lease' && responseKind !== '' && responseKind !== kind) return null;
+  return [{ shows: 'stored', object: response }];
 }
 
-/**
- * A client that asks for metadata only (as the garbage collector does) gets a response without the Lease's spec. The other kinds
- * keep their record in the metadata.
- */
-function isPartial(object: JsonObject, kind: LockKind): boolean {
-  return kind === 'Lease' && !['', 'Lease'].includes(textAt(object, 'kind'));
+function fromRequest(event: JsonObject, kind: LockKind, isCreate: boolean): readonly Content[] | null {
+  const { verb, requestObject: object } = event;
+  if (verb === 'delete') return [{ shows: 'deleted', object: null }];
+  // A JSON patch is a list. An object without a name got one from the API server, so its lock cannot be identified.
+  if (verb === 'deletecollection' || !isObject(object) || lockOf(event, kind, object).name === '')
+    return null;
+  if (verb !== 'patch' || isCreate) return [{ shows: 'sent', object }];
+  // The directives of a strategic merge patch need the kind's schema.
+  return hasDirectives(object) ? null : [{ shows: 'patch', object }];
 }
 
-/** Falls back to the request body if the log lacks the stored object. */
-function sentOf(event: Event, resource: string): AuditReading {
-  const { value, kind, verb, status } = event;
-  const object = at(value, 'requestObject');
-  const isPatch = verb === 'patch' && status !== 201;
-  // Unusable bodies: a JSON patch (a list), a strategic merge patch with directives (it needs the kind's schema), and an object
-  // without a name (the API server generated one, so the lock cannot be identified).
-  const isUsable =
-    isObject(object) && !(isPatch && hasDirectives(object)) && lockOf(value, kind, object).name !== '';
-  if (verb === 'delete') return { kind: 'writes', writes: [deletion(event, null)] };
-  if (verb !== 'deletecollection' && isUsable)
-    return { kind: 'writes', writes: [change(event, object, isPatch ? 'patch' : 'sent')] };
-  const level = textAt(value, 'level') === 'Request' ? 'Request' : 'RequestResponse without the object';
-  return withoutObjects(event, level, resource);
+function unseenWrite(event: JsonObject, kind: LockKind, level: string, storedAt: MonotonicMs): UnseenWrite {
+  const lock = lockOf(event, kind, null);
+  const affectsLock = (event['verb'] !== 'create' || lock.name !== '') && !isDryRun(event);
+  const loggedAs = `${textAt(event, 'objectRef', 'resource')} at ${level}`;
+  return { shows: 'nothing', loggedAs, lock: affectsLock ? lock : null, storedAt };
 }
 
-function withoutObjects(event: Event, level: string, resource: string): AuditReading {
-  const { value, kind, verb, storedAt } = event;
-  const lock = lockOf(value, kind, null);
-  const isKnown = (verb !== 'create' || lock.name !== '') && !isDryRun(value);
-  return { kind: 'no-objects', level, resource, lock: isKnown ? lock : null, storedAt };
+/** `index` is the position in a deleted collection. It makes the audit ID unique, which identifies records. */
+function requestOf(event: JsonObject, index: number): AuditedRequest {
+  const { user, impersonatedUser } = event;
+  return {
+    auditId: `${textAt(event, 'auditID')}${index === 0 ? '' : `#${index + 1}`}`,
+    requester: userOf(isObject(impersonatedUser) ? impersonatedUser : user),
+    agent: textAt(event, 'userAgent'),
+    basedOn: textAt(event, 'requestObject', 'metadata', 'resourceVersion'),
+    dryRun: isDryRun(event),
+  };
+}
+
+function userOf(user: unknown): Requester {
+  const strings = (...path: string[]): string[] =>
+    listAt(user, ...path).filter((each) => typeof each === 'string');
+  const keys = Object.keys(objectAt(user, 'extra'));
+  const extra = Object.fromEntries(keys.map((key) => [key, strings('extra', key)]));
+  return requesterOf({ username: textAt(user, 'username'), groups: strings('groups'), extra });
 }
 
 /** SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/strategicpatch/patch.go (directiveMarker and those after it) */
@@ -151,76 +160,18 @@ function isTerminating(object: JsonObject): boolean {
   );
 }
 
-function change(event: Event, object: JsonObject, shows: SeenWrite['shows']): SeenWrite {
-  const { value, verb, status } = event;
-  const creates = verb === 'create' || (verb !== 'delete' && status === 201);
-  return {
-    ...common(event, object),
-    shows,
-    operation: verb === 'delete' ? 'DELETE' : creates ? 'CREATE' : 'UPDATE',
-    object,
-    deleted: null,
-    basedOn: creates ? '' : textAt(value, 'requestObject', 'metadata', 'resourceVersion'),
-  };
-}
-
-/** `index` is the position in a deleted collection. It makes the audit ID unique, which identifies records. */
-function deletion(event: Event, deleted: JsonObject | null, index = 0): SeenWrite {
-  const { auditId, ...rest } = common(event, deleted);
-  return {
-    ...rest,
-    auditId: index === 0 ? auditId : `${auditId}#${String(index + 1)}`,
-    ...{ shows: 'stored', operation: 'DELETE', object: null, deleted, basedOn: '' },
-  };
-}
-
-function common(
-  { value, kind, arrivedAt, storedAt, requester }: Event,
-  object: JsonObject | null,
-): Omit<SeenWrite, 'shows' | 'operation' | 'object' | 'deleted' | 'basedOn'> {
-  return {
-    auditId: textAt(value, 'auditID'),
-    lock: lockOf(value, kind, object),
-    requester,
-    agent: textAt(value, 'userAgent'),
-    arrivedAt,
-    storedAt,
-    readClockAt: { min: arrivedAt - onTheWayMs, max: arrivedAt },
-    dryRun: isDryRun(value),
-  };
-}
-
 /** A deletion carries `dryRun` in its body (DeleteOptions). */
-function isDryRun(value: JsonObject): boolean {
+function isDryRun(event: JsonObject): boolean {
   return (
-    /[?&]dryRun=All(&|$)/.test(textAt(value, 'requestURI')) ||
-    (textAt(value, 'verb').startsWith('delete') && listAt(value, 'requestObject', 'dryRun').includes('All'))
+    /[?&]dryRun=All(&|$)/.test(textAt(event, 'requestURI')) ||
+    (textAt(event, 'verb').startsWith('delete') && listAt(event, 'requestObject', 'dryRun').includes('All'))
   );
 }
 
-function lockOf(value: JsonObject, kind: LockKind, object: JsonObject | null): LockRef {
+function lockOf(event: JsonObject, kind: LockKind, object: JsonObject | null): LockRef {
   const named = (field: 'namespace' | 'name'): string =>
-    textAt(object, 'metadata', field) || textAt(value, 'objectRef', field);
+    textAt(object, 'metadata', field) || textAt(event, 'objectRef', field);
   return { kind, namespace: named('namespace'), name: named('name') };
-}
-
-function userOf(user: unknown): Requester {
-  const extra = at(user, 'extra');
-  const texts = (value: unknown): readonly string[] =>
-    Array.isArray(value) ? value.filter((each) => typeof each === 'string') : [];
-  return requesterOf({
-    username: textAt(user, 'username'),
-    groups: texts(at(user, 'groups')),
-    extra: isObject(extra)
-      ? Object.fromEntries(Object.entries(extra).map(([key, value]) => [key, texts(value)]))
-      : {},
-  });
-}
-
-function refuserOf(value: JsonObject, status: number): 'conflict' | 'lockwarden' | 'another' {
-  if (status === 409 || status === 404) return 'conflict';
-  const said = textAt(value, 'responseStatus', 'message');
-  return /admission webhook "[^"]*lockwarden\.dev" denied/.test(said) ? 'lockwarden' : 'another';
 }
 
 /** Parses a time to fractional Unix milliseconds, because two writes may arrive in the same millisecond. Null if invalid. */

@@ -4,11 +4,11 @@
  */
 import { nodeNamespace } from '../policy/built-in.ts';
 import type { LockRecord, LockRef } from '../core/lock.ts';
-import { at, isObject, textAt, type JsonObject } from '../locks/json.ts';
+import { at, textAt, type JsonObject } from '../locks/json.ts';
 import { leaderAnnotation } from '../locks/annotation.ts';
 
 /** How a client's candidates decide that a lease has run out; null if unknown. */
-export type JudgesBy = 'what it observed' | 'the recorded time' | 'other rules' | null;
+type JudgesBy = 'what it observed' | 'the recorded time' | 'other rules' | null;
 
 export interface ClientForm {
   readonly name: string;
@@ -24,19 +24,13 @@ export interface ClientTraits {
   readonly object: JsonObject;
   readonly record: LockRecord;
   /** User agents and field managers of those who took or renewed it. */
-  readonly agents: readonly string[];
+  readonly agents: Iterable<string>;
   /** Whether at least three renew times were seen, all with only millisecond precision. */
   readonly onlyMilliseconds: boolean;
 }
 
-interface Known {
-  readonly agent: RegExp;
-  readonly name: string;
-  readonly judgesBy: JudgesBy;
-}
-
 /** Patterns for user agents and field managers. The API server derives a field manager from the user agent, up to the first slash. */
-const knownAgents: readonly Known[] = [
+const knownAgents: readonly { agent: RegExp; name: string; judgesBy: JudgesBy }[] = [
   { agent: /^fabric8-kubernetes-client/, name: 'fabric8 (Java)', judgesBy: 'the recorded time' },
   { agent: /^Kubernetes Java Client/, name: 'official Java client', judgesBy: 'what it observed' },
   { agent: /^OpenAPI-Generator/, name: 'official Python client', judgesBy: 'what it observed' },
@@ -91,12 +85,9 @@ function byRecord({ lock, object, record, onlyMilliseconds }: ClientTraits): Cli
     : form('client-go', 'what it observed');
 }
 
-function annotationOf(object: JsonObject): JsonObject | null {
-  const text = textAt(object, 'metadata', 'annotations', leaderAnnotation);
-  if (text === '') return null;
+function annotationOf(object: JsonObject): unknown {
   try {
-    const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : null;
+    return JSON.parse(textAt(object, 'metadata', 'annotations', leaderAnnotation) || 'null');
   } catch {
     return null;
   }

@@ -7,22 +7,32 @@
  */
 import { decide } from '../core/decide.ts';
 import type { Decision } from '../core/decision.ts';
-import type { Facts, PodRef } from '../core/facts.ts';
-import type { LockRef, LockWrite, Requester } from '../core/lock.ts';
-import { strict, type Reason } from '../core/reasons.ts';
+import type { Facts } from '../core/facts.ts';
+import type { LockRef, LockWrite } from '../core/lock.ts';
+import { afterAdmission } from '../core/lock-memory.ts';
+import { strict } from '../core/reasons.ts';
 import type { Settings } from '../core/settings.ts';
-import { serverMs } from '../core/time.ts';
+import { recordOf, writtenEntry } from '../core/stamps.ts';
+import { transitionOf } from '../core/transition.ts';
 import { mayBeLock } from '../locks/registry.ts';
 import { builtInSettings } from '../policy/built-in.ts';
 import type { PolicyStore } from '../policy/store.ts';
+import { kinds } from '../policy-tests/lock-object.ts';
+import { webhooksAsked } from '../policy-tests/model/webhooks.ts';
+import { webhooksFor } from '../policy-tests/suite-setup.ts';
+import { printable } from '../print/text.ts';
 import { rejectionRecord } from '../records/record.ts';
-import { changeOf, isOlder, withoutStamps, type Change, type KnownState } from './change.ts';
-import type { JudgedWrite } from './judged-write.ts';
+import type { LoggedWrite } from './audit-event.ts';
 import { LockStore } from './lock-store.ts';
 import { PastRecords, replayInstance } from './past-records.ts';
-import { isPlainRenewal, wouldCall, type WouldCall } from './plain-renewals.ts';
-import type { SeenWrite, UnseenWrite } from './seen-write.ts';
-import { managerOf } from './verdicts.ts';
+import {
+  isOutdated,
+  lockWriteOf,
+  stateAfter,
+  stateBefore,
+  type Change,
+  type SeenWrite,
+} from './seen-write.ts';
 
 export interface HistoryOptions {
   /** The policies in force, and the labels of namespaces. */
@@ -34,29 +44,28 @@ export interface HistoryOptions {
   readonly recordsMax?: number;
 }
 
-/**
- * Why a write was not judged. `unguarded`: the lock has no settings. `late`: a newer state was seen first. `firstSeen` and
- * `gap`: the source has not shown the state before the write.
- */
-export type NotJudged = 'firstSeen' | 'gap' | 'late' | 'unguarded';
-
-/** A change whose previous state is known. */
-type KnownChange = Change & { readonly before: KnownState | null };
-
 /** LIMIT: evaluating the match conditions takes milliseconds per renewal, and the renewals of one lock are all alike. */
-const renewalsAskedMax = 16;
+const sampledRenewalsMax = 16;
 /** LIMIT: about 8 KiB each. A cluster of 5,000 nodes has 5,000 heartbeat Leases and far fewer elections. */
 const locksMaxDefault = 20_000;
 /** LIMIT: about 2 KiB each. Nobody reads more records than this. */
 const recordsMaxDefault = 10_000;
+/** LIMIT: a user agent is a program name, version and platform. Longer ones are not meant to be read. */
+const agentMax = 256;
 
-const unknownRequester: Requester = { username: '', groups: [], pod: null };
-
-const recordsOnly = Object.fromEntries(
-  (Object.keys(strict) as Reason[]).map((reason) => [reason, 'Audit']),
+const auditAll = Object.fromEntries(
+  Object.keys(strict).map((reason) => [reason, 'Audit']),
 ) as Settings['enforcement'];
 
+/** Turns off the rules about requesters. A watch does not show the requester, so every write would violate them. */
+const anyRequester: Partial<Settings> = {
+  deletion: 'Tombstone',
+  candidates: { usernames: null, holder: 'Any', holderCondition: null },
+  conditions: [],
+};
+
 export class History {
+  readonly options: HistoryOptions;
   readonly locks: LockStore;
   readonly records: PastRecords;
   readonly counts = {
@@ -72,168 +81,162 @@ export class History {
     /** Judged writes for which the log has only the request body. */
     sentOnly: 0,
     /** How often lockwarden would have asked whether a holder's pod still runs. */
-    podsAsked: 0,
+    podLookups: 0,
   };
-  readonly notJudged: Record<NotJudged, number> = { firstSeen: 0, gap: 0, late: 0, unguarded: 0 };
-  readonly #options: HistoryOptions;
-  readonly #wouldCall: WouldCall;
-  #from: number | null = null;
-  #to: number | null = null;
+  /** `firstSeen` and `gap`: the state before the write is unknown. `late`: a newer state came first. `unguarded`: the lock has no settings. */
+  readonly notJudged = { firstSeen: 0, gap: 0, late: 0, unguarded: 0 };
+  /** The times of the first and last write of an audit log, in Unix milliseconds. */
+  readonly span: { from: number | null; to: number | null } = { from: null, to: null };
+  readonly #webhooks: ReturnType<typeof webhooksFor>;
 
   constructor(options: HistoryOptions) {
-    const { store, ownNamespace, locksMax = locksMaxDefault, recordsMax = recordsMaxDefault } = options;
-    this.#options = options;
-    this.locks = new LockStore(locksMax);
-    this.records = new PastRecords(recordsMax);
-    this.#wouldCall = wouldCall(store, ownNamespace);
+    this.options = options;
+    this.locks = new LockStore(options.locksMax ?? locksMaxDefault);
+    this.records = new PastRecords(options.recordsMax ?? recordsMaxDefault);
+    this.#webhooks = webhooksFor(options.store, options.ownNamespace);
   }
 
-  /** The times of the first and last write of an audit log, in Unix milliseconds; null if there were none. */
-  get span(): { readonly from: number | null; readonly to: number | null } {
-    return { from: this.#from, to: this.#to };
-  }
-
-  /** Processes an audit event, and uses its time as a sample of the API server's clock. */
-  logged(event: SeenWrite | UnseenWrite): void {
-    if (event.shows === 'nothing') {
-      this.locks.lost(event.lock);
-      return;
-    }
-    const { arrivedAt } = event;
-    this.locks.addClockSample(arrivedAt, arrivedAt, serverMs(Math.floor(arrivedAt / 1_000) * 1_000));
-    this.wrote(event);
+  /** Processes a write from an audit log, and uses its time as a sample of the API server's clock. */
+  logged(write: LoggedWrite): void {
+    if (write.shows !== 'nothing') {
+      const at = write.arrivedAt;
+      this.locks.addClockSample({ sentAt: at, receivedAt: at, dateMs: Math.floor(at / 1_000) * 1_000 });
+      this.wrote(write);
+    } else if (write.lock !== null) this.locks.missedWrite(write.lock);
   }
 
   /** Processes a write. Writes should come in storage order, as far as the source knows it. */
   wrote(seen: SeenWrite): void {
-    const { lock } = seen;
+    const { lock, object, shows } = seen;
     const known = this.locks.get(lock)?.last ?? null;
-    const isLock = [seen.object, seen.deleted ?? known?.object].some((each) => mayBeLock(lock.kind, each));
-    const { namespace } = this.#options;
-    if (!isLock) return;
-    if (namespace !== null && namespace !== lock.namespace) {
+    const objects = shows === 'deleted' && object !== null ? [object] : [object, known?.object];
+    if (!objects.some((each) => mayBeLock(lock.kind, each))) return;
+    if (lock.namespace !== (this.options.namespace ?? lock.namespace)) {
       this.counts.elsewhere += 1;
       return;
     }
     this.counts.writes += 1;
-    this.#from = Math.min(this.#from ?? Infinity, seen.arrivedAt);
-    this.#to = Math.max(this.#to ?? -Infinity, seen.storedAt);
-    const judged = this.#judgedOrWhyNot(seen, known);
-    const verdicts = this.locks.get(lock)?.verdicts;
-    if (typeof judged === 'string') {
-      this.notJudged[judged] += 1;
-      if (judged !== 'unguarded' && verdicts !== undefined) verdicts.unjudged += 1;
-      return;
-    }
-    this.#count(seen, judged);
-    verdicts?.add(seen, judged, this.locks.serverTimeAt(seen.arrivedAt)?.min ?? 0);
+    this.span.from = Math.min(this.span.from ?? Infinity, seen.arrivedAt);
+    this.span.to = Math.max(this.span.to ?? -Infinity, seen.storedAt);
+
+    const result = this.#judgeAndStore(seen, known);
+    if (result === 'judged') return;
+    this.notJudged[result] += 1;
+    const history = this.locks.get(lock);
+    if (history !== null && result !== 'unguarded') history.verdicts.unjudged += 1;
   }
 
-  #judgedOrWhyNot(seen: SeenWrite, known: KnownState | null): JudgedWrite | NotJudged {
-    const { lock, dryRun, operation, arrivedAt } = seen;
-    const settings = this.#settingsFor(seen);
-    if (isOlder(seen, known)) return settings === null ? 'unguarded' : 'late';
+  #judgeAndStore(seen: SeenWrite, known: Change['before']): 'judged' | keyof History['notJudged'] {
+    const { lock, operation, request, arrivedAt } = seen;
+    const settings = this.options.store.effectiveFor(lock)?.settings ?? null;
+    if (isOutdated(seen, known)) return settings === null ? 'unguarded' : 'late';
+    const isStored = request?.dryRun !== true;
     // If a known lock is created again, its deletion was missed.
-    if (operation === 'CREATE' && known !== null && !dryRun) this.locks.vanished(lock, arrivedAt);
-    const { before, after } = changeOf(seen, known);
-    const judged =
-      settings === null || before === 'unknown' ? null : this.#judge(seen, { before, after }, settings);
-    if (!dryRun) this.locks.wrote(seen, { before, after });
-    if (judged !== null) return judged;
-    return settings === null ? 'unguarded' : known === null ? 'firstSeen' : 'gap';
+    if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
+    const [before, after] = [stateBefore(seen, known), stateAfter(seen, known)];
+    if (settings !== null && before !== 'unknown')
+      this.#judge(seen, { before, after }, request === null ? { ...settings, ...anyRequester } : settings);
+    if (isStored) this.locks.wrote(seen, after);
+    if (settings === null) return 'unguarded';
+    if (before !== 'unknown') return 'judged';
+    return known === null ? 'firstSeen' : 'gap';
   }
 
-  #settingsFor({ lock, requester }: SeenWrite): Settings | null {
-    const settings = this.#options.store.effectiveFor(lock)?.settings ?? null;
-    return settings === null || requester !== null ? settings : withoutRequester(settings);
-  }
-
-  #judge(seen: SeenWrite, change: KnownChange, settings: Settings): JudgedWrite {
-    const { lock, requester, arrivedAt } = seen;
-    const write = writeOf(seen, change);
-    const facts = this.locks.factsFor(write, arrivedAt);
-    const { decision, askedPod } = decideAfterwards(write, facts, settings);
-    const isNotable = decision.violations.length > 0 || askedPod !== null;
-    const isPlain = isNotable && isPlainRenewal(write, change, this.#wouldCall);
+  #judge(seen: SeenWrite, change: Change, settings: Settings): void {
+    const history = this.locks.open(seen.lock);
+    const { verdicts } = history;
+    const write = lockWriteOf(seen, change);
+    const facts = this.locks.factsFor(write, seen.arrivedAt);
+    const decision = decideAfterwards(write, facts, settings);
     const isDenied = decision.outcome === 'Deny';
-    // Remember the requester, because later decisions depend on it. A watch does not show the requester.
-    if (requester !== null) {
-      const recording = { ...settings, enforcement: recordsOnly };
-      const { effect } = isDenied && !isPlain ? decideAfterwards(write, facts, recording).decision : decision;
-      if (effect !== null) this.locks.admitted(lock, effect, arrivedAt);
+    const isNotable = decision.violations.length > 0 || decision.question !== null;
+    const isPlain = isNotable && this.#isPlainRenewal(write, change);
+    this.#count(seen, write);
+
+    // Remember the requester, because later decisions depend on it.
+    if (seen.request !== null) {
+      const { effect } =
+        isDenied && !isPlain
+          ? decideAfterwards(write, facts, { ...settings, enforcement: auditAll })
+          : decision;
+      if (effect !== null) history.memory = afterAdmission(history.memory, effect, seen.arrivedAt);
     }
-    if (decision.transition === 'renew' && !seen.dryRun) this.#countCall(lock, change);
-    const builtIn = isPlain ? null : builtInSettings(lock, this.#options.ownNamespace);
-    return {
-      ...{ write, decision, isPlain, isPodAsked: askedPod !== null },
-      isDeniedByDefaults:
-        builtIn !== null && decideAfterwards(write, facts, builtIn).decision.outcome === 'Deny',
-      // Plain renewals count here: a policy may turn on their inspection, and Strict is proposed only if it denies nothing.
-      isDeniedByStrict:
-        !isDenied && decide(write, facts, { ...settings, enforcement: strict }).outcome === 'Deny',
-    };
-  }
-
-  #countCall(lock: LockRef, { before, after }: KnownChange): void {
-    const calls = this.locks.get(lock)?.verdicts.calls;
-    if (calls === undefined || calls.renewals >= renewalsAskedMax || before === null || after === null)
-      return;
-    calls.renewals += 1;
-    if (this.#wouldCall(lock, before.object, after.object)) calls.asked += 1;
-  }
-
-  #count(seen: SeenWrite, { write, decision, isPlain, isPodAsked }: JudgedWrite): void {
-    const { counts } = this;
-    counts.judged += 1;
-    if (seen.dryRun) counts.dryRuns += 1;
-    if (seen.shows !== 'stored') counts.sentOnly += 1;
-    else if (write.after?.stamps.count === 0) counts.withoutStamps += 1;
+    if (decision.transition === 'renew' && !write.dryRun && verdicts.calls.renewals < sampledRenewalsMax) {
+      verdicts.calls.renewals += 1;
+      if (this.#reachesWebhook(seen.lock, change)) verdicts.calls.asked += 1;
+    }
+    // Plain renewals count here: a policy may turn on their inspection, and Strict is proposed only if it denies nothing.
+    if (!isDenied && decide(write, facts, { ...settings, enforcement: strict }).outcome === 'Deny')
+      verdicts.deniedByStrict += 1;
     if (isPlain) return;
-    if (isPodAsked) counts.podsAsked += 1;
-    const atMs = Math.floor(seen.arrivedAt);
-    const judged = { reviewUid: seen.auditId, instance: replayInstance, atMs };
-    const record = rejectionRecord(write, decision, judged);
-    if (record !== null) this.records.add({ record, agent: seen.agent, manager: managerOf(write) });
+
+    const defaults = builtInSettings(seen.lock, this.options.ownNamespace);
+    if (defaults !== null && decideAfterwards(write, facts, defaults).outcome === 'Deny')
+      verdicts.deniedByDefaults += 1;
+    if (decision.question !== null) this.counts.podLookups += 1;
+    if (decision.violations.length > 0) this.#recordViolations(seen, write, decision);
+  }
+
+  #count({ shows }: SeenWrite, { dryRun, after }: LockWrite): void {
+    this.counts.judged += 1;
+    if (dryRun) this.counts.dryRuns += 1;
+    if (shows === 'sent' || shows === 'patch') this.counts.sentOnly += 1;
+    else if (after?.stamps.count === 0) this.counts.withoutStamps += 1;
+  }
+
+  #recordViolations({ lock, request, arrivedAt }: SeenWrite, write: LockWrite, decision: Decision): void {
+    const manager = managerOf(write);
+    const at = new Date(this.locks.serverTimeAt(arrivedAt)?.min ?? 0).toISOString();
+    this.locks.open(lock).verdicts.add(decision, describeWriter(request, manager), at);
+    const { auditId = '', agent = '' } = request ?? {};
+    const review = { reviewUid: auditId, instance: replayInstance, atMs: Math.floor(arrivedAt) };
+    const record = rejectionRecord(write, decision, review);
+    if (record === null) return;
+    this.records.add({ ...record, agent: printable(agent, agentMax), manager: printable(manager, agentMax) });
+  }
+
+  /** Whether the API server would have let the write pass without calling lockwarden, so that the decision does not count. */
+  #isPlainRenewal(write: LockWrite, change: Change): boolean {
+    const { lock, before, after } = write;
+    if (before === null || after === null || !['renew', 'unchanged'].includes(transitionOf(write)))
+      return false;
+    if (after.stamps.count > 0) return !this.#reachesWebhook(lock, change);
+    // The API server saw stamps even if the audit log omits them, so compare the records instead.
+    const [previous, next] = [recordOf(before), recordOf(after)];
+    const [from, to] = [previous?.renewTime?.at ?? null, next?.renewTime?.at ?? null];
+    return from !== null && to !== null && to >= from && previous?.leaseDurationMs === next?.leaseDurationMs;
+  }
+
+  /** Evaluates the webhook's match conditions for an update. LIMIT: this takes milliseconds, so call it only if the result matters. */
+  #reachesWebhook({ kind, namespace, name }: LockRef, { before, after }: Change): boolean {
+    const [resource, oldObject, object] = [kinds[kind], before?.object ?? null, after?.object ?? null];
+    const request = { operation: 'UPDATE', resource, namespace, name, object, oldObject, dryRun: false };
+    return webhooksAsked(this.#webhooks, request, this.options.store.labelsOf(namespace)).length > 0;
   }
 }
 
 /**
- * The webhook's decision for a past write. If it depends on whether the holder's pod was running, assume that it was. This finds
- * every write that might have been denied.
+ * The webhook's decision for a past write. If it depends on whether the holder's pod was running, assume that it was, and keep the
+ * `question` to show that. This finds every write that might have been denied.
  */
-function decideAfterwards(
-  write: LockWrite,
-  facts: Facts,
-  settings: Settings,
-): { readonly decision: Decision; readonly askedPod: PodRef | null } {
+function decideAfterwards(write: LockWrite, facts: Facts, settings: Settings): Decision {
   const decision = decide(write, facts, settings);
-  if (decision.question === null) return { decision, askedPod: null };
+  if (decision.question === null) return decision;
   const bindings = { ...facts.bindings, holderProcess: 'running' } as const;
-  return { decision: decide(write, { ...facts, bindings }, settings), askedPod: decision.question.pod };
+  return { ...decide(write, { ...facts, bindings }, settings), question: decision.question };
 }
 
-function writeOf(seen: SeenWrite, { before, after }: KnownChange): LockWrite {
-  // Stamps on only one side would look as if the writer had removed or forged them.
-  const isBare = before?.isSent === true || after?.isSent === true;
-  const stateOf = (known: KnownState | null): LockWrite['before'] =>
-    known === null || !isBare ? (known?.state ?? null) : withoutStamps(known.state);
-  return {
-    operation: seen.operation,
-    lock: seen.lock,
-    before: stateOf(before),
-    // An object with finalizers still exists after DELETE, but the webhook sees no new state.
-    after: seen.operation === 'DELETE' ? null : stateOf(after),
-    requester: seen.requester ?? unknownRequester,
-    dryRun: seen.dryRun,
-  };
+function describeWriter(request: SeenWrite['request'], manager: string): string {
+  if (request === null) return manager === '' ? 'unknown' : `field manager ${manager}`;
+  const { username, pod } = request.requester;
+  return pod === null ? username : `${username} (pod ${pod.name})`;
 }
 
-/** Turns off the rules about requesters. A watch does not show the requester, so every write would violate them. */
-function withoutRequester(settings: Settings): Settings {
-  return {
-    ...settings,
-    deletion: 'Tombstone',
-    candidates: { usernames: null, holder: 'Any', holderCondition: null },
-    conditions: [],
-  };
+/** The field manager whose stamp the write changed; empty if the stamps do not show it. */
+function managerOf({ before, after }: LockWrite): string {
+  if (after === null) return '';
+  const written = writtenEntry(before, after);
+  if (written !== null) return written.manager;
+  const known = new Map(before?.stamps.entries.map((entry) => [entry.key, entry.at]));
+  return after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at)?.manager ?? '';
 }

@@ -2,186 +2,145 @@
  * The history of one lock: its last state, what a lockwarden replica would remember, and statistics about its clients. Its size
  * does not grow with the number of writes.
  */
-import type { Observation, PodRef } from '../core/facts.ts';
-import { flappingWindowMs } from '../core/flapping.ts';
-import type { LockRecord, LockRef } from '../core/lock.ts';
+import type { PodRef } from '../core/facts.ts';
+import type { LockRecord, LockRef, LockState, RecordedTime } from '../core/lock.ts';
 import { afterDeleted, afterStored, emptyMemory, type LockMemory } from '../core/lock-memory.ts';
-import { recordOf, writtenEntry } from '../core/stamps.ts';
-import { authorsOf, lastPod, observationOf } from '../core/stored.ts';
+import { promisedAt, recordOf, writtenEntry } from '../core/stamps.ts';
+import { authorsOf, lastPod } from '../core/stored.ts';
 import { secondOf, type Interval, type MonotonicMs } from '../core/time.ts';
 import { Cadence } from './cadence.ts';
-import type { Change, KnownState } from './change.ts';
-import { clientFormOf, type ClientForm } from './client-form.ts';
-import { ClockOffset, offsetBy, offsetInList } from './clock-offset.ts';
-import type { SeenWrite } from './seen-write.ts';
+import { clientFormOf, type ClientForm, type ClientTraits } from './client-form.ts';
+import { ClockOffset, offsetSample } from './clock-offset.ts';
+import type { KnownState, SeenWrite } from './seen-write.ts';
 import { Verdicts } from './verdicts.ts';
 
 /** LIMIT: the replicas of a program share a user agent, and few programs share a lock. */
 const agentsMax = 8;
 /** LIMIT: microseconds end in 000 once in a thousand times. Three in a row indicate a millisecond clock. */
-const millisecondsSeen = 3;
+const renewTimesMin = 3;
 /** LIMIT: more than enough to detect flapping. */
 const changesMax = 64;
+/** LIMIT: a client reads its clock for the renew time before it connects; on a healthy path that is far less than a second. */
+const latencyMs = 1_000;
 
 export class LockHistory {
   readonly lock: LockRef;
   readonly cadence = new Cadence();
   readonly offset = new ClockOffset();
   readonly verdicts = new Verdicts();
+  /** User agents and field managers of its holders. */
+  readonly agents = new Set<string>();
   memory: LockMemory = emptyMemory;
+  /** Null if the lock is gone, or its state is not known. */
+  last: KnownState | null = null;
+  /** The last state with a holder. It identifies the client and the lease duration. */
+  lastHeld: Pick<ClientTraits, 'object' | 'record'> | null = null;
   writes = 0;
-  holderChanges = 0;
   deletions = 0;
+  holderChanges = 0;
+  /** The times of the latest changes of holder. */
+  changedAt: readonly MonotonicMs[] = [];
   /** How often the source missed writes, or may have. */
   unseen = 0;
-  #last: KnownState | null = null;
-  /** The last state with a holder. It identifies the client and the lease duration. */
-  #held: { readonly last: KnownState; readonly record: LockRecord } | null = null;
-  #changedAt: readonly MonotonicMs[] = [];
-  readonly #agents = new Set<string>();
   #renewTimes = 0;
-  #renewTimesInMilliseconds = 0;
+  #onlyMilliseconds = true;
 
   constructor(lock: LockRef) {
     this.lock = lock;
   }
 
-  /** Null: the lock is gone, or its state is not known. */
-  get last(): KnownState | null {
-    return this.#last;
-  }
-
   get record(): LockRecord | null {
-    return this.#last === null ? null : recordOf(this.#last.state);
-  }
-
-  /** The record while the lock was last held. */
-  get heldRecord(): LockRecord | null {
-    return this.#held?.record ?? null;
-  }
-
-  get agents(): readonly string[] {
-    return [...this.#agents];
+    return this.last && recordOf(this.last.state);
   }
 
   /** Records a state from a list. Any number of writes may have been missed before it. */
-  found(last: KnownState, at: MonotonicMs): void {
-    const { state } = last;
+  found(listed: KnownState, at: MonotonicMs): void {
+    const { state } = listed;
     this.memory = afterStored(this.memory, state, at, false);
-    if (this.#last !== null && state.version !== null && this.#last.state.version === state.version) return;
-    if (this.#last !== null) this.unseen += 1;
-    this.cadence.discardGap();
-    this.#last = last;
-    const manager = state.stamps.entries.find(({ ownsHolder }) => ownsHolder)?.manager ?? '';
-    this.#seenHeld(last, manager, at);
+    if (state.version !== null && state.version === this.last?.state.version) return;
+    this.missedWrite();
+    this.last = listed;
+    this.#recordHolder(listed, state.stamps.entries.find(({ ownsHolder }) => ownsHolder)?.manager ?? '', at);
   }
 
-  /** Records a stored write. */
-  wrote(before: KnownState | null, last: KnownState, seen: SeenWrite): void {
-    const { state } = last;
-    const [then, now] = [before === null ? null : recordOf(before.state), recordOf(state)];
-    const entry = writtenEntry(before?.state ?? null, state);
-    this.memory = afterStored(this.memory, state, seen.storedAt, true);
-    this.#last = last;
+  wrote(before: LockState | null, after: KnownState, { request, arrivedAt, storedAt }: SeenWrite): void {
+    const [previous, record] = [recordOf(before), recordOf(after.state)];
+    this.memory = afterStored(this.memory, after.state, storedAt, true);
+    this.last = after;
     // Some clients release a lock by shortening its lease, without clearing the holder.
-    if (now?.holder == null || shortens(then, now)) {
-      this.cadence.discardGap();
+    if (record?.holder == null || shortensLease(previous, record)) {
+      this.cadence.restart();
       return;
     }
-    this.#seenHeld(last, seen.agent === '' ? (entry?.manager ?? '') : seen.agent, seen.storedAt);
-    const isRenewed = now.renewTime !== null && now.renewTime.raw !== then?.renewTime?.raw;
-    if (then?.holder !== now.holder) this.cadence.startGap(seen.arrivedAt);
-    else if (isRenewed) this.cadence.renewed(seen.arrivedAt);
-    if (!isRenewed) return;
-    const readAt = seen.readClockAt ?? (entry?.at == null ? null : secondOf(entry.at));
-    if (readAt !== null) this.#measureClock(now, readAt);
+    const stamp = writtenEntry(before, after.state);
+    const agent = request?.agent ?? '';
+    this.#recordHolder(after, agent || (stamp?.manager ?? ''), storedAt);
+    const { holder, renewTime } = record;
+    if (holder !== previous?.holder) this.cadence.restart(arrivedAt);
+    if (renewTime === null || renewTime.raw === previous?.renewTime?.raw) return;
+    if (holder === previous?.holder) this.cadence.renewed(arrivedAt);
+    if (request !== null)
+      this.#sampleClock(holder, renewTime, { min: arrivedAt - latencyMs, max: arrivedAt });
+    else if (stamp?.at != null) this.#sampleClock(holder, renewTime, secondOf(stamp.at));
   }
 
-  /**
-   * Records that the lock no longer exists.
-   *
-   * @param before its last state; null if the deletion itself was not seen
-   * @param serverNow bounds on the API server's time
-   */
-  gone(before: Change['before'], at: MonotonicMs, serverNow: Interval | null): void {
-    if (before === null) this.unseen += 1;
-    else this.deletions += 1;
-    const state = before === null || before === 'unknown' ? null : before.state;
+  /** Records that the lock no longer exists. `state` is its last state, if that is known. */
+  gone(state: LockState | null, at: MonotonicMs, serverNow: Interval | null): void {
     this.memory = afterDeleted(this.memory, state, at, serverNow);
-    this.#forgetState();
+    this.last = null;
+    this.cadence.restart();
   }
 
-  /** Records a write whose content the source does not show. */
-  lost(): void {
-    this.unseen += 1;
-    this.#forgetState();
+  /** Forgets the last state, after a write whose content the source does not show. */
+  missedWrite(): void {
+    if (this.last !== null) this.unseen += 1;
+    this.last = null;
+    this.cadence.restart();
   }
 
   client(): ClientForm | null {
-    if (this.#held === null) return null;
-    const onlyMilliseconds =
-      this.#renewTimes >= millisecondsSeen && this.#renewTimesInMilliseconds === this.#renewTimes;
-    const { last, record } = this.#held;
-    return clientFormOf({
-      lock: this.lock,
-      object: last.object,
-      record,
-      agents: this.agents,
-      onlyMilliseconds,
-    });
+    const { lock, lastHeld, agents } = this;
+    const onlyMilliseconds = this.#onlyMilliseconds && this.#renewTimes >= renewTimesMin;
+    return lastHeld && clientFormOf({ ...lastHeld, lock, agents, onlyMilliseconds });
   }
 
-  /** Bounds on the holder's clock minus the API server's. If no renewal was seen, uses the less reliable estimate from a list. */
+  /**
+   * Bounds on the holder's clock minus the API server's. If no renewal was seen, they come from the field manager's last stamp. If that
+   * write was not the renewal, the clock wrongly appears to be behind.
+   */
   clockOffset(): Interval | null {
+    const { last, record } = this;
     const watched = this.offset.bounds();
-    if (watched !== null || this.#last === null || this.record?.holder == null) return watched;
-    return offsetInList(this.#last.state, this.record);
+    if (watched !== null || last === null || record?.holder == null) return watched;
+    const stamp = promisedAt(last.state);
+    return stamp === null ? null : record.renewTime && offsetSample(record.renewTime, secondOf(stamp));
   }
 
-  /** How old the present promise is; null: nothing is stored. `voidBefore`: see `ServerClock.steppedAt`. */
-  observationAt(at: MonotonicMs, voidBefore: MonotonicMs | null): Observation | null {
-    const { stored } = this.memory;
-    return stored === null ? null : observationOf(stored, at, voidBefore);
-  }
-
-  /** The pod that took the lock for its current holder, according to the facts that replicas share. */
-  judgedPod(): PodRef | null {
+  /** The pod that lockwarden saw take the lock for its current holder, according to the facts that replicas share. */
+  holderPod(): PodRef | null {
     const { stored, known } = this.memory;
-    return stored === null ? null : lastPod(authorsOf(stored, known.asserted));
+    return stored && lastPod(authorsOf(stored, known.asserted));
   }
 
-  /** Changes of holder that were seen within `flappingWindowMs`. */
-  recentChanges(at: MonotonicMs): number {
-    return this.#changedAt.filter((each) => at - each <= flappingWindowMs).length;
-  }
-
-  #forgetState(): void {
-    this.#last = null;
-    this.cadence.discardGap();
-  }
-
-  #seenHeld(last: KnownState, agent: string, at: MonotonicMs): void {
-    const record = recordOf(last.state);
+  #recordHolder({ object, state }: KnownState, agent: string, at: MonotonicMs): void {
+    const record = recordOf(state);
     if (record?.holder == null) return;
-    const before = this.#held?.record.holder ?? null;
-    if (before !== null && before !== record.holder) {
+    if (this.lastHeld !== null && this.lastHeld.record.holder !== record.holder) {
       this.holderChanges += 1;
-      this.#changedAt = [...this.#changedAt, at].slice(-changesMax);
+      this.changedAt = [...this.changedAt, at].slice(-changesMax);
     }
-    if (agent !== '' && this.#agents.size < agentsMax) this.#agents.add(agent);
-    this.#held = { last, record };
+    if (agent !== '' && this.agents.size < agentsMax) this.agents.add(agent);
+    this.lastHeld = { object, record };
   }
 
-  #measureClock({ holder, renewTime }: LockRecord, readAt: Interval): void {
-    if (holder === null || renewTime === null) return;
+  #sampleClock(holder: string, renewTime: RecordedTime, readAt: Interval): void {
     this.#renewTimes += 1;
-    if (/\.\d{3}(000)?Z$/.test(renewTime.raw)) this.#renewTimesInMilliseconds += 1;
-    const sample = offsetBy(renewTime, readAt);
+    this.#onlyMilliseconds &&= /\.\d{3}(000)?Z$/.test(renewTime.raw);
+    const sample = offsetSample(renewTime, readAt);
     if (sample !== null) this.offset.renewed(holder, sample);
   }
 }
 
-function shortens(then: LockRecord | null, now: LockRecord): boolean {
-  const [before, after] = [then?.leaseDurationMs ?? null, now.leaseDurationMs];
-  return then?.holder === now.holder && before !== null && after !== null && after < before;
+function shortensLease(previous: LockRecord | null, { holder, leaseDurationMs }: LockRecord): boolean {
+  return previous?.holder === holder && (leaseDurationMs ?? Infinity) < (previous.leaseDurationMs ?? 0);
 }

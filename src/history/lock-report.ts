@@ -1,32 +1,19 @@
-/** The report data for one lock, and the source of a report. */
-import type { LockKind } from '../core/lock.ts';
+/** The part of a preflight report that is about one lock. Pure. */
+import type { LockRef } from '../core/lock.ts';
+import { seconds } from '../core/message.ts';
+import type { Settings } from '../core/settings.ts';
+import type { Interval } from '../core/time.ts';
+import { whyUnguarded } from '../policy/built-in.ts';
+import { describePolicy } from '../policy/policy-ref.ts';
 import type { ClientForm } from './client-form.ts';
-import type { Offence } from './verdicts.ts';
-
-/** `from` and `to` are Unix milliseconds, or null if no write was seen. */
-export type ReportSource =
-  | {
-      readonly kind: 'watch';
-      readonly server: string;
-      readonly namespace: string | null;
-      readonly watchedMs: number;
-      /** The kinds of lock that could be watched. */
-      readonly kinds: readonly string[];
-    }
-  | {
-      readonly kind: 'audit-log';
-      readonly name: string;
-      readonly namespace: string | null;
-      readonly lines: number;
-      readonly from: number | null;
-      readonly to: number | null;
-    };
+import type { HistoryOptions } from './history.ts';
+import type { LockHistory } from './lock-history.ts';
+import { printableName } from './lock-view.ts';
+import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
+import type { Verdicts } from './verdicts.ts';
 
 /** Durations are in milliseconds. Values that were not observed are null. */
-export interface LockReport {
-  readonly kind: LockKind;
-  readonly namespace: string;
-  readonly name: string;
+export interface LockReport extends LockRef, Readonly<Omit<Verdicts, 'add'>> {
   readonly exists: boolean;
   readonly holder: string | null;
   /** Whether lockwarden would judge it, and why not. */
@@ -42,18 +29,85 @@ export interface LockReport {
   readonly longestGapMs: number | null;
   readonly holderChanges: number;
   readonly deletions: number;
-  /** How often the source missed writes, or may have, and how many writes could not be judged as a result. */
+  /** How often the source missed writes, or may have. */
   readonly unseen: number;
-  readonly unjudged: number;
   /** Bounds on the holder's clock minus the API server's; positive: ahead. */
-  readonly clockOffsetMs: { readonly min: number; readonly max: number } | null;
+  readonly clockOffsetMs: Interval | null;
   /** The holder's clock is so far behind that its next takeover of a lock would be denied. */
   readonly nextTakeoverDenied: boolean;
-  /** `asked` of the first `renewals` renewals would be sent to the webhook. */
-  readonly calls: { readonly renewals: number; readonly asked: number };
-  readonly denied: number;
-  readonly deniedByDefaults: number;
-  readonly deniedByStrict: number;
-  readonly offences: readonly Offence[];
   readonly remarks: readonly string[];
+}
+
+export function lockReport(history: LockHistory, { store, ownNamespace }: HistoryOptions): LockReport {
+  const { lock, record, cadence, verdicts } = history;
+  const effective = store.effectiveFor(lock);
+  return {
+    ...lock,
+    exists: history.last !== null,
+    holder: record?.holder == null ? null : printableName(record.holder),
+    guarded: effective !== null,
+    unguardedWhy: effective === null ? whyUnguarded(lock, ownNamespace) : null,
+    policies: effective?.policies.map(describePolicy) ?? [],
+    client: history.client(),
+    agents: [...history.agents].map(printableName),
+    leaseDurationMs: leaseMsOf(history),
+    writes: history.writes,
+    renewals: cadence.renewals,
+    renewedEveryMs: cadence.typicalMs,
+    longestGapMs: cadence.longestMs,
+    holderChanges: history.holderChanges,
+    deletions: history.deletions,
+    unseen: history.unseen,
+    clockOffsetMs: history.clockOffset(),
+    nextTakeoverDenied: effective !== null && isNextTakeoverDenied(history, effective.settings),
+    unjudged: verdicts.unjudged,
+    denied: verdicts.denied,
+    deniedByDefaults: verdicts.deniedByDefaults,
+    deniedByStrict: verdicts.deniedByStrict,
+    calls: verdicts.calls,
+    offences: verdicts.offences.map((offence) => ({ ...offence, by: offence.by.map(printableName) })),
+    remarks: effective === null ? [] : remarksAbout(history, effective.settings),
+  };
+}
+
+function leaseMsOf({ lastHeld }: LockHistory): number | null {
+  return lastHeld?.record.leaseDurationMs ?? null;
+}
+
+/**
+ * Whether the holder's clock is so far behind that a new lease would already look expired, which violates S1. That rule does not apply
+ * to renewals, so the problem shows only when the holder next takes a lock.
+ */
+function isNextTakeoverDenied(history: LockHistory, { enforcement, toleranceMs }: Settings): boolean {
+  const [offset, leaseMs] = [history.clockOffset(), leaseMsOf(history)];
+  if (enforcement.StaleRenewTime !== 'Deny' || offset === null || leaseMs === null) return false;
+  return -offset.max >= leaseMs + toleranceMs;
+}
+
+function remarksAbout(history: LockHistory, settings: Settings): readonly string[] {
+  const record = history.lastHeld?.record ?? null;
+  const { asked, renewals } = history.verdicts.calls;
+  const [client, clock] = [history.client(), clockRemark(history)];
+  return [
+    unreadableRemark(history),
+    untimedRemark(record),
+    durationRemark(record, settings.toleranceMs),
+    cadenceRemark(history.cadence, leaseMsOf(history)),
+    clock && withConsequence(clock, history, settings),
+    asked > 0 && `${asked} of the first ${renewals} renewals would be sent to lockwarden, as no plain ones`,
+    client?.judgesBy === 'other rules' &&
+      `${client.name} takes live locks by rules of its own: it would be denied unless a policy exempts it, as policies/deliberate-stealers does`,
+  ].filter((remark) => typeof remark === 'string');
+}
+
+function withConsequence(clock: string, history: LockHistory, settings: Settings): string {
+  if (isNextTakeoverDenied(history, settings)) {
+    const lease = seconds(leaseMsOf(history) ?? 0);
+    return `${clock}, and its lease is only ${lease}: its renewals pass, but its next takeover of a lock would be denied (S1 StaleRenewTime) until that lock has been expired for another ${lease}; set the clock, or the time zone if the client writes local time`;
+  }
+  if (history.client()?.judgesBy !== 'the recorded time') return `${clock}: lockwarden does not go by it`;
+  const compared = `${clock}, and its candidates compare the recorded time with theirs`;
+  return (history.clockOffset()?.min ?? 0) > 0
+    ? `${compared}: they wait longer than they need to`
+    : `${compared}: they will take a live lock, and be denied; set the clock`;
 }

@@ -1,19 +1,17 @@
 /** Builds one row for each lock of a cluster: its holder, lease state, policies and findings. Pure. */
-import { describeLock } from '../core/lock.ts';
+import { describeLock, type LockRef } from '../core/lock.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
-import { textAt } from '../locks/json.ts';
+import { observationOf } from '../core/stored.ts';
 import { mayBeLock } from '../locks/registry.ts';
 import { outlookOf, type Outlook } from '../failover/outlook.ts';
 import { whyUnguarded } from '../policy/built-in.ts';
 import { waiting } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
-import type { KnownState } from './change.ts';
-import { holderPodOf, type HolderPod } from './holder-pod.ts';
 import { findingsAbout, type LockFinding } from './lock-findings.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { LockStore } from './lock-store.ts';
 import { lockViewOf, type LockView } from './lock-view.ts';
-import type { PodIndex } from './pods.ts';
+import type { HolderPod, PodIndex } from './pods.ts';
 
 export interface LockRow extends LockView {
   readonly pod: HolderPod | null;
@@ -31,8 +29,7 @@ export interface LockRow extends LockView {
 export interface RowSources {
   readonly locks: LockStore;
   readonly store: PolicyStore;
-  /** Null: pods could not be listed. */
-  readonly pods: PodIndex | null;
+  readonly pods: PodIndex;
   readonly ownNamespace: string;
   /** Whether lockwarden is registered with the API server; null: it is not known. */
   readonly registered: boolean | null;
@@ -42,69 +39,48 @@ export interface RowSources {
 
 /** The rows of all locks that exist, by namespace, name and kind. */
 export function rowsAt(at: MonotonicMs, sources: RowSources): readonly LockRow[] {
-  return [...sources.locks.all()]
-    .flatMap((history) => {
-      const { last, lock } = history;
-      // A ConfigMap or Endpoints object that has lost its record is no longer a lock.
-      return last !== null && mayBeLock(lock.kind, last.object) ? [rowOf(history, last, at, sources)] : [];
-    })
-    .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
+  return [...sources.locks.all()].flatMap((history) => rowOf(history, at, sources) ?? []).sort(byName);
 }
 
-function rowOf(
-  history: LockHistory,
-  { object, state }: KnownState,
-  at: MonotonicMs,
-  sources: RowSources,
-): LockRow {
-  const { lock, cadence } = history;
-  const { locks, store, pods, ownNamespace, registered, fences } = sources;
-  const now = locks.serverTimeAt(at);
+function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): LockRow | null {
+  const { lock, last, memory } = history;
+  // A ConfigMap or Endpoints object that has lost its record is no longer a lock.
+  if (last === null || !mayBeLock(lock.kind, last.object)) return null;
+  const { locks, store, pods, fences } = sources;
+  const serverNow = locks.serverTimeAt(at);
   const effective = store.effectiveFor(lock);
-  const view = lockViewOf(
-    { lock, state, observation: history.observationAt(at, locks.steppedAt), effective },
-    now,
-  );
+  const { settings = null, deadHolder = waiting } = effective ?? {};
+  const observation = memory.stored && observationOf(memory.stored, at, locks.clock.steppedAt);
+  const view = lockViewOf({ lock, state: last.state, observation, effective }, serverNow);
   const holder = history.record?.holder ?? null;
-  const seen = {
+  const knownPod = history.holderPod();
+  const pod =
+    holder === null ? null : knownPod ? pods.byToken(knownPod) : pods.byIdentity(holder, lock.namespace);
+  const unguardedWhy = whyNotJudged(view, sources);
+  return {
     ...view,
-    pod: holder === null ? null : holderPodOf({ ...lock, holder, judged: history.judgedPod(), pods }),
-    renewedEveryMs: cadence.summary().typicalMs,
+    guarded: unguardedWhy === null,
+    pod,
+    renewedEveryMs: history.cadence.typicalMs,
     clockOffsetMs: history.clockOffset(),
     client: history.client()?.name ?? null,
     ifHolderDies:
-      holder === null
-        ? null
-        : outlookOf({
-            ...{ kind: lock.kind, holder, pod: history.judgedPod(), obstacle: null },
-            deadHolder: effective?.deadHolder ?? waiting,
-          }),
-    fences: fences === null ? null : (fences.get(describeLock(lock)) ?? []),
+      holder === null ? null : outlookOf({ ...lock, holder, pod: knownPod, deadHolder, obstacle: null }),
+    fences: fences && (fences.get(describeLock(lock)) ?? []),
+    findings: findingsAbout({ view, pod, history, at, serverNow, settings, unguardedWhy }),
   };
-  const unguardedWhy =
-    registered === false
-      ? 'lockwarden is not registered in this cluster'
-      : effective === null
-        ? whyUnguarded(lock, ownNamespace)
-        : null;
-  const findings = findingsAbout({
-    row: seen,
-    history,
-    recentChanges: history.recentChanges(at),
-    existsMs: existsMs(textAt(object, 'metadata', 'creationTimestamp'), now),
-    settings: effective?.settings ?? null,
-    unguardedWhy,
-  });
-  return { ...seen, guarded: unguardedWhy === null, findings };
 }
 
-/** Bounds on the time since a lock was created. The API server writes `creationTimestamp` in whole seconds. */
-function existsMs(created: string, now: Interval | null): Interval | null {
-  const at = Date.parse(created);
-  if (now === null || Number.isNaN(at)) return null;
-  return { min: Math.max(0, now.min - at - 1_000), max: Math.max(0, now.max - at) };
+function whyNotJudged(view: LockView, { registered, ownNamespace }: RowSources): string | null {
+  if (registered === false) return 'lockwarden is not registered in this cluster';
+  return view.guarded ? null : whyUnguarded(view, ownNamespace);
 }
 
-export function keyOf({ namespace, name, kind }: Pick<LockRow, 'namespace' | 'name' | 'kind'>): string {
-  return `${namespace}/${name}/${kind}`;
+export function byName(a: LockRef, b: LockRef): number {
+  return `${a.namespace}/${a.name}/${a.kind}` < `${b.namespace}/${b.name}/${b.kind}` ? -1 : 1;
+}
+
+/** The findings except `unguarded`, because every cluster has unguarded locks. */
+export function problemsOf({ findings }: LockRow): readonly LockFinding[] {
+  return findings.filter(({ code }) => code !== 'unguarded');
 }

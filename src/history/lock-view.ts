@@ -1,7 +1,7 @@
 /** Summarizes the observed state of a lock: its holder, whether its lease has run out, and its policies. Pure. */
 import { expiryOf, isTimed, type Expiry } from '../core/expiry.ts';
 import type { Observation } from '../core/facts.ts';
-import type { LockKind, LockRef, LockState } from '../core/lock.ts';
+import type { LockRef, LockState } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';
 import { builtInDefaults } from '../core/settings.ts';
 import { recordOf, renewStamp } from '../core/stamps.ts';
@@ -14,10 +14,7 @@ import { printable } from '../print/text.ts';
 export type LeaseState = 'free' | 'untimed' | 'live' | 'expired' | 'doubt';
 
 /** Durations are in milliseconds. Unknown or absent values are null. */
-export interface LockView {
-  readonly kind: LockKind;
-  readonly namespace: string;
-  readonly name: string;
+export interface LockView extends LockRef {
   readonly holder: string | null;
   readonly lease: LeaseState;
   /** Bounds on the time since the last renewal, by the API server's clock; `max` is null if there is no upper bound. */
@@ -43,7 +40,11 @@ export interface ViewedLock {
 }
 
 /** LIMIT: identities are host names with a suffix. Longer ones are not meant to be read. */
-const textMax = 300;
+const nameMax = 300;
+
+export function printableName(name: string): string {
+  return printable(name, nameMax);
+}
 
 /** `now` bounds the API server's time. */
 export function lockViewOf(
@@ -55,8 +56,10 @@ export function lockViewOf(
   const expiry = expiryOf(state, observation, now, (settings ?? builtInDefaults).toleranceMs);
   const holder = record?.holder ?? null;
   return {
-    ...{ kind: lock.kind, namespace: lock.namespace, name: lock.name },
-    holder: holder === null ? null : printable(holder, textMax),
+    kind: lock.kind,
+    namespace: lock.namespace,
+    name: lock.name,
+    holder: holder === null ? null : printableName(holder),
     ...leaseOf(expiry),
     evidence: evidenceOf(state, observation),
     leaseDurationMs: record?.leaseDurationMs ?? null,

@@ -2,14 +2,14 @@
 import type { Enforcement } from '../core/reasons.ts';
 import { mergeRecords } from '../records/record.ts';
 import type { RejectionRecord } from '../records/record-schema.ts';
+import { setRecent } from './recent.ts';
 
-export interface PastRecord {
-  readonly record: RejectionRecord;
+export type PastRecord = RejectionRecord & {
   /** The user agent; empty if there is none. */
   readonly agent: string;
   /** The field manager of the write; empty if unknown. */
   readonly manager: string;
-}
+};
 
 /** The replica name in the records of a replay. */
 export const replayInstance = 'replay';
@@ -26,40 +26,25 @@ export class PastRecords {
     this.#max = max;
   }
 
-  add(added: PastRecord): void {
-    const { record } = added;
+  add(record: PastRecord): void {
     this.writes[record.enforcement] += 1;
     const key = keyOf(record);
-    const known = this.#records.get(key);
-    // A Map iterates in insertion order, so its first record is the least recently updated.
-    this.#records.delete(key);
-    this.#records.set(
-      key,
-      known === undefined ? added : { ...known, record: mergeRecords(known.record, record) },
-    );
-    if (this.#records.size > this.#max) this.#dropQuietest();
+    const first = this.#records.get(key);
+    const merged = first && { ...mergeRecords(first, record), agent: first.agent, manager: first.manager };
+    const evicted = setRecent(this.#records, key, merged ?? record, this.#max);
+    if (evicted === undefined) return;
+    this.dropped.records += 1;
+    this.dropped.writes += evicted.count;
   }
 
   /** In the order of their first writes. */
   list(): readonly PastRecord[] {
-    return [...this.#records.values()].sort((a, b) => (a.record.firstSeen < b.record.firstSeen ? -1 : 1));
-  }
-
-  #dropQuietest(): void {
-    for (const [key, { record }] of this.#records) {
-      this.#records.delete(key);
-      this.dropped.records += 1;
-      this.dropped.writes += record.count;
-      return;
-    }
+    return [...this.#records.values()].sort((a, b) => (a.firstSeen < b.firstSeen ? -1 : 1));
   }
 }
 
 function keyOf(record: RejectionRecord): string {
-  const { lockKind, namespace, name, rule, reason, enforcement } = record;
-  const { requester, pod, wouldBeHolder, dryRun } = record;
-  return JSON.stringify([
-    ...[lockKind, namespace, name, rule, reason, enforcement],
-    ...[requester, pod, wouldBeHolder, dryRun],
-  ]);
+  const lock = [record.lockKind, record.namespace, record.name];
+  const writer = [record.requester, record.pod, record.wouldBeHolder];
+  return JSON.stringify([lock, writer, record.rule, record.reason, record.enforcement, record.dryRun]);
 }

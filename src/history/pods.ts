@@ -1,8 +1,15 @@
-/** An index of running pods, and the pod names that a holder's identity may refer to. */
+/** Finds the pod that holds a lock, and whether it still runs. */
 import type { PodRef } from '../core/facts.ts';
+import { setRecent } from './recent.ts';
 
-/** The namespaces whose pods were listed; null: all. */
-export type PodScope = readonly string[] | null;
+export interface HolderPod {
+  readonly namespace: string;
+  readonly name: string;
+  /** The evidence: lockwarden saw the pod's token when it took the lock (`judged`), or the holder's identity names the pod. */
+  readonly told: 'judged' | 'identity';
+  /** `unknown`: pods of that namespace could not be listed. */
+  readonly state: 'runs' | 'gone' | 'unknown';
+}
 
 /** LIMIT: the longest host name. SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/kubelet/kubelet_pods.go (truncatePodHostnameIfNeeded) */
 const hostNameMax = 63;
@@ -10,73 +17,75 @@ const hostNameMax = 63;
 /** LIMIT: a pod that ended before the last ten thousand no longer holds a lock. */
 const endedMax = 10_000;
 
-/** Pods that run, by name and by host name. */
 export class PodIndex {
-  readonly scope: PodScope;
-  readonly #byName = new Map<string, readonly PodRef[]>();
-  /** Pods that were seen to end, by namespace and name, the latest last. */
-  readonly #ended = new Set<string>();
+  /** The namespaces whose pods were listed; null: all. */
+  readonly namespaces: readonly string[] | null;
+  /** Running pods, by name and by host name. */
+  readonly #running = new Map<string, readonly PodRef[]>();
+  /** Pods that were seen to end, by namespace and name. */
+  readonly #ended = new Map<string, true>();
 
-  constructor(scope: PodScope) {
-    this.scope = scope;
+  constructor(namespaces: readonly string[] | null) {
+    this.namespaces = namespaces;
   }
 
   /** Replaces all running pods. */
   reset(pods: readonly PodRef[]): void {
-    this.#byName.clear();
+    this.#running.clear();
     for (const pod of pods) this.put(pod);
   }
 
-  put(pod: PodRef): void {
-    const { namespace, name, uid } = pod;
+  /** Copies only three fields, because the argument may be a much larger object. */
+  put({ namespace, name, uid }: PodRef): void {
     this.#ended.delete(`${namespace}/${name}`);
-    for (const key of namesOf(pod)) {
-      const others = (this.#byName.get(key) ?? []).filter((each) => !isSame(each, pod));
-      // Copy only these fields, because `pod` may be a much larger object.
-      this.#byName.set(key, [...others, { namespace, name, uid }]);
+    this.#replace(namespace, name, [{ namespace, name, uid }]);
+  }
+
+  remove({ namespace, name }: Omit<PodRef, 'uid'>): void {
+    setRecent(this.#ended, `${namespace}/${name}`, true, endedMax);
+    this.#replace(namespace, name, []);
+  }
+
+  /** The state of a pod that lockwarden saw take a lock. A pod with the same name but another UID is a different pod. */
+  byToken({ namespace, name, uid }: PodRef): HolderPod {
+    const isListed = this.namespaces?.includes(namespace) ?? true;
+    const state = this.#named(name).some((pod) => pod.uid === uid) ? 'runs' : 'gone';
+    return { namespace, name, told: 'judged', state: isListed ? state : 'unknown' };
+  }
+
+  /** Guesses the pod from the identity of a holder. Prefers the lock's `namespace`, and accepts a single match elsewhere. */
+  byIdentity(identity: string, namespace: string): HolderPod | null {
+    const names = podNamesIn(identity);
+    for (const pods of names.map((name) => this.#named(name))) {
+      const pod = pods.find((each) => each.namespace === namespace || pods.length === 1);
+      if (pod !== undefined)
+        return { namespace: pod.namespace, name: pod.name, told: 'identity', state: 'runs' };
+    }
+    const ended = names.find((name) => this.#ended.has(`${namespace}/${name}`));
+    const name = ended ?? names.findLast((each) => deploymentPodName.test(each));
+    // Some programs use a lock outside their own namespace, so a missing pod counts as gone only if all namespaces were listed.
+    const state = ended !== undefined || this.namespaces === null ? 'gone' : 'unknown';
+    return name === undefined ? null : { namespace, name, told: 'identity', state };
+  }
+
+  #named(name: string): readonly PodRef[] {
+    return this.#running.get(name) ?? [];
+  }
+
+  #replace(namespace: string, name: string, replacement: readonly PodRef[]): void {
+    const hostName = name.slice(0, hostNameMax).replace(/[-.]+$/, '');
+    for (const key of new Set([name, hostName])) {
+      const others = this.#named(key).filter((pod) => pod.namespace !== namespace || pod.name !== name);
+      if (others.length + replacement.length === 0) this.#running.delete(key);
+      else this.#running.set(key, [...others, ...replacement]);
     }
   }
-
-  /** A pod has ended, or is gone. */
-  remove(pod: Omit<PodRef, 'uid'>): void {
-    this.#ended.add(`${pod.namespace}/${pod.name}`);
-    const [oldest] = this.#ended;
-    if (this.#ended.size > endedMax && oldest !== undefined) this.#ended.delete(oldest);
-    for (const name of namesOf(pod)) {
-      const left = (this.#byName.get(name) ?? []).filter((each) => !isSame(each, pod));
-      if (left.length === 0) this.#byName.delete(name);
-      else this.#byName.set(name, left);
-    }
-  }
-
-  /** Whether the index includes the running pods of this namespace. */
-  covers(namespace: string): boolean {
-    return this.scope?.includes(namespace) ?? true;
-  }
-
-  /** Whether a pod was seen to end, and no pod with its name has started since. */
-  hasEnded(namespace: string, name: string): boolean {
-    return this.#ended.has(`${namespace}/${name}`);
-  }
-
-  /** The pods with this name or host name. */
-  named(name: string): readonly PodRef[] {
-    return this.#byName.get(name) ?? [];
-  }
-}
-
-function namesOf({ name }: Omit<PodRef, 'uid'>): readonly string[] {
-  return name.length <= hostNameMax ? [name] : [name, name.slice(0, hostNameMax).replace(/[-.]+$/, '')];
-}
-
-function isSame(a: Omit<PodRef, 'uid'>, b: Omit<PodRef, 'uid'>): boolean {
-  return a.namespace === b.namespace && a.name === b.name;
 }
 
 /** The alphabet of generated names. SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/rand/rand.go */
 const alphabet = '[bcdfghjklmnpqrstvwxz2456789]';
 /** The name of a Deployment's pod: `NAME-HASH-SUFFIX`. */
-const deploymentForm = new RegExp(`^[a-z0-9][-.a-z0-9]*-${alphabet}{6,10}-${alphabet}{5}$`);
+const deploymentPodName = new RegExp(`^[a-z0-9][-.a-z0-9]*-${alphabet}{6,10}-${alphabet}{5}$`);
 const uuid = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}';
 const withUuid = new RegExp(`^(.+)[-_]${uuid}$`);
 
@@ -85,13 +94,7 @@ const withUuid = new RegExp(`^(.+)[-_]${uuid}$`);
  * a random suffix.
  * SOURCE: https://github.com/kubernetes-sigs/controller-runtime/blob/main/pkg/leaderelection/leader_election.go
  */
-export function podNamesIn(identity: string): readonly string[] {
-  const beforeUuid = withUuid.exec(identity)?.[1] ?? '';
-  const beforeLine = identity.includes('_') ? (identity.split('_')[0] ?? '') : '';
-  return [...new Set([identity, beforeUuid, beforeLine])].filter((name) => name !== '');
-}
-
-/** Whether the name has the distinctive form of a Deployment's pod. */
-export function isPodName(name: string): boolean {
-  return deploymentForm.test(name);
+function podNamesIn(identity: string): readonly string[] {
+  const names = [identity, withUuid.exec(identity)?.[1], identity.split('_')[0]];
+  return [...new Set(names)].filter((name) => name !== undefined);
 }

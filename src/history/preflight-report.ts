@@ -1,17 +1,43 @@
 /** Builds the data of a preflight report: results per lock, and a recommendation. Pure. */
-import { builtInDefaults, type Settings } from '../core/settings.ts';
-import { whyUnguarded } from '../policy/built-in.ts';
+import type { Settings } from '../core/settings.ts';
 import { describePolicy } from '../policy/policy-ref.ts';
-import type { PolicyStore } from '../policy/store.ts';
-import { printable } from '../print/text.ts';
-import { isStaleAtOnce } from './clock-offset.ts';
-import { conclusionOf, type Conclusion } from './conclusion.ts';
+import { counted } from '../print/words.ts';
 import type { History } from './history.ts';
-import type { LockHistory } from './lock-history.ts';
-import type { LockReport, ReportSource } from './lock-report.ts';
-import { remarksAbout } from './remarks.ts';
+import { lockReport, type LockReport } from './lock-report.ts';
+import { byName } from './lock-rows.ts';
 import { exceptions, strictPolicies } from './suggested-policies.ts';
-import { keyOf } from './lock-rows.ts';
+import { countWarnings } from './verdicts.ts';
+
+/** `from` and `to` are Unix milliseconds, or null if no write was seen. */
+export type ReportSource =
+  | {
+      readonly kind: 'watch';
+      readonly server: string;
+      readonly namespace: string | null;
+      readonly watchedMs: number;
+      /** The kinds of lock that could be watched. */
+      readonly kinds: readonly string[];
+    }
+  | {
+      readonly kind: 'audit-log';
+      readonly name: string;
+      readonly namespace: string | null;
+      readonly lines: number;
+      readonly from: number | null;
+      readonly to: number | null;
+    };
+
+/** `denied` counts writes, and `deniedLocks` the locks that they affect. */
+interface Conclusion {
+  /** `audit-only`: install with the kustomize component that only records violations. `defaults`: install unchanged. */
+  readonly startWith: 'audit-only' | 'defaults';
+  readonly sentence: string;
+  readonly denied: number;
+  readonly deniedLocks: number;
+  readonly warned: number;
+  /** Holder changes of guarded locks. Without any, the takeover rules were not exercised. */
+  readonly holderChanges: number;
+}
 
 export interface PreflightReport {
   readonly source: ReportSource;
@@ -26,82 +52,101 @@ export interface PreflightReport {
   readonly strictPolicies: string;
 }
 
-export interface ReportOptions {
-  readonly source: ReportSource;
-  readonly store: PolicyStore;
-  readonly ownNamespace: string;
-  /** Caveats about the source. */
-  readonly limits: readonly string[];
-}
+const requesterUnknown =
+  'policies ask who writes (`candidates`, `conditions`, `deletion: Deny`), which a watch does not show, so those fields were not tried: an audit log shows it';
 
-/** Reports what has been seen so far. */
-export function preflightReport(history: History, options: ReportOptions): PreflightReport {
-  const { source, store, ownNamespace, limits } = options;
+const auditOnly = 'the audit-only component (manifests/components/audit-only)';
+
+/** Reports what has been seen so far. `limits` are the caveats about the source. */
+export function preflightReport(
+  history: History,
+  source: ReportSource,
+  limits: readonly string[],
+): PreflightReport {
+  const { store, ownNamespace } = history.options;
   const locks = [...history.locks.all()]
     .filter(({ lock }) => lock.namespace !== ownNamespace)
-    .map((each) => lockReport(each, options))
-    .sort(gravestFirst);
-  const asksWhoWrites = locks.some((lock) => asksForRequester(store.effectiveFor(lock)?.settings));
+    .map((each) => lockReport(each, history.options))
+    .sort(deniedFirst);
+  const needsRequester = locks.some((lock) => dependsOnRequester(store.effectiveFor(lock)?.settings));
+  const policies = [...store.policies].filter(({ inForce }) => inForce !== null);
   return {
     source,
     conclusion: conclusionOf(locks, source),
-    limits: [...limits, ...(source.kind === 'watch' && asksWhoWrites ? [requesterUnknown] : [])],
-    policies: [...store.policies]
-      .filter(({ inForce }) => inForce !== null)
-      .map(({ ref }) => describePolicy(ref)),
+    limits: source.kind === 'watch' && needsRequester ? [...limits, requesterUnknown] : limits,
+    policies: policies.map(({ ref }) => describePolicy(ref)),
     locks,
     suggestedPolicies: exceptions(locks),
     strictPolicies: strictPolicies(locks),
   };
 }
 
-const requesterUnknown =
-  'policies ask who writes (`candidates`, `conditions`, `deletion: Deny`), which a watch does not show, so those fields were not tried: an audit log shows it';
-
-function lockReport(history: LockHistory, { store, ownNamespace }: ReportOptions): LockReport {
-  const { lock, last, record, heldRecord, cadence, writes, holderChanges, deletions, unseen } = history;
-  const { unjudged, denied, deniedByDefaults, deniedByStrict, calls, offences } = history.verdicts;
-  const effective = store.effectiveFor(lock);
-  const { renewals, typicalMs, longestMs } = cadence.summary();
-  const holder = record?.holder ?? null;
-  const leaseDurationMs = heldRecord?.leaseDurationMs ?? null;
-  const clockOffsetMs = history.clockOffset();
-  const { toleranceMs, enforcement } = effective?.settings ?? builtInDefaults;
-  const seen = {
-    ...{ kind: lock.kind, namespace: lock.namespace, name: lock.name },
-    exists: last !== null,
-    holder: holder === null ? null : shown(holder),
-    guarded: effective !== null,
-    unguardedWhy: effective === null ? whyUnguarded(lock, ownNamespace) : null,
-    policies: effective?.policies.map(describePolicy) ?? [],
-    client: history.client(),
-    agents: history.agents.map(shown),
-    ...{ leaseDurationMs, writes, renewals, renewedEveryMs: typicalMs, longestGapMs: longestMs },
-    ...{ holderChanges, deletions, unseen, clockOffsetMs },
-    nextTakeoverDenied:
-      effective !== null &&
-      enforcement.StaleRenewTime === 'Deny' &&
-      isStaleAtOnce(clockOffsetMs, leaseDurationMs, toleranceMs),
-    ...{ unjudged, denied, deniedByDefaults, deniedByStrict, calls },
-    offences: offences.map((offence) => ({ ...offence, by: offence.by.map(shown) })),
-  };
-  return { ...seen, remarks: effective === null ? [] : remarksAbout(seen, history, toleranceMs) };
-}
-
-function asksForRequester(settings: Settings | undefined): boolean {
+function dependsOnRequester(settings: Settings | undefined): boolean {
   if (settings === undefined) return false;
   const { candidates, conditions, deletion } = settings;
   const { usernames, holder, holderCondition } = candidates;
-  const asksWho = usernames !== null || holder !== 'Any' || holderCondition !== null;
-  return asksWho || conditions.length > 0 || deletion === 'Deny';
+  const limitsCandidates = usernames !== null || holder !== 'Any' || holderCondition !== null;
+  return limitsCandidates || conditions.length > 0 || deletion === 'Deny';
 }
 
-function gravestFirst(a: LockReport, b: LockReport): number {
+function deniedFirst(a: LockReport, b: LockReport): number {
   const rank = ({ guarded, denied }: LockReport): number => (denied > 0 ? 0 : guarded ? 1 : 2);
-  return rank(a) - rank(b) || (keyOf(a) < keyOf(b) ? -1 : 1);
+  return rank(a) - rank(b) || byName(a, b);
 }
 
-/** LIMIT: identities are host names with a suffix. Longer ones are not meant to be read. */
-function shown(text: string): string {
-  return printable(text, 300);
+function conclusionOf(locks: readonly LockReport[], source: ReportSource): Conclusion {
+  const guarded = locks.filter((lock) => lock.guarded);
+  const holderChanges = total(guarded, 'holderChanges');
+  const changes = counted(holderChanges, 'change of holder', 'changes of holder');
+  const caution = guarded.length === 0 ? nothingJudged(locks.length, source) : whyAuditOnly(guarded, source);
+  return {
+    startWith: caution === null ? 'defaults' : 'audit-only',
+    sentence:
+      caution ?? `Start with the defaults: nothing that was seen would be denied, ${changes} among it.`,
+    denied: total(guarded, 'denied'),
+    deniedLocks: guarded.filter((lock) => lock.denied > 0).length,
+    warned: countWarnings(guarded.flatMap(({ offences }) => offences)),
+    holderChanges,
+  };
+}
+
+function nothingJudged(lockCount: number, source: ReportSource): string {
+  const place = source.namespace === null ? 'in the cluster' : `in the namespace ${source.namespace}`;
+  if (lockCount > 0)
+    return `Nothing that was seen ${place} would be judged: those namespaces are left alone unless a policy gives their names. Start with ${auditOnly}.`;
+  if (source.kind === 'audit-log')
+    return `Nothing was seen: the audit log holds no write to a lock ${place}. Give a log of a time in which elections ran, or watch the cluster.`;
+  if (source.kinds.length === 0)
+    return 'Nothing was seen: it was over before the API server had listed any locks. Look for longer.';
+  return `Nothing was seen: there are no locks ${place}, neither Leases nor ConfigMaps or Endpoints with a leader’s annotation. Look where elections run, or start with ${auditOnly}.`;
+}
+
+/** Null if the defaults are known to fit. */
+function whyAuditOnly(locks: readonly LockReport[], source: ReportSource): string | null {
+  const denied = locks.filter((lock) => lock.denied > 0);
+  if (denied.length > 0)
+    return `Start with ${auditOnly}: ${counted(denied.length, 'lock')} would have had ${describeDenials(denied)} denied. Mend or except those clients, then enforce.`;
+
+  const start = `Start with ${auditOnly}: nothing that was seen would be denied, but`;
+  const slowClocks = locks.filter((lock) => lock.nextTakeoverDenied).length;
+  if (slowClocks > 0)
+    return `${start} ${counted(slowClocks, 'lock is held by a client whose clock is', 'locks are held by clients whose clocks are')} behind by more than the lease, and whose next takeover would be denied (S1 StaleRenewTime). Set the clock, then enforce.`;
+
+  if (total(locks, 'holderChanges') > 0) return null;
+  const advice =
+    source.kind === 'watch' ? 'look for longer (--for 1h)' : 'give a log of a time in which leaders changed';
+  return `${start} no lock changed hands, so takeovers were not put to the test. Or ${advice}.`;
+}
+
+function describeDenials(locks: readonly LockReport[]): string {
+  const denials = locks.flatMap(({ offences }) => offences).filter((each) => each.enforcement === 'Deny');
+  const reasons = [...new Set(denials.map(({ reason }) => reason))].join(', ');
+  const count = total(locks, 'denied');
+  return reasons === 'PrematureTakeover'
+    ? counted(count, 'takeover')
+    : `${counted(count, 'write')} (${reasons})`;
+}
+
+function total(locks: readonly LockReport[], key: 'denied' | 'holderChanges'): number {
+  return locks.reduce((sum, lock) => sum + lock[key], 0);
 }

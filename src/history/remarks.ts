@@ -1,32 +1,16 @@
-/** Report remarks about a lock and its client: settings that cannot work, missing protection, and wrong clocks. */
-import type { LockRecord, LockState } from '../core/lock.ts';
+/** Sentences about locks that cannot work as they should, for `preflight` and `locks`. Each is null if it does not apply. */
+import type { LockRecord } from '../core/lock.ts';
 import { seconds } from '../core/message.ts';
 import { stampResolutionMs } from '../core/time.ts';
-import { describeOffset } from './clock-offset.ts';
+import type { Cadence } from './cadence.ts';
 import type { LockHistory } from './lock-history.ts';
-import type { LockReport } from './lock-report.ts';
 
-type Remarked = Omit<LockReport, 'remarks'>;
+/** LIMIT: one renewal gives an interval of one second. Request latency does not explain another second beyond it. */
+const clockOffMs = 1_000;
 
-export function remarksAbout(
-  lock: Remarked,
-  { last, heldRecord, offset }: LockHistory,
-  toleranceMs: number,
-): readonly string[] {
-  return [
-    last === null ? null : unreadableRemark(last.state),
-    untimedRemark(heldRecord),
-    durationRemark(heldRecord, toleranceMs),
-    cadenceRemark(lock),
-    clockRemark(lock, offset.bounds() !== null),
-    callsRemark(lock),
-    rulesRemark(lock),
-  ].filter((remark) => remark !== null);
-}
-
-export function unreadableRemark({ reading }: LockState): string | null {
-  if (reading.kind !== 'unreadable') return null;
-  return `its record cannot be read (${reading.why}), so there is no promise to protect`;
+export function unreadableRemark({ last }: LockHistory): string | null {
+  if (last?.state.reading.kind !== 'unreadable') return null;
+  return `its record cannot be read (${last.state.reading.why}), so there is no promise to protect`;
 }
 
 /** Reports a lock that is held without a renew time or a duration. */
@@ -47,38 +31,19 @@ export function durationRemark(held: LockRecord | null, toleranceMs: number): st
 }
 
 /** Reports a holder that renews only after its lease has run out. */
-export function cadenceRemark({
-  longestGapMs,
-  leaseDurationMs,
-  renewedEveryMs,
-}: Pick<LockReport, 'longestGapMs' | 'leaseDurationMs' | 'renewedEveryMs'>): string | null {
-  if (longestGapMs === null || leaseDurationMs === null || longestGapMs < leaseDurationMs) return null;
-  return (renewedEveryMs ?? 0) >= leaseDurationMs
-    ? `its holder renews every ${seconds(renewedEveryMs ?? 0)}, later than its lease of ${seconds(leaseDurationMs)} runs out: anybody may take it in between`
-    : `once its holder did not renew for ${seconds(longestGapMs)}, longer than its lease of ${seconds(leaseDurationMs)}: anybody might have taken it`;
+export function cadenceRemark({ longestMs, typicalMs }: Cadence, leaseMs: number | null): string | null {
+  if (longestMs === null || typicalMs === null || leaseMs === null || longestMs < leaseMs) return null;
+  return typicalMs >= leaseMs
+    ? `its holder renews every ${seconds(typicalMs)}, later than its lease of ${seconds(leaseMs)} runs out: anybody may take it in between`
+    : `once its holder did not renew for ${seconds(longestMs)}, longer than its lease of ${seconds(leaseMs)}: anybody might have taken it`;
 }
 
-function clockRemark(lock: Remarked, isWatched: boolean): string | null {
-  const { clockOffsetMs, nextTakeoverDenied, leaseDurationMs, client } = lock;
-  const clock = clockOffsetMs === null ? null : describeOffset(clockOffsetMs, isWatched);
-  if (clockOffsetMs === null || clock === null) return null;
-  if (nextTakeoverDenied) {
-    const lease = seconds(leaseDurationMs ?? 0);
-    return `${clock}, and its lease is only ${lease}: its renewals pass, but its next takeover of a lock would be denied (S1 StaleRenewTime) until that lock has been expired for another ${lease}; set the clock, or the time zone if the client writes local time`;
-  }
-  if (client?.judgesBy !== 'the recorded time') return `${clock}: lockwarden does not go by it`;
-  const compared = `${clock}, and its candidates compare the recorded time with theirs`;
-  return clockOffsetMs.min > 0
-    ? `${compared}: they wait longer than they need to`
-    : `${compared}: they will take a live lock, and be denied; set the clock`;
-}
-
-function callsRemark({ calls }: Remarked): string | null {
-  if (calls.asked === 0) return null;
-  return `${String(calls.asked)} of the first ${String(calls.renewals)} renewals would be sent to lockwarden, as no plain ones`;
-}
-
-function rulesRemark({ client }: Remarked): string | null {
-  if (client?.judgesBy !== 'other rules') return null;
-  return `${client.name} takes live locks by rules of its own: it would be denied unless a policy exempts it, as policies/deliberate-stealers does`;
+/** Reports a clock that is off. `hint` is appended if only a watch could confirm that. */
+export function clockRemark(history: LockHistory, hint = ''): string | null {
+  const { min, max } = history.clockOffset() ?? { min: 0, max: 0 };
+  if (min > clockOffMs) return `its holder’s clock is ${seconds(min)} or more ahead of the API server’s`;
+  if (max >= -clockOffMs) return null;
+  const behind = `its holder’s clock is ${seconds(-max)} or more behind the API server’s`;
+  const isWatched = history.offset.bounds() !== null;
+  return isWatched ? behind : `${behind}, unless its holder has written something else since${hint}`;
 }

@@ -3,22 +3,15 @@
  * behave like client-go. Each policy has a comment with its reason, and `lockwarden lint` accepts it.
  */
 import { stringify } from 'yaml';
-import { severity, type Reason } from '../core/reasons.ts';
+import { severity } from '../core/reasons.ts';
 import { apiVersion } from '../policy/api.ts';
 import type { LockReport } from './lock-report.ts';
 import type { Offence } from './verdicts.ts';
 
 interface Proposal {
-  /** The prefix of the policy's name. */
-  readonly name: string;
-  readonly local: boolean;
-  readonly namespace: string;
-  readonly kind: string;
   readonly why: string;
-  readonly settings: Readonly<Record<string, unknown>>;
+  readonly settings: object;
 }
-
-type Propose = (lock: LockReport) => Proposal;
 
 /** LIMIT: the maximum number of names in a policy. */
 const namesMax = 64;
@@ -28,62 +21,33 @@ const toleranceMaxMs = 3_000;
 const toleranceShareMax = 0.25;
 const toleranceStepMs = 500;
 
+const strictProfile: Proposal = {
+  why: 'They changed hands in client-go’s form throughout: the strict profile fits, if it is wanted.',
+  settings: { profile: 'Strict' },
+};
+
 /** Exceptions for the locks whose clients would be denied, as YAML; empty if none is needed. */
 export function exceptions(locks: readonly LockReport[]): string {
-  return documents(
-    locks.filter(({ guarded, denied }) => guarded && denied > 0),
-    exceptionFor,
-  );
+  const denied = locks.filter((lock) => lock.guarded && lock.denied > 0);
+  return policiesFor(denied, 'preflight', exceptionFor);
 }
 
 /** Policies that set the Strict profile for the locks that it fits, as YAML; empty if there are none. */
 export function strictPolicies(locks: readonly LockReport[]): string {
-  return documents(locks.filter(suitsStrict), (lock) => ({
-    ...placeOf(lock),
-    name: 'preflight-strict',
-    why: 'They changed hands in client-go’s form throughout: the strict profile fits, if it is wanted.',
-    settings: { profile: 'Strict' },
-  }));
-}
-
-/** Groups the locks of a namespace with the same proposal into one policy. */
-function documents(locks: readonly LockReport[], propose: Propose): string {
-  const used = new Set<string>();
-  const groups = new Map<string, { readonly proposal: Proposal; readonly names: string[] }>();
-  for (const lock of locks) {
-    const proposal = propose(lock);
-    const key = JSON.stringify(proposal);
-    const group = groups.get(key) ?? { proposal, names: [] };
-    group.names.push(lock.name);
-    groups.set(key, group);
-  }
-  return [...groups.values()]
-    .flatMap(({ proposal, names }) =>
-      chunks(names, namesMax).map((some) => documentOf(proposal, some, nameFor(proposal, used))),
-    )
-    .join('---\n');
-}
-
-function chunks(names: readonly string[], size: number): readonly (readonly string[])[] {
-  return names.length === 0 ? [] : [names.slice(0, size), ...chunks(names.slice(size), size)];
+  return policiesFor(locks.filter(suitsStrict), 'preflight-strict', () => strictProfile);
 }
 
 function exceptionFor(lock: LockReport): Proposal {
   const denials = lock.offences.filter(({ enforcement }) => enforcement === 'Deny');
   const toleranceMs = toleranceFor(lock, denials);
-  const reasons = [...new Set(denials.map(({ reason }) => reason))].sort();
-  const common = { ...placeOf(lock), name: 'preflight' };
   if (toleranceMs !== null) {
-    const tolerance = `${String(toleranceMs / 1_000)}s`;
+    const tolerance = `${toleranceMs / 1_000}s`;
     const why = `They take over early by less than ${tolerance}: more tolerance, and all else as it is.`;
-    return { ...common, why, settings: { tolerance } };
+    return { why, settings: { tolerance } };
   }
+  const reasons = [...new Set(denials.map(({ reason }) => reason))].sort();
   const why = `They would have been denied (${reasons.join(', ')}): recorded only, until their clients are mended.`;
-  return { ...common, why, settings: { rules: reasons.map(audited) } };
-}
-
-function audited(reason: Reason): { readonly reason: Reason; readonly enforcement: 'Audit' } {
-  return { reason, enforcement: 'Audit' };
+  return { why, settings: { rules: reasons.map((reason) => ({ reason, enforcement: 'Audit' })) } };
 }
 
 /** The tolerance that would have allowed all denied writes; null if it would be too long or would not help. */
@@ -108,33 +72,40 @@ function suitsStrict(lock: LockReport): boolean {
   return kind === 'Lease' && isClientGo && isClean && isQuiet && isDefault && lock.holderChanges > 0;
 }
 
-/** Proposes a ClusterLockPolicy, unless a LockPolicy covers the lock and would override it. */
-function placeOf({ namespace, kind, policies }: LockReport): Pick<Proposal, 'local' | 'namespace' | 'kind'> {
-  return { local: policies.some((each) => each.startsWith('lockpolicy/')), namespace, kind };
-}
-
-function nameFor({ name, namespace }: Proposal, used: Set<string>): string {
-  const base = `${name}-${namespace}`;
-  for (let count = 1; ; count += 1) {
-    const chosen = count === 1 ? base : `${base}-${String(count)}`;
-    if (used.has(chosen)) continue;
-    used.add(chosen);
-    return chosen;
-  }
-}
-
-function documentOf(
-  { local, namespace, kind, why, settings }: Proposal,
-  locks: readonly string[],
-  name: string,
+/** Locks of one namespace and kind that have the same proposal share a policy. */
+function policiesFor(
+  locks: readonly LockReport[],
+  prefix: string,
+  propose: (lock: LockReport) => Proposal,
 ): string {
-  const names = locks.toSorted();
-  const match = { kinds: [kind], ...(local ? {} : { namespaces: [namespace] }), names };
+  const groups = Map.groupBy(locks, (lock) =>
+    JSON.stringify([lock.namespace, lock.kind, needsLockPolicy(lock), propose(lock)]),
+  );
+  const documents = new Map<string, string>();
+  for (const group of groups.values()) {
+    for (let first = group[0]; first !== undefined; first = group[0]) {
+      const lockNames = group.splice(0, namesMax).map(({ name }) => name);
+      let name = `${prefix}-${first.namespace}`;
+      for (let suffix = 2; documents.has(name); suffix += 1) name = `${prefix}-${first.namespace}-${suffix}`;
+      documents.set(name, documentOf(name, first, lockNames.sort(), propose(first)));
+    }
+  }
+  return [...documents.values()].join('---\n');
+}
+
+/** A LockPolicy that covers the lock would override a ClusterLockPolicy. */
+function needsLockPolicy({ policies }: LockReport): boolean {
+  return policies.some((policy) => policy.startsWith('lockpolicy/'));
+}
+
+function documentOf(name: string, first: LockReport, names: string[], { why, settings }: Proposal): string {
+  const { kind, namespace } = first;
+  const isLocal = needsLockPolicy(first);
   const policy = {
     apiVersion,
-    kind: local ? 'LockPolicy' : 'ClusterLockPolicy',
-    metadata: { name, ...(local ? { namespace } : {}) },
-    spec: { match, ...settings },
+    kind: isLocal ? 'LockPolicy' : 'ClusterLockPolicy',
+    metadata: isLocal ? { name, namespace } : { name },
+    spec: { match: { kinds: [kind], namespaces: isLocal ? undefined : [namespace], names }, ...settings },
   };
   return `# ${why}\n${stringify(policy, { lineWidth: 0 })}`;
 }

@@ -17,6 +17,7 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { installCrds } from './support/crds.ts';
 import { startGuarded, type Guarded } from './support/guarded.ts';
+import { testIo } from '../cli/support/io.ts';
 
 let controlPlane: ControlPlane;
 let admin: KubeClient;
@@ -103,7 +104,7 @@ interface Listed {
 async function list(options: Partial<LocksOptions> = {}): Promise<Listed> {
   let text = '';
   let errors = '';
-  const common = {
+  const common: LocksOptions = {
     kubeconfig: controlPlane.kubeconfig,
     namespace: namespace.name,
     allNamespaces: false,
@@ -115,6 +116,7 @@ async function list(options: Partial<LocksOptions> = {}): Promise<Listed> {
   const exitCode = await locks(
     { ...common, ...options },
     {
+      ...testIo(),
       stdout: { write: (part: string) => (text += part) },
       stderr: { write: (part: string) => (errors += part) },
       env: {},

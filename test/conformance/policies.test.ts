@@ -11,6 +11,7 @@ import { startGround, type Ground } from './cases/support/ground.ts';
 import { clientGo } from './cases/support/leases.ts';
 import type { Trial } from './cases/support/trial.ts';
 import { messageOf, type Answer } from './cases/support/writer.ts';
+import { testIo } from '../cli/support/io.ts';
 
 const group = '/apis/lockwarden.dev/v1alpha1';
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
@@ -198,12 +199,10 @@ describe('enforcement', () => {
 
 describe('explain', () => {
   const explained = async (lock: string): Promise<JsonObject> => {
-    let text = '';
+    const io = testIo();
     const options = { lock, namespace: ground.namespace, kubeconfig: ground.kubeconfig };
-    await explain({ ...options, lockwardenNamespace: 'lockwarden-system', output: 'json' }, (part) => {
-      text += part;
-    });
-    return JSON.parse(text) as JsonObject;
+    await explain({ ...options, lockwardenNamespace: 'lockwarden-system', output: 'json' }, io);
+    return JSON.parse(io.text) as JsonObject;
   };
 
   it('says what the guard does', async () => {

@@ -2,7 +2,7 @@
 /** A preflight of a real cluster: client-go's electors go on, a rogue steals once, and both sources tell it the same. */
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { preflight, type PreflightIo, type PreflightOptions } from '../../src/cli/preflight/preflight.ts';
+import { preflight, type PreflightOptions } from '../../src/cli/preflight/preflight.ts';
 import { systemClock } from '../../src/clock.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
@@ -14,6 +14,7 @@ import { microTime, withRecord, withSpec } from '../api-server/support/cluster.t
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
 import { startElector } from './support/pod-elector.ts';
+import { testIo } from '../cli/support/io.ts';
 
 /** A preflight of the cluster under way: what it will have printed, once it is told that it has seen enough. */
 interface Looking {
@@ -66,13 +67,13 @@ async function start(
   return elector;
 }
 
-const common = { for: '10m', output: 'json', lockwardenNamespace: 'lockwarden-system' };
+const common: PreflightOptions = { for: '10m', output: 'json', lockwardenNamespace: 'lockwarden-system' };
 
 function look(options: Partial<PreflightOptions>): Looking {
   const enough = Promise.withResolvers<undefined>();
   let text = '';
   let progress = '';
-  const io: PreflightIo = {
+  const io = testIo({
     stdout: { write: (part: string) => (text += part) },
     stderr: { isTTY: true, write: (part: string) => (progress += part) },
     stdin: () => {
@@ -80,10 +81,9 @@ function look(options: Partial<PreflightOptions>): Looking {
     },
     env: {},
     clock: systemClock(),
-    folder: 'not-written',
     sleep: () => enough.promise,
     interrupted: () => enough.promise,
-  };
+  });
   const done = preflight({ ...common, ...options }, io);
   done.catch(() => undefined);
   return {

@@ -17,6 +17,7 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
 import { startGuarded, type Guarded } from './support/guarded.ts';
 import { installSwitch, ownNamespace } from './support/switch.ts';
+import { testIo } from '../cli/support/io.ts';
 
 let controlPlane: ControlPlane;
 let admin: KubeClient;
@@ -56,11 +57,12 @@ interface Done {
 async function free(lock: string, options: Partial<ReleaseOptions> = {}): Promise<Done> {
   let text = '';
   let errors = '';
-  const common = { force: false, dryRun: false, output: 'text', reason: 'it hangs' };
+  const common = { force: false, dryRun: false, output: 'text', reason: 'it hangs' } as const;
   const place = { kubeconfig: controlPlane.kubeconfig, namespace: namespace.name };
   const exitCode = await release(
     { lock, ...place, ...common, lockwardenNamespace: ownNamespace, ...options },
     {
+      ...testIo(),
       stdout: { write: (part) => (text += part) },
       stderr: { write: (part) => (errors += part) },
       clock: systemClock(),
@@ -179,11 +181,11 @@ describe('with lockwarden', () => {
     await next.locks.delete('leases', 'deleted');
     expect((await next.create('deleted', 15))?.message).toContain('[lockwarden C3 PrematureRecreation');
     await vi.waitFor(async () => {
-      let text = '';
-      const about = { lock: 'lease/deleted', namespace: namespace.name, output: 'table' };
+      const io = testIo();
+      const about = { lock: 'lease/deleted', namespace: namespace.name, output: 'table' } as const;
       const { kubeconfig } = controlPlane;
-      await explain({ ...about, kubeconfig, lockwardenNamespace: ownNamespace }, (part) => (text += part));
-      expect(text).toContain('Acquiring it now would be refused');
+      await explain({ ...about, kubeconfig, lockwardenNamespace: ownNamespace }, io);
+      expect(io.text).toContain('Acquiring it now would be refused');
     }, 10_000);
   });
 

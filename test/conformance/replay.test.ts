@@ -11,6 +11,7 @@ import type { Elector } from '../../src/sandbox/demo/elector.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
 import { startElector } from './support/pod-elector.ts';
+import { testIo } from '../cli/support/io.ts';
 
 let controlPlane: ControlPlane;
 let namespace: TestNamespace;
@@ -47,6 +48,7 @@ interface Told {
 async function told(options: Partial<ReplayOptions>): Promise<Told> {
   let text = '';
   const io = {
+    ...testIo(),
     stdout: { write: (part: string) => (text += part) },
     stderr: { write: () => true },
     stdin: () => {
@@ -54,7 +56,12 @@ async function told(options: Partial<ReplayOptions>): Promise<Told> {
     },
     env: {},
   };
-  const usual = { files: [controlPlane.auditLog ?? ''], policies: [], output: 'json', records: false };
+  const usual = {
+    files: [controlPlane.auditLog ?? ''],
+    policies: [],
+    output: 'json',
+    records: false,
+  } as const;
   await replay({ ...usual, lockwardenNamespace: 'lockwarden-system', ...options }, io);
   return JSON.parse(text) as Told;
 }

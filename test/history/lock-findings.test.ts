@@ -5,6 +5,7 @@ import type { LockRef } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { leaderAnnotation } from '../../src/locks/annotation.ts';
 import type { LockRow, RowSources } from '../../src/history/lock-rows.ts';
+import { testIo } from '../cli/support/io.ts';
 import { storeOf } from './support/looked.ts';
 import {
   assertedBy,
@@ -156,7 +157,7 @@ describe('the holder’s pod', () => {
     [
       'a name, and no pods could be listed',
       ofClientGo,
-      { pods: null },
+      { pods: pods([], []) },
       `team/${deployed} unknown by identity`,
     ],
     ['what may be anything', 'worker-3', { pods: pods([]) }, null],
@@ -214,8 +215,13 @@ describe('the holder’s pod', () => {
     expect(successor.findings).toEqual([
       { code: 'pod-gone', message: 'the pod jobs/p took it, and does not run any more' },
     ]);
-    const table = new LocksPrinter({ format: 'table', allNamespaces: false, colour: false });
-    expect(table.whole([successor], [])).toContain(
+    const io = testIo();
+    new LocksPrinter({ output: 'table', sortBy: 'name', allNamespaces: false, watch: false }, io).printAll(
+      [successor],
+      [],
+      null,
+    );
+    expect(io.text).toContain(
       '\nlease/orders: if its holder is dead, lockwarden release lease/orders -n team --reason TEXT\n',
     );
     expect(pod(judged('1', { pods: pods([], ['team']) }))).toBe('jobs/p unknown by judged');

@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../src/core/time.ts';
 import type { LockRow } from '../../src/history/lock-rows.ts';
-import { sameShown, sorted, type SortKey } from '../../src/history/row-order.ts';
+import { LocksPrinter, type PrintOptions } from '../../src/cli/locks/table.ts';
+import { testIo } from '../cli/support/io.ts';
 import { storeOf } from './support/looked.ts';
 import { lockStore, lease, orders, rowOf, rowsOf } from './support/leases.ts';
 
@@ -54,7 +55,15 @@ describe('a row', () => {
 });
 
 describe('rows', () => {
-  it.each<[SortKey, string[]]>([
+  /** The names that a watch prints for these successive states. */
+  function printed(sortBy: PrintOptions['sortBy'], ...states: (readonly LockRow[])[]): string[] {
+    const io = testIo();
+    const printer = new LocksPrinter({ output: 'name', sortBy, allNamespaces: false, watch: true }, io);
+    for (const rows of states) printer.printChanges(rows);
+    return io.text.replaceAll('lease/', '').trimEnd().split('\n');
+  }
+
+  it.each<[PrintOptions['sortBy'], string[]]>([
     ['name', ['a', 'b', 'c']],
     ['age', ['b', 'c', 'a']],
     ['lease', ['c', 'a', 'b']],
@@ -71,7 +80,7 @@ describe('rows', () => {
       const lock = { ...orders, name };
       from.found(lock, lease(lock, each), monotonicMs(0));
     }
-    expect(sorted(rowsOf(from), key).map(({ name }) => name)).toEqual(names);
+    expect(printed(key, rowsOf(from))).toEqual(names);
   });
 
   it('differ by whoever holds and what is found, not by renewals', () => {
@@ -82,7 +91,7 @@ describe('rows', () => {
       { clockOffsetMs: null },
       { renewedEveryMs: 1 },
     ];
-    for (const change of same) expect(sameShown(row, { ...row, ...change })).toBe(true);
+    for (const change of same) expect(printed('name', [row], [{ ...row, ...change }])).toHaveLength(1);
     const others: Partial<LockRow>[] = [
       { holder: 'b' },
       { pod: { namespace: 'team', name: 'p', told: 'identity', state: 'gone' } },
@@ -90,6 +99,6 @@ describe('rows', () => {
       { transitions: 1 },
       { findings: [{ code: 'expired', message: '' }] },
     ];
-    for (const change of others) expect(sameShown(row, { ...row, ...change })).toBe(false);
+    for (const change of others) expect(printed('name', [row], [{ ...row, ...change }])).toHaveLength(2);
   });
 });

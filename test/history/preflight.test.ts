@@ -159,7 +159,7 @@ describe('a holder’s clock', () => {
       watchedMs: 7_000,
       kinds: ['Lease'],
     } as const;
-    const report = preflightReport(seen, { source, store, ownNamespace: 'lockwarden-system', limits: [] });
+    const report = preflightReport(seen, source, []);
     expect(onlyLock(report)).toMatchObject({ renewals: 0, nextTakeoverDenied: true });
     expect(onlyLock(report).remarks[0]).toContain('unless its holder has written something else since');
   });

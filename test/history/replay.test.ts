@@ -136,7 +136,7 @@ describe('a theft', () => {
     const report = replayed([...events.slice(0, -1), theft, { ...theft, auditID: 'again' }, theft]);
     expect(found(report)).toEqual(['Deny U15 PrematureTakeover by eve x3']);
     expect(report).toMatchObject({ wouldBe: { refused: 3 }, dryRuns: 3 });
-    expect(report.records[0]?.record).toMatchObject({ dryRun: true, reviewUid: theft['auditID'] });
+    expect(report.records[0]).toMatchObject({ dryRun: true, reviewUid: theft['auditID'] });
   });
 
   it('in a dry run changes nothing, so that the holder goes on unharmed', () => {
@@ -153,7 +153,7 @@ describe('a theft', () => {
     const theft = atRequest(events.at(-1)!, { spec: { holderIdentity: 'eve-0' } });
     const report = replayed([...events.slice(0, -1), theft]);
     expect(found(report)).toEqual(['Deny U15 PrematureTakeover by eve x1']);
-    expect(report.records[0]?.record.wouldBeHolder).toBe('eve-0');
+    expect(report.records[0]?.wouldBeHolder).toBe('eve-0');
   });
 
   it('by a JSON patch is counted as not judged at the level Request, and makes no thief of who writes next', () => {
@@ -214,9 +214,9 @@ describe('a deletion', () => {
     ['at the level Request', (event: AuditEvent) => atRequest(event)],
   ])('of a live lock and a creation under another name would have been refused, %s', (_, change) => {
     const report = replayed(deletedAndTaken(change));
-    expect(
-      report.records.map(({ record }) => `${record.rule} ${record.reason} ${record.operation}`),
-    ).toContain('C3 PrematureRecreation CREATE');
+    expect(report.records.map((record) => `${record.rule} ${record.reason} ${record.operation}`)).toContain(
+      'C3 PrematureRecreation CREATE',
+    );
   });
 
   it('that the log does not have, and a creation, is no theft', () => {
@@ -247,7 +247,7 @@ spec: { match: { names: ['*'] }, deletion: Deny }
 `;
     const report = replayed([collection], { store: storeOf(denied) });
     expect(report.judged).toBe(2);
-    const uids = report.records.map(({ record }) => record.reviewUid);
+    const uids = report.records.map((record) => record.reviewUid);
     expect(new Set(uids).size).toBe(uids.length);
   });
 });
@@ -319,7 +319,10 @@ describe('the form in which clients are recorded', () =>
     const report = replayed(lines);
     expect(found(report)).toEqual(['Deny U15 PrematureTakeover by eve x1']);
     expect(report.left.notEvents).toBe(0);
-    for (const { record } of report.records) expect(rejectionRecordSchema.parse(record)).toEqual(record);
+    for (const { agent, manager, ...record } of report.records) {
+      expect(rejectionRecordSchema.parse(record)).toEqual(record);
+      expect([agent.slice(0, 3), manager]).toEqual(['go/', 'go']);
+    }
   }));
 
 describe('a lock with finalizers', () =>

@@ -8,16 +8,16 @@ import { readLock } from '../../src/locks/registry.ts';
 import { leaderAnnotation } from '../../src/locks/annotation.ts';
 import { Cadence } from '../../src/history/cadence.ts';
 import { clientFormOf, type ClientForm } from '../../src/history/client-form.ts';
-import { ClockOffset, offsetBy } from '../../src/history/clock-offset.ts';
+import { ClockOffset, offsetSample } from '../../src/history/clock-offset.ts';
 
 describe('the cadence', () =>
   it('does not count what is between two holders', () => {
     const cadence = new Cadence();
     cadence.renewed(0);
-    cadence.discardGap();
-    cadence.startGap(60_000);
+    cadence.restart();
+    cadence.restart(60_000);
     cadence.renewed(62_000);
-    expect(cadence.summary()).toEqual({ renewals: 2, typicalMs: 2_000, longestMs: 2_000 });
+    expect(cadence).toMatchObject({ renewals: 2, typicalMs: 2_000, longestMs: 2_000 });
   }));
 
 describe('the clock offset', () => {
@@ -25,9 +25,9 @@ describe('the clock offset', () => {
 
   it('is a second wide by one renewal, and two by a time in whole seconds', () => {
     const readAt = { min: 10_000, max: 11_000 };
-    expect(offsetBy(time('x.000001Z', 13_500), readAt)).toEqual({ min: 2_500, max: 3_500 });
-    expect(offsetBy(time('xZ', 13_000), readAt)).toEqual({ min: 2_000, max: 4_000 });
-    expect(offsetBy(time('x', null), readAt)).toBeNull();
+    expect(offsetSample(time('x.000001Z', 13_500), readAt)).toEqual({ min: 2_500, max: 3_500 });
+    expect(offsetSample(time('xZ', 13_000), readAt)).toEqual({ min: 2_000, max: 4_000 });
+    expect(offsetSample(time('x', null), readAt)).toBeNull();
   });
 
   it('is narrowed by renewals that agree, and begins anew with another holder', () => {

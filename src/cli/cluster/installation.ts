@@ -1,12 +1,16 @@
 /** Reads the objects that hold the state of an installation. If RBAC denies a read, the reason is returned instead. */
 import type { KubeClient } from '../../api-server/client.ts';
 import { isKind, KubeError } from '../../api-server/errors.ts';
-import { isObject, type JsonObject } from '../../api-server/json.ts';
-import { guardLeaseName } from '../../cel/switch-policies.ts';
+import type { JsonObject } from '../../api-server/json.ts';
+import { collectionOf, isPolicy, pathOf } from '../../cel/admission-paths.ts';
+import { guardLeaseName, inertObjects, isInert } from '../../cel/switch-policies.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
 import { authoritySecretName, secretsOf } from '../../certificates/secret-store.ts';
+import { describeLock } from '../../core/lock.ts';
+import { listAt, textAt } from '../../locks/json.ts';
 import { electionName } from '../../serve/leadership.ts';
 import { presenceName } from '../../serve/presence.ts';
+import { getObject } from './read.ts';
 
 /** The result of reading an object. `why` describes the missing permission. */
 export type ObjectReadResult =
@@ -50,11 +54,9 @@ export async function readInstallation(client: KubeClient, namespace: string): P
 /** @throws KubeError unless the object was found, is missing or may not be read */
 export async function readObject(client: KubeClient, path: string): Promise<ObjectReadResult> {
   try {
-    const { body } = await client.request({ method: 'GET', path });
-    if (isObject(body)) return { kind: 'found', object: body };
-    throw new KubeError('malformed', `the API server answered \`${path}\` with something that is no object`);
+    const object = await getObject(client, path);
+    return object === null ? { kind: 'missing' } : { kind: 'found', object };
   } catch (error) {
-    if (isKind(error, 'not-found')) return { kind: 'missing' };
     if (isKind(error, 'forbidden')) return { kind: 'refused', why: error.message };
     throw error;
   }
@@ -64,6 +66,40 @@ export async function readObject(client: KubeClient, path: string): Promise<Obje
 async function timeOf(client: KubeClient): Promise<number> {
   const { dateMs } = await client.request({ method: 'GET', path: '/version' });
   if (dateMs === null)
-    throw new KubeError('malformed', 'the API server does not tell the time: its answers have no `Date`');
+    throw new KubeError('malformed', 'the API server sends no `Date` header, so its time is not known');
   return dateMs;
+}
+
+/** Whether the switch, which guards Leases while lockwarden is down, is installed and filled in. Null if RBAC denies a read. */
+export async function switchStandsIn(client: KubeClient, ownNamespace: string): Promise<boolean | null> {
+  const lease = `/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases/${guardLeaseName}`;
+  const answers = await Promise.all(
+    [lease, ...inertObjects.map(pathOf)].map((path) => readObject(client, path)),
+  );
+  if (answers.some(({ kind }) => kind === 'missing')) return false;
+  if (answers.some(({ kind }) => kind === 'refused')) return null;
+  return answers.every(
+    (answer) => answer.kind === 'found' && !(isPolicy(answer.object) && isInert([answer.object])),
+  );
+}
+
+/** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. Null if RBAC denies the read. @throws KubeError */
+export async function readFences(client: KubeClient): Promise<ReadonlyMap<string, readonly string[]> | null> {
+  const bindings = collectionOf({ kind: 'ValidatingAdmissionPolicyBinding' });
+  const answer = await readObject(client, `${bindings}?labelSelector=app.kubernetes.io/component%3Dfence`);
+  if (answer.kind !== 'found') return answer.kind === 'missing' ? new Map() : null;
+  const fences = new Map<string, readonly string[]>();
+  for (const binding of listAt(answer.object, 'items')) {
+    const [name = '', namespace = ''] = ['name', 'namespace'].map((key) =>
+      textAt(binding, 'spec', 'paramRef', key),
+    );
+    const lock = describeLock({ kind: 'Lease', namespace, name });
+    const fenceName = textAt(binding, 'spec', 'policyName')
+      .replace('lockwarden-fence-', '')
+      .replace('.', '/');
+    const fence = `lockfence/${fenceName} (${String(listAt(binding, 'spec', 'validationActions')[0])})`;
+    // A fence may have several bindings.
+    fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);
+  }
+  return fences;
 }

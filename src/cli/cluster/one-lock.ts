@@ -1,22 +1,19 @@
 /** Reads one lock, the facts that replicas have shared about it, and the API server's time. */
-import type { Clock } from '../../clock.ts';
+import { KubeError } from '../../api-server/errors.ts';
+import { HolderProcesses } from '../../api-server/holder-processes.ts';
+import type { JsonObject } from '../../api-server/json.ts';
+import { scopedToNamespace } from '../../api-server/resource.ts';
+import { sampleServerTime } from '../../api-server/server-time.ts';
 import { questionAbout } from '../../core/decide.ts';
 import type { PodRef, Tombstone } from '../../core/facts.ts';
-import { describeLock, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
-import { afterFacts, afterStored, emptyMemory, factsFor } from '../../core/lock-memory.ts';
+import type { LockRef, LockState, LockWrite } from '../../core/lock.ts';
 import type { ProcessState } from '../../core/process.ts';
-import { sampleDate, serverTimeAt, unknownClock } from '../../core/server-clock.ts';
-import { noFacts } from '../../core/shared-facts.ts';
-import { authorsOf, lastPod } from '../../core/stored.ts';
-import { serverMs, type Interval } from '../../core/time.ts';
-import type { KubeClient } from '../../api-server/client.ts';
-import { isKind, KubeError } from '../../api-server/errors.ts';
-import { HolderProcesses } from '../../api-server/holder-processes.ts';
-import { isObject, type JsonObject } from '../../api-server/json.ts';
-import { sampleServerTime } from '../../api-server/server-time.ts';
-import { readLock } from '../../locks/registry.ts';
-import { kinds } from '../../policy-tests/lock-object.ts';
-import { readFacts } from './pods.ts';
+import type { Interval } from '../../core/time.ts';
+import { LockStore } from '../../history/lock-store.ts';
+import { nobody } from '../../history/seen-write.ts';
+import { lockResources } from '../../serve/lock-watch.ts';
+import { readFacts } from './locks.ts';
+import { getObject, limitIfDenied, type ClusterScope } from './read.ts';
 
 export interface FoundLock {
   /** As the API server sent it; null: there is none. */
@@ -34,70 +31,36 @@ export interface FoundLock {
   readonly limit: string | null;
 }
 
-/** The path of a lock's object. */
 export function pathOfLock({ kind, namespace, name }: LockRef): string {
-  const { group, version, resource } = kinds[kind];
-  const root = group === '' ? `/api/${version}` : `/apis/${group}/${version}`;
-  return `${root}/namespaces/${encodeURIComponent(namespace)}/${resource}/${encodeURIComponent(name)}`;
+  const { path } = scopedToNamespace(lockResources[kind], encodeURIComponent(namespace));
+  return `${path}/${encodeURIComponent(name)}`;
 }
 
-/** Looks a lock up. @throws KubeError */
-export async function findLock(
-  client: KubeClient,
-  lock: LockRef,
-  { ownNamespace, clock }: { readonly ownNamespace: string; readonly clock: Clock },
-): Promise<FoundLock> {
-  let told = noFacts;
-  const book = {
-    applyFacts: (each: LockRef, facts: typeof noFacts): void => {
-      if (describeLock(each) === describeLock(lock)) told = facts;
-    },
-  };
-  const [object, limit, sample] = await Promise.all([
-    objectOf(client, lock),
-    readFacts(client, ownNamespace, book, clock, lock),
+/** @throws KubeError */
+export async function findLock(scope: ClusterScope, lock: LockRef): Promise<FoundLock> {
+  const { client, clock } = scope;
+  const [object, sample] = await Promise.all([
+    getObject(client, pathOfLock(lock)),
     sampleServerTime(client, clock),
   ]);
-  const at = clock.monotonicMs();
-  if (sample === null) throw new KubeError('malformed', 'the API server does not say what time it is');
-  const { sentAt, receivedAt, dateMs } = sample;
-  const now = serverTimeAt(sampleDate(unknownClock, sentAt, receivedAt, serverMs(dateMs)), at);
-  const state = object === null ? null : readLock(lock.kind, object);
-  const memory = afterFacts(
-    state === null ? emptyMemory : afterStored(emptyMemory, state, at, false),
-    told,
-    at,
-  );
-  const probe: LockWrite = {
-    operation: state === null ? 'CREATE' : 'UPDATE',
-    lock,
-    before: state,
-    after: state,
-    requester: { username: '', groups: [], pod: null },
-    dryRun: true,
-  };
-  const { tombstone } = factsFor(memory, probe, at, now, null);
-  const own = memory.stored === null ? null : lastPod(authorsOf(memory.stored, memory.known.asserted));
-  const holderPod = own ?? tombstone?.holderPod ?? null;
-  const question = questionAbout(holderPod, own === null ? (tombstone?.state ?? null) : state);
-  return {
-    object,
-    state,
-    holderPod,
-    holderProcess: question === null ? 'unknown' : await new HolderProcesses(client).ask(question).late,
-    tombstone,
-    now: now ?? { min: dateMs, max: dateMs },
-    limit,
-  };
-}
+  const locks = new LockStore();
+  const history = locks.open(lock);
+  if (sample !== null) locks.addClockSample(sample);
+  if (object !== null) locks.found(lock, object, clock.monotonicMs());
+  const facts = readFacts(scope, locks, lock);
+  const [limit = null] = await limitIfDenied('what lockwarden has seen of this lock is not known', facts);
 
-async function objectOf(client: KubeClient, lock: LockRef): Promise<JsonObject | null> {
-  try {
-    const { body } = await client.request({ method: 'GET', path: pathOfLock(lock) });
-    if (isObject(body)) return body;
-    throw new KubeError('malformed', 'what was read is no lock; check the address of the API server');
-  } catch (error) {
-    if (isKind(error, 'not-found')) return null;
-    throw error;
-  }
+  const at = clock.monotonicMs();
+  const now = locks.serverTimeAt(at);
+  if (now === null) throw new KubeError('malformed', 'the API server does not say what time it is');
+  const state = history.last?.state ?? null;
+  // A tombstone is among the facts about a write, so ask about a write that changes nothing.
+  const operation = state === null ? 'CREATE' : 'UPDATE';
+  const write: LockWrite = { operation, lock, before: state, after: state, requester: nobody, dryRun: true };
+  const { tombstone } = locks.factsFor(write, at);
+  const currentPod = history.holderPod();
+  const holderPod = currentPod ?? tombstone?.holderPod ?? null;
+  const question = questionAbout(holderPod, currentPod === null ? (tombstone?.state ?? null) : state);
+  const holderProcess = question === null ? 'unknown' : await new HolderProcesses(client).ask(question).late;
+  return { object, state, holderPod, holderProcess, tombstone, now, limit };
 }

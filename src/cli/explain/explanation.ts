@@ -1,25 +1,19 @@
 /** Builds the report of `lockwarden explain`: the settings of a lock, their sources, and how a takeover would be judged now. Pure. */
 import { decide } from '../../core/decide.ts';
-import { nothingKnown, type PodRef, type Tombstone } from '../../core/facts.ts';
-import {
-  describeLock,
-  emptyRecord,
-  type LockRecord,
-  type LockRef,
-  type LockState,
-  type LockWrite,
-} from '../../core/lock.ts';
+import { nothingKnown } from '../../core/facts.ts';
+import { describeLock, emptyRecord, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
 import { releaseCommand } from '../../core/message.ts';
 import type { ProcessState } from '../../core/process.ts';
 import type { Enforcement, Reason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
-import { serverMs, type Interval } from '../../core/time.ts';
+import { serverMs } from '../../core/time.ts';
 import { outlookOf, type Outlook } from '../../failover/outlook.ts';
 import { waiting } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Effective, Field } from '../../policy/effective.ts';
 import type { Protection } from '../../cel/switch-protection.ts';
+import type { FoundLock } from '../cluster/one-lock.ts';
 
 /** One value, and what set it. */
 export interface ExplainedValue {
@@ -70,77 +64,47 @@ export interface Explanation {
   readonly limit: string | null;
 }
 
-/** The input of `explain`. */
-export interface Subject {
+export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'whileDown' | 'fences'> {
   readonly lock: LockRef;
-  /** The current state, or null if the object does not exist. */
-  readonly state: LockState | null;
-  /** The effective settings, or null if the lock is not judged. */
+  /** Null if the lock is not judged. */
   readonly effective: Effective | null;
-  /** Set if the lock was deleted and its name is still protected. */
-  readonly tombstone: Tombstone | null;
-  /** The state of the process that holds the lock, or held it before its deletion. */
-  readonly holderProcess: ProcessState;
-  /** The pod that lockwarden saw take it. */
-  readonly holderPod: PodRef | null;
   /** Why lockwarden currently releases no locks early, or null if no obstacle is known. */
   readonly releaseObstacle: string | null;
-  /** Bounds on the API server's time, in Unix milliseconds. */
-  readonly now: Interval;
-  readonly whileDown: Protection | 'Unknown';
-  readonly fences: readonly string[] | null;
-  readonly limit: string | null;
 }
 
 const builtIn = 'built-in defaults';
 
-/** Never throws. */
-export function explain(subject: Subject): Explanation {
-  const { lock, state, effective, holderProcess, whileDown, fences, limit } = subject;
-  const holder = state === null ? null : (recordOf(state)?.holder ?? null);
-  const unreadable = state?.reading.kind === 'unreadable' ? state.reading.why : null;
-  const about = {
-    ...{ lock: describeLock(lock), exists: state !== null, holder, unreadable, whileDown },
-    ...{ holderProcess, fences },
-    ifHolderDies: holder === null ? null : outlook(subject, holder),
+export function explanationOf(subject: Subject): Explanation {
+  const { lock, state, effective, holderPod: pod, releaseObstacle: obstacle } = subject;
+  const { deadHolder = waiting, policies = [], conflicts = [] } = effective ?? {};
+  const holder = recordOf(state)?.holder ?? null;
+  return {
+    lock: describeLock(lock),
+    exists: state !== null,
+    holder,
+    unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
+    whileDown: subject.whileDown,
+    holderProcess: subject.holderProcess,
+    fences: subject.fences,
+    ifHolderDies: holder === null ? null : outlookOf({ kind: lock.kind, holder, pod, deadHolder, obstacle }),
     releaseCommand: releaseCommand(lock),
     // The shared facts do not affect the takeover of a held lock.
-    limit: holder === null ? limit : null,
-  };
-  if (effective === null) {
-    const nothing = { policies: [], values: [], rules: [], conflicts: [], takeover: null };
-    return { ...about, guarded: false, ...nothing };
-  }
-  return {
-    ...about,
-    guarded: true,
-    policies: effective.policies.map(describePolicy),
-    values: valuesOf(effective),
-    rules: rulesOf(effective),
-    conflicts: effective.conflicts.map(
+    limit: holder === null ? subject.limit : null,
+    guarded: effective !== null,
+    policies: policies.map(describePolicy),
+    values: effective === null ? [] : valuesOf(effective),
+    rules: effective === null ? [] : rulesOf(effective),
+    conflicts: conflicts.map(
       ({ field, between, winner }) =>
         `${field}: ${between.map(describePolicy).join(' and ')} disagree; what ${describePolicy(winner)} says holds`,
     ),
-    takeover: takeoverOf(subject, effective.settings),
+    takeover: effective && takeoverOf(subject, effective.settings),
   };
 }
 
-function outlook({ lock, holderPod, effective, releaseObstacle }: Subject, holder: string): Outlook {
-  const { deadHolder = waiting } = effective ?? {};
-  return outlookOf({
-    ...{ kind: lock.kind, holder, pod: holderPod, deadHolder },
-    ...{ obstacle: releaseObstacle },
-  });
-}
-
-function valuesOf({
-  settings,
-  renewals,
-  failurePolicy,
-  deadHolder,
-  sources,
-}: Effective): readonly ExplainedValue[] {
+function valuesOf({ settings, renewals, failurePolicy, deadHolder, sources }: Effective): ExplainedValue[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
+  const container = deadHolder.container === null ? '' : `, container ${deadHolder.container}`;
   const from = (field: Field): string => sources.get(field) ?? builtIn;
   return [
     { name: 'tolerance', value: seconds(settings.toleranceMs), from: from('tolerance') },
@@ -151,11 +115,7 @@ function valuesOf({
     { name: 'conditions', value: listOf(conditions.map(({ name }) => name)), from: from('conditions') },
     { name: 'renewals', value: renewals, from: from('inspectRenewals') },
     { name: 'failurePolicy', value: failurePolicy, from: from('failurePolicy') },
-    {
-      name: 'deadHolder',
-      value: [deadHolder.action, deadHolder.container].filter((each) => each !== null).join(', container '),
-      from: from('deadHolder'),
-    },
+    { name: 'deadHolder', value: `${deadHolder.action}${container}`, from: from('deadHolder') },
     { name: 'message', value: note === '' ? 'none' : note, from: from('message') },
   ];
 }
@@ -177,11 +137,11 @@ function takeoverOf(subject: Subject, settings: Settings): ExplainedTakeover {
   const facts = { ...nothingKnown, serverNow: now, tombstone, bindings };
   const { outcome, violations } = decide(write, facts, { ...settings, ...noRequirements });
   const warns = violations[0]?.enforcement === 'Warn';
-  const isFree = write.before === null || recordOf(write.before)?.holder == null;
+  const isFree = recordOf(write.before)?.holder == null;
   return {
     outcome: outcome === 'Deny' ? outcome : warns ? 'Warn' : isFree ? 'Free' : outcome,
     messages: violations.filter(({ enforcement }) => enforcement !== 'Audit').map(({ message }) => message),
-    onlyIf: demandsOf(settings),
+    onlyIf: requirementsOf(settings),
   };
 }
 
@@ -192,32 +152,19 @@ const noRequirements: Pick<Settings, 'candidates' | 'conditions' | 'leaseDuratio
   leaseDurationMs: { min: null, max: null },
 };
 
-function demandsOf({ candidates, conditions, leaseDurationMs, enforcement }: Settings): readonly string[] {
+function requirementsOf({ candidates, conditions, leaseDurationMs, enforcement }: Settings): string[] {
   const { usernames, holder, holderCondition } = candidates;
-  const { min, max } = leaseDurationMs;
-  const demands: readonly (readonly [Reason, string | null])[] = [
-    [
-      'CandidateNotAllowed',
-      usernames === null ? null : `its ServiceAccount is one of: ${accountsOf(usernames)}`,
-    ],
-    ['HolderMismatch', holderDemands[holder]],
-    ['HolderMismatch', holderCondition === null ? null : 'candidates.holderExpression is true'],
-    [
-      'LeaseDurationOutOfBounds',
-      min === null && max === null ? null : `its lease is ${boundsOf({ min, max })}`,
-    ],
+  const lease = boundsOf(leaseDurationMs);
+  const requirements: readonly (readonly [Reason, string | false])[] = [
+    ['CandidateNotAllowed', usernames !== null && `its ServiceAccount is one of: ${accountsOf(usernames)}`],
+    ['HolderMismatch', holder === 'PodName' && 'its identity is the name of its pod'],
+    ['HolderMismatch', holder === 'PodNamePrefix' && 'its identity begins with the name of its pod'],
+    ['HolderMismatch', holderCondition !== null && 'candidates.holderExpression is true'],
+    ['LeaseDurationOutOfBounds', lease !== 'any' && `its lease is ${lease}`],
     ...conditions.map(({ name }) => ['ConditionNotMet', `the condition \`${name}\` is met`] as const),
   ];
-  return demands.flatMap(([reason, demand]) =>
-    demand === null || enforcement[reason] !== 'Deny' ? [] : [demand],
-  );
+  return requirements.flatMap(([reason, text]) => (text && enforcement[reason] === 'Deny' ? text : []));
 }
-
-const holderDemands: Readonly<Record<Settings['candidates']['holder'], string | null>> = {
-  Any: null,
-  PodName: 'its identity is the name of its pod',
-  PodNamePrefix: 'its identity begins with the name of its pod',
-};
 
 /** LIMIT: the usual lease duration. None of the evaluated rules depends on it. */
 const leaseDurationMsDefault = 15_000;
@@ -227,26 +174,17 @@ function simulatedTakeover({ lock, state: before, now }: Subject): LockWrite {
   const record = recordOf(before) ?? emptyRecord;
   const at = serverMs(now.max);
   const time = { raw: new Date(at).toISOString(), at };
-  const next: LockRecord = {
+  const next = {
     holder: `another than ${record.holder ?? 'nobody'}`,
     leaseDurationMs: record.leaseDurationMs ?? leaseDurationMsDefault,
     acquireTime: time,
     renewTime: time,
     transitions: record.transitions === null ? null : record.transitions + 1,
   };
-  const own = {
-    key: 'another',
-    manager: 'another',
-    at: serverMs(Math.floor(at / 1_000) * 1_000),
-    ownsRenewTime: true,
-    ownsHolder: true,
-  };
-  const others = (before?.stamps.entries ?? []).map((entry) => ({
-    ...entry,
-    ownsRenewTime: false,
-    ownsHolder: false,
-  }));
-  const count = before?.stamps.count ?? 0;
+  const stampedAt = serverMs(Math.floor(at / 1_000) * 1_000);
+  const own = { key: 'another', manager: 'another', at: stampedAt, ownsRenewTime: true, ownsHolder: true };
+  const { entries = [], count = 0 } = before?.stamps ?? {};
+  const others = entries.map((entry) => ({ ...entry, ownsRenewTime: false, ownsHolder: false }));
   const after: LockState = {
     uid: before?.uid ?? '',
     version: null,
@@ -281,5 +219,5 @@ function listOf(items: readonly string[]): string {
 }
 
 function seconds(ms: number): string {
-  return `${String(ms / 1_000)}s`;
+  return `${ms / 1_000}s`;
 }

@@ -28,15 +28,15 @@ export function render(explanation: Explanation, format: OutputFormat): string {
 function table(explanation: Explanation): string {
   const { lock, guarded, policies, values, rules, conflicts, whileDown, ifHolderDies, limit } = explanation;
   const unguarded = `${lock} is not guarded: neither the built-in defaults nor a policy covers it.`;
-  if (!guarded) return `${[unguarded, ...fencing(explanation)].join('\n')}\n`;
+  if (!guarded) return `${[unguarded, ...fenceSentences(explanation)].join('\n')}\n`;
   return [
-    `${lock}: ${holding(explanation)}`,
-    takeover(explanation),
+    `${lock}: ${holderSentence(explanation)}`,
+    takeoverSentence(explanation),
     policies.length === 0
       ? 'No policy covers it: the built-in defaults hold.'
       : `Policies, the most specific last: ${policies.join(', ')}.`,
     `While lockwarden is down: ${whileDown}${whileDown === 'Unknown' ? '' : `, ${protections[whileDown]}`}.`,
-    ...fencing(explanation),
+    ...fenceSentences(explanation),
     ...(ifHolderDies === null ? [] : [describeOutlook(ifHolderDies)]),
     ...(limit === null ? [] : [`Not known: ${limit}.`]),
     ...conflicts.map((conflict) => `Conflict: ${conflict}.`),
@@ -46,38 +46,38 @@ function table(explanation: Explanation): string {
   ].join('\n');
 }
 
-function fencing({ fences }: Explanation): readonly string[] {
+function fenceSentences({ fences }: Explanation): readonly string[] {
   if (fences === null)
     return ['Fences: not known, because you may not list ValidatingAdmissionPolicyBindings.'];
   return fences.length === 0 ? [] : [`Fences: ${fences.join(', ')}.`];
 }
 
-function holding({ exists, holder, unreadable }: Explanation): string {
+function holderSentence({ exists, holder, unreadable }: Explanation): string {
   if (!exists) return 'does not exist; what follows holds once it does.';
   if (unreadable !== null)
     return `its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
   return holder === null ? 'nobody holds it.' : `held by ${quote(holder)}.`;
 }
 
-function takeover(explanation: Explanation): string {
-  const { takeover: met, holder, holderProcess, unreadable, releaseCommand } = explanation;
-  if (met === null) return '';
-  const { outcome, messages, onlyIf } = met;
+function takeoverSentence(explanation: Explanation): string {
+  const { takeover, holder, holderProcess, unreadable, releaseCommand } = explanation;
+  if (takeover === null) return '';
+  const { outcome, messages, onlyIf } = takeover;
   const what = holder === null ? 'Acquiring it' : 'A takeover';
-  const told = messages.map((message) => `\n  ${message}`).join('');
+  const reasons = messages.map((message) => `\n  ${message}`).join('');
   if (outcome === 'Deny') {
     const when =
       holderProcess === 'ended' ? 'Its holder’s process has ended, so free it' : 'If its holder is dead';
     const byHand = holder === null ? '' : `\n${when}: ${releaseCommand}`;
-    return `${what} now would be refused:${told}${byHand}`;
+    return `${what} now would be refused:${reasons}${byHand}`;
   }
-  const demands = onlyIf.map((demand) => `\n  ${demand}`).join('');
-  const who = demands === '' ? '' : `\nThe policy lets nobody take it unless${demands}`;
-  if (outcome === 'Warn') return `${what} now would pass, with a warning:${told}${who}`;
-  if (outcome === 'Allow') return `${what} now would pass.${who}`;
+  const requirements = onlyIf.map((requirement) => `\n  ${requirement}`).join('');
+  const unless = requirements === '' ? '' : `\nThe policy lets nobody take it unless${requirements}`;
+  if (outcome === 'Warn') return `${what} now would pass, with a warning:${reasons}${unless}`;
+  if (outcome === 'Allow') return `${what} now would pass.${unless}`;
   if (unreadable !== null)
-    return `lockwarden lets anybody replace it, but a client that cannot read it may not try.${who}`;
-  return demands === ''
+    return `lockwarden lets anybody replace it, but a client that cannot read it may not try.${unless}`;
+  return requirements === ''
     ? 'There is nothing to take over: anybody may acquire it.'
-    : `There is nothing to take over.${who}`;
+    : `There is nothing to take over.${unless}`;
 }

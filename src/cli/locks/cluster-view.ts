@@ -1,101 +1,93 @@
-/** Reads the locks, policies and pods for `lockwarden locks`. Denied reads are reported as limits, and the rest is shown. */
-import type { Clock } from '../../clock.ts';
-import type { KubeClient } from '../../api-server/client.ts';
-import { LockStore } from '../../history/lock-store.ts';
-import type { PodIndex } from '../../history/pods.ts';
+/** The locks of a cluster with their policies and pods, for `locks`, `status` and `ui`. Denied reads become limits, and the rest is shown. */
+import { scopedToNamespace, type WatchedResource } from '../../api-server/resource.ts';
+import { configurationPath } from '../../cel/webhook-configuration.ts';
 import { rowsAt, type LockRow, type RowSources } from '../../history/lock-rows.ts';
-import type { StoredPolicy } from '../../policy/store.ts';
-import { listLocks, readPolicies } from '../cluster/locks.ts';
-import { readFences } from '../cluster/fences.ts';
-import { readFacts, readPods, readRegistered } from '../cluster/pods.ts';
+import { LockStore } from '../../history/lock-store.ts';
+import { PodIndex } from '../../history/pods.ts';
+import { PolicyStore } from '../../policy/store.ts';
+import { readFences, readObject } from '../cluster/installation.ts';
+import { listLocks, readFacts } from '../cluster/locks.ts';
+import { readPolicies } from '../cluster/policies.ts';
+import { limitIfDenied, listEach, type ClusterScope } from '../cluster/read.ts';
 
-/** The cluster and namespace to read. */
-export interface ViewScope {
-  readonly client: KubeClient;
-  readonly clock: Clock;
-  /** Null: all namespaces. */
-  readonly namespace: string | null;
+/**
+ * Excludes finished pods. Their objects remain, but they hold no locks.
+ * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
+ */
+const runningPods: WatchedResource = {
+  path: '/api/v1/pods',
+  metadataOnly: true,
+  fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
+};
+
+export class ClusterView implements RowSources {
+  readonly place: ClusterScope;
   readonly ownNamespace: string;
-}
-
-/** A view of a cluster's locks that can be reloaded. */
-export class ClusterView {
   readonly locks = new LockStore();
-  readonly place: ViewScope;
-  #around: Omit<RowSources, 'locks' | 'ownNamespace'> | null = null;
-  #limits: readonly string[] = [];
-  /** Limits that remain when the policies are reloaded. */
-  #lastingLimits: readonly string[] = [];
+  store: PolicyStore;
+  pods = new PodIndex([]);
+  /** The collection that `pods` was listed from; null if RBAC denied that. */
+  podResource: WatchedResource | null = null;
+  registered: boolean | null = null;
+  fences: RowSources['fences'] = null;
+  #limits: string[] = [];
+  /** Limits that remain when the context is reloaded. */
+  readonly #lastingLimits: string[] = [];
 
-  constructor(place: ViewScope) {
-    this.place = place;
+  constructor(scope: ClusterScope) {
+    this.place = scope;
+    this.ownNamespace = scope.ownNamespace;
+    this.store = new PolicyStore(scope.ownNamespace);
   }
 
-  get pods(): PodIndex | null {
-    return this.#around?.pods ?? null;
-  }
-
-  /** Messages about data that could not be read. */
   get limits(): readonly string[] {
     return [...this.#limits, ...this.#lastingLimits];
   }
 
-  get policies(): Iterable<StoredPolicy> {
-    return this.#around?.store.policies ?? [];
-  }
-
   rows(): readonly LockRow[] {
-    if (this.#around === null) return [];
-    const { clock, ownNamespace } = this.place;
-    return rowsAt(clock.monotonicMs(), { ...this.#around, locks: this.locks, ownNamespace });
+    return rowsAt(this.place.clock.monotonicMs(), this);
   }
 
+  /** @throws KubeError if no kind of lock can be listed */
   async take(): Promise<void> {
-    const { client, clock, namespace } = this.place;
-    const { limits } = await listLocks({ client, clock, locks: this.locks, namespace });
+    const limits = await listLocks(this.place, this.locks);
     await this.reloadContext();
-    const leftOut = this.locks.forgotten === 0 ? [] : ['there are more locks than are looked at: give -n'];
-    this.#limits = [...limits, ...this.#limits];
-    this.#lastingLimits = [...leftOut, ...(await this.#findPods())];
+    this.#limits.unshift(...limits);
+    if (this.locks.evictions > 0)
+      this.#lastingLimits.push('there are more locks than are looked at: give -n');
+    // Pods come after locks, so that the pod of a new holder is already in the list.
+    const pods = this.#listPods(this.place.namespace);
+    this.#lastingLimits.push(...(await limitIfDenied('whether pods run is not known', pods)));
   }
 
   /** Reloads the policies, shared facts, fences and webhook registration. */
   async reloadContext(): Promise<void> {
-    const { client, clock, namespace, ownNamespace } = this.place;
-    const [policies, facts, registered, fences] = await Promise.all([
+    const { client, namespace, ownNamespace } = this.place;
+    const [policies, factLimits, configuration, fences] = await Promise.all([
       readPolicies(client, namespace, ownNamespace),
-      readFacts(client, ownNamespace, this.locks, clock),
-      readRegistered(client),
+      limitIfDenied(
+        'which pods took locks is not known but from identities',
+        readFacts(this.place, this.locks),
+      ),
+      readObject(client, configurationPath),
       readFences(client),
     ]);
-    this.#around = {
-      store: policies.store,
-      pods: this.pods,
-      fences,
-      registered: typeof registered === 'string' ? null : registered,
-    };
-    this.#limits = [
-      ...policies.limits,
-      ...(facts === null ? [] : [facts]),
-      ...(typeof registered === 'string' ? [registered] : []),
-    ];
+    this.store = policies.store;
+    this.fences = fences;
+    this.registered = configuration.kind === 'refused' ? null : configuration.kind === 'found';
+    this.#limits = [...policies.limits, ...factLimits];
+    if (configuration.kind === 'refused')
+      this.#limits.push(`whether lockwarden is registered is not known: ${configuration.why}`);
   }
 
-  /** Must run after the locks are listed, so that the pod of a new holder is already in the list. */
-  async #findPods(): Promise<readonly string[]> {
-    const { client, namespace } = this.place;
-    const here = await readPods(client, namespace);
-    if (typeof here === 'string') return [here];
-    this.#usePods(here);
-    if (namespace === null || this.rows().every(({ pod }) => pod?.state !== 'unknown')) return [];
+  async #listPods(namespace: string | null): Promise<void> {
+    const pods = new PodIndex(namespace === null ? null : [namespace]);
+    const resource = scopedToNamespace(runningPods, namespace);
+    await listEach(this.place.client, resource, (pod) => pods.put(pod));
+    this.pods = pods;
+    this.podResource = resource;
     // A holder's pod may run in a different namespace from its lock.
-    const everywhere = await readPods(client, null);
-    if (typeof everywhere === 'string') return [everywhere];
-    this.#usePods(everywhere);
-    return [];
-  }
-
-  #usePods(pods: PodIndex): void {
-    if (this.#around !== null) this.#around = { ...this.#around, pods };
+    if (namespace !== null && this.rows().some(({ pod }) => pod?.state === 'unknown'))
+      await this.#listPods(null);
   }
 }

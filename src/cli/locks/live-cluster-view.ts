@@ -1,8 +1,9 @@
 /** Keeps the view of a cluster's locks and pods up to date. */
 import { KubeError } from '../../api-server/errors.ts';
+import { Watch, type WatchSink } from '../../api-server/watch.ts';
+import type { PodRef } from '../../core/facts.ts';
 import type { SeenWrite } from '../../history/seen-write.ts';
-import { watchLocks, type LocksSeen } from '../cluster/locks.ts';
-import { PodWatch } from '../cluster/pods.ts';
+import { silent, watchLocks } from '../cluster/locks.ts';
 import type { ClusterView } from './cluster-view.ts';
 
 /** LIMIT: a few small requests every ten seconds. Policies and shared facts rarely change. */
@@ -10,59 +11,78 @@ const reloadIntervalMs = 10_000;
 
 export class LiveClusterView {
   /** Rejects when no kind of lock can be watched any more. */
-  readonly watching: Promise<LocksSeen>;
-  readonly #look: ClusterView;
-  readonly #pods: PodWatch | null;
-  readonly #end = Promise.withResolvers<undefined>();
-  readonly #unwatched: string[] = [];
-  #failed: readonly string[] = [];
-  #lookedAt: number;
+  readonly watching: Promise<unknown>;
+  readonly #view: ClusterView;
+  readonly #podWatch: Watch | null;
+  readonly #stopped = Promise.withResolvers<undefined>();
+  readonly #lockLimits: string[] = [];
+  #reloadLimits: readonly string[] = [];
+  #podLimits: readonly string[] = [];
+  #reloadedAt: number;
 
-  /** `look` must already be loaded. `wrote` is called for each write, and `onLimit` as soon as a kind cannot be watched. */
-  constructor(
-    look: ClusterView,
-    wrote: (seen: SeenWrite) => void,
-    onLimit: (limit: string) => void = () => undefined,
-  ) {
-    this.#look = look;
-    const { client, clock, namespace } = look.place;
-    this.#lookedAt = clock.monotonicMs();
-    this.#pods = look.pods === null ? null : new PodWatch(client, look.pods, clock);
-    this.#pods?.start();
-    const options = { client, clock, locks: look.locks, wrote, namespace, until: this.#end.promise };
-    this.watching = watchLocks({
-      ...options,
-      onLimit: (limit) => {
-        this.#unwatched.push(limit);
-        onLimit(limit);
-      },
-    });
+  /** `view` must already be loaded. `wrote` must store each write. `report` is called as soon as a kind cannot be watched. */
+  constructor(view: ClusterView, wrote: (seen: SeenWrite) => void, report?: (limit: string) => void) {
+    const { locks, podResource } = view;
+    const { client, clock } = view.place;
+    this.#view = view;
+    this.#reloadedAt = clock.monotonicMs();
+    this.#podWatch =
+      podResource && new Watch(client, podResource, this.#podSink(), { clock, logger: silent });
+    this.#podWatch?.start();
+    const onLimit = (limit: string): void => {
+      this.#lockLimits.push(limit);
+      report?.(limit);
+    };
+    this.watching = watchLocks(view.place, { locks, wrote, onLimit }, this.#stopped.promise);
     // Prevent an unhandled rejection: `stop` may be called before anybody awaits this promise.
     this.watching.catch(() => undefined);
   }
 
   /** Sentences about facts that cannot be read at present. */
   get limits(): readonly string[] {
-    const pods = this.#pods?.limit() ?? [];
-    return [...new Set([this.#unwatched, this.#look.limits, this.#failed, pods].flat())];
+    return [...new Set([this.#lockLimits, this.#view.limits, this.#reloadLimits, this.#podLimits].flat())];
   }
 
   /** Reloads the data that is not watched, if it is due. An API error is added to `limits` instead of thrown. */
   async refresh(): Promise<void> {
-    const { clock } = this.#look.place;
-    if (clock.monotonicMs() - this.#lookedAt < reloadIntervalMs) return;
-    this.#lookedAt = clock.monotonicMs();
+    const now = this.#view.place.clock.monotonicMs();
+    if (now - this.#reloadedAt < reloadIntervalMs) return;
+    this.#reloadedAt = now;
     try {
-      await this.#look.reloadContext();
-      this.#failed = [];
+      await this.#view.reloadContext();
+      this.#reloadLimits = [];
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      this.#failed = [`policies are as they were a while ago: ${error.message}`];
+      this.#reloadLimits = [`policies may be out of date: ${error.message}`];
     }
   }
 
   async stop(): Promise<void> {
-    this.#end.resolve(undefined);
-    await Promise.all([this.#pods?.stop(), this.watching.catch(() => undefined)]);
+    this.#stopped.resolve(undefined);
+    await Promise.allSettled([this.#podWatch?.stop(), this.watching]);
+  }
+
+  #podSink(): WatchSink {
+    const { pods } = this.#view;
+    // The first list replaces the known pods, because some may be gone by now.
+    let firstList: PodRef[] | null = [];
+    return {
+      listed: (page) => {
+        for (const { namespace, name, uid } of page) {
+          pods.put({ namespace, name, uid });
+          firstList?.push({ namespace, name, uid });
+        }
+      },
+      synced: () => {
+        if (firstList !== null) pods.reset(firstList);
+        firstList = null;
+      },
+      added: (pod) => pods.put(pod),
+      modified: (pod) => pods.put(pod),
+      deleted: (pod) => pods.remove(pod),
+      deletedUnseen: (pod) => pods.remove(pod),
+      connected: () => (this.#podLimits = []),
+      disconnected: ({ message }) => (this.#podLimits = [`pods may be out of date: ${message}`]),
+    };
   }
 }

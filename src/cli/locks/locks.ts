@@ -1,88 +1,83 @@
 /** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. Read-only. */
-import { setTimeout as delay } from 'node:timers/promises';
-import { systemClock } from '../../clock.ts';
-import { namespaceOf } from '../../config.ts';
 import { createKubeClient } from '../../api-server/client.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
+import { namespaceOf } from '../../config.ts';
 import { findingCodes, type FindingCode } from '../../history/lock-findings.ts';
-import { sorted, sortKeys } from '../../history/row-order.ts';
-import { choiceOf, choicesOf } from '../choice.ts';
+import type { LockRow } from '../../history/lock-rows.ts';
+import { choicesOf } from '../choice.ts';
+import { exitFound, processIo, type Io } from '../io.ts';
 import { contextNamespace } from '../lock-name.ts';
 import { ClusterView } from './cluster-view.ts';
-import { LocksPrinter, type LocksFormat } from './table.ts';
-import { exitCodeFor, printNotices, type LocksIo, type LocksOutput } from './output.ts';
-import { follow } from './watch.ts';
-import { untilSignalled } from '../signals.ts';
-import { takesColour } from '../../print/terminal.ts';
+import { LiveClusterView } from './live-cluster-view.ts';
+import { LocksPrinter, type PrintOptions } from './table.ts';
 
-export interface LocksOptions {
+export interface LocksOptions extends PrintOptions {
   readonly kubeconfig?: string;
   readonly context?: string;
   /** By default the context's, or `default`. */
   readonly namespace?: string;
-  readonly allNamespaces: boolean;
-  readonly watch: boolean;
-  readonly output: string;
-  readonly sortBy: string;
   /** Names of findings, separated by commas, or `any`. */
   readonly failOn?: string;
   /** lockwarden's own namespace, whose locks are not judged. */
   readonly lockwardenNamespace: string;
 }
 
+/** LIMIT: fast enough to feel immediate. */
+const tickMs = 1_000;
+
 /**
  * Prints the locks. Resolves to the exit code: 3 if `--fail-on` found something, 0 otherwise.
  *
  * @throws KubeError if no kind of lock can be listed
  */
-export async function locks(options: LocksOptions, io: LocksIo = processIo()): Promise<number> {
-  const { stdout, env } = io;
-  const format = choiceOf('--output', options.output, formats);
-  const sortBy = choiceOf('--sort-by', options.sortBy, sortKeys);
-  const failOn = failOnOf(options.failOn);
+export async function locks(options: LocksOptions, io: Io = processIo()): Promise<number> {
+  // `any` excludes `unguarded`, because every cluster has unguarded locks.
+  const any = findingCodes.filter((code) => code !== 'unguarded');
+  const failOn = choicesOf('--fail-on', options.failOn, ['any', ...findingCodes], any);
   const ownNamespace = namespaceOf(options.lockwardenNamespace);
   const config = loadKubeconfig({ file: options.kubeconfig, context: options.context });
-  const chosen = options.namespace ?? contextNamespace(config);
-  const namespace = options.allNamespaces ? null : namespaceOf(chosen);
-  const printer = new LocksPrinter({
-    format,
-    allNamespaces: options.allNamespaces,
-    colour: takesColour(stdout, env),
-  });
+  const namespace = options.allNamespaces ? null : namespaceOf(options.namespace ?? contextNamespace(config));
   const client = createKubeClient(config);
-  const look = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
-  const told = { format, printer, sortBy, failOn, namespace };
   try {
-    return options.watch ? await follow(look, told, io) : await once(look, told, io);
+    const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
+    await view.take();
+    const rows = view.rows();
+    const printer = new LocksPrinter(options, io);
+    printer.printAll(rows, view.limits, namespace);
+    if (hasFinding(rows, failOn)) return exitFound;
+    return options.watch ? await follow(view, printer, failOn, io) : 0;
   } finally {
     client.close();
   }
 }
 
-function processIo(): LocksIo {
-  return {
-    stdout: process.stdout,
-    stderr: process.stderr,
-    env: process.env,
-    clock: systemClock(),
-    sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
-    interrupted: () => untilSignalled().first,
-  };
+/** Prints changes until the user interrupts it or `--fail-on` matches. Resolves to the exit code. */
+async function follow(
+  view: ClusterView,
+  printer: LocksPrinter,
+  failOn: readonly FindingCode[],
+  io: Io,
+): Promise<number> {
+  const printLimit = (limit: string): void => printer.printLimit(limit);
+  const live = new LiveClusterView(view, (seen) => view.locks.wrote(seen), printLimit);
+  const timer = new AbortController();
+  const interrupted = io.interrupted().then(() => 'interrupted');
+  try {
+    for (;;) {
+      const event = await Promise.race([io.sleep(tickMs, timer.signal), interrupted, live.watching]);
+      if (event === 'interrupted') return 0;
+      await live.refresh();
+      live.limits.forEach(printLimit);
+      const rows = view.rows();
+      printer.printChanges(rows);
+      if (hasFinding(rows, failOn)) return exitFound;
+    }
+  } finally {
+    timer.abort();
+    await live.stop();
+  }
 }
 
-async function once(look: ClusterView, told: LocksOutput, { stdout, stderr }: LocksIo): Promise<number> {
-  await look.take();
-  const rows = sorted(look.rows(), told.sortBy);
-  stdout.write(told.printer.whole(rows, look.limits));
-  // JSON and YAML output already includes the limits.
-  if (told.format !== 'json' && told.format !== 'yaml') printNotices(rows, look.limits, told, stderr);
-  return exitCodeFor(rows, told);
-}
-
-const formats: readonly LocksFormat[] = ['table', 'wide', 'json', 'yaml', 'name'];
-
-/** `any` excludes `unguarded`, because every cluster has unguarded locks. */
-function failOnOf(text: string | undefined): readonly FindingCode[] {
-  const any = findingCodes.filter((code) => code !== 'unguarded');
-  return choicesOf('--fail-on', text, ['any', ...findingCodes], any);
+function hasFinding(rows: readonly LockRow[], codes: readonly FindingCode[]): boolean {
+  return rows.some(({ findings }) => findings.some(({ code }) => codes.includes(code)));
 }

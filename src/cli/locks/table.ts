@@ -1,28 +1,38 @@
-/** Prints the locks of `lockwarden locks`. Pure. */
-import { describeLock } from '../../core/lock.ts';
+/** Prints the locks of `lockwarden locks`. */
+import { describeLock, type LockRef } from '../../core/lock.ts';
 import { releaseCommand } from '../../core/message.ts';
 import { span } from '../../core/span.ts';
 import type { FindingCode } from '../../history/lock-findings.ts';
-import type { LockRow } from '../../history/lock-rows.ts';
+import { problemsOf, type LockRow } from '../../history/lock-rows.ts';
 import { clockCell, durationCell, nothing } from '../../print/cells.ts';
 import { printData, printItem } from '../../print/data.ts';
 import { Table, type Column } from '../../print/table.ts';
-import { painter, type Paint, type Style } from '../../print/terminal.ts';
+import { painter, takesColour, type Paint, type Style } from '../../print/terminal.ts';
+import { printable } from '../../print/text.ts';
 import { counted } from '../../print/words.ts';
+import type { Io } from '../io.ts';
 
-/** `wide` has more columns, `name` prints `lease/NAME`. */
-export type LocksFormat = 'table' | 'wide' | 'json' | 'yaml' | 'name';
-
-export interface LocksTableOptions {
-  readonly format: LocksFormat;
+export interface PrintOptions {
+  /** `wide` has more columns, `name` prints `lease/NAME`. */
+  readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'name';
+  readonly sortBy: 'name' | 'age' | 'lease' | 'changes' | 'findings';
   readonly allNamespaces: boolean;
-  readonly colour: boolean;
+  readonly watch: boolean;
 }
 
 /** A change that a watch has seen: a lock as it is now, or which one was deleted. */
-export type RowChange = LockRow | (Pick<LockRow, 'kind' | 'namespace' | 'name'> & { readonly deleted: true });
+type RowChange = LockRow | (LockRef & { readonly deleted: true });
 
-const plain: readonly Column<LockRow>[] = [
+/** The lowest rank comes first. Rows with the same rank stay in the order of their names. */
+const ranks: Readonly<Record<PrintOptions['sortBy'], (row: LockRow) => number>> = {
+  name: () => 0,
+  age: ({ renewedAgoMs }) => -(renewedAgoMs?.min ?? -1),
+  lease: ({ leaseDurationMs }) => leaseDurationMs ?? Number.MAX_VALUE,
+  changes: ({ transitions }) => -(transitions ?? -1),
+  findings: (row) => -problemsOf(row).length,
+};
+
+const columns: readonly Column<LockRow>[] = [
   ['HOLDER', ({ holder }) => holder ?? nothing],
   ['POD', podCell],
   ['RENEWED', ageCell],
@@ -32,7 +42,7 @@ const plain: readonly Column<LockRow>[] = [
   ['ENFORCEMENT', ({ enforcement }) => enforcement ?? nothing],
 ];
 
-const more: readonly Column<LockRow>[] = [
+const wideColumns: readonly Column<LockRow>[] = [
   ['STATE', ({ lease }) => lease],
   ['EVIDENCE', ({ evidence }) => evidence ?? nothing],
   ['EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
@@ -42,17 +52,15 @@ const more: readonly Column<LockRow>[] = [
   ['FENCES', ({ fences }) => (fences === null || fences.length === 0 ? nothing : fences.join(', '))],
 ];
 
-const found: Column<LockRow> = [
+const findingsColumn: Column<LockRow> = [
   'FINDINGS',
-  ({ findings }) => (findings.length === 0 ? nothing : findings.map(({ code }) => code).join(',')),
-  ({ findings }) => {
-    const styles = findings.map(({ code }) => styleOf(code));
-    return styles.find((style) => style === 'red') ?? styles.find((style) => style !== null) ?? null;
-  },
+  (row) => codesOf(row).join(',') || nothing,
+  // The most severe finding comes first.
+  ({ findings: [first] }) => (first === undefined ? null : styleOf(first.code)),
 ];
 
-function columnsOf({ format, allNamespaces }: LocksTableOptions): readonly Column<RowChange>[] {
-  const ofLock = [...plain, ...(format === 'wide' ? more : []), found].map(
+function columnsOf({ output, allNamespaces }: PrintOptions): readonly Column<RowChange>[] {
+  const ofLock = [...columns, ...(output === 'wide' ? wideColumns : []), findingsColumn].map(
     ([title, text, style], index): Column<RowChange> => [
       title,
       (row) => ('deleted' in row ? (index === 0 ? '(deleted)' : '') : text(row)),
@@ -68,74 +76,89 @@ const namedMax = 3;
 
 /** Prints all locks, and then the changes in the same columns. */
 export class LocksPrinter {
-  readonly #options: LocksTableOptions;
+  readonly #options: PrintOptions;
+  readonly #io: Io;
   readonly #table: Table<RowChange>;
   readonly #paint: Paint;
+  readonly #printedLimits = new Set<string>();
+  #printedRows: ReadonlyMap<string, LockRow> = new Map();
 
-  constructor(options: LocksTableOptions) {
+  constructor(options: PrintOptions, io: Io) {
+    const colour = takesColour(io.stdout, io.env);
     this.#options = options;
-    this.#paint = painter(options.colour);
-    this.#table = new Table(columnsOf(options), options);
+    this.#io = io;
+    this.#paint = painter(colour);
+    this.#table = new Table(columnsOf(options), { colour });
   }
 
-  /** Prints all locks, with a final newline. An empty table prints nothing. `limits` describes what could not be read. */
-  whole(rows: readonly LockRow[], limits: readonly string[]): string {
-    const { format } = this.#options;
-    if (format === 'json' || format === 'yaml') return printData({ locks: rows, limits }, format);
-    if (format === 'name') return lines(rows.map(shortName));
-    const sentences = this.#sentences(rows);
-    return `${this.#table.print(rows)}${sentences.length === 0 ? '' : '\n'}${lines(sentences)}`;
+  printAll(rows: readonly LockRow[], limits: readonly string[], namespace: string | null): void {
+    const { output, watch } = this.#options;
+    const { stdout, stderr } = this.#io;
+    const locks = this.#sorted(rows);
+    if (!watch && (output === 'json' || output === 'yaml')) {
+      stdout.write(printData({ locks, limits }, output));
+      return;
+    }
+    if (output === 'table' || output === 'wide') {
+      const sentences = this.#sentences(locks).join('\n');
+      stdout.write(`${this.#table.print(locks)}${sentences && `\n${sentences}\n`}`);
+      this.#printedRows = byLock(locks);
+    } else this.printChanges(locks);
+    if (locks.length === 0)
+      stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
+    for (const limit of limits) this.printLimit(limit);
   }
 
-  /** Changed locks. A row of the table is followed by a sentence about each new finding. */
-  changes(changes: readonly RowChange[], before: ReadonlyMap<string, LockRow>): string {
-    const { format } = this.#options;
-    if (format === 'json' || format === 'yaml')
-      return changes.map((change) => printItem(change, format)).join('');
-    if (format === 'name') return lines(changes.map(shortName));
-    return changes
-      .map((change) => `${this.#table.print([change])}${lines(this.#newFindings(change, before))}`)
-      .join('');
+  /** Prints the rows that changed since they were last printed. */
+  printChanges(rows: readonly LockRow[]): void {
+    const current = byLock(rows);
+    const changed = rows.filter((row) => hasChanged(row, this.#printedRows.get(describeLock(row))));
+    const deleted = [...this.#printedRows.values()]
+      .filter((row) => !current.has(describeLock(row)))
+      .map(({ kind, namespace, name }): RowChange => ({ kind, namespace, name, deleted: true }));
+    for (const change of [...this.#sorted(changed), ...deleted]) this.#io.stdout.write(this.#format(change));
+    this.#printedRows = current;
   }
 
-  #newFindings(change: RowChange, before: ReadonlyMap<string, LockRow>): readonly string[] {
-    if ('deleted' in change) return [];
-    const known = before.get(describeLock(change))?.findings.map(({ code }) => code) ?? [];
-    return change.findings
+  /** Prints each limit only once. */
+  printLimit(limit: string): void {
+    if (!this.#printedLimits.has(limit)) this.#io.stderr.write(`lockwarden: ${printable(limit)}\n`);
+    this.#printedLimits.add(limit);
+  }
+
+  #sorted(rows: readonly LockRow[]): readonly LockRow[] {
+    const rank = ranks[this.#options.sortBy];
+    return rows.toSorted((a, b) => rank(a) - rank(b));
+  }
+
+  /** A row of the table is followed by a sentence about each new finding. */
+  #format(change: RowChange): string {
+    const { output } = this.#options;
+    if (output === 'json' || output === 'yaml') return printItem(change, output);
+    if (output === 'name') return `${shortName(change)}\n`;
+    const known = codesOf(this.#printedRows.get(describeLock(change)));
+    const sentences = ('deleted' in change ? [] : change.findings)
       .filter(({ code }) => !known.includes(code))
-      .map(({ code, message }) => `  ${this.#painted(code)}: ${message}`);
+      .map(({ code, message }) => `  ${this.#painted(code)}: ${message}\n`);
+    return `${this.#table.print([change])}${sentences.join('')}`;
   }
 
   #sentences(rows: readonly LockRow[]): readonly string[] {
-    const findings = rows.flatMap((row) =>
-      row.findings
-        .filter(({ code }) => code !== 'unguarded')
-        .map(({ code, message }) => `${this.#named(row)} ${this.#painted(code)}: ${message}`),
+    const nameOf = this.#options.allNamespaces ? describeLock : shortName;
+    const problems = rows.flatMap((row) =>
+      problemsOf(row).map(({ code, message }) => `${nameOf(row)} ${this.#painted(code)}: ${message}`),
     );
     // A candidate has to wait until the lease has expired. A person can free the lock at once.
     const releasable = rows
-      .filter(
-        ({ lease, findings: own }) => lease !== 'expired' && own.some(({ code }) => code === 'pod-gone'),
-      )
-      .map((row) => `${this.#named(row)}: if its holder is dead, ${releaseCommand(row)}`);
-    return [...findings, ...releasable, ...this.#unguarded(rows)];
-  }
-
-  /** Thousands of locks can be unguarded for the same reason, so they share a sentence. */
-  #unguarded(rows: readonly LockRow[]): readonly string[] {
-    const unguarded = rows.flatMap((row) => {
-      const message = row.findings.find(({ code }) => code === 'unguarded')?.message;
-      return message === undefined ? [] : [{ name: this.#named(row), message }];
+      .filter((row) => row.lease !== 'expired' && codesOf(row).includes('pod-gone'))
+      .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommand(row)}`);
+    // Thousands of locks can be unguarded for the same reason, so they share a sentence.
+    const groups = Map.groupBy(rows, (row) => row.findings.find(({ code }) => code === 'unguarded')?.message);
+    const unguarded = [...groups].flatMap(([message, group]) => {
+      const names = group.length <= namedMax ? group.map(nameOf).join(', ') : counted(group.length, 'lock');
+      return message === undefined ? [] : `${names} unguarded: ${message}`;
     });
-    return [...Map.groupBy(unguarded, ({ message }) => message)].map(([message, group]) => {
-      const names = group.map(({ name }) => name);
-      const shown = names.length <= namedMax ? names.join(', ') : counted(names.length, 'lock');
-      return `${shown} ${this.#painted('unguarded')}: ${message}`;
-    });
-  }
-
-  #named(row: LockRow): string {
-    return this.#options.allNamespaces ? describeLock(row) : shortName(row);
+    return [...problems, ...releasable, ...unguarded];
   }
 
   #painted(code: FindingCode): string {
@@ -149,11 +172,22 @@ function styleOf(code: FindingCode): Style | null {
   return code === 'expired' || code === 'pod-gone' ? 'red' : 'yellow';
 }
 
-function lines(texts: readonly string[]): string {
-  return texts.map((text) => `${text}\n`).join('');
+function byLock(rows: readonly LockRow[]): ReadonlyMap<string, LockRow> {
+  return new Map(rows.map((row) => [describeLock(row), row]));
 }
 
-function shortName({ kind, name }: Pick<LockRow, 'kind' | 'name'>): string {
+/** Ignores renewals, and an expiry that is too recent to be a finding. */
+function hasChanged(row: LockRow, before: LockRow | undefined): boolean {
+  const keys = ['holder', 'pod', 'leaseDurationMs', 'transitions', 'policies', 'enforcement'] as const;
+  const summaryOf = (each: LockRow): string => JSON.stringify([keys.map((key) => each[key]), codesOf(each)]);
+  return before === undefined || summaryOf(row) !== summaryOf(before);
+}
+
+function codesOf(row: LockRow | undefined): readonly FindingCode[] {
+  return row?.findings.map(({ code }) => code) ?? [];
+}
+
+function shortName({ kind, name }: LockRef): string {
   return `${kind.toLowerCase()}/${name}`;
 }
 

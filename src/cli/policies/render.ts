@@ -13,7 +13,7 @@ import { switchScope } from '../../cel/switch-terms.ts';
 import { printData, yaml } from '../../print/data.ts';
 import { printable } from '../../print/text.ts';
 import { choiceOf } from '../choice.ts';
-import { readPolicies } from '../cluster/locks.ts';
+import { readPolicies } from '../cluster/policies.ts';
 import { policyFiles } from './files.ts';
 
 export interface RenderOptions {

@@ -5,19 +5,15 @@ import { quote, seconds } from '../../core/message.ts';
 import type { ProcessState } from '../../core/process.ts';
 import { span } from '../../core/span.ts';
 import { recordOf } from '../../core/stamps.ts';
-import { leaseOf, type LeaseState } from '../../history/lock-view.ts';
+import { leaseOf, type LockView } from '../../history/lock-view.ts';
 import type { FoundLock } from '../cluster/one-lock.ts';
 
 /** A held lock. Unknown or absent values are null. */
-export interface Holding {
+export interface Holding extends Pick<LockView, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
   readonly holder: string;
   /** The pod that lockwarden saw take the lock. */
   readonly pod: PodRef | null;
   readonly process: ProcessState;
-  readonly lease: LeaseState;
-  /** Bounds on the time since the last renewal, by the API server's clock. */
-  readonly renewedAgoMs: { readonly min: number; readonly max: number | null } | null;
-  readonly leaseDurationMs: number | null;
   /** The raw value from the lock. */
   readonly renewTime: string | null;
 }
@@ -55,7 +51,7 @@ export function whyChanged(shown: Holding, present: Holding, force: boolean): st
 const processes: Readonly<Record<ProcessState, string>> = {
   running: 'is not known to have ended',
   ended: 'has ended',
-  abandoned: 'may run on: its pod was deleted before anybody told that it had ended',
+  abandoned: 'may still run: its pod was deleted before the kubelet reported its end',
   unknown: 'is not known',
 };
 
@@ -74,6 +70,6 @@ export function describeHolding({ holder, pod, process, renewedAgoMs, leaseDurat
 }
 
 function describeAge(age: Holding['renewedAgoMs']): string {
-  if (age === null) return 'never, as far as it tells';
+  if (age === null) return 'never, according to the lock';
   return age.max === null ? `at least ${span(age.min)} ago` : `${span((age.min + age.max) / 2)} ago`;
 }

@@ -2,12 +2,13 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../errors.ts';
-import { AuditReader, nothingRead, type AuditedWrites, type ReadCounts } from '../../history/audit-reader.ts';
+import type { LoggedWrite } from '../../history/audit-event.ts';
+import { AuditReader, ReadCounts } from '../../history/audit-reader.ts';
 import type { History } from '../../history/history.ts';
 import { whyUnusable } from '../../history/limits.ts';
 import { nameOf, readLog, unreadable } from '../../input/files.ts';
 import { piecesByChunk } from '../../input/log-pieces.ts';
-import type { ProgressStream } from '../../sandbox/progress.ts';
+import type { Io } from '../io.ts';
 import { Progress } from '../progress.ts';
 
 /** LIMIT: all are open at once, and a process may have 1,024 files open; API servers keep ten logs each by default. */
@@ -15,9 +16,11 @@ const filesMax = 256;
 /** LIMIT: about 80 events per read. 256 files need 64 MiB. */
 const highWaterMark = 256 * 1024;
 
-export interface AuditLogIo {
-  readonly stdin: () => AsyncIterable<Buffer>;
-  readonly stderr: ProgressStream;
+type Writes = AsyncGenerator<LoggedWrite, undefined, void>;
+
+interface Bytes {
+  read: number;
+  readonly total: number;
 }
 
 /**
@@ -29,41 +32,32 @@ export interface AuditLogIo {
 export async function judgeAuditLogs(
   files: readonly string[],
   history: History,
-  io: AuditLogIo,
+  io: Io,
 ): Promise<ReadCounts> {
   if (files.length > filesMax)
-    throw usageError(
-      `give ${String(filesMax)} files at most; put them together in the order of time (cat, zcat)`,
-    );
+    throw usageError(`give ${filesMax} files at most; concatenate them in time order (cat, zcat)`);
   if (files.filter((file) => file === '-').length > 1) throw usageError('give `-` once only');
-  const counts = nothingRead();
-  const readers = files.map(() => new AuditReader(counts));
+  const counts = new ReadCounts();
+  const logs = files.map((file) => ({ file, reader: new AuditReader(counts) }));
   const sizes = await Promise.all(files.map(sizeOf));
-  const bytes = { read: 0, all: sizes.reduce((all, size) => all + size, 0) };
+  const bytes = { read: 0, total: sizes.reduce((sum, size) => sum + size, 0) };
   const progress = new Progress(io.stderr, 'looking at locks');
   progress.begin(() => {
-    const { writes } = history.counts;
-    return `${shareOf(bytes)}, ${String(counts.lines)} lines, ${String(history.locks.size)} locks, ${String(writes)} writes`;
+    return `${shareOf(bytes)}, ${counts.lines} lines, ${history.locks.size} locks, ${history.counts.writes} writes`;
   });
-  const open = async function* (file: string, index: number): AsyncGenerator<AuditedWrites, void, void> {
-    const chunks = file === '-' ? io.stdin() : createReadStream(file, { highWaterMark });
-    for await (const pieces of piecesByChunk(readLog(file, counted(chunks, bytes)))) {
-      const told = pieces.flatMap((piece) => readers[index]?.take(piece) ?? []);
-      if (told.length > 0) yield told;
-    }
-  };
   try {
-    for await (const writes of merged(files.map(open))) for (const write of writes) history.logged(write);
+    const sources = logs.map(({ file, reader }) => writesIn(file, reader, bytes, io));
+    for await (const write of mergeByTime(sources)) history.logged(write);
   } finally {
     progress.end();
   }
-  for (const [index, { recognition }] of readers.entries())
-    if (recognition.whyNothing !== null)
-      counts.foreign.push(
-        `\`${nameOf(files[index] ?? '')}\` holds no audit events: ${recognition.whyNothing}`,
-      );
-  if (counts.foreign.length === files.length)
-    throw new LockwardenError('StorageFailed', counts.foreign.join('; '));
+
+  const { wrongFiles } = counts;
+  for (const { file, reader } of logs) {
+    const { whyNothing } = reader.format;
+    if (whyNothing !== null) wrongFiles.push(`\`${nameOf(file)}\` holds no audit events: ${whyNothing}`);
+  }
+  if (wrongFiles.length === files.length) throw new LockwardenError('StorageFailed', wrongFiles.join('; '));
   const why = whyUnusable(counts, history);
   if (why === null) return counts;
   const names = files.map((file) => `\`${nameOf(file)}\``).join(', ');
@@ -79,12 +73,13 @@ async function sizeOf(file: string): Promise<number> {
   return size;
 }
 
-interface Bytes {
-  read: number;
-  readonly all: number;
+async function* writesIn(file: string, reader: AuditReader, bytes: Bytes, io: Io): Writes {
+  const chunks = file === '-' ? io.stdin() : createReadStream(file, { highWaterMark });
+  for await (const pieces of piecesByChunk(readLog(file, countBytes(chunks, bytes))))
+    yield* pieces.flatMap((piece) => reader.read(piece));
 }
 
-async function* counted(chunks: AsyncIterable<Buffer>, bytes: Bytes): AsyncGenerator<Buffer, void, void> {
+async function* countBytes(chunks: AsyncIterable<Buffer>, bytes: Bytes): AsyncGenerator<Buffer> {
   for await (const chunk of chunks) {
     bytes.read += chunk.length;
     yield chunk;
@@ -92,53 +87,20 @@ async function* counted(chunks: AsyncIterable<Buffer>, bytes: Bytes): AsyncGener
 }
 
 /** `512 of 1024 MiB (50 %)`. Compressed files count with their compressed size. */
-function shareOf({ read, all }: Bytes): string {
-  const mebibytes = (each: number): string => String(Math.round(each / 2 ** 20));
-  if (Number.isNaN(all) || all === 0) return `${mebibytes(read)} MiB`;
-  return `${mebibytes(read)} of ${mebibytes(all)} MiB (${String(Math.floor((100 * read) / all))} %)`;
+function shareOf({ read, total }: Bytes): string {
+  const mebibytes = (bytes: number): number => Math.round(bytes / 2 ** 20);
+  if (Number.isNaN(total) || total === 0) return `${mebibytes(read)} MiB`;
+  return `${mebibytes(read)} of ${mebibytes(total)} MiB (${Math.floor((100 * read) / total)} %)`;
 }
 
-/** An input of the merge, with its current batch and the index of the next write in it. */
-interface MergeInput {
-  readonly source: AsyncGenerator<AuditedWrites, void, void>;
-  batch: AuditedWrites;
-  at: number;
-}
-
-async function* merged(
-  sources: readonly AsyncGenerator<AuditedWrites, void, void>[],
-): AsyncGenerator<AuditedWrites, void, void> {
-  const [only, ...others] = sources;
-  if (only !== undefined && others.length === 0) {
-    yield* only;
-    return;
+async function* mergeByTime(sources: readonly Writes[]): Writes {
+  const heads = [];
+  for (const source of sources) heads.push({ source, write: (await source.next()).value });
+  const timeOf = (write: LoggedWrite | undefined): number => write?.storedAt ?? Infinity;
+  for (;;) {
+    const earliest = heads.reduce((a, b) => (timeOf(b.write) < timeOf(a.write) ? b : a));
+    if (earliest.write === undefined) return;
+    yield earliest.write;
+    earliest.write = (await earliest.source.next()).value;
   }
-  const open: MergeInput[] = [];
-  for (const source of sources) open.push({ source, batch: await nextBatch(source), at: 0 });
-  for (let next = earliestOf(open); next !== null; next = earliestOf(open)) {
-    const told = next.batch[next.at];
-    if (told !== undefined) yield [told];
-    next.at += 1;
-    if (next.at < next.batch.length) continue;
-    next.batch = await nextBatch(next.source);
-    next.at = 0;
-  }
-}
-
-function earliestOf(open: readonly MergeInput[]): MergeInput | null {
-  let earliest: MergeInput | null = null;
-  let earliestMs = Infinity;
-  for (const each of open) {
-    const head = each.batch[each.at];
-    if (head === undefined || head.storedAt >= earliestMs) continue;
-    earliest = each;
-    earliestMs = head.storedAt;
-  }
-  return earliest;
-}
-
-/** Returns an empty batch at the end of the source. */
-async function nextBatch(source: AsyncGenerator<AuditedWrites, void, void>): Promise<AuditedWrites> {
-  const next = await source.next();
-  return next.done === true ? [] : next.value;
 }

@@ -12,13 +12,12 @@ import type { LintRule } from '../../lint/finding.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { History } from '../../history/history.ts';
 import { replayReport } from '../../history/replay-report.ts';
-import type { ProgressStream } from '../../sandbox/progress.ts';
-import { choiceOf, choicesOf } from '../choice.ts';
-import { exitFound } from '../locks/output.ts';
+import { choicesOf } from '../choice.ts';
+import { exitFound, processIo, type Io } from '../io.ts';
 import { policyFiles } from '../policies/files.ts';
 import { judgeAuditLogs } from './audit-logs.ts';
-import { recordLines, renderReplay } from './table.ts';
-import { reviewFormats } from '../review/table.ts';
+import { logLine, renderReplay } from './table.ts';
+import type { ReviewFormat } from '../review/table.ts';
 import { printable } from '../../print/text.ts';
 import { takesColour } from '../../print/terminal.ts';
 
@@ -29,7 +28,7 @@ export interface ReplayOptions {
   readonly policies: readonly string[];
   /** All namespaces by default. */
   readonly namespace?: string;
-  readonly output: string;
+  readonly output: ReviewFormat;
   /** Prints the records as log lines instead of a report. */
   readonly records: boolean;
   /** Enforcements, separated by commas, or `any`. */
@@ -38,55 +37,40 @@ export interface ReplayOptions {
   readonly lockwardenNamespace: string;
 }
 
-export interface ReplayIo {
-  readonly stdout: ProgressStream;
-  readonly stderr: ProgressStream;
-  readonly stdin: () => AsyncIterable<Buffer>;
-  readonly env: Readonly<Partial<Record<string, string>>>;
-}
-
 /**
  * Prints the report. Resolves to the exit code: 3 if `--fail-on` found something, 0 otherwise.
  *
  * @throws LockwardenError for logs and policies that cannot be used
  */
-export async function replay(options: ReplayOptions, io: ReplayIo = processIo()): Promise<number> {
-  const format = choiceOf('--output', options.output, reviewFormats);
+export async function replay(options: ReplayOptions, io: Io = processIo()): Promise<number> {
   const failOn = choicesOf('--fail-on', options.failOn, [...enforcements, 'any'], enforcements);
   const namespace = options.namespace === undefined ? null : namespaceOf(options.namespace);
   const ownNamespace = namespaceOf(options.lockwardenNamespace);
   if (options.files.includes('-') && options.policies.includes('-'))
     throw usageError('standard input cannot be both the log and the policies: give one of them as a file');
-  const store = await storeOf(options.policies, ownNamespace, io);
+  const store = await loadPolicies(options.policies, ownNamespace, io);
   const history = new History({ store, ownNamespace, namespace });
   const read = await judgeAuditLogs(options.files, history, io);
-  const report = replayReport(history, { files: options.files.map(nameOf), read, store });
+  const report = replayReport(history, options.files.map(nameOf), read);
   const { stdout, stderr, env } = io;
   if (options.records) {
-    stdout.write(recordLines(report.records));
+    stdout.write(report.records.map(logLine).join(''));
     for (const limit of report.limits) stderr.write(`lockwarden: ${printable(limit)}\n`);
-  } else stdout.write(renderReplay(report, format, takesColour(stdout, env)));
+  } else stdout.write(renderReplay(report, options.output, takesColour(stdout, env)));
   return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitFound : 0;
 }
 
-function processIo(): ReplayIo {
-  const { stdout, stderr, env } = process;
-  return { stdout, stderr, stdin: () => process.stdin, env };
-}
-
-async function storeOf(
+async function loadPolicies(
   names: readonly string[],
   ownNamespace: string,
-  { stdin }: ReplayIo,
+  { stdin }: Io,
 ): Promise<PolicyStore> {
   const files = await policyFiles(names, () => readText('-', stdin));
   const { store, errors } = policiesOf(files, ownNamespace);
   const faults = errors.filter(({ rule }) => refusedByCluster.includes(rule));
   if (faults.length > 0) {
-    const all = faults.map(
-      ({ file, line, column, message }) => `${file}:${String(line)}:${String(column)}: ${message}`,
-    );
-    const advice = 'mend what `lockwarden lint` finds, or leave the file out';
+    const all = faults.map(({ file, line, column, message }) => `${file}:${line}:${column}: ${message}`);
+    const advice = 'fix what `lockwarden lint` finds, or leave the file out';
     throw usageError(`the policies cannot be used: ${all.join('; ')}: ${advice}`);
   }
   if (files.length > 0 && [...store.policies].length === 0) refuseWithoutPolicies(files);

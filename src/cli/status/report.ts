@@ -4,18 +4,18 @@ import { guardLeaseName } from '../../cel/switch-policies.ts';
 import { describeLock } from '../../core/lock.ts';
 import { span } from '../../core/span.ts';
 import { recordOf } from '../../election/record.ts';
-import type { LockRow } from '../../history/lock-rows.ts';
+import { problemsOf } from '../../history/lock-rows.ts';
 import { instantOf } from '../../locks/recorded-time.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import type { StoredPolicy } from '../../policy/store.ts';
 import { instant } from '../../print/words.ts';
 import { guardSeconds } from '../../serve/heartbeat-record.ts';
 import { factsOf } from '../certs/facts.ts';
 import { statusOf } from '../certs/report.ts';
 import type { Installation } from '../cluster/installation.ts';
+import type { ClusterView } from '../locks/cluster-view.ts';
 
 /** The last time that an API server is known to have asked lockwarden. */
-export interface Proof {
+interface Proof {
   readonly at: string;
   readonly ageMs: number;
   readonly replica: string;
@@ -46,20 +46,17 @@ export interface ClusterStatus {
   readonly limits: readonly string[];
 }
 
-export interface StatusSources {
-  readonly installation: Installation;
-  /** Null if RBAC denies the read. */
-  readonly standsIn: boolean | null;
-  readonly policies: Iterable<StoredPolicy>;
-  readonly rows: readonly LockRow[];
-  readonly limits: readonly string[];
-}
-
-export function clusterStatus({ installation, standsIn, ...rest }: StatusSources): ClusterStatus {
+/** `standsIn` is null if RBAC denies reading the switch. */
+export function clusterStatus(
+  installation: Installation,
+  standsIn: boolean | null,
+  view: ClusterView,
+): Omit<ClusterStatus, 'limits'> {
+  const rows = view.rows();
   const certs = statusOf(factsOf(installation));
   const why = whyUnprotected(installation);
   const proof = lastProof(installation);
-  const living = (certs.replicas ?? []).filter(({ lives }) => lives);
+  const running = (certs.replicas ?? []).filter(({ lives }) => lives);
   // A replica that runs alone keeps its certificates in memory. The proof shows that they work.
   const isAlone = why === null && certs.replicas?.length === 0;
   const findings = isAlone ? [] : certs.findings;
@@ -69,24 +66,19 @@ export function clusterStatus({ installation, standsIn, ...rest }: StatusSources
     protected: why === null,
     why,
     lastProof: proof,
-    replicas: living.map(({ name, version, leads }) => ({ name, version, leads })),
+    replicas: running.map(({ name, version, leads }) => ({ name, version, leads })),
     certificates: { ok: findings.length === 0, notAfter: certs.leaf?.notAfter ?? null, findings },
     switch: switchState(standsIn, proof),
-    invalidPolicies: [...rest.policies]
+    invalidPolicies: [...view.store.policies]
       .filter(({ faults }) => faults.length > 0)
       .map(({ ref, faults }) => ({
         policy: describePolicy(ref),
         faults: faults.map(({ field, why: fault }) => `${field}: ${fault}`),
       })),
     locks: {
-      count: rest.rows.length,
-      problems: rest.rows.flatMap((row) =>
-        row.findings
-          .filter(({ code }) => code !== 'unguarded')
-          .map((finding) => ({ lock: describeLock(row), ...finding })),
-      ),
+      count: rows.length,
+      problems: rows.flatMap((row) => problemsOf(row).map((each) => ({ lock: describeLock(row), ...each }))),
     },
-    limits: rest.limits,
   };
 }
 

@@ -1,76 +1,60 @@
 /** `lockwarden status`: whether a cluster is protected, and what is wrong. It writes nothing. */
-import { setTimeout as delay } from 'node:timers/promises';
-import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
-import { isKind } from '../../api-server/errors.ts';
+import { createKubeClient } from '../../api-server/client.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
-import { systemClock, type Clock } from '../../clock.ts';
 import { namespaceOf } from '../../config.ts';
-import { takesColour, type Printed } from '../../print/terminal.ts';
+import { printData, type DataFormat } from '../../print/data.ts';
+import { takesColour } from '../../print/terminal.ts';
 import { showProgress } from '../../sandbox/progress.ts';
-import type { CertsStatusOptions } from '../certs/status.ts';
-import { choiceOf } from '../choice.ts';
-import { readInstallation } from '../cluster/installation.ts';
-import { switchStandsIn } from '../cluster/switch-state.ts';
+import { readInstallation, switchStandsIn } from '../cluster/installation.ts';
+import { limitIfDenied, type ClusterScope } from '../cluster/read.ts';
+import { processIo, type Io } from '../io.ts';
 import { ClusterView } from '../locks/cluster-view.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
 import { clusterStatus, whyUnprotected, type ClusterStatus } from './report.ts';
-import { renderStatus } from './table.ts';
+import { statusTable } from './table.ts';
 
-export interface StatusOptions extends CertsStatusOptions {
+export interface StatusOptions {
+  readonly kubeconfig?: string;
+  readonly context?: string;
+  /** lockwarden's own namespace. */
+  readonly namespace: string;
+  readonly output: 'table' | DataFormat;
   /** Wait until the cluster is protected. */
   readonly wait: boolean;
   readonly timeout: string;
 }
 
-export interface StatusIo {
-  readonly stdout: Printed;
-  readonly stderr: Printed;
-  readonly env: Readonly<Partial<Record<string, string>>>;
-  readonly clock: Clock;
-  readonly sleep: (ms: number) => Promise<unknown>;
-}
-
 /** Prints the status. Resolves to the exit code: 0 if the cluster is protected, 1 if it is not. */
-export async function status(options: StatusOptions, io: StatusIo = processIo()): Promise<number> {
-  const format = choiceOf('--output', options.output, ['table', 'json', 'yaml']);
+export async function status(options: StatusOptions, io: Io = processIo()): Promise<number> {
+  const { output } = options;
   const timeoutMs = timeoutOf(options.timeout);
   const namespace = namespaceOf(options.namespace);
   const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
   try {
     if (options.wait) {
       const shown = showProgress(io.stderr);
-      const look = async (): Promise<string | null> =>
+      const check = async (): Promise<string | null> =>
         whyUnprotected(await readInstallation(client, namespace));
-      await waitUntil(look, { ...io, shown, timeoutMs }).finally(shown.done);
+      await waitUntil(check, { ...io, shown, timeoutMs }).finally(shown.done);
     }
-    const read = await readStatus(client, namespace, io.clock);
-    io.stdout.write(renderStatus(read, { format, colour: takesColour(io.stdout, io.env) }));
-    return read.protected ? 0 : 1;
+    const report = await readStatus({ client, clock: io.clock, namespace: null, ownNamespace: namespace });
+    const colour = takesColour(io.stdout, io.env);
+    io.stdout.write(output === 'table' ? statusTable(report, colour) : printData(report, output));
+    return report.protected ? 0 : 1;
   } finally {
     client.close();
   }
 }
 
-function processIo(): StatusIo {
-  const { stdout, stderr, env } = process;
-  return { stdout, stderr, env, clock: systemClock(), sleep: (ms) => delay(ms) };
-}
-
-async function readStatus(client: KubeClient, ownNamespace: string, clock: Clock): Promise<ClusterStatus> {
-  const look = new ClusterView({ client, clock, namespace: null, ownNamespace });
-  const [standsIn, unread] = await Promise.all([
+async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
+  const { client, ownNamespace } = scope;
+  const view = new ClusterView(scope);
+  const [standsIn, lockLimits] = await Promise.all([
     switchStandsIn(client, ownNamespace),
-    look.take().then(
-      () => [],
-      async (error: unknown) => {
-        if (!isKind(error, 'forbidden')) throw error;
-        await look.reloadContext();
-        return [`locks are left out: ${error.message}`];
-      },
-    ),
+    limitIfDenied('locks are left out', view.take()),
   ]);
+  if (lockLimits.length > 0) await view.reloadContext();
   // Read last, because a proof is out of date after ten seconds.
   const installation = await readInstallation(client, ownNamespace);
-  const limits = [...look.limits, ...unread];
-  return clusterStatus({ installation, standsIn, policies: look.policies, rows: look.rows(), limits });
+  return { ...clusterStatus(installation, standsIn, view), limits: [...view.limits, ...lockLimits] };
 }

@@ -1,10 +1,8 @@
 /** Prints the status of a cluster. Pure. */
 import { span } from '../../core/span.ts';
-import { printData } from '../../print/data.ts';
 import { Table, type Column } from '../../print/table.ts';
 import type { Style } from '../../print/terminal.ts';
 import { counted } from '../../print/words.ts';
-import type { OutputFormat } from '../explain/render.ts';
 import type { ClusterStatus } from './report.ts';
 
 /** A line of the table. `what` is set only on the first line of a topic. */
@@ -31,52 +29,33 @@ const switchStates: Readonly<Record<ClusterStatus['switch'], string>> = {
   Unknown: 'not known: it may not be read',
 };
 
-export function renderStatus(
-  status: ClusterStatus,
-  { format, colour }: { readonly format: OutputFormat; readonly colour: boolean },
-): string {
-  if (format !== 'table') return printData(status, format);
-  return new Table(columns, { colour, textMax }).print(linesOf(status));
-}
-
-function linesOf(status: ClusterStatus): readonly Line[] {
-  const { why, lastProof, replicas, certificates, invalidPolicies, locks, limits } = status;
-  const { problems } = locks;
-  const more = problems.length - problemsMax;
-  return [
-    why === null
-      ? line('protected', `yes: an API server asked lockwarden ${span(lastProof?.ageMs ?? 0)} ago`, 'green')
-      : line('protected', `no: ${why}`, 'red'),
-    ...lines(
-      'replicas',
-      replicas.map(({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`),
-    ),
-    ...(certificates.ok
-      ? [line('certificates', `in order${until(certificates.notAfter)}`)]
-      : lines('certificates', certificates.findings, 'yellow')),
-    line('switch', switchStates[status.switch]),
-    ...lines(
-      'policies',
-      invalidPolicies.map(({ policy, faults }) => `${policy} is invalid: ${faults.join('; ')}`),
-      'red',
-    ),
-    line('locks', `${counted(locks.count, 'lock')}, ${counted(problems.length, 'problem')}`),
-    ...problems
-      .slice(0, problemsMax)
-      .map(({ lock, code, message }) => line('', `${lock} ${code}: ${message}`, 'yellow')),
-    ...(more > 0 ? [line('', `and ${String(more)} more: see \`lockwarden locks -A\``)] : []),
-    ...lines('not known', limits),
+export function statusTable(status: ClusterStatus, colour: boolean): string {
+  const { why, lastProof, certificates, locks } = status;
+  const proven = `yes: an API server asked lockwarden ${span(lastProof?.ageMs ?? 0)} ago`;
+  const replicas = status.replicas.map(
+    (each) => `${each.name} (${each.version}${each.leads ? ', leads' : ''})`,
+  );
+  const validity = certificates.notAfter === null ? '' : `, valid until ${certificates.notAfter}`;
+  const policies = status.invalidPolicies.map(
+    (each) => `${each.policy} is invalid: ${each.faults.join('; ')}`,
+  );
+  const problems = locks.problems.map(({ lock, code, message }) => `${lock} ${code}: ${message}`);
+  const hidden = problems.length - problemsMax;
+  const topics = [
+    why === null ? topic('protected', [proven], 'green') : topic('protected', [`no: ${why}`], 'red'),
+    topic('replicas', replicas),
+    topic('certificates', certificates.ok ? [`in order${validity}`] : []),
+    topic('certificates', certificates.findings, 'yellow'),
+    topic('switch', [switchStates[status.switch]]),
+    topic('policies', policies, 'red'),
+    topic('locks', [`${counted(locks.count, 'lock')}, ${counted(problems.length, 'problem')}`]),
+    topic('', problems.slice(0, problemsMax), 'yellow'),
+    topic('', hidden > 0 ? [`and ${hidden} more: see \`lockwarden locks -A\``] : []),
+    topic('not known', status.limits),
   ];
+  return new Table(columns, { colour, textMax }).print(topics.flat());
 }
 
-function until(notAfter: string | null): string {
-  return notAfter === null ? '' : `, valid until ${notAfter}`;
-}
-
-function line(what: string, text: string, style: Style | null = null): Line {
-  return { what, text, style };
-}
-
-function lines(what: string, texts: readonly string[], style: Style | null = null): readonly Line[] {
-  return texts.map((text, index) => line(index === 0 ? what : '', text, style));
+function topic(what: string, texts: readonly string[], style: Style | null = null): readonly Line[] {
+  return texts.map((text, index) => ({ what: index === 0 ? what : '', text, style }));
 }

@@ -3,7 +3,7 @@ import { parse } from 'yaml';
 import type { Tombstone } from '../../../src/core/facts.ts';
 import type { ProcessState } from '../../../src/core/process.ts';
 import type { LockState } from '../../../src/core/lock.ts';
-import { explain, type Explanation } from '../../../src/cli/explain/explanation.ts';
+import { explanationOf, type Explanation } from '../../../src/cli/explain/explanation.ts';
 import { render } from '../../../src/cli/explain/render.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import { resolve } from '../../../src/policy/resolve.ts';
@@ -39,7 +39,7 @@ function explained(
   });
   const now = at(t0 + afterMs);
   if (now === null) throw new Error('a present is needed');
-  return explain({
+  return explanationOf({
     ...{ lock: about, state, effective, now, tombstone, holderProcess, limit },
     whileDown: 'Switch',
     fences: [],

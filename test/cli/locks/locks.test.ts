@@ -8,7 +8,8 @@ import { createKubeClient } from '../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { locks, type LocksOptions } from '../../../src/cli/locks/locks.ts';
 import { ClusterView } from '../../../src/cli/locks/cluster-view.ts';
-import type { LocksIo } from '../../../src/cli/locks/output.ts';
+import type { Io } from '../../../src/cli/io.ts';
+import { testIo } from '../support/io.ts';
 import { systemClock } from '../../../src/clock.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
@@ -39,8 +40,9 @@ class Run {
   #wake: () => void = () => undefined;
   readonly #enough = Promise.withResolvers<undefined>();
 
-  constructor(kubeconfig: string, options: Partial<LocksOptions>, terminal: boolean, env: LocksIo['env']) {
-    const io: LocksIo = {
+  constructor(kubeconfig: string, options: Partial<LocksOptions>, terminal: boolean, env: Io['env']) {
+    const io: Io = {
+      ...testIo(),
       stdout: { isTTY: terminal, write: (part) => (this.text += part) },
       stderr: { isTTY: terminal, write: (part) => (this.errors += part) },
       env,
@@ -51,7 +53,7 @@ class Run {
         }),
       interrupted: () => this.#enough.promise,
     };
-    const all = {
+    const all: LocksOptions = {
       kubeconfig,
       allNamespaces: false,
       watch: false,
@@ -77,7 +79,7 @@ class Run {
 
 async function start(
   options: Partial<LocksOptions> = {},
-  { terminal = false, env = {} }: { terminal?: boolean; env?: LocksIo['env'] } = {},
+  { terminal = false, env = {} }: { terminal?: boolean; env?: Io['env'] } = {},
 ): Promise<Run> {
   const kubeconfig = join(folder, 'kubeconfig');
   await writeFile(kubeconfig, kubeconfigText(cluster.server.url, 'team'));
@@ -291,8 +293,6 @@ describe('lockwarden locks', () => {
   });
 
   it.each<[string, Partial<LocksOptions>]>([
-    ['--output', { output: 'xml' }],
-    ['--sort-by', { sortBy: 'luck' }],
     ['--fail-on', { failOn: 'expired,' }],
     ['--namespace', { namespace: 'a/b' }],
   ])('does not take a wrong %s', async (flag, options) => {

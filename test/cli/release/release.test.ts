@@ -14,6 +14,7 @@ import {
   type FakeApiServer,
 } from '../../api-server/support/fake-api-server.ts';
 import { lease, orders, t0, type Written } from '../../history/support/leases.ts';
+import { testIo } from '../support/io.ts';
 
 const live: Written = { holder: 'a-0', transitions: 4 };
 const expired: Written = { ...live, renewedAgoMs: 20_000 };
@@ -80,11 +81,12 @@ async function run(options: Partial<ReleaseOptions> = {}): Promise<Done> {
     reason: 'its node is off',
     force: false,
     dryRun: false,
-    output: 'text',
+    output: 'text' as const,
   };
   const exitCode = await release(
     { ...common, kubeconfig, lockwardenNamespace: 'lockwarden-system', ...options },
     {
+      ...testIo(),
       stdout: { write: (part) => (text += part) },
       stderr: { write: (part) => (errors += part) },
       clock: { monotonicMs: () => monotonicMs(0), wallMs: () => 0 },
@@ -226,7 +228,7 @@ describe('lockwarden release', () => {
     stored = [null];
     await expect(run()).rejects.toThrow(/does not exist/);
     stored = [{ metadata: { name: 'orders', resourceVersion: '1' } }];
-    await expect(run({ lock: 'cm/orders' })).rejects.toThrow(/is no lock/);
+    await expect(run({ lock: 'cm/orders' })).rejects.toThrow(/is not a lock/);
     await expect(run({ reason: ' ' })).rejects.toMatchObject({ code: 'UsageInvalid' });
   });
 });

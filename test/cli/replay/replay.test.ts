@@ -1,64 +1,25 @@
 /** `lockwarden replay` as it is called: logs good and bad, compressed, rotated; policies; formats; exit codes. */
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { systemClock } from '../../../src/clock.ts';
 import { pieceBytesMax } from '../../../src/input/log-pieces.ts';
-import { replay, type ReplayIo, type ReplayOptions } from '../../../src/cli/replay/replay.ts';
+import { replay, type ReplayOptions } from '../../../src/cli/replay/replay.ts';
 import { review } from '../../../src/cli/review/review.ts';
 import { rejectionRecordSchema } from '../../../src/records/record-schema.ts';
 import { writesOf } from '../../support/recordings.ts';
 import { eventOf, eventsOf, linesOf, type AuditEvent } from '../../history/support/audit-events.ts';
 import { aRenewalOf, theftInsteadOf } from '../../history/support/looked.ts';
+import { temporaryFiles } from '../support/files.ts';
+import { resultOf, type Result, type Surroundings } from '../support/io.ts';
 
-let folder: string;
+const { folder, fileOf } = temporaryFiles();
 
-beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'lockwarden-replay-'));
-});
-
-afterAll(() => rm(folder, { recursive: true }));
-
-let files = 0;
-
-async function fileOf(content: string | Buffer, name = `file-${String((files += 1))}`): Promise<string> {
-  const path = join(folder, name);
-  await writeFile(path, content);
-  return path;
-}
-
-interface Ran {
-  readonly exitCode: number;
-  readonly text: string;
-  readonly shown: string;
-}
-
-interface Surroundings {
-  readonly stdin?: string | Buffer;
-  readonly terminal?: boolean;
-}
-
-async function run(
-  options: Partial<ReplayOptions>,
-  { stdin = '', terminal = false }: Surroundings = {},
-): Promise<Ran> {
-  let text = '';
-  let shown = '';
-  const io: ReplayIo = {
-    stdout: { isTTY: terminal, write: (part) => (text += part) },
-    stderr: { isTTY: terminal, write: (part) => (shown += part) },
-    stdin: async function* () {
-      await Promise.resolve();
-      yield Buffer.from(stdin);
-    },
-    env: {},
-  };
-  const usual = { files: [], policies: [], output: 'table', records: false };
-  const exitCode = await replay({ ...usual, lockwardenNamespace: 'lockwarden-system', ...options }, io);
-  return { exitCode, text, shown };
+function run(options: Partial<ReplayOptions>, surroundings?: Surroundings): Promise<Result> {
+  const defaults = { files: [], policies: [], records: false, lockwardenNamespace: 'lockwarden-system' };
+  return resultOf((io) => replay({ ...defaults, output: 'table', ...options }, io), surroundings);
 }
 
 const events: AuditEvent[] = (() => {
@@ -71,7 +32,7 @@ const honest = linesOf(eventsOf('go-lease'));
 
 describe('the report', () => {
   it('says what would have been refused, by whom, how often, and when', async () => {
-    const { exitCode, text, shown } = await run({ files: [await fileOf(robbed)] });
+    const { exitCode, text, errors } = await run({ files: [fileOf(robbed)] });
     expect(exitCode).toBe(0);
     expect(text).toMatch(
       /^\d+ writes to locks judged: 1 would have been refused, 0 warned about, 0 recorded\.\n/,
@@ -81,23 +42,23 @@ describe('the report', () => {
     expect(text).toMatch(
       /\nlease\/el-go-lease-453f\/lock +PrematureTakeover +would have been refused +eve +1 +2026-11-22T[\d:]+Z +2026-11-22T[\d:]+Z\n/,
     );
-    expect(text).toContain('that lost a race or met nothing');
-    expect(shown).toBe('');
+    expect(text).toContain('that failed because of a conflict');
+    expect(errors).toBe('');
   });
 
   it('has more columns where they are asked for, and colours on a terminal only', async () => {
-    const file = await fileOf(robbed);
+    const file = fileOf(robbed);
     const { text } = await run({ files: [file], output: 'wide' });
     expect(text).toMatch(/RULE +POLICY +HOLDER +WOULD-BE HOLDER +REQUESTER +MANAGER +AGENT/);
     expect(text).toMatch(/U15 +built-in defaults +a-0 +thief-0 +eve +go +go\//);
     expect(text).not.toContain('\u001b');
     const terminal = await run({ files: [file] }, { terminal: true });
     expect(terminal.text).toContain('\u001b[31m');
-    expect(terminal.shown).toContain('looking at locks');
+    expect(terminal.errors).toContain('looking at locks');
   });
 
   it('says the same as JSON, YAML and CSV', async () => {
-    const file = await fileOf(robbed);
+    const file = fileOf(robbed);
     const json = JSON.parse((await run({ files: [file], output: 'json' })).text) as { records: object[] };
     expect(json).toMatchObject({
       wouldBe: { refused: 1, warned: 0, recorded: 0 },
@@ -110,7 +71,7 @@ describe('the report', () => {
   });
 
   it('of a log in which nothing would have been refused says so', async () => {
-    const { exitCode, text } = await run({ files: [await fileOf(honest)], failOn: 'any' });
+    const { exitCode, text } = await run({ files: [fileOf(honest)], failOn: 'any' });
     expect(exitCode).toBe(0);
     expect(text).toMatch(/judged: 0 would have been refused, 0 warned about, 0 recorded\.\n/);
     expect(text).not.toContain('REASON');
@@ -124,18 +85,18 @@ describe('--fail-on', () => {
     ['Warn,Deny', 3],
     ['any', 3],
   ])('%s ends with %d', async (failOn, exitCode) =>
-    expect((await run({ files: [await fileOf(robbed)], failOn })).exitCode).toBe(exitCode),
+    expect((await run({ files: [fileOf(robbed)], failOn })).exitCode).toBe(exitCode),
   );
 
   it('takes no other word', async () => {
-    const file = await fileOf(robbed);
+    const file = fileOf(robbed);
     await expect(run({ files: [file], failOn: 'deny' })).rejects.toThrow('--fail-on does not take `deny`');
   });
 });
 
 describe('--records', () =>
   it('prints lines of a log that the schema takes and `lockwarden review` reads', async () => {
-    const { text } = await run({ files: [await fileOf(robbed)], records: true });
+    const { text } = await run({ files: [fileOf(robbed)], records: true });
     const [line = '', ...others] = text.trimEnd().split('\n');
     expect(others).toEqual([]);
     const { level, time, msg, ...record } = JSON.parse(line) as Record<string, unknown>;
@@ -163,7 +124,7 @@ describe('--records', () =>
       follow: false,
       limit: '200',
     };
-    await review({ ...options, files: [await fileOf(text)], output: 'wide' }, io);
+    await review({ ...options, files: [fileOf(text)], output: 'wide' }, io);
     expect(table).toMatch(
       /lease\/el-go-lease-453f\/lock +a-0 +thief-0 +eve +PrematureTakeover +would have been refused +1/,
     );
@@ -176,15 +137,15 @@ describe('logs', () => {
   }
 
   it('may come from standard input, compressed or not', async () => {
-    expect(await refused({ files: ['-'] }, { stdin: robbed })).toBe(1);
-    expect(await refused({ files: ['-'] }, { stdin: gzipSync(robbed) })).toBe(1);
+    expect(await refused({ files: ['-'] }, { input: robbed })).toBe(1);
+    expect(await refused({ files: ['-'] }, { input: gzipSync(robbed) })).toBe(1);
   });
 
   it('may be rotated, compressed in part, and named in any order', async () => {
     const third = Math.floor(events.length / 3);
     const parts = [events.slice(0, third), events.slice(third, 2 * third), events.slice(2 * third)];
-    const [first, second, last] = await Promise.all(
-      parts.map((part, index) => fileOf(index === 1 ? linesOf(part) : gzipSync(linesOf(part)))),
+    const [first, second, last] = parts.map((part, index) =>
+      fileOf(index === 1 ? linesOf(part) : gzipSync(linesOf(part))),
     );
     for (const order of [
       [first!, second!, last!],
@@ -200,7 +161,7 @@ describe('logs', () => {
 
   it('may be of several API servers, and are put together by time', async () => {
     const [even, odd] = [0, 1].map((rest) => linesOf(events.filter((_, index) => index % 2 === rest)));
-    const { text } = await run({ files: [await fileOf(odd!), await fileOf(even!)], output: 'json' });
+    const { text } = await run({ files: [fileOf(odd!), fileOf(even!)], output: 'json' });
     expect(JSON.parse(text)).toMatchObject({ wouldBe: { refused: 1 }, notJudged: { gap: 0, late: 0 } });
   });
 
@@ -208,7 +169,7 @@ describe('logs', () => {
     const huge = Buffer.concat([Buffer.alloc(pieceBytesMax + 1, 'x'), Buffer.from('\n')]);
     const cut = honest.slice(0, 300);
     const content = Buffer.concat([Buffer.from('# a comment\n\n'), huge, Buffer.from(robbed + cut)]);
-    const { text } = await run({ files: [await fileOf(content)], output: 'json' });
+    const { text } = await run({ files: [fileOf(content)], output: 'json' });
     expect(JSON.parse(text)).toMatchObject({
       wouldBe: { refused: 1 },
       left: { notEvents: 1, tooLong: 1, cut: 1 },
@@ -222,11 +183,11 @@ describe('logs', () => {
 
   it('are read whatever their lines are laid out like', async () => {
     const spaced = events.map((event) => JSON.stringify(event, null, 1).replaceAll('\n', ' ')).join('\r\n');
-    expect(await refused({ files: [await fileOf(spaced)] })).toBe(1);
+    expect(await refused({ files: [fileOf(spaced)] })).toBe(1);
   });
 
   it('may be looked at for one namespace', async () => {
-    const { text } = await run({ files: [await fileOf(robbed)], namespace: 'another' });
+    const { text } = await run({ files: [fileOf(robbed)], namespace: 'another' });
     expect(text).toContain('judged: 0 would have been refused');
     expect(text).toMatch(/no lock of this namespace was written, but there were \d+ writes/);
   });
@@ -244,11 +205,11 @@ describe('logs', () => {
     [
       'no write to a lock in it',
       linesOf(events.map((event) => ({ ...event, verb: 'get' }))),
-      'it tells of no write to a lock',
+      'it contains no write to a lock',
     ],
     ['half of a compressed file', gzipSync(robbed).subarray(0, 500), 'it is compressed and cut short'],
   ])('with %s cannot be used', async (_, content, why) => {
-    const running = run({ files: [await fileOf(content)] });
+    const running = run({ files: [fileOf(content)] });
     await expect(running).rejects.toMatchObject({ code: 'StorageFailed' });
     await expect(running).rejects.toThrow(why);
   });
@@ -269,17 +230,17 @@ spec: ${text}
 `;
 
   async function wouldBe(policies: readonly string[]): Promise<unknown> {
-    const { text } = await run({ files: [await fileOf(robbed)], policies, output: 'json' });
+    const { text } = await run({ files: [fileOf(robbed)], policies, output: 'json' });
     const { refused, warned, recorded } = (JSON.parse(text) as { wouldBe: Record<string, number> }).wouldBe;
     return [refused, warned, recorded];
   }
 
   it('come from files, and from folders with other files in them', async () => {
-    const file = await fileOf(spec("{ match: { names: ['*'] }, enforcement: Warn }"), 'warn.yaml');
+    const file = fileOf(spec("{ match: { names: ['*'] }, enforcement: Warn }"), 'warn.yaml');
     expect(await wouldBe([file])).toEqual([0, 1, 0]);
     await mkdir(join(folder, 'policies'));
-    await fileOf('kind: Kustomization\n', 'policies/kustomization.yaml');
-    await fileOf(spec("{ match: { names: ['*'] }, enforcement: Audit }"), 'policies/audit.yaml');
+    fileOf('kind: Kustomization\n', 'policies/kustomization.yaml');
+    fileOf(spec("{ match: { names: ['*'] }, enforcement: Audit }"), 'policies/audit.yaml');
     expect(await wouldBe([join(folder, 'policies')])).toEqual([0, 0, 1]);
   });
 
@@ -303,16 +264,16 @@ spec: ${text}
     };
     const list = (items: readonly object[]): string =>
       JSON.stringify({ kind: 'List', apiVersion: 'v1', items });
-    expect(await wouldBe([await fileOf(list([policy]))])).toEqual([1, 0, 0]);
-    expect(await wouldBe([await fileOf(list([policy, namespace]))])).toEqual([0, 0, 1]);
+    expect(await wouldBe([fileOf(list([policy]))])).toEqual([1, 0, 0]);
+    expect(await wouldBe([fileOf(list([policy, namespace]))])).toEqual([0, 0, 1]);
   });
 
   it('that are wrong are named with file and line, before anything is read', async () => {
-    const file = await fileOf(spec('{ enforcement: Never }'));
+    const file = fileOf(spec('{ enforcement: Never }'));
     const running = run({ files: ['nowhere'], policies: [file] });
     await expect(running).rejects.toMatchObject({ code: 'UsageInvalid' });
     await expect(running).rejects.toThrow(`${file}:5:`);
-    const none = await fileOf('kind: ConfigMap\n');
+    const none = fileOf('kind: ConfigMap\n');
     await expect(run({ files: ['x'], policies: [none] })).rejects.toThrow('there is no policy in');
     await expect(run({ files: ['-'], policies: ['-'] })).rejects.toThrow('cannot be both');
   });

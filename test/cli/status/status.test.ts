@@ -18,6 +18,7 @@ import {
 } from '../../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { lease, orders, t0 } from '../../history/support/leases.ts';
+import { testIo } from '../support/io.ts';
 
 const own = '/api/v1/namespaces/lockwarden-system';
 const leases = '/apis/coordination.k8s.io/v1';
@@ -95,6 +96,7 @@ async function run(options: Partial<StatusOptions> = {}): Promise<number> {
       ...options,
     },
     {
+      ...testIo(),
       ...{ stdout: stream('out'), stderr: stream('err'), env: {} },
       clock: { monotonicMs: () => time.monotonicMs(), wallMs: () => t0 },
       sleep: (ms) => {

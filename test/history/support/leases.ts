@@ -1,7 +1,7 @@
 /** Locks as an API server has them, and a store that has seen them. */
 import type { LockRef } from '../../../src/core/lock.ts';
 import type { Assertion, LockFacts } from '../../../src/core/shared-facts.ts';
-import { monotonicMs, serverMs } from '../../../src/core/time.ts';
+import { monotonicMs } from '../../../src/core/time.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
 import { LockStore } from '../../../src/history/lock-store.ts';
 import { PodIndex } from '../../../src/history/pods.ts';
@@ -70,7 +70,7 @@ export function lease(lock: LockRef, written: Written = {}): JsonObject {
 /** A store that knows the API server's time. */
 export function lockStore(): LockStore {
   const made = new LockStore();
-  made.addClockSample(monotonicMs(0), monotonicMs(0), serverMs(t0));
+  made.addClockSample({ sentAt: monotonicMs(0), receivedAt: monotonicMs(0), dateMs: t0 });
   return made;
 }
 

@@ -1,12 +1,16 @@
 /** Preflights of tests: fed from events of an audit log, or from what a watch would have shown of the same writes. */
 import { lockKindOf } from '../../../src/locks/registry.ts';
 import { isObject, textAt, type JsonObject } from '../../../src/locks/json.ts';
-import { monotonicMs, serverMs } from '../../../src/core/time.ts';
+import { monotonicMs } from '../../../src/core/time.ts';
 import type { PolicyStore } from '../../../src/policy/store.ts';
-import { AuditReader, nothingRead } from '../../../src/history/audit-reader.ts';
-import type { LockReport, ReportSource } from '../../../src/history/lock-report.ts';
+import { AuditReader, ReadCounts } from '../../../src/history/audit-reader.ts';
+import type { LockReport } from '../../../src/history/lock-report.ts';
 import { History } from '../../../src/history/history.ts';
-import { preflightReport, type PreflightReport } from '../../../src/history/preflight-report.ts';
+import {
+  preflightReport,
+  type PreflightReport,
+  type ReportSource,
+} from '../../../src/history/preflight-report.ts';
 import { watchedWrite } from '../../../src/history/seen-write.ts';
 import { policiesOf } from '../../../src/lint/lint.ts';
 import type { RecordedWrite } from '../../support/recordings.ts';
@@ -22,16 +26,16 @@ export function storeOf(yaml = ''): PolicyStore {
 /** What an audit log with these events tells. */
 export function auditReport(events: readonly AuditEvent[], store = storeOf()): PreflightReport {
   const seen = new History({ store, ownNamespace, namespace: null });
-  const reader = new AuditReader(nothingRead());
+  const reader = new AuditReader(new ReadCounts());
   for (const event of events)
-    for (const write of reader.take({ bytes: Buffer.from(JSON.stringify(event)), complete: true }))
+    for (const write of reader.read({ bytes: Buffer.from(JSON.stringify(event)), complete: true }))
       seen.logged(write);
   const lines = events.length;
   const source: ReportSource = {
     ...{ kind: 'audit-log', name: 'test', namespace: null, lines },
     ...seen.span,
   };
-  return preflightReport(seen, { source, store, ownNamespace, limits: [] });
+  return preflightReport(seen, source, []);
 }
 
 /** LIMIT: how late a watch tells on a machine with little to do. */
@@ -42,7 +46,11 @@ export function watchReport(writes: readonly RecordedWrite[], store = storeOf())
   const seen = new History({ store, ownNamespace, namespace: null });
   for (const { atMs, stored, request } of writes) {
     const sampledAt = monotonicMs(atMs);
-    seen.locks.addClockSample(sampledAt, sampledAt, serverMs(Math.floor(atMs / 1_000) * 1_000));
+    seen.locks.addClockSample({
+      sentAt: sampledAt,
+      receivedAt: sampledAt,
+      dateMs: Math.floor(atMs / 1_000) * 1_000,
+    });
     const { object, oldObject, operation, kind, namespace, name } = request;
     const lockKind = lockKindOf(kind);
     if (!stored || lockKind === null || operation === 'CONNECT') continue;
@@ -60,7 +68,7 @@ export function watchReport(writes: readonly RecordedWrite[], store = storeOf())
     watchedMs,
     kinds: ['Lease'],
   } as const;
-  return preflightReport(seen, { source, store, ownNamespace, limits: [] });
+  return preflightReport(seen, source, []);
 }
 
 /** The one lock that a report is about. */

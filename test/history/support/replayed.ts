@@ -1,6 +1,6 @@
 /** Replays of tests, fed from events as an API server logs them. */
 import type { JsonObject } from '../../../src/locks/json.ts';
-import { AuditReader, nothingRead } from '../../../src/history/audit-reader.ts';
+import { AuditReader, ReadCounts } from '../../../src/history/audit-reader.ts';
 import { History, type HistoryOptions } from '../../../src/history/history.ts';
 import { replayReport, type ReplayReport } from '../../../src/history/replay-report.ts';
 import type { AuditEvent } from './audit-events.ts';
@@ -13,19 +13,19 @@ export function replayed(
 ): ReplayReport {
   const store = options.store ?? storeOf();
   const history = new History({ ownNamespace: 'lockwarden-system', namespace: null, ...options, store });
-  const read = nothingRead();
+  const read = new ReadCounts();
   const reader = new AuditReader(read);
   for (const event of events) {
     const text = typeof event === 'string' ? event : JSON.stringify(event);
-    for (const write of reader.take({ bytes: Buffer.from(text), complete: true })) history.logged(write);
+    for (const write of reader.read({ bytes: Buffer.from(text), complete: true })) history.logged(write);
   }
-  return replayReport(history, { files: ['test'], read, store });
+  return replayReport(history, ['test'], read);
 }
 
 /** What would be refused, warned about or recorded, as `Deny U15 PrematureTakeover by eve x1`. */
 export function found({ records }: ReplayReport): readonly string[] {
   return records.map(
-    ({ record: { enforcement, rule, reason, pod, requester, count } }) =>
+    ({ enforcement, rule, reason, pod, requester, count }) =>
       `${enforcement} ${rule} ${reason} by ${pod ?? requester} x${String(count)}`,
   );
 }

@@ -1,0 +1,54 @@
+/** Reads from a cluster for a user who may lack permissions. A denied read becomes a limit: a sentence about what is not known. */
+import type { KubeClient } from '../../api-server/client.ts';
+import { isKind, KubeError } from '../../api-server/errors.ts';
+import { isObject, type JsonObject } from '../../api-server/json.ts';
+import { listPages } from '../../api-server/list.ts';
+import type { WatchedObject, WatchedResource } from '../../api-server/resource.ts';
+import type { Clock } from '../../clock.ts';
+
+export interface ClusterScope {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  /** The namespace of the locks; null: all namespaces. */
+  readonly namespace: string | null;
+  readonly ownNamespace: string;
+}
+
+/** Null if the object does not exist. @throws KubeError */
+export async function getObject(client: KubeClient, path: string): Promise<JsonObject | null> {
+  try {
+    const { body } = await client.request({ method: 'GET', path });
+    if (isObject(body)) return body;
+    throw new KubeError(
+      'malformed',
+      `the answer for \`${path}\` is not an object; check the address of the API server`,
+    );
+  } catch (error) {
+    if (isKind(error, 'not-found')) return null;
+    throw error;
+  }
+}
+
+/** Calls `visit` for each object. A kind that the API server does not serve counts as empty. @throws KubeError */
+export async function listEach(
+  client: KubeClient,
+  resource: WatchedResource,
+  visit: (object: WatchedObject) => void,
+): Promise<void> {
+  try {
+    await listPages(client, resource, (page) => page.forEach(visit), new AbortController().signal);
+  } catch (error) {
+    if (!isKind(error, 'not-found')) throw error;
+  }
+}
+
+/** Resolves to one limit that starts with `consequence` if RBAC denies the read, else to none. */
+export async function limitIfDenied(consequence: string, read: Promise<unknown>): Promise<readonly string[]> {
+  try {
+    await read;
+    return [];
+  } catch (error) {
+    if (!isKind(error, 'forbidden')) throw error;
+    return [`${consequence}: ${error.message}`];
+  }
+}
