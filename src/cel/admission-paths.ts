@@ -1,14 +1,6 @@
 /** Where admission policies and their bindings are in the API. */
-import { objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
-
-const group = '/apis/admissionregistration.k8s.io/v1';
-
-const plurals: Readonly<Record<string, string>> = {
-  ValidatingAdmissionPolicy: 'validatingadmissionpolicies',
-  ValidatingAdmissionPolicyBinding: 'validatingadmissionpolicybindings',
-  MutatingAdmissionPolicy: 'mutatingadmissionpolicies',
-  MutatingAdmissionPolicyBinding: 'mutatingadmissionpolicybindings',
-};
+import { stringAt, type JsonObject } from '../api-server/json.ts';
+import { apiVersion } from './admission-objects.ts';
 
 export function isPolicy(object: JsonObject): boolean {
   return stringAt(object, 'kind').endsWith('AdmissionPolicy');
@@ -16,11 +8,12 @@ export function isPolicy(object: JsonObject): boolean {
 
 /** Path of the collection that an object is in. */
 export function collectionOf(object: JsonObject): string {
-  return `${group}/${plurals[stringAt(object, 'kind')] ?? ''}`;
+  const singular = stringAt(object, 'kind').toLowerCase();
+  return `/apis/${apiVersion}/${isPolicy(object) ? singular.replace(/y$/, 'ies') : `${singular}s`}`;
 }
 
 export function nameOf(object: JsonObject): string {
-  return stringAt(objectAt(object, 'metadata'), 'name');
+  return stringAt(object, 'metadata', 'name');
 }
 
 export function pathOf(object: JsonObject): string {

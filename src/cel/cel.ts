@@ -6,6 +6,11 @@ export interface Variable {
   readonly expression: string;
 }
 
+/** Variables in the order of their keys. */
+export function variablesOf(expressions: Readonly<Record<string, string>>): readonly Variable[] {
+  return Object.entries(expressions).map(([name, expression]) => ({ name, expression }));
+}
+
 /** Joins terms with `&&`. It short-circuits, so put guards first. */
 export function all(...terms: readonly string[]): string {
   return terms.map((term) => `(${term})`).join(' &&\n');
@@ -28,7 +33,10 @@ export function literal(text: string): string {
   return `'${JSON.stringify(text.toWellFormed()).slice(1, -1).replaceAll("'", "\\'")}'`;
 }
 
-/** Whether a request updates an object. */
+export function listOf(texts: readonly string[]): string {
+  return `[${texts.map(literal).join(', ')}]`;
+}
+
 export const isUpdate = "request.operation == 'UPDATE'";
 
 /**

@@ -15,24 +15,10 @@
  */
 import { canaryName } from '../core/canary.ts';
 import { systemDeleters } from '../core/identity.ts';
-import { all, any, isNamed, isUpdate, literal, not } from './cel.ts';
-import {
-  entriesMax,
-  entriesOf,
-  hasDuration,
-  hasRenewTime,
-  isHeld,
-  keepsLeaseField,
-  holderIn,
-  isStamped,
-  ownsLeaseField,
-  renewTimeIn,
-  sameManager,
-  type Owns,
-} from './lease-cel.ts';
 import { leaderAnnotation } from '../locks/annotation.ts';
+import { all, any, isNamed, isUpdate, listOf, literal, not } from './cel.ts';
+import { after, before, isMicroTime, isStamped, keeps, owns, sameManager, type Owns } from './lease-cel.ts';
 
-/** One entry of `matchConditions`. */
 export interface MatchCondition {
   readonly name: string;
   readonly expression: string;
@@ -43,19 +29,8 @@ export interface NotALock {
   readonly name: string;
 }
 
-/**
- * Which writes to locks an entry is for. `changes`: all but plain renewals. `everything`: plain renewals too.
- *
- * If a policy fails closed, two entries split the writes. `fails-closed`: changes that are refused while lockwarden is down. `fails-open`:
- * writes that must still pass, namely updates of objects without stamps and writes by system controllers.
- * `fails-open-and-renewals`: the same, and plain renewals.
- */
-export type Sent = 'changes' | 'everything' | 'fails-closed' | 'fails-open' | 'fails-open-and-renewals';
-
-export interface MatchOptions {
-  readonly sent: Sent;
-  readonly notLocks: readonly NotALock[];
-}
+/** Which writes to locks an entry is for. If a policy fails closed, two entries split the writes. */
+export type ConditionName = keyof ReturnType<typeof termsByCondition>;
 
 const annotation = literal(leaderAnnotation);
 
@@ -88,50 +63,31 @@ export const canaryConditions: readonly MatchCondition[] = [
   { name: 'a-dry-run', expression: 'request.?dryRun.orValue(false) == true' },
 ];
 
-export function leaseConditions(options: MatchOptions): readonly MatchCondition[] {
-  return conditions(options, [], plainLeaseRenewal);
-}
-
-/** The conditions for ConfigMaps and Endpoints. A write is sent only if the old or the new object has a record. */
-export function recordConditions(options: MatchOptions): readonly MatchCondition[] {
-  const carries = (variable: string): string =>
-    all(`${variable} != null`, `${annotation} in ${variable}.?metadata.?annotations.orValue({})`);
-  return conditions(
-    options,
-    [any(carries('object'), carries('oldObject'))],
-    any(plainRecordRenewal, untouchedRecord),
-  );
-}
-
-/** Returns one condition, or none if every write is sent. */
-function conditions(
-  { sent, notLocks }: MatchOptions,
-  isLock: readonly string[],
-  harmless: string,
+/** One condition, or none if every write is sent. `records` are ConfigMaps and Endpoints. */
+export function lockConditions(
+  group: 'leases' | 'records',
+  name: ConditionName,
+  notLocks: readonly NotALock[],
 ): readonly MatchCondition[] {
-  const { name, terms } = sentTerms(sent, all(isUpdate, harmless));
-  const named = notLocks.length === 0 ? [] : [not(any(...notLocks.map(isRequestFor)))];
-  const expressions = [...isLock, ...terms, ...named];
-  return expressions.length === 0 ? [] : [{ name, expression: all(...expressions) }];
+  const isHarmless = group === 'leases' ? plainLeaseRenewal : any(plainRecordRenewal, untouchedRecord);
+  const terms = termsByCondition(all(isUpdate, isHarmless))[name];
+  if (group === 'records') terms.unshift(any(hasRecord('object'), hasRecord('oldObject')));
+  if (notLocks.length > 0) terms.push(not(any(...notLocks.map(isRequestFor))));
+  return terms.length === 0 ? [] : [{ name, expression: all(...terms) }];
 }
 
-/** The condition's name, and the terms that a write must satisfy to be sent. */
-function sentTerms(
-  sent: Sent,
-  isPlain: string,
-): { readonly name: string; readonly terms: readonly string[] } {
-  switch (sent) {
-    case 'everything':
-      return { name: 'a-lock', terms: [] };
-    case 'changes':
-      return { name: 'not-a-plain-renewal', terms: [not(isPlain)] };
-    case 'fails-closed':
-      return { name: 'fails-closed', terms: [not(isPlain), not(failsOpen)] };
-    case 'fails-open':
-      return { name: 'fails-open', terms: [failsOpen] };
-    case 'fails-open-and-renewals':
-      return { name: 'fails-open-or-a-plain-renewal', terms: [any(failsOpen, isPlain)] };
-  }
+function termsByCondition(isPlainRenewal: string) {
+  return {
+    'a-lock': [] as string[],
+    'not-a-plain-renewal': [not(isPlainRenewal)],
+    'fails-closed': [not(isPlainRenewal), not(failsOpen)],
+    'fails-open': [failsOpen],
+    'fails-open-or-a-plain-renewal': [any(failsOpen, isPlainRenewal)],
+  };
+}
+
+function hasRecord(variable: string): string {
+  return all(`${variable} != null`, `${annotation} in ${variable}.?metadata.?annotations.orValue({})`);
 }
 
 /** A CREATE with a generated name never matches. */
@@ -140,17 +96,14 @@ function isRequestFor({ namespace, name }: NotALock): string {
 }
 
 /** An update of an object without stamps. Its renewals cannot be recognised, so it must pass while lockwarden is down. */
-const isUntracked = all(isUpdate, `size(${entriesOf('oldObject')}) == 0`);
+const isUntracked = all(isUpdate, `size(${before.entries}) == 0`);
 
 /** Deleting a namespace or an owner waits for these controllers, so an outage of lockwarden must not block them. */
-const isBySystem = `request.?userInfo.?username.orValue('') in [${systemDeleters.map(literal).join(', ')}]`;
+const isBySystem = `request.?userInfo.?username.orValue('') in ${listOf(systemDeleters)}`;
 
 const failsOpen = any(isUntracked, isBySystem);
 
-const fewEntries = all(
-  `size(${entriesOf('object')}) <= ${entriesMax}`,
-  `size(${entriesOf('oldObject')}) <= ${entriesMax}`,
-);
+const fewEntries = all(after.hasFewEntries, before.hasFewEntries);
 
 /**
  * Whether the entry `m` existed before with the same time. It may have lost fields to another manager. It must not have gained a `guarded`
@@ -160,17 +113,17 @@ function isOldEntry(guarded: readonly Owns[]): string {
   const same = all(
     sameManager,
     'o.?time == m.?time',
-    ...guarded.map((owns) => any(not(owns('m')), owns('o'))),
+    ...guarded.map((ownsField) => any(not(ownsField('m')), ownsField('o'))),
   );
-  return `${entriesOf('oldObject')}.exists(o, ${same})`;
+  return `${before.entries}.exists(o, ${same})`;
 }
 
 /**
  * When the renew time changes, the API server removes it from all other entries and stamps the requester's entry. So after a renewal there
  * is exactly one owner, with the current time. All other entries must be old, which rules out forged or planted stamps.
  */
-function stampedByThisWrite(owns: Owns, guarded: readonly Owns[], renewTimeSecond: string): string {
-  const isPresent = (entry: string): string => {
+function stampedByThisWrite(ownsField: Owns, guarded: readonly Owns[], renewTimeSecond: string): string {
+  const isCurrent = (entry: string): string => {
     const limit = `string(timestamp(${entry}.time) + ${renewTimeAhead}).substring(0, ${secondCharacters})`;
     return all(
       isStamped(entry, years),
@@ -181,44 +134,36 @@ function stampedByThisWrite(owns: Owns, guarded: readonly Owns[], renewTimeSecon
   const only = 'object.metadata.managedFields[0]';
   const several = all(
     fewEntries,
-    `${entriesOf('object')}.exists_one(m, ${owns('m')})`,
-    `${entriesOf('object')}.all(m, ${owns('m')} ? (${isPresent('m')}) : (${isOldEntry(guarded)}))`,
+    `${after.entries}.exists_one(m, ${ownsField('m')})`,
+    `${after.entries}.all(m, ${ownsField('m')} ? (${isCurrent('m')}) : (${isOldEntry(guarded)}))`,
   );
-  return `size(${entriesOf('object')}) == 1 ? (${all(owns(only), isPresent(only))}) : (${several})`;
+  return `size(${after.entries}) == 1 ? (${all(ownsField(only), isCurrent(only))}) : (${several})`;
 }
-
-const ownsRenewTime = ownsLeaseField('renewTime');
-const ownsHolder = ownsLeaseField('holderIdentity');
 
 /** A renewal as all surveyed clients write it to a Lease, whatever else of the record it changes. */
 const plainLeaseRenewal = all(
-  keepsLeaseField('holderIdentity'),
-  keepsLeaseField('leaseDurationSeconds'),
-  isHeld('object'),
-  `size(${holderIn('object')}) <= ${holderCharactersMax}`,
-  hasDuration('object'),
-  hasRenewTime('object', years),
-  hasRenewTime('oldObject', years),
-  `${renewTimeIn('object')} > ${renewTimeIn('oldObject')}`,
-  stampedByThisWrite(
-    ownsRenewTime,
-    [ownsHolder],
-    `${renewTimeIn('object')}.substring(0, ${secondCharacters})`,
-  ),
+  keeps('holderIdentity'),
+  keeps('leaseDurationSeconds'),
+  after.isHeld,
+  `size(${after.holder}) <= ${holderCharactersMax}`,
+  after.hasDuration,
+  isMicroTime(after.renewTime, years),
+  isMicroTime(before.renewTime, years),
+  `${after.renewTime} > ${before.renewTime}`,
+  stampedByThisWrite(owns.renewTime, [owns.holder], `${after.renewTime}.substring(0, ${secondCharacters})`),
 );
 
-function record(variable: string): string {
-  return `${variable}.?metadata.?annotations[?${annotation}].orValue('')`;
-}
+const newRecord = `object.?metadata.?annotations[?${annotation}].orValue('')`;
+const oldRecord = `oldObject.?metadata.?annotations[?${annotation}].orValue('')`;
 
 const ownsRecord: Owns = (entry) =>
   `${literal(`f:${leaderAnnotation}`)} in ${entry}.?fieldsV1[?'f:metadata'][?'f:annotations'].orValue({})`;
 
 const smallRecords = all(
-  `size(${record('object')}) <= ${recordCharactersMax}`,
-  `size(${record('oldObject')}) <= ${recordCharactersMax}`,
-  `${record('object')} != ''`,
-  `${record('oldObject')} != ''`,
+  `size(${newRecord}) <= ${recordCharactersMax}`,
+  `size(${oldRecord}) <= ${recordCharactersMax}`,
+  `${newRecord} != ''`,
+  `${oldRecord} != ''`,
 );
 
 /**
@@ -229,16 +174,16 @@ const smallRecords = all(
  */
 const plainRecordRenewal = all(
   smallRecords,
-  `[${record('object')}.findAll(${renewTimeMember})].exists(now, ${all(
+  `[${newRecord}.findAll(${renewTimeMember})].exists(now, ${all(
     'size(now) == 1',
-    `[${record('oldObject')}.find(${renewTimeMember})].exists(then, ${all(
+    `[${oldRecord}.find(${renewTimeMember})].exists(then, ${all(
       // Of the same form and length, so that text order is the order of time.
       'size(now[0]) == size(then)',
       "now[0].lastIndexOf('T') == then.lastIndexOf('T')",
       "now[0].lastIndexOf(' ') == then.lastIndexOf(' ')",
       `now[0].endsWith('Z"') == then.endsWith('Z"')`,
       'now[0] > then',
-      `${record('object')}.split(now[0]) == ${record('oldObject')}.split(then)`,
+      `${newRecord}.split(now[0]) == ${oldRecord}.split(then)`,
       stampedByThisWrite(ownsRecord, [], `now[0].find(${toTheSecond}).replace(' ', 'T')`),
     )})`,
   )})`,
@@ -251,8 +196,8 @@ const plainRecordRenewal = all(
 const untouchedRecord = all(
   fewEntries,
   smallRecords,
-  `${record('object')} == ${record('oldObject')}`,
-  `${entriesOf('object')}.filter(m, ${ownsRecord('m')}).size() == ${entriesOf('oldObject')}.filter(m, ${ownsRecord('m')}).size()`,
-  `${entriesOf('object')}.filter(m, ${ownsRecord('m')}).all(m, ${isOldEntry([ownsRecord])})`,
-  `${entriesOf('object')}.filter(m, ${not(isOldEntry([ownsRecord]))}).size() <= 1`,
+  `${newRecord} == ${oldRecord}`,
+  `${after.entries}.filter(m, ${ownsRecord('m')}).size() == ${before.entries}.filter(m, ${ownsRecord('m')}).size()`,
+  `${after.entries}.filter(m, ${ownsRecord('m')}).all(m, ${isOldEntry([ownsRecord])})`,
+  `${after.entries}.filter(m, ${not(isOldEntry([ownsRecord]))}).size() <= 1`,
 );

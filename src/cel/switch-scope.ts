@@ -40,13 +40,13 @@ export interface SwitchScope {
 }
 
 /** Caches each scope's terms by namespace, because thousands of locks are looked up among thousands of namespaces. */
-const named = new WeakMap<SwitchScope, ReadonlyMap<string, Terms | null>>();
+const cache = new WeakMap<SwitchScope, ReadonlyMap<string, Terms | null>>();
 
 /** Whether the switch stands in for a lock. */
 export function standsInFor(scope: SwitchScope, lock: LockRef): boolean {
   if (lock.kind !== 'Lease') return false;
-  const byNamespace = named.get(scope) ?? termsByNamespace(scope);
-  named.set(scope, byNamespace);
+  const byNamespace = cache.get(scope) ?? termsByNamespace(scope);
+  cache.set(scope, byNamespace);
   const own = byNamespace.get(lock.namespace);
   const terms = own === undefined ? scope.others : own;
   if (terms === null) return false;

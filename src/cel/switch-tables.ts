@@ -4,9 +4,9 @@
  *
  * Terms have two parts: lock names, which often differ per namespace, and settings, which most namespaces share.
  */
-import { all, literal, not, type Variable } from './cel.ts';
 import { apiServer } from '../core/identity.ts';
-import type { SwitchScope, Terms } from './switch-scope.ts';
+import { all, listOf, literal, not, type Variable } from './cel.ts';
+import type { SwitchScope, Terms, TermsClass } from './switch-scope.ts';
 
 /** LIMIT: CEL allows 100,000 characters per expression. A larger map is split over several variables. */
 const expressionMax = 90_000;
@@ -17,40 +17,34 @@ const tablesMax = 1_200_000;
  * Reduces a scope until it fits into one object. The namespaces with the longest terms are dropped first, so that one tenant's policies
  * cannot push out those of others.
  */
-export function fitToSizeLimit(scope: SwitchScope): SwitchScope {
-  const { unguarded, classes } = scope;
-  const areTooLong = (...lists: readonly string[]): boolean =>
-    lists.some(({ length }) => length > expressionMax);
-  const names = [...unguarded, ...classes.flatMap(({ namespaces }) => namespaces)];
+export function fitToSizeLimit({ unguarded, others, classes }: SwitchScope): SwitchScope {
+  const listingSize = sizeOfNamespaces([...unguarded, ...classes.flatMap(({ namespaces }) => namespaces)]);
   // If `others` is kept, dropped namespaces must still be listed, or its terms would apply to them.
   const keepsOthers =
-    scope.others !== null &&
-    !areTooLong(namesOf(scope.others), settingsOf(scope.others)) &&
-    sizeOf(names.map((name) => entryOf(name))) < tablesMax;
-  let free = tablesMax - (keepsOthers ? sizeOf(names.map((name) => entryOf(name))) : 0);
-  const bySize = classes
-    .map((each) => ({ each, own: namesOf(each.terms), shared: settingsOf(each.terms) }))
-    .toSorted((one, other) => sizeOf([one.own, one.shared]) - sizeOf([other.own, other.shared]));
-  const leftOut: string[] = [];
-  const included = new Set<object>();
-  const settings = new Set<string>();
-  for (const { each, own, shared } of bySize) {
+    others !== null && fitExpression(namesOf(others), settingsOf(others)) && listingSize < tablesMax;
+  const smallestFirst = classes
+    .map((group) => ({ group, names: namesOf(group.terms), settings: settingsOf(group.terms) }))
+    .sort((a, b) => sizeOf([a.names, a.settings]) - sizeOf([b.names, b.settings]));
+
+  let free = tablesMax - (keepsOthers ? listingSize : 0);
+  const dropped = new Set<TermsClass>();
+  const storedSettings = new Set<string>();
+  for (const { group, names, settings } of smallestFirst) {
     const needed =
-      sizeOf([numbered(classes.length, own), ...(settings.has(shared) ? [] : [shared])]) +
-      (keepsOthers ? 0 : sizeOf(each.namespaces.map((name) => entryOf(name))));
-    if (needed > free || areTooLong(own, shared)) leftOut.push(...each.namespaces);
-    else {
+      sizeOf([`${classes.length}: ${names}`]) +
+      (storedSettings.has(settings) ? 0 : sizeOf([settings])) +
+      (keepsOthers ? 0 : sizeOfNamespaces(group.namespaces));
+    if (needed <= free && fitExpression(names, settings)) {
       free -= needed;
-      included.add(each);
-      settings.add(shared);
-    }
+      storedSettings.add(settings);
+    } else dropped.add(group);
   }
-  return {
-    unguarded: keepsOthers ? [...unguarded, ...leftOut].sort() : unguarded,
-    others: keepsOthers ? scope.others : null,
-    classes: classes.filter((each) => included.has(each)),
-    leftOut: [...(scope.others !== null && !keepsOthers ? [''] : []), ...leftOut.sort()],
-  };
+
+  const leftOut = [...dropped].flatMap(({ namespaces }) => namespaces).sort();
+  const kept = classes.filter((group) => !dropped.has(group));
+  return keepsOthers
+    ? { unguarded: [...unguarded, ...leftOut].sort(), others, classes: kept, leftOut }
+    : { unguarded, others: null, classes: kept, leftOut: others === null ? leftOut : ['', ...leftOut] };
 }
 
 /** Looks up the terms for the request's namespace: `variables.names` (empty if it is not covered) and `variables.settings`. */
@@ -59,27 +53,23 @@ export function termsVariables({ unguarded, others, classes }: SwitchScope): rea
     ...unguarded.map((name) => entryOf(name)),
     ...classes.flatMap(({ namespaces }, index) => namespaces.map((name) => entryOf(name, index + 1))),
   ];
-  const terms = [
-    ...(others === null ? [] : [{ number: 0, terms: others }]),
-    ...classes.map((each, index) => ({ number: index + 1, terms: each.terms })),
-  ];
-  const settings = [...new Set(terms.map((each) => settingsOf(each.terms)))];
-  const numberOf = new Map(settings.map((each, index) => [each, index]));
-  const names = terms.map((each) =>
-    numbered(each.number, namesOf(each.terms, numberOf.get(settingsOf(each.terms)))),
-  );
+  const names: string[] = [];
+  const indexOf = new Map<string, number>();
+  for (const [number, terms] of [others, ...classes.map((group) => group.terms)].entries()) {
+    if (terms === null) continue;
+    const list = settingsOf(terms);
+    if (!indexOf.has(list)) indexOf.set(list, indexOf.size);
+    names.push(`${number}: ${namesOf(terms, indexOf.get(list))}`);
+  }
+  const settings = [...indexOf].map(([list, index]) => `${index}: ${list}`);
   return [
-    ...lookUp({ name: 'number', key: 'request.namespace', entries: numbers, otherwise: '0' }),
-    ...lookUp({ name: 'names', key: 'variables.number', entries: names, otherwise: '[]' }),
-    ...lookUp({
-      ...{ name: 'settings', key: 'int(variables.names[0])', otherwise: '[]' },
-      entries: settings.map((each, index) => numbered(index, each)),
-    }),
+    ...lookUp('number', 'request.namespace', numbers, '0'),
+    ...lookUp('names', 'variables.number', names, '[]'),
+    ...lookUp('settings', 'int(variables.names[0])', settings, '[]'),
   ];
 }
 
-/** Valid only if the namespace has terms. */
-export const toleranceMs = 'int(variables.settings[0][0])';
+export const toleranceMs = 'variables.isCovered ? int(variables.settings[0][0]) : 0';
 
 const user = 'request.userInfo';
 const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${patterns} + ')$')`;
@@ -94,9 +84,9 @@ export const isCovered = all(
   not(`${user}.?groups.orValue([]).exists(group, group in variables.settings[2])`),
 );
 
-/** Whether the terms enable an optional rule. Valid only if `isCovered`. */
-export function asksFor(rule: 'shortening' | 'stamps'): string {
-  return `${literal(rule)} in variables.settings[0]`;
+/** Whether the switch covers the lock, and its terms enable an optional rule. */
+export function enforces(rule: 'shortening' | 'stamps'): string {
+  return all('variables.isCovered', `${literal(rule)} in variables.settings[0]`);
 }
 
 /** A CEL list: the index of the settings, the pattern of included names, and the pattern of excluded names. */
@@ -108,10 +98,6 @@ function namesOf({ names, excludeNames }: Terms, settings = 0): string {
 function settingsOf({ toleranceMs: ms, exempt, shortening, stamps }: Terms): string {
   const rules = [...(shortening ? ['shortening'] : []), ...(stamps ? ['stamps'] : [])];
   return `[${[[String(ms), ...rules], exempt.usernames, exempt.groups].map(listOf).join(', ')}]`;
-}
-
-function listOf(texts: readonly string[]): string {
-  return `[${texts.map(literal).join(', ')}]`;
 }
 
 /**
@@ -127,26 +113,28 @@ function patternOf(patterns: readonly string[]): string {
 
 /** The default number marks a namespace that is not covered. */
 function entryOf(namespace: string, number = -1): string {
-  return `${literal(namespace)}: ${String(number)}`;
+  return `${literal(namespace)}: ${number}`;
 }
 
-function numbered(number: number, list: string): string {
-  return `${String(number)}: ${list}`;
+function fitExpression(...lists: readonly string[]): boolean {
+  return lists.every(({ length }) => length <= expressionMax);
+}
+
+function sizeOfNamespaces(namespaces: readonly string[]): number {
+  return sizeOf(namespaces.map((name) => entryOf(name)));
 }
 
 function sizeOf(entries: readonly string[]): number {
   return entries.reduce((sum, entry) => sum + Buffer.byteLength(entry) + ', '.length, 0);
 }
 
-interface Table {
-  readonly name: string;
-  readonly key: string;
-  readonly entries: readonly string[];
-  readonly otherwise: string;
-}
-
 /** The variables that hold the parts of a map, followed by the variable that looks up `key` in them. */
-function lookUp({ name, key, entries, otherwise }: Table): readonly Variable[] {
+function lookUp(
+  name: string,
+  key: string,
+  entries: readonly string[],
+  otherwise: string,
+): readonly Variable[] {
   const parts: string[][] = [];
   let length = Infinity;
   for (const entry of entries) {
@@ -157,15 +145,11 @@ function lookUp({ name, key, entries, otherwise }: Table): readonly Variable[] {
     }
     parts.at(-1)?.push(entry);
   }
+  if (parts.length === 0) return [{ name, expression: otherwise }];
   const maps = parts.map((part, index) => ({
-    name: `${name}In${String(index)}`,
+    name: `${name}In${index}`,
     expression: `{${part.join(', ')}}`,
   }));
-  const found = maps.map((map) => `variables.${map.name}[?${key}]`);
-  const [first, ...others] = found;
-  const expression =
-    first === undefined
-      ? otherwise
-      : `${first}${others.map((each) => `.or(${each})`).join('')}.orValue(${otherwise})`;
-  return [...maps, { name, expression }];
+  const found = maps.map((map) => `variables.${map.name}[?${key}]`).reduce((a, b) => `${a}.or(${b})`);
+  return [...maps, { name, expression: `${found}.orValue(${otherwise})` }];
 }

@@ -1,19 +1,14 @@
 /** Builds the desired ValidatingWebhookConfiguration. */
 import type { JsonObject } from '../api-server/json.ts';
 import { apiGroup, clusterLockPolicy, lockPolicy } from '../policy/api.ts';
-import {
-  canaryConditions,
-  leaseConditions,
-  recordConditions,
-  type MatchCondition,
-  type MatchOptions,
-  type NotALock,
-  type Sent,
-} from './match-conditions.ts';
+import type { CallClass, NamespaceClasses } from '../policy/classes.ts';
+import { apiVersion, ownLabels, selectNamespaces } from './admission-objects.ts';
+import { canaryConditions, lockConditions, type ConditionName, type NotALock } from './match-conditions.ts';
 
 export const configurationName = 'lockwarden';
-export const configurationsPath = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
+export const configurationsPath = `/apis/${apiVersion}/validatingwebhookconfigurations`;
 export const configurationPath = `${configurationsPath}/${configurationName}`;
+export const canaryEntryName = 'canary.lockwarden.dev';
 
 /** Where the API server finds lockwarden. */
 export type WebhookAddress =
@@ -26,24 +21,11 @@ export type WebhookAddress =
       readonly path: string;
     };
 
-/** How the API server calls the webhook for a set of namespaces. */
-export interface CallClass {
-  readonly renewals: 'skip' | 'inspect';
-  readonly failurePolicy: 'Ignore' | 'Fail';
-  readonly namespaces: readonly string[];
-}
-
-/** How the API server calls the webhook for one group of lock kinds. */
-export interface CallClasses {
-  /** Namespaces whose writes are not sent. This must include lockwarden's own. */
-  readonly unguarded: readonly string[];
+export interface CallClasses extends NamespaceClasses {
   /** Applies to namespaces in neither list. Their failure policy is always `Ignore`. */
   readonly renewals: 'skip' | 'inspect';
-  /** At most one for each pair of renewals and failure policy; none is `skip` and `Ignore`. */
-  readonly special: readonly CallClass[];
 }
 
-/** What the configuration depends on. */
 export interface ConfigurationOptions {
   readonly address: WebhookAddress;
   /** The CAs for lockwarden's serving certificate, as PEM text. */
@@ -73,67 +55,54 @@ export interface WebhookConfiguration {
  */
 const timeoutSeconds = 2;
 
-/** The configuration for `options`. Pure; equal options give equal configurations. */
+const rules = {
+  leases: ruleFor('coordination.k8s.io', ['leases']),
+  records: ruleFor('', ['configmaps', 'endpoints']),
+};
+
+/** Equal options give equal configurations. */
 export function desiredConfiguration(options: ConfigurationOptions): WebhookConfiguration {
+  const { version } = options;
+  const labels = version === undefined ? ownLabels : { ...ownLabels, 'app.kubernetes.io/version': version };
+  const forLocks = [...lockEntries('leases', options), ...lockEntries('records', options)];
   return {
-    apiVersion: 'admissionregistration.k8s.io/v1',
+    apiVersion,
     kind: 'ValidatingWebhookConfiguration',
-    metadata: {
-      name: configurationName,
-      labels: {
-        'app.kubernetes.io/name': 'lockwarden',
-        'app.kubernetes.io/managed-by': 'lockwarden',
-        ...(options.version === undefined ? {} : { 'app.kubernetes.io/version': options.version }),
-      },
-    },
-    webhooks: [
-      ...entriesFor('leases', options, options.leases, {
-        rule: ruleFor('coordination.k8s.io', ['leases']),
-        conditions: leaseConditions,
-      }),
-      ...entriesFor('records', options, options.records, {
-        rule: ruleFor('', ['configmaps', 'endpoints']),
-        conditions: recordConditions,
-      }),
-      policiesEntry(options),
-      canaryEntry(options),
-    ],
+    metadata: { name: configurationName, labels },
+    webhooks: [...forLocks, policiesEntry(options), canaryEntry(options)],
   };
 }
 
-interface Group {
-  readonly rule: JsonObject;
-  readonly conditions: (options: MatchOptions) => readonly MatchCondition[];
+function lockEntries(group: keyof typeof rules, options: ConfigurationOptions): readonly JsonObject[] {
+  const entry = (prefix: string, condition: ConditionName, namespaceSelector: JsonObject): JsonObject => ({
+    name: `${prefix}${group}.lockwarden.dev`,
+    ...commonFields(options),
+    rules: [rules[group]],
+    matchConditions: lockConditions(group, condition, options.notLocks),
+    namespaceSelector,
+    failurePolicy: condition === 'fails-closed' ? 'Fail' : 'Ignore',
+  });
+  const { renewals, unguarded, special } = options[group];
+  const listed = new Set([...unguarded, ...special.flatMap(({ namespaces }) => namespaces)]);
+  const others = selectNamespaces('NotIn', [...listed].sort());
+  const entries = [entry('', renewals === 'inspect' ? 'a-lock' : 'not-a-plain-renewal', others)];
+  for (const callClass of special)
+    for (const [prefix, condition] of Object.entries(conditionsOf(callClass)))
+      entries.push(entry(prefix, condition, selectNamespaces('In', callClass.namespaces.toSorted())));
+  return entries;
 }
 
-/** One entry: which namespaces it is for, what it sends, and what its failure means. */
-interface Entry {
-  readonly name: string;
-  readonly namespaceSelector: JsonObject;
-  readonly sent: Sent;
-  readonly failurePolicy: 'Ignore' | 'Fail';
-}
-
-function entriesFor(
-  group: string,
-  options: ConfigurationOptions,
-  classes: CallClasses,
-  { rule, conditions }: Group,
-): readonly JsonObject[] {
-  const set = classes.special.flatMap(({ namespaces }) => namespaces);
-  const plain: Entry = {
-    name: '',
-    namespaceSelector: namespaceSelector('NotIn', [...classes.unguarded, ...set]),
-    sent: classes.renewals === 'inspect' ? 'everything' : 'changes',
-    failurePolicy: 'Ignore',
-  };
-  return [plain, ...classes.special.flatMap(entriesOf)].map(({ name, sent, ...own }) => ({
-    name: `${name}${group}.lockwarden.dev`,
-    ...sharedBy(options),
-    rules: [rule],
-    matchConditions: conditions({ sent, notLocks: options.notLocks }),
-    ...own,
-  }));
+/**
+ * The conditions of a class's entries, by name prefix.
+ *
+ * INVARIANT: a fail-closed entry never receives plain renewals, or updates of objects whose renewals cannot be recognised: an outage of
+ * lockwarden must not cost a healthy leader its lock. Nor does it receive writes by system controllers: deleting a namespace must not wait.
+ */
+function conditionsOf({ renewals, failurePolicy }: CallClass): Readonly<Record<string, ConditionName>> {
+  if (failurePolicy === 'Ignore') return { 'inspect.': 'a-lock' };
+  return renewals === 'inspect'
+    ? { 'fail-inspect.': 'fails-closed', 'fail-renewals.': 'fails-open-or-a-plain-renewal' }
+    : { 'fail.': 'fails-closed', 'fail-untracked.': 'fails-open' };
 }
 
 /** The entry that validates policies when they are written. It fails open, so an outage of lockwarden blocks no such write. */
@@ -141,15 +110,12 @@ function policiesEntry(options: ConfigurationOptions): JsonObject {
   const plurals = [lockPolicy, clusterLockPolicy].map(({ plural }) => plural);
   return {
     name: 'policies.lockwarden.dev',
-    ...sharedBy(options),
+    ...commonFields(options),
     rules: [{ ...ruleFor(apiGroup, plurals), operations: ['CREATE', 'UPDATE'], scope: '*' }],
     namespaceSelector: {},
     failurePolicy: 'Ignore',
   };
 }
-
-/** Name of the entry through which lockwarden's canary is sent. */
-export const canaryEntryName = 'canary.lockwarden.dev';
 
 /**
  * The canary's entry has the same address and CA bundle as the others, so its result holds for them too. It fails closed, because the API
@@ -158,18 +124,17 @@ export const canaryEntryName = 'canary.lockwarden.dev';
 function canaryEntry(options: ConfigurationOptions): JsonObject {
   return {
     name: canaryEntryName,
-    ...sharedBy(options),
-    rules: [{ ...ruleFor('coordination.k8s.io', ['leases']), operations: ['UPDATE'] }],
+    ...commonFields(options),
+    rules: [{ ...rules.leases, operations: ['UPDATE'] }],
     matchConditions: canaryConditions,
-    namespaceSelector: namespaceSelector('In', [options.ownNamespace]),
+    namespaceSelector: selectNamespaces('In', [options.ownNamespace]),
     failurePolicy: 'Fail',
   };
 }
 
-/** What is the same in every entry. */
-function sharedBy({ address, caBundle }: ConfigurationOptions): JsonObject {
+function commonFields({ address, caBundle }: ConfigurationOptions): JsonObject {
   return {
-    clientConfig: { ...addressOf(address), caBundle: toBase64(caBundle) },
+    clientConfig: { ...addressOf(address), caBundle: Buffer.from(caBundle).toString('base64') },
     matchPolicy: 'Equivalent',
     objectSelector: {},
     // Real writes update the lock memory and the log. Dry runs do not.
@@ -179,29 +144,6 @@ function sharedBy({ address, caBundle }: ConfigurationOptions): JsonObject {
   };
 }
 
-/**
- * The entries of a class. INVARIANT: a fail-closed entry never receives plain renewals, or updates of objects whose renewals cannot be
- * recognised: an outage of lockwarden must not cost a healthy leader its lock. Nor does it receive writes by system controllers: deleting a
- * namespace must not wait for lockwarden.
- */
-function entriesOf({ renewals, failurePolicy, namespaces }: CallClass): readonly Entry[] {
-  const selected = namespaceSelector('In', namespaces);
-  if (failurePolicy === 'Ignore') {
-    return [{ name: 'inspect.', namespaceSelector: selected, sent: 'everything', failurePolicy }];
-  }
-  const harmless: Entry =
-    renewals === 'inspect'
-      ? {
-          name: 'fail-renewals.',
-          namespaceSelector: selected,
-          sent: 'fails-open-and-renewals',
-          failurePolicy: 'Ignore',
-        }
-      : { name: 'fail-untracked.', namespaceSelector: selected, sent: 'fails-open', failurePolicy: 'Ignore' };
-  const name = renewals === 'inspect' ? 'fail-inspect.' : 'fail.';
-  return [{ name, namespaceSelector: selected, sent: 'fails-closed', failurePolicy }, harmless];
-}
-
 function addressOf(address: WebhookAddress): JsonObject {
   if (address.kind === 'url') return { url: address.url };
   const { namespace, name, port, path } = address;
@@ -209,25 +151,6 @@ function addressOf(address: WebhookAddress): JsonObject {
 }
 
 function ruleFor(apiGroup: string, resources: readonly string[]): JsonObject {
-  return {
-    apiGroups: [apiGroup],
-    apiVersions: ['*'],
-    operations: ['CREATE', 'UPDATE', 'DELETE'],
-    resources,
-    scope: 'Namespaced',
-  };
-}
-
-/**
- * Selects by the immutable name label that the API server puts on each namespace, not by a label of our own.
- * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/#kubernetes-io-metadata-name
- */
-function namespaceSelector(operator: 'In' | 'NotIn', namespaces: readonly string[]): JsonObject {
-  if (namespaces.length === 0) return {};
-  const values = [...new Set(namespaces)].toSorted();
-  return { matchExpressions: [{ key: 'kubernetes.io/metadata.name', operator, values }] };
-}
-
-function toBase64(text: string): string {
-  return Buffer.from(text, 'utf8').toString('base64');
+  const operations = ['CREATE', 'UPDATE', 'DELETE'];
+  return { apiGroups: [apiGroup], apiVersions: ['*'], operations, resources, scope: 'Namespaced' };
 }

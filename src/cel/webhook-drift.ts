@@ -25,10 +25,9 @@ export function specDrift(actual: unknown, desired: JsonObject): readonly string
 }
 
 function labelDrift(actual: unknown, desired: unknown): string[] {
-  const [labels, wanted] = [actual, desired].map((each) => objectAt(objectAt(each, 'metadata'), 'labels'));
-  return Object.keys(wanted ?? {})
-    .filter((key) => stringAt(labels, key) !== stringAt(wanted, key))
-    .map((key) => `metadata.labels[${key}]`);
+  return Object.entries(objectAt(desired, 'metadata', 'labels'))
+    .filter(([key, value]) => stringAt(actual, 'metadata', 'labels', key) !== value)
+    .map(([key]) => `metadata.labels[${key}]`);
 }
 
 function compare(actual: unknown, desired: unknown, path: string, paths: string[]): void {

@@ -12,39 +12,34 @@ import { quote, seconds } from '../core/message.ts';
 import { processEnd, type EndProof, type ProcessEnd, type Tenancy } from '../core/process.ts';
 import { samePair, type Stored } from '../core/stored.ts';
 import { messageOf } from '../errors.ts';
-import type { KubeClient } from '../api-server/client.ts';
 import { isKind, KubeError } from '../api-server/errors.ts';
 import type { EventContent } from '../api-server/event.ts';
 import { Loop } from '../api-server/loop.ts';
 import { podReports } from '../api-server/pod-reports.ts';
-import { timerSleep, type Logger, type MonotonicClock } from '../api-server/ports.ts';
+import { timerSleep } from '../api-server/ports.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
 import type { Term } from '../election/term.ts';
 import type { DeadHolder } from '../policy/policy.ts';
 import { isFenced } from './fences.ts';
 import { Holding } from './holding.ts';
 import { isRare, lateAt } from './late.ts';
-import { Obstacles } from './obstacles.ts';
+import { Obstacles, type ObstaclesOptions } from './obstacles.ts';
 import { outlookOf, type Outlook } from './outlook.ts';
-import { releaseLease } from './release.ts';
+import { patchLease, releasePatch } from './release.ts';
 import { isRefuted, type DeathDeclaration } from './self-check.ts';
 import { stopName } from './stop.ts';
 
 /** What became of a holder that did not renew in time. */
 export type DeadHolderOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
 
-export interface FailoverOptions {
-  readonly client: KubeClient;
-  readonly namespace: string;
+export interface FailoverOptions extends ObstaclesOptions {
   readonly deadHolderFor: (lock: LockRef) => DeadHolder;
   /** The pod that lockwarden saw take a lock for its present holder. */
   readonly holderPodOf: (lock: LockRef) => PodRef | null;
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
-  readonly recordEvent: (happening: EventContent) => void;
+  readonly recordEvent: (event: EventContent) => void;
   readonly count: (outcome: DeadHolderOutcome) => void;
-  readonly clock: MonotonicClock;
-  readonly logger: Logger;
 }
 
 /** LIMIT: scanning 10,000 locks takes a fraction of a millisecond. */
@@ -66,7 +61,7 @@ export class Failover implements LeaderTask {
   readonly #declared = new Map<string, DeathDeclaration>();
   readonly #obstacles: Obstacles;
   readonly #loop: Loop;
-  #looks = 0;
+  #podWatches = 0;
 
   constructor(options: FailoverOptions) {
     this.#options = options;
@@ -89,11 +84,13 @@ export class Failover implements LeaderTask {
   /** What would happen if the holder of a lock died now; null: nobody holds it. */
   outlook(lock: LockRef): Outlook | null {
     const holding = this.#holdings.get(describeLock(lock));
-    const { deadHolderFor, holderPodOf } = this.#options;
     if (holding === undefined) return null;
     return outlookOf({
-      ...{ kind: lock.kind, holder: holding.holder, pod: holderPodOf(lock) },
-      ...{ deadHolder: deadHolderFor(lock), obstacle: this.#obstacles.known(lock) },
+      kind: lock.kind,
+      holder: holding.holder,
+      pod: this.#options.holderPodOf(lock),
+      deadHolder: this.#options.deadHolderFor(lock),
+      obstacle: this.#obstacles.cached(lock),
     });
   }
 
@@ -123,32 +120,33 @@ export class Failover implements LeaderTask {
   #sweep(): number {
     const now = this.#options.clock.monotonicMs();
     let next = now + idleMs;
-    for (const holding of this.#holdings.values()) next = Math.min(next, this.#tend(holding, now));
+    for (const holding of this.#holdings.values()) next = Math.min(next, this.#check(holding, now));
     return Math.max(sweepMs, next - now);
   }
 
-  #tend(holding: Holding, now: number): number {
+  /** Starts what is due for one lock. Returns when to check it again. */
+  #check(holding: Holding, now: number): number {
     const { lock, renewals, leaseMs } = holding;
     if (holding.isSettled) return Infinity;
     const endsAt = renewals.lastAt + leaseMs;
     if (now >= endsAt) {
-      this.#giveUp(holding);
+      this.#expire(holding);
       return Infinity;
     }
     const silentFrom = lateAt(renewals, leaseMs, 2);
     const isSilent = now >= silentFrom;
-    if (isSilent && !holding.isFenceAsked && this.#options.deadHolderFor(lock).action === 'ReleaseSilent')
+    if (isSilent && !holding.isFenceChecked && this.#options.deadHolderFor(lock).action === 'ReleaseSilent')
       void this.#releaseFenced(holding);
     if (holding.isWatchingPod) return isSilent ? endsAt : Math.min(endsAt, silentFrom);
     const lateFrom = lateAt(renewals, leaseMs);
-    const isWatched = isRare(renewals) && this.#looks < podWatchesMax / 2;
-    if (!isWatched && (now < lateFrom || this.#looks >= podWatchesMax))
+    const isWatched = isRare(renewals) && this.#podWatches < podWatchesMax / 2;
+    if (!isWatched && (now < lateFrom || this.#podWatches >= podWatchesMax))
       return Math.max(lateFrom, now + sweepMs);
-    void this.#look(holding);
+    void this.#watchPod(holding);
     return endsAt;
   }
 
-  async #look(holding: Holding): Promise<void> {
+  async #watchPod(holding: Holding): Promise<void> {
     const { client, holderPodOf } = this.#options;
     const signal = holding.startPodWatch();
     const pod = holderPodOf(holding.lock);
@@ -157,19 +155,19 @@ export class Failover implements LeaderTask {
       holding.hasPodWatchEnded = true;
       return;
     }
-    this.#looks += 1;
+    this.#podWatches += 1;
     holding.why = 'nobody has reported that its process has ended';
-    const consider = async (version: number | null): Promise<void> => {
+    const watchFrom = async (version: number | null): Promise<void> => {
       for await (const report of podReports(client, { pod, version }, signal)) {
         holding.report = report;
-        await this.#consider(holding, signal);
+        await this.#releaseIfEnded(holding, signal);
       }
     };
     try {
-      await consider(holding.version).catch((error: unknown) => {
+      await watchFrom(holding.version).catch((error: unknown) => {
         // The watch history lasts a minute or more. If the version is older, the pod's current state may still be proof.
         if (!isKind(error, 'gone')) throw error;
-        return consider(null);
+        return watchFrom(null);
       });
     } catch (error) {
       // After an outage this fails for every lock. Other components report the outage.
@@ -177,7 +175,7 @@ export class Failover implements LeaderTask {
       if (signal.aborted) return;
       holding.why = error.kind === 'forbidden' ? error.message : null;
     } finally {
-      this.#looks -= 1;
+      this.#podWatches -= 1;
       if (!signal.aborted) holding.hasPodWatchEnded = true;
     }
   }
@@ -187,24 +185,24 @@ export class Failover implements LeaderTask {
     const { client, holderPodOf, logger } = this.#options;
     const { lock, holder, version } = holding;
     const pod = holderPodOf(lock);
-    holding.isFenceAsked = true;
+    holding.isFenceChecked = true;
     try {
-      const isSafe = pod !== null && (await isFenced(client, { lock, holder, pod }));
-      if (isSafe && holding.version === version) await this.#settle(holding, 'Silent');
+      const isSafe = pod !== null && (await isFenced(client, lock, holder, pod));
+      if (isSafe && holding.version === version) await this.#release(holding, 'Silent');
     } catch (error) {
       logger.warn({ err: error, lock: describeLock(lock) }, 'fences of a silent holder not known');
     }
   }
 
-  /** Calls `#settle` if the holder's process has ended, and checks again after a write conflict. */
-  async #consider(holding: Holding, signal: AbortSignal): Promise<void> {
+  /** Calls `#release` if the holder's process has ended, and checks again after a write conflict. */
+  async #releaseIfEnded(holding: Holding, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const end = this.#endOf(holding);
       if (end?.proof == null) {
         holding.why = end?.why ?? null;
         return;
       }
-      if (await this.#settle(holding, end.proof)) return;
+      if (await this.#release(holding, end.proof)) return;
       await timerSleep(conflictMs, signal);
     }
   }
@@ -228,8 +226,8 @@ export class Failover implements LeaderTask {
   }
 
   /** Releases the lock, or logs that it could have. Resolves to false on a write conflict. Never rejects. */
-  async #settle(holding: Holding, proof: EndProof | 'Silent'): Promise<boolean> {
-    const { client, deadHolderFor, nowMs, recordEvent, count, logger } = this.#options;
+  async #release(holding: Holding, proof: EndProof | 'Silent'): Promise<boolean> {
+    const { client, deadHolderFor, nowMs, count } = this.#options;
     const { lock, version, report } = holding;
     // INVARIANT: without the version, the release would also overwrite a renewal.
     if (holding.isSettled || version === null) return true;
@@ -239,8 +237,8 @@ export class Failover implements LeaderTask {
     if (action === 'Wait') return true;
     const isRecord = action === 'Record';
     try {
-      holding.why = isRecord ? null : await this.#obstacles.present(lock);
-      if (!isRecord && holding.why === null) await releaseLease(client, { lock, version, atMs: nowMs() });
+      holding.why = isRecord ? null : await this.#obstacles.current(lock);
+      if (!isRecord && holding.why === null) await patchLease(client, lock, releasePatch(version, nowMs()));
     } catch (error) {
       if (isKind(error, 'conflict')) {
         holding.isSettled = false;
@@ -256,42 +254,49 @@ export class Failover implements LeaderTask {
     const tenancy = this.#tenancyOf(lock, holding.stored);
     if (report !== null && tenancy !== null && proof !== 'Silent')
       this.#declared.set(describeLock(lock), { tenancy, version, report });
-    const about = this.#fieldsOf(holding);
-    const savedMs = Math.max(0, Math.round(holding.leaseMs - about.silentMs));
-    const message = isRecord ? 'lock could have been released' : 'lock released';
-    logger.info({ ...about, proof, savedMs }, `${message} for its dead holder`);
-    count(isRecord ? 'recorded' : 'released');
-    if (isRecord) return true;
-    this.#obstacles.released(lock);
-    const what = proof === 'Silent' ? 'has missed two renewals' : 'has died';
-    recordEvent({
-      regarding: { apiVersion: 'coordination.k8s.io/v1', ...lock, uid: holding.stored.state.uid },
-      ...{ type: 'Normal', reason: 'DeadHolderReleased', action: 'Release' },
-      note: `its holder ${quote(about.holder)} ${what}; released ${seconds(savedMs)} before its lease would have run out`,
-    });
+    if (!isRecord) this.#obstacles.released(lock);
+    this.#reportRelease(holding, proof, isRecord);
     return true;
   }
 
+  #reportRelease(holding: Holding, proof: EndProof | 'Silent', isRecord: boolean): void {
+    const { recordEvent, count, logger } = this.#options;
+    const fields = this.#logFields(holding);
+    const savedMs = Math.max(0, Math.round(holding.leaseMs - fields.silentMs));
+    const message = isRecord ? 'lock could have been released' : 'lock released';
+    logger.info({ ...fields, proof, savedMs }, `${message} for its dead holder`);
+    count(isRecord ? 'recorded' : 'released');
+    if (isRecord) return;
+    const what = proof === 'Silent' ? 'has missed two renewals' : 'has died';
+    recordEvent({
+      regarding: { apiVersion: 'coordination.k8s.io/v1', ...holding.lock, uid: holding.stored.state.uid },
+      type: 'Normal',
+      reason: 'DeadHolderReleased',
+      action: 'Release',
+      note: `its holder ${quote(fields.holder)} ${what}; released ${seconds(savedMs)} before its lease would have run out`,
+    });
+  }
+
   /** The lease expired without proof that its holder died. Locks that expired before this replica became leader are not reported. */
-  #giveUp(holding: Holding): void {
-    const wasLooking = holding.isWatchingPod;
+  #expire(holding: Holding): void {
+    const wasWatching = holding.isWatchingPod;
     holding.stopPodWatch();
     holding.isSettled = true;
-    if (wasLooking) this.#notReleased(holding, 'unproven');
+    if (wasWatching) this.#notReleased(holding, 'unproven');
   }
 
   #notReleased(holding: Holding, outcome: DeadHolderOutcome): void {
     const { count, logger } = this.#options;
     count(outcome);
     const { why } = holding;
-    if (why !== null) logger.info({ ...this.#fieldsOf(holding), why }, 'silent holder not released');
+    if (why !== null) logger.info({ ...this.#logFields(holding), why }, 'silent holder not released');
   }
 
-  #fieldsOf({ lock, holder, renewals }: Holding): { readonly holder: string; readonly silentMs: number } {
+  #logFields({ lock, holder, renewals }: Holding) {
     const pod = this.#options.holderPodOf(lock);
-    const where = { lock: describeLock(lock), pod: pod === null ? null : `${pod.namespace}/${pod.name}` };
     return {
-      ...where,
+      lock: describeLock(lock),
+      pod: pod === null ? null : `${pod.namespace}/${pod.name}`,
       holder,
       silentMs: Math.round(this.#options.clock.monotonicMs() - renewals.lastAt),
     };

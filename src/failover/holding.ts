@@ -18,10 +18,10 @@ export class Holding {
   /** Nothing more is to be done until the next renewal. */
   isSettled = false;
   /** Whether fences have been checked since the last renewal. */
-  isFenceAsked = false;
+  isFenceChecked = false;
   /** The watch of the holder's pod has ended without being aborted, or could not start. */
   hasPodWatchEnded = false;
-  #looking: AbortController | null = null;
+  #podWatch: AbortController | null = null;
 
   constructor(lock: LockRef, holder: string, stored: Stored) {
     this.lock = lock;
@@ -39,26 +39,26 @@ export class Holding {
   }
 
   get isWatchingPod(): boolean {
-    return this.#looking !== null;
+    return this.#podWatch !== null;
   }
 
   renewed(stored: Stored): void {
     this.stored = stored;
     this.renewals = renewedAt(this.renewals, monotonicMs(stored.since.max));
     this.isSettled = false;
-    this.isFenceAsked = false;
+    this.isFenceChecked = false;
   }
 
   /** Returns the abort signal for a new watch of the holder's pod. */
   startPodWatch(): AbortSignal {
-    this.#looking = new AbortController();
+    this.#podWatch = new AbortController();
     this.hasPodWatchEnded = false;
-    return this.#looking.signal;
+    return this.#podWatch.signal;
   }
 
   stopPodWatch(): void {
-    this.#looking?.abort();
-    this.#looking = null;
+    this.#podWatch?.abort();
+    this.#podWatch = null;
     this.report = null;
   }
 }

@@ -6,7 +6,7 @@ import type { Logger, MonotonicClock } from '../api-server/ports.ts';
 import { ReleaseLimit } from './release-limit.ts';
 import { readStopReason, stopReleases } from './stop.ts';
 
-interface ObstaclesOptions {
+export interface ObstaclesOptions {
   readonly client: KubeClient;
   readonly namespace: string;
   readonly clock: MonotonicClock;
@@ -14,39 +14,39 @@ interface ObstaclesOptions {
 }
 
 /** LIMIT: a granted permission or a lifted stop shows in a policy's status within a minute. */
-const knownMs = 60_000;
+const cacheMs = 60_000;
 
 export class Obstacles {
   readonly #options: ObstaclesOptions;
   readonly #limit = new ReleaseLimit();
   /** The reason for a stop that has not been written to its ConfigMap yet. */
-  #unwritten: string | null = null;
+  #unwrittenStop: string | null = null;
   /** By namespace. */
-  readonly #known = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
+  readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
 
   constructor(options: ObstaclesOptions) {
     this.#options = options;
   }
 
   /** Why the lock must not be released now, or null. @throws KubeError */
-  async present(lock: LockRef): Promise<string | null> {
-    return (await this.#stopped()) ?? this.#limited(lock);
+  async current(lock: LockRef): Promise<string | null> {
+    return (await this.#stopReason()) ?? this.#limitReason(lock);
   }
 
-  /** Like `present`, but also checks permissions. Uses a cache that is refreshed after a minute; null if nothing is known yet. */
-  known(lock: LockRef): string | null {
+  /** Like `current`, but also checks permissions. Uses a cache that is refreshed after a minute; null if nothing is known yet. */
+  cached(lock: LockRef): string | null {
     const { clock, logger } = this.#options;
     const { namespace } = lock;
     const now = clock.monotonicMs();
-    const known = this.#known.get(namespace);
-    if (known === undefined || now - known.at >= knownMs) {
-      this.#known.set(namespace, { at: now, obstacle: known?.obstacle ?? null });
-      this.#ask(namespace).then(
-        (obstacle) => this.#known.set(namespace, { at: now, obstacle }),
+    const known = this.#cache.get(namespace);
+    if (known === undefined || now - known.at >= cacheMs) {
+      this.#cache.set(namespace, { at: now, obstacle: known?.obstacle ?? null });
+      this.#checkNamespace(namespace).then(
+        (obstacle) => this.#cache.set(namespace, { at: now, obstacle }),
         (error: unknown) => logger.warn({ err: error, namespace }, 'rights for early releases not known'),
       );
     }
-    return known?.obstacle ?? this.#limited(lock);
+    return known?.obstacle ?? this.#limitReason(lock);
   }
 
   released(lock: LockRef): void {
@@ -55,38 +55,34 @@ export class Obstacles {
 
   /** Stops all early releases at once. */
   stop(reason: string): void {
-    this.#known.clear();
-    this.#unwritten = reason;
-    this.#stopped().catch((err: unknown) =>
+    this.#cache.clear();
+    this.#unwrittenStop = reason;
+    this.#stopReason().catch((err: unknown) =>
       this.#options.logger.error({ err }, 'stop of early releases not written, and in force only here'),
     );
   }
 
-  async #stopped(): Promise<string | null> {
+  async #stopReason(): Promise<string | null> {
     const { client, namespace } = this.#options;
-    if (this.#unwritten !== null) await stopReleases(client, namespace, this.#unwritten);
-    this.#unwritten = null;
+    if (this.#unwrittenStop !== null) await stopReleases(client, namespace, this.#unwrittenStop);
+    this.#unwrittenStop = null;
     return readStopReason(client, namespace);
   }
 
-  #limited(lock: LockRef): string | null {
+  #limitReason(lock: LockRef): string | null {
     const isAllowed = this.#limit.allows(describeLock(lock), this.#options.clock.monotonicMs());
     return isAllowed ? null : 'it was released early three times within ten minutes';
   }
 
-  async #ask(namespace: string): Promise<string | null> {
-    const reason = await this.#stopped();
+  async #checkNamespace(namespace: string): Promise<string | null> {
+    const reason = await this.#stopReason();
     if (reason !== null) return reason;
+    const resourceAttributes = { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace };
+    const apiVersion = 'authorization.k8s.io/v1';
     const { body } = await this.#options.client.request({
       method: 'POST',
-      path: '/apis/authorization.k8s.io/v1/selfsubjectaccessreviews',
-      body: {
-        apiVersion: 'authorization.k8s.io/v1',
-        kind: 'SelfSubjectAccessReview',
-        spec: {
-          resourceAttributes: { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace },
-        },
-      },
+      path: `/apis/${apiVersion}/selfsubjectaccessreviews`,
+      body: { apiVersion, kind: 'SelfSubjectAccessReview', spec: { resourceAttributes } },
     });
     if (objectAt(body, 'status')['allowed'] === true) return null;
     return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;

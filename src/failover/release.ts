@@ -4,32 +4,22 @@ import type { KubeClient } from '../api-server/client.ts';
 import type { JsonObject } from '../api-server/json.ts';
 import { microTime } from '../api-server/times.ts';
 
-export interface Release {
-  readonly lock: LockRef;
-  /** The version of the Lease at which its holder was found dead. */
-  readonly version: number;
-  /** The API server's time, in Unix milliseconds. */
-  readonly atMs: number;
-}
-
-/**
- * Releases the Lease as client-go does. The holder is set to the empty string: with null, the .NET client considers the Lease missing and
- * never acquires it again.
- *
- * @throws KubeError; `conflict` if the Lease was written after `version`
- */
-export async function releaseLease(client: KubeClient, { lock, version, atMs }: Release): Promise<void> {
+/** @throws KubeError; `conflict` if the Lease was written after the version in the patch */
+export async function patchLease(client: KubeClient, lock: LockRef, patch: JsonObject): Promise<void> {
   const { namespace, name } = lock;
   await client.request({
     method: 'PATCH',
     path: `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases/${encodeURIComponent(name)}`,
     query: { fieldManager: 'lockwarden' },
     contentType: 'application/merge-patch+json',
-    body: releasePatch(version, atMs),
+    body: patch,
   });
 }
 
-/** The change that releases a Lease, as a JSON merge patch. */
+/**
+ * The JSON merge patch that releases one version of a Lease as client-go does, at the API server's time `atMs`. The holder is set to the
+ * empty string: with null, the .NET client considers the Lease missing and never acquires it again.
+ */
 export function releasePatch(version: number, atMs: number): JsonObject {
   const now = microTime(atMs);
   return {

@@ -23,9 +23,11 @@ export interface LaterWrite {
 export function isRefuted({ tenancy, version, report }: DeathDeclaration, later: LaterWrite): boolean {
   const { holder, container = null } = tenancy;
   if (later.tenancy.holder !== holder || (later.version ?? 0) <= (version ?? 0)) return false;
-  const isOfNobodyElse = uuidsIn(holder).some((uuid) => uuid === report.uid || !report.uuids.includes(uuid));
-  const isTakenAnew = later.tenancy.acquiredAt !== tenancy.acquiredAt && later.podUid === report.uid;
-  if (!isOfNobodyElse && !isTakenAnew) return false;
+  const isUniqueIdentity = uuidsIn(holder).some(
+    (uuid) => uuid === report.uid || !report.uuids.includes(uuid),
+  );
+  const isReacquired = later.tenancy.acquiredAt !== tenancy.acquiredAt && later.podUid === report.uid;
+  if (!isUniqueIdentity && !isReacquired) return false;
   // A renewal from before the process ended may be seen later, and proves nothing.
   return processEnd(report, { ...later.tenancy, container }).proof === null;
 }

@@ -4,31 +4,24 @@
  */
 import { quote } from '../core/message.ts';
 import type { KubeClient } from '../api-server/client.ts';
-import { isKind } from '../api-server/errors.ts';
-import { objectAt, stringAt } from '../api-server/json.ts';
+import { nullIf } from '../api-server/errors.ts';
+import { stringAt } from '../api-server/json.ts';
 
 export const stopName = 'lockwarden-early-release-stopped';
 
 /** Why early releases are stopped in the whole cluster, or null if they are not. @throws KubeError */
 export async function readStopReason(client: KubeClient, namespace: string): Promise<string | null> {
-  try {
-    const { body } = await client.request({ method: 'GET', path: `${pathIn(namespace)}/${stopName}` });
-    const reason = stringAt(objectAt(body, 'data'), 'reason');
-    return `early releases are stopped (${quote(reason)}) until somebody deletes the ConfigMap ${stopName}`;
-  } catch (error) {
-    if (isKind(error, 'not-found')) return null;
-    throw error;
-  }
+  const path = `${pathIn(namespace)}/${stopName}`;
+  const found = await client.request({ method: 'GET', path }).catch(nullIf('not-found'));
+  if (found === null) return null;
+  const reason = stringAt(found.body, 'data', 'reason');
+  return `early releases are stopped (${quote(reason)}) until somebody deletes the ConfigMap ${stopName}`;
 }
 
 /** @throws KubeError */
 export async function stopReleases(client: KubeClient, namespace: string, reason: string): Promise<void> {
   const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: stopName }, data: { reason } };
-  try {
-    await client.request({ method: 'POST', path: pathIn(namespace), body });
-  } catch (error) {
-    if (!isKind(error, 'already-exists')) throw error;
-  }
+  await client.request({ method: 'POST', path: pathIn(namespace), body }).catch(nullIf('already-exists'));
 }
 
 function pathIn(namespace: string): string {

@@ -5,19 +5,8 @@
  * it is known to be live. A stale cache must not refuse a new leader, so the lock's age is measured against the stamp that the API server
  * has just put on this write.
  */
-import { all, any, literal, not } from '../cel/cel.ts';
-import {
-  durationIn,
-  entriesOf,
-  hasDuration,
-  hasRenewTime,
-  holderIn,
-  isHeld,
-  isStamped,
-  renewTimeIn,
-  shownName,
-} from '../cel/lease-cel.ts';
-import { workloadOf, type LockFence } from './api.ts';
+import { all, any, literal, not, variablesOf } from '../cel/cel.ts';
+import { after, before, isStamped, params, printableName } from '../cel/lease-cel.ts';
 import { identityPattern, podNameMax, podPattern } from './pods.ts';
 
 /** The pod that the writer's token is bound to, as a list of one name; empty for everybody else. */
@@ -30,51 +19,40 @@ const isOfPod = "h.startsWith(p) && !h.substring(size(p)).matches('^[a-z0-9]')";
  * Whether the writer is a candidate and another candidate holds the lock. The API server evaluates this for every write that the policy
  * matches, so the usual cases come first: the writer is no candidate, or it is the leader.
  */
-export function isByAnotherPod(fence: LockFence): string {
-  const { namespace, candidates } = fence;
-  const workload = workloadOf(fence);
+export function isByAnotherPod(namespace: string, serviceAccount: string, workload: string): string {
   const isRefused = all(
     not(isOfPod),
-    `size(p) <= ${String(podNameMax)}`,
+    `size(p) <= ${podNameMax}`,
     `p.matches(${literal(podPattern(workload))})`,
     `h.matches(${literal(identityPattern(workload))})`,
   );
   return all(
-    `request.userInfo.username == ${literal(`system:serviceaccount:${namespace}:${candidates.serviceAccount}`)}`,
-    isHeld('params'),
-    `${writerPods}.exists(p, [${holderIn('params')}].exists(h, ${isRefused}))`,
+    `request.userInfo.username == ${literal(`system:serviceaccount:${namespace}:${serviceAccount}`)}`,
+    params.isHeld,
+    `${writerPods}.exists(p, [${params.holder}].exists(h, ${isRefused}))`,
   );
 }
 
 /** The end of each refusal. */
 export const refusalMark = '[lockwarden F1 NotTheHolder]';
 
-const stampsOf = (variable: string): string =>
-  `${entriesOf(variable)}.filter(m, ${isStamped('m')}).map(m, timestamp(m.time))`;
+const stampsOf = (entries: string): string =>
+  `${entries}.filter(m, ${isStamped('m')}).map(m, timestamp(m.time))`;
 
 /** LIMIT: seconds that the holder's clock may be ahead before a stale cache refuses a new leader. Short leases get less. */
-const margin = `(${durationIn('params')} > 5 ? 2 : 1)`;
+const margin = `(${params.duration} > 5 ? 2 : 1)`;
 
 /** The logic is in variables because Kubernetes type-checks validations: a MicroTime is a timestamp there, but text at run time. */
-export const variables: readonly { readonly name: string; readonly expression: string }[] = [
-  { name: 'isTimed', expression: all(hasRenewTime('params'), hasDuration('params')) },
+export const variables = variablesOf({
+  isTimed: all(params.hasRenewTime, params.hasDuration),
   // Each stamp is a lower bound on the time of this write. A deletion has no stamp of its own.
-  { name: 'stamps', expression: `${stampsOf('object')} + ${stampsOf('oldObject')}` },
-  {
-    name: 'hasRunOut',
-    expression: all(
-      'variables.isTimed',
-      `variables.stamps.exists(t, t >= timestamp(${renewTimeIn('params')}) + duration(string(${durationIn('params')} - ${margin}) + 's'))`,
-    ),
-  },
+  stamps: `${stampsOf(after.entries)} + ${stampsOf(before.entries)}`,
+  hasRunOut: all(
+    'variables.isTimed',
+    `variables.stamps.exists(t, t >= timestamp(${params.renewTime}) + duration(string(${params.duration} - ${margin}) + 's'))`,
+  ),
   // Such a write gets no new stamp, and does no harm.
-  { name: 'changesNothing', expression: 'object == oldObject' },
-  {
-    name: 'mayPass',
-    expression: any(not('variables.isTimed'), 'variables.hasRunOut', 'variables.changesNothing'),
-  },
-  {
-    name: 'refusal',
-    expression: `'lease/' + params.?metadata.?namespace.orValue('') + '/' + params.?metadata.?name.orValue('') + ': ' + ${writerPods}[0] + ' does not hold this lock and may not write what it protects; held by ' + ${shownName(holderIn('params'))} + '; ${refusalMark}'`,
-  },
-];
+  changesNothing: 'object == oldObject',
+  mayPass: any(not('variables.isTimed'), 'variables.hasRunOut', 'variables.changesNothing'),
+  refusal: `'lease/' + params.?metadata.?namespace.orValue('') + '/' + params.?metadata.?name.orValue('') + ': ' + ${writerPods}[0] + ' does not hold this lock and may not write what it protects; held by ' + ${printableName(params.holder)} + '; ${refusalMark}'`,
+});

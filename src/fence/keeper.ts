@@ -9,7 +9,8 @@ import { arrayAt, objectAt, stringAt, type JsonObject } from '../api-server/json
 import { listPages } from '../api-server/list.ts';
 import { Loop } from '../api-server/loop.ts';
 import type { Logger, MonotonicClock, Sleep } from '../api-server/ports.ts';
-import type { WatchedObject } from '../api-server/resource.ts';
+import type { WatchedObject, WatchedResource } from '../api-server/resource.ts';
+import { secondTime } from '../api-server/times.ts';
 import { collectionOf, describeObject, isPolicy, nameOf, pathOf } from '../cel/admission-paths.ts';
 import { specDrift } from '../cel/webhook-drift.ts';
 import { writeLimitsOf, type LeaderTask } from '../election/leader-task.ts';
@@ -18,8 +19,7 @@ import { messageOf } from '../errors.ts';
 import { apiVersion } from '../policy/api.ts';
 import { lockFence } from './api.ts';
 import { fenceObjects, policyNameOf } from './objects.ts';
-import { parseFence, type FenceFault } from './parse.ts';
-import { secondTime } from '../api-server/times.ts';
+import { parseFence } from './parse.ts';
 
 export interface FenceKeeperOptions {
   readonly client: KubeClient;
@@ -33,7 +33,7 @@ export interface FenceKeeperOptions {
 /** LIMIT: a new fence is in force within ten seconds. Three lists in that time cost an API server next to nothing. */
 const tickMs = 10_000;
 /** Marks the policies and bindings that this task manages, and deletes with their LockFence. */
-const [keptBy, keeper] = ['lockwarden.dev/kept-by', 'lockwarden'];
+const keptBy = 'lockwarden.dev/kept-by';
 const kinds = ['ValidatingAdmissionPolicyBinding', 'ValidatingAdmissionPolicy'];
 const fencesPath = `/apis/${apiVersion}/${lockFence.plural}`;
 
@@ -70,29 +70,23 @@ export class FenceKeeper implements LeaderTask {
 
   async #check(term: Term): Promise<number> {
     const fences = await this.#list({ path: fencesPath }, term.signal);
-    const stored = await this.#storedPolicies(term.signal);
-    const wanted = new Set<string>();
+    const unclaimed = await this.#storedPolicies(term.signal);
     for (const fence of fences) {
-      const { namespace, name, object } = fence;
-      const metadata = { namespace, name };
-      const parsed = parseFence({ apiVersion, kind: lockFence.kind, metadata, spec: object['spec'] });
-      const objects = 'fence' in parsed ? fenceObjects(parsed.fence).map(withLabel) : [];
-      for (const each of objects) wanted.add(pathOf(each));
-      const problem =
-        'faults' in parsed ? invalid(parsed.faults) : await this.#writeAll(objects, stored, term);
+      const ready = await this.#enforce(fence, unclaimed, term);
       // The previous policy stays in force until the mistake is corrected.
-      if (problem !== null) for (const [path, each] of stored) if (isOf(each, metadata)) wanted.add(path);
-      await this.#tell(fence, problem ?? inForce, term);
+      if (ready !== inForce)
+        for (const [path, object] of unclaimed) if (belongsTo(object, fence)) unclaimed.delete(path);
+      await this.#writeStatus(fence, ready, term);
     }
-    for (const [path, object] of stored) if (!wanted.has(path)) await this.#remove(object, term);
+    for (const object of unclaimed.values()) await this.#remove(object, term);
     return tickMs;
   }
 
   /** By path, bindings first: a binding must not outlive its policy. */
-  async #storedPolicies(signal: AbortSignal): Promise<ReadonlyMap<string, JsonObject>> {
+  async #storedPolicies(signal: AbortSignal): Promise<Map<string, JsonObject>> {
     const stored = new Map<string, JsonObject>();
     for (const kind of kinds) {
-      const resource = { path: collectionOf({ kind }), labelSelector: `${keptBy}=${keeper}` };
+      const resource = { path: collectionOf({ kind }), labelSelector: `${keptBy}=lockwarden` };
       for (const { object } of await this.#list(resource, signal)) {
         const whole = { ...object, kind };
         stored.set(pathOf(whole), whole);
@@ -101,24 +95,26 @@ export class FenceKeeper implements LeaderTask {
     return stored;
   }
 
-  async #list(
-    resource: { readonly path: string; readonly labelSelector?: string },
-    signal: AbortSignal,
-  ): Promise<readonly WatchedObject[]> {
+  async #list(resource: WatchedResource, signal: AbortSignal): Promise<readonly WatchedObject[]> {
     const found: WatchedObject[] = [];
     await listPages(this.#options.client, resource, (objects) => found.push(...objects), signal);
     return found;
   }
 
-  /** Writes the objects of one fence. Resolves to why the API server refuses them, or to null. */
-  async #writeAll(
-    objects: readonly JsonObject[],
-    stored: ReadonlyMap<string, JsonObject>,
-    term: Term,
-  ): Promise<Ready | null> {
+  /** Writes the objects of one fence, and removes them from `unclaimed`. */
+  async #enforce(fence: WatchedObject, unclaimed: Map<string, JsonObject>, term: Term): Promise<Ready> {
+    const metadata = { namespace: fence.namespace, name: fence.name };
+    const parsed = parseFence({ apiVersion, kind: lockFence.kind, metadata, spec: fence.object['spec'] });
+    if ('faults' in parsed) {
+      const messages = parsed.faults.map(({ path, message }) => `${path.join('.')}: ${message}`);
+      return notReady('Invalid', messages.join('; '));
+    }
     try {
-      for (const each of objects) await this.#write(each, stored.get(pathOf(each)), term);
-      return null;
+      for (const desired of fenceObjects(parsed.fence).map(withLabel)) {
+        if (specDrift(unclaimed.get(pathOf(desired)), desired).length > 0) await this.#write(desired, term);
+        unclaimed.delete(pathOf(desired));
+      }
+      return inForce;
     } catch (error) {
       // One refused fence must not block the others.
       if (!isKind(error, 'invalid') && !isKind(error, 'forbidden')) throw error;
@@ -126,8 +122,7 @@ export class FenceKeeper implements LeaderTask {
     }
   }
 
-  async #write(desired: JsonObject, stored: JsonObject | undefined, term: Term): Promise<void> {
-    if (stored !== undefined && specDrift(stored, desired).length === 0) return;
+  async #write(desired: JsonObject, term: Term): Promise<void> {
     const result = await this.#objectOf(desired).keep(desired, { ...writeLimitsOf(term), mayCreate: true });
     if (result.kind === 'missing' && result.refusal !== null) throw result.refusal;
     this.#options.logger.info({ object: describeObject(desired) }, 'fence written');
@@ -146,35 +141,27 @@ export class FenceKeeper implements LeaderTask {
   }
 
   /** Writes the fence's `Ready` condition if it has changed. */
-  async #tell(fence: WatchedObject, ready: Ready, term: Term): Promise<void> {
-    const { namespace, name, object } = fence;
+  async #writeStatus({ namespace, name, object }: WatchedObject, ready: Ready, term: Term): Promise<void> {
+    const { client, nowMs, logger } = this.#options;
     const observedGeneration = objectAt(object, 'metadata')['generation'];
     const [before] = arrayAt(object['status'], 'conditions');
     const isSame = Object.entries(ready).every(([key, value]) => stringAt(before, key) === value);
-    const now = this.#options.nowMs();
-    const isTold = isSame && objectAt(object, 'status')['observedGeneration'] === observedGeneration;
-    if (isTold || now === null) return;
+    const now = nowMs();
+    const isWritten = isSame && objectAt(object, 'status')['observedGeneration'] === observedGeneration;
+    if (isWritten || now === null) return;
     if (ready !== inForce)
-      this.#options.logger.warn(
-        { fence: `${namespace}/${name}`, reason: ready.message },
-        'fence not written',
-      );
+      logger.warn({ fence: `${namespace}/${name}`, reason: ready.message }, 'fence not written');
     const lastTransitionTime =
       stringAt(before, 'status') === ready.status ? stringAt(before, 'lastTransitionTime') : secondTime(now);
     const conditions = [{ type: 'Ready', ...ready, observedGeneration, lastTransitionTime }];
     term.guard();
-    await this.#options.client.request({
+    await client.request({
       method: 'PATCH',
       path: `/apis/${apiVersion}/namespaces/${namespace}/${lockFence.plural}/${name}/status`,
       body: { status: { observedGeneration, conditions } },
       contentType: 'application/merge-patch+json',
     });
   }
-}
-
-function invalid(faults: readonly FenceFault[]): Ready {
-  const message = faults.map(({ path, message: what }) => `${path.join('.')}: ${what}`).join('; ');
-  return notReady('Invalid', message);
 }
 
 /** LIMIT: the first errors are enough. The API server rejects a message over 32 KiB, which would block the other fences. */
@@ -185,15 +172,11 @@ function notReady(reason: string, message: string): Ready {
 }
 
 function withLabel(object: JsonObject): JsonObject {
-  const metadata = objectAt(object, 'metadata');
-  return {
-    ...object,
-    metadata: { ...metadata, labels: { ...objectAt(metadata, 'labels'), [keptBy]: keeper } },
-  };
+  const labels = { ...objectAt(object, 'metadata', 'labels'), [keptBy]: 'lockwarden' };
+  return { ...object, metadata: { ...objectAt(object, 'metadata'), labels } };
 }
 
-/** Whether a policy or binding was made for this fence. */
-function isOf(object: JsonObject, fence: { readonly namespace: string; readonly name: string }): boolean {
-  const policy = isPolicy(object) ? nameOf(object) : stringAt(objectAt(object, 'spec'), 'policyName');
+function belongsTo(object: JsonObject, fence: WatchedObject): boolean {
+  const policy = isPolicy(object) ? nameOf(object) : stringAt(object, 'spec', 'policyName');
   return policy === policyNameOf(fence);
 }

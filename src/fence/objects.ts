@@ -1,21 +1,16 @@
-/**
- * Builds the objects that enforce a fence: a ValidatingAdmissionPolicy whose parameter is the lock, and its bindings.
- * Equal fences give equal objects.
- *
- * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/admissionregistration/v1/types.go (ValidatingAdmissionPolicy)
- */
+/** Builds the objects that enforce a fence: a ValidatingAdmissionPolicy whose parameter is the lock, and its bindings. */
 import type { JsonObject } from '../api-server/json.ts';
+import {
+  admissionBinding,
+  admissionPolicy,
+  leaseKind,
+  leaseRef,
+  metadataOf,
+  selectNamespaces,
+} from '../cel/admission-objects.ts';
 import type { Enforcement } from '../core/reasons.ts';
-import { describeFence, type FenceEntry, type LockFence } from './api.ts';
+import { describeFence, workloadOf, type FenceEntry, type LockFence } from './api.ts';
 import { isByAnotherPod, variables } from './expressions.ts';
-
-const apiVersion = 'admissionregistration.k8s.io/v1';
-const labels = {
-  'app.kubernetes.io/name': 'lockwarden',
-  'app.kubernetes.io/managed-by': 'lockwarden',
-  'app.kubernetes.io/component': 'fence',
-};
-const paramKind = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease' };
 
 const actions: Readonly<Record<Enforcement, readonly string[]>> = {
   Deny: ['Deny', 'Audit'],
@@ -28,60 +23,43 @@ export function policyNameOf({ namespace, name }: Pick<LockFence, 'namespace' | 
   return `lockwarden-fence-${namespace}.${name}`;
 }
 
-/** The policy and its bindings, the policy first. */
+/** The policy and its bindings, the policy first. Equal fences give equal objects. */
 export function fenceObjects(fence: LockFence): readonly JsonObject[] {
-  const name = policyNameOf(fence);
-  const isNarrow = fence.writes.some(({ namespaces, objects }) => (namespaces ?? objects) !== undefined);
-  // The API server applies a binding's selectors before it evaluates any expression.
-  const bindings = isNarrow
-    ? fence.writes.map((entry, index) => ({
-        name: index === 0 ? name : `${name}.${String(index + 1)}`,
-        matchResources: selectionOf(entry),
-      }))
-    : [{ name }];
-  return [
-    policyOf(fence, name),
-    ...bindings.map(({ name: own, ...more }) => ({
-      apiVersion,
-      kind: 'ValidatingAdmissionPolicyBinding',
-      metadata: { name: own, labels },
-      spec: {
-        policyName: name,
-        validationActions: actions[fence.enforcement ?? 'Deny'],
-        // INVARIANT: never Deny, or deleting the lock would block every write.
-        paramRef: { name: fence.lock, namespace: fence.namespace, parameterNotFoundAction: 'Allow' },
-        ...more,
-      },
-    })),
-  ];
+  return [policyOf(fence), ...bindingsOf(fence)];
 }
 
-function policyOf(fence: LockFence, name: string): JsonObject {
-  return {
-    apiVersion,
-    kind: 'ValidatingAdmissionPolicy',
-    metadata: { name, labels, annotations: { 'lockwarden.dev/fence': describeFence(fence) } },
-    spec: {
-      // INVARIANT: an expression that fails lets the write pass.
-      failurePolicy: 'Ignore',
-      paramKind,
-      matchConstraints: {
-        matchPolicy: 'Equivalent',
-        resourceRules: fence.writes.map(ruleOf),
-        excludeResourceRules: neverProtected,
-      },
-      matchConditions: [{ name: 'another-pod-holds-the-lock', expression: isByAnotherPod(fence) }],
-      variables,
-      validations: [
-        {
-          expression: 'variables.mayPass',
-          reason: 'Forbidden',
-          message: 'another pod holds the lock',
-          messageExpression: 'variables.refusal',
-        },
-      ],
-    },
-  };
+const validation = {
+  expression: 'variables.mayPass',
+  reason: 'Forbidden',
+  message: 'another pod holds the lock',
+  messageExpression: 'variables.refusal',
+};
+
+function policyOf(fence: LockFence): JsonObject {
+  const annotations = { 'lockwarden.dev/fence': describeFence(fence) };
+  const metadata = { ...metadataOf('fence', policyNameOf(fence)), annotations };
+  const resourceRules = fence.writes.map(ruleOf);
+  const expression = isByAnotherPod(fence.namespace, fence.candidates.serviceAccount, workloadOf(fence));
+  return admissionPolicy(metadata, {
+    paramKind: leaseKind,
+    matchConstraints: { matchPolicy: 'Equivalent', resourceRules, excludeResourceRules: neverProtected },
+    matchConditions: [{ name: 'another-pod-holds-the-lock', expression }],
+    variables,
+    validations: [validation],
+  });
+}
+
+/** One binding, or one per entry if any has selectors. The API server applies those before it evaluates any expression. */
+function bindingsOf(fence: LockFence): readonly JsonObject[] {
+  const { namespace, lock, writes, enforcement = 'Deny' } = fence;
+  const policyName = policyNameOf(fence);
+  const spec = { policyName, validationActions: actions[enforcement], paramRef: leaseRef(namespace, lock) };
+  if (writes.every(({ namespaces, objects }) => (namespaces ?? objects) === undefined))
+    return [admissionBinding(metadataOf('fence', policyName), spec)];
+  return writes.map((entry, index) => {
+    const name = index === 0 ? policyName : `${policyName}.${index + 1}`;
+    return admissionBinding(metadataOf('fence', name), { ...spec, matchResources: selectionOf(entry) });
+  });
 }
 
 function ruleOf({ apiGroups = [''], resources }: FenceEntry): JsonObject {
@@ -106,11 +84,7 @@ function selectionOf(entry: FenceEntry): JsonObject {
   return {
     matchPolicy: 'Equivalent',
     resourceRules: [ruleOf(entry)],
-    ...(namespaces !== undefined && {
-      namespaceSelector: {
-        matchExpressions: [{ key: 'kubernetes.io/metadata.name', operator: 'In', values: namespaces }],
-      },
-    }),
+    ...(namespaces !== undefined && { namespaceSelector: selectNamespaces('In', namespaces) }),
     ...(objects !== undefined && { objectSelector: { matchLabels: objects } }),
   };
 }

@@ -1,8 +1,9 @@
 /** Parses user-written fences. Never throws: any input gives a fence or at least one fault. */
-import { isObject, objectAt, stringAt } from '../api-server/json.ts';
+import { isObject, stringAt } from '../api-server/json.ts';
 import { readManifests, type Manifest, type SourceFile } from '../input/manifests.ts';
 import type { Fault, Path } from '../input/yaml.ts';
 import { unknownFieldFaults } from '../input/unknown-fields.ts';
+import { isName } from '../lint/names.ts';
 import { apiVersion } from '../policy/api.ts';
 import { objectSchemaOf } from '../policy/json-schema.ts';
 import { lockFence, type LockFence } from './api.ts';
@@ -15,19 +16,9 @@ export interface FenceFault {
 
 const schema = objectSchemaOf(lockFence);
 
-/** A DNS label, because it becomes part of the names of the generated objects. */
-const fenceName = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
-
-/** Whether an object is a fence of any version. */
-function isFence(value: unknown): boolean {
-  return (
-    stringAt(value, 'apiVersion').startsWith('lockwarden.dev/') && stringAt(value, 'kind') === lockFence.kind
-  );
-}
-
 export type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly FenceFault[] };
 
-/** The fences of a file, also those in Lists. Other objects are passed over. */
+/** The fences of a file, also those in Lists. Other objects are skipped. */
 export function readFences(
   file: SourceFile,
 ):
@@ -35,22 +26,26 @@ export function readFences(
   | { readonly fences: readonly { readonly manifest: Manifest; readonly parsed: ParsedFence }[] } {
   const read = readManifests(file);
   if ('faults' in read) return read;
-  const fences = read.manifests.filter(({ value }) => isFence(value));
+  const fences = read.manifests.filter(
+    ({ value }) =>
+      value['kind'] === lockFence.kind && stringAt(value, 'apiVersion').startsWith('lockwarden.dev/'),
+  );
   return { fences: fences.map((manifest) => ({ manifest, parsed: parseFence(manifest.value) })) };
 }
 
 export function parseFence(value: unknown): ParsedFence {
-  const metadata = objectAt(value, 'metadata');
-  const [name, namespace] = [stringAt(metadata, 'name'), stringAt(metadata, 'namespace')];
+  const name = stringAt(value, 'metadata', 'name');
+  const namespace = stringAt(value, 'metadata', 'namespace');
   // The API server would silently drop unknown fields, which may have been meant to narrow the fence.
   const faults: FenceFault[] = [...unknownFieldFaults(value, schema)];
   if (stringAt(value, 'apiVersion') !== apiVersion)
     faults.push({ path: ['apiVersion'], message: `the version must be \`${apiVersion}\`` });
-  if (!fenceName.test(name)) {
+  // The name is as restricted as a namespace's, because both become part of the names of the generated objects.
+  if (!isName(name, 'namespace')) {
     const message = 'the name must be 1 to 63 lower-case letters, digits and `-`';
     faults.push({ path: ['metadata', 'name'], message });
   }
-  if (!fenceName.test(namespace)) {
+  if (!isName(namespace, 'namespace')) {
     const message = 'the namespace must be given: the lock and its candidates are looked for there';
     faults.push({ path: ['metadata', 'namespace'], message });
   }

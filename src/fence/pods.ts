@@ -33,6 +33,12 @@ export function isIdentityOf(pod: string, identity: string): boolean {
   return identity.startsWith(pod) && !/^[a-z0-9]/.test(identity.slice(pod.length));
 }
 
+/** The workloads that a pod of this name may belong to, shortest name first. */
+export function workloadsOf(pod: string): readonly string[] {
+  const prefixes = [2, 1].map((suffixes) => pod.split('-').slice(0, -suffixes).join('-'));
+  return prefixes.filter((workload) => new RegExp(podPattern(workload)).test(pod));
+}
+
 function escaped(workload: string): string {
   return workload.replaceAll('.', '[.]');
 }

@@ -124,7 +124,7 @@ function duplicateOf({ manifest, ref }: FilePolicy): Remark {
   return {
     rule: 'DuplicatePolicy',
     path,
-    message: `${describePolicy(ref)} stands already at ${manifest.file}:${String(manifest.placeOf(path).line)}, and the later one would replace it`,
+    message: `${describePolicy(ref)} stands already at ${manifest.file}:${manifest.placeOf(path).line}, and the later one would replace it`,
     suggestion: 'give one of the two another name',
   };
 }

@@ -65,7 +65,7 @@ function* boundRemarks(min: number | null, max: number): Generator<Remark> {
 }
 
 function seconds(ms: number): string {
-  return `${String(ms / 1_000)} s`;
+  return `${ms / 1_000} s`;
 }
 
 export function* failureRemarks({ spec, ref }: Policy, ownNamespace: string): Generator<Remark> {

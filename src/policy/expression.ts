@@ -92,7 +92,7 @@ function refusal(node: ASTNode, loopsAround: number): string | null {
   // JavaScript's regular expressions backtrack, so one from a policy could block the process.
   if (name === 'matches') return '`matches` is not offered; use startsWith, endsWith, contains or like';
   const inside = loopsAround + (node.op === 'rcall' && loops.includes(name) ? 1 : 0);
-  if (inside > nestedLoopsMax) return `loops are nested deeper than ${String(nestedLoopsMax)}`;
+  if (inside > nestedLoopsMax) return `loops are nested deeper than ${nestedLoopsMax}`;
   for (const child of childrenOf(node)) {
     const found = refusal(child, inside);
     if (found !== null) return found;

@@ -1,5 +1,4 @@
 /** Files that hold fences. */
-import type { LockwardenError } from '../../errors.ts';
 import { usageError } from '../../errors.ts';
 import type { LockFence } from '../../fence/api.ts';
 import { readFences } from '../../fence/parse.ts';
@@ -23,18 +22,13 @@ export async function fencesOf(
 
 function fencesIn(file: SourceFile): readonly LockFence[] {
   const read = readFences(file);
-  if ('faults' in read) throw mistake(file.name, read.faults[0]);
+  if ('faults' in read) {
+    const { line = 1, message = '' } = read.faults[0] ?? {};
+    throw usageError(`${file.name}:${line}: ${message}`);
+  }
   return read.fences.map(({ manifest, parsed }) => {
     if ('fence' in parsed) return parsed.fence;
-    const [first = { path: [], message: '' }] = parsed.faults;
-    const message = `\`${first.path.map(String).join('.')}\`: ${first.message}`;
-    throw mistake(file.name, { ...manifest.placeOf(first.path), message });
+    const { path = [], message = '' } = parsed.faults[0] ?? {};
+    throw usageError(`${file.name}:${manifest.placeOf(path).line}: \`${path.join('.')}\`: ${message}`);
   });
-}
-
-function mistake(
-  file: string,
-  fault: { readonly line: number; readonly column: number; readonly message: string } | undefined,
-): LockwardenError {
-  return usageError(`${file}:${String(fault?.line ?? 1)}: ${fault?.message ?? ''}`);
 }

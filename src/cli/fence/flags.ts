@@ -3,9 +3,7 @@ import { collected, type CliCommand } from '../command.ts';
 
 export function addFence(program: CliCommand): void {
   const fence = withFences(program.command('fence'))
-    .description(
-      'Print the policies by which the API server refuses writes of a leader that has lost its lock.',
-    )
+    .description('Print admission policies that refuse the writes of a leader that has lost its lock.')
     .enablePositionalOptions()
     .outputFlag('yaml', 'json')
     .addHelpText('after', fenceExamples)
@@ -13,7 +11,7 @@ export function addFence(program: CliCommand): void {
 
   fence
     .command('suggest')
-    .description('Print a fence for a lock, made from what its holder writes. It only warns.')
+    .description('Suggest a fence from the writes of a lock’s holder. The fence only warns.')
     .lockArguments()
     .clusterFlags()
     .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
@@ -22,13 +20,11 @@ export function addFence(program: CliCommand): void {
     .runs(async () => (await import('./suggest.ts')).fenceSuggest);
 
   withFences(fence.command('prove'))
-    .description(
-      'Try a write as each candidate, and say whether fences do what they should. Nothing is stored.',
-    )
+    .description('Check fences with a dry-run write as each candidate. Nothing is stored.')
     .clusterFlags()
     .option(
       '--server <url>',
-      'an API server to try it on, may be repeated; by default that of the kubeconfig',
+      'an API server to check, may be repeated; by default the kubeconfig’s',
       collected,
       [],
     )

@@ -1,67 +1,50 @@
 /** Finds an object that a fence protects, to try writes on. */
 import type { KubeClient } from '../../api-server/client.ts';
-import { arrayAt } from '../../api-server/json.ts';
-import type { FenceEntry, LockFence } from '../../fence/api.ts';
+import type { LockFence } from '../../fence/api.ts';
 import { at, listAt, textAt } from '../../locks/json.ts';
 
 /** The API path of such an object, or null. @throws KubeError */
-export async function protectedObject(
-  client: KubeClient,
-  { namespace, writes }: LockFence,
-): Promise<string | null> {
-  for (const entry of writes)
-    for (const group of entry.apiGroups ?? [''])
-      for (const collection of await collectionsOf(client, group, entry)) {
-        const path = await firstOf(client, collection, entry, namespace);
-        if (path !== null) return path;
+export async function protectedObject(client: KubeClient, fence: LockFence): Promise<string | null> {
+  for (const { apiGroups = [''], resources, namespaces, objects = {} } of fence.writes) {
+    const labels = Object.entries(objects).map(([key, value]) => `${key}=${value}`);
+    const query = { limit: '1', labelSelector: labels.join(',') };
+    for await (const resource of patchableResources(client, apiGroups)) {
+      if (!resources.includes('*') && !resources.includes(resource.name)) continue;
+      // Try the candidates' own namespace first, because they most likely have write access there.
+      for (const namespace of resource.isNamespaced ? (namespaces ?? [fence.namespace, '']) : ['']) {
+        const { body } = await client.request({ method: 'GET', path: pathOf(resource, namespace), query });
+        const metadata = at(listAt(body, 'items')[0], 'metadata');
+        if (metadata !== undefined)
+          return `${pathOf(resource, textAt(metadata, 'namespace'))}/${textAt(metadata, 'name')}`;
       }
+    }
+  }
   return null;
 }
 
-interface Collection {
+interface Resource {
   readonly root: string;
-  readonly resource: string;
+  readonly name: string;
   readonly isNamespaced: boolean;
 }
 
-async function collectionsOf(
-  client: KubeClient,
-  group: string,
-  { resources }: FenceEntry,
-): Promise<readonly Collection[]> {
-  const root = group === '' ? '/api/v1' : `/apis/${await versionOf(client, group)}`;
-  const { body } = await client.request({ method: 'GET', path: root });
-  return arrayAt(body, 'resources')
-    .filter((each) => ['list', 'patch'].every((verb) => listAt(each, 'verbs').includes(verb)))
-    .map((each) => ({ root, resource: textAt(each, 'name'), isNamespaced: at(each, 'namespaced') === true }))
-    .filter(({ resource }) => !/\/|^(events|leases|leasecandidates)$/.test(resource))
-    .filter(({ resource }) => resources.includes('*') || resources.includes(resource));
-}
-
-async function versionOf(client: KubeClient, group: string): Promise<string> {
-  const { body } = await client.request({ method: 'GET', path: `/apis/${group}` });
-  return textAt(body, 'preferredVersion', 'groupVersion');
-}
-
-async function firstOf(
-  client: KubeClient,
-  { root, resource, isNamespaced }: Collection,
-  { namespaces, objects = {} }: FenceEntry,
-  ownNamespace: string,
-): Promise<string | null> {
-  const labelSelector = Object.entries(objects)
-    .map((label) => label.join('='))
-    .join(',');
-  // Try the candidates' own namespace first, because they most likely have write access there.
-  const places = isNamespaced ? (namespaces ?? [ownNamespace, '']) : [''];
-  for (const only of places) {
-    const path = only === '' ? `${root}/${resource}` : `${root}/namespaces/${only}/${resource}`;
-    const { body } = await client.request({ method: 'GET', path, query: { limit: '1', labelSelector } });
-    const [first] = listAt(body, 'items');
-    if (first === undefined) continue;
-    const namespace = textAt(first, 'metadata', 'namespace');
-    const place = namespace === '' ? root : `${root}/namespaces/${namespace}`;
-    return `${place}/${resource}/${textAt(first, 'metadata', 'name')}`;
+/** Without subresources, and without the resources that fences never protect. */
+async function* patchableResources(client: KubeClient, groups: readonly string[]): AsyncGenerator<Resource> {
+  const get = async (path: string): Promise<unknown> => (await client.request({ method: 'GET', path })).body;
+  for (const group of groups) {
+    const root =
+      group === ''
+        ? '/api/v1'
+        : `/apis/${textAt(await get(`/apis/${group}`), 'preferredVersion', 'groupVersion')}`;
+    for (const resource of listAt(await get(root), 'resources')) {
+      const name = textAt(resource, 'name');
+      const isPatchable = ['list', 'patch'].every((verb) => listAt(resource, 'verbs').includes(verb));
+      if (isPatchable && !/\/|^(events|leases|leasecandidates)$/.test(name))
+        yield { root, name, isNamespaced: at(resource, 'namespaced') === true };
+    }
   }
-  return null;
+}
+
+function pathOf({ root, name }: Resource, namespace: string): string {
+  return namespace === '' ? `${root}/${name}` : `${root}/namespaces/${namespace}/${name}`;
 }

@@ -2,8 +2,7 @@
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
-import { loadKubeconfig, type KubeconfigSource } from '../../api-server/kubeconfig.ts';
-import type { LockwardenError } from '../../errors.ts';
+import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { usageError } from '../../errors.ts';
 import { describeFence, workloadOf, type LockFence } from '../../fence/api.ts';
 import { refusalMark } from '../../fence/expressions.ts';
@@ -24,7 +23,7 @@ export interface FenceProveOptions {
 
 /** One write that was tried. */
 interface Trial {
-  readonly fence: string;
+  readonly fence: LockFence;
   readonly server: string;
   readonly pod: string;
   readonly holds: boolean;
@@ -42,7 +41,14 @@ export async function fenceProve(options: FenceProveOptions, io: LintIo = proces
   try {
     const servers = options.server.length === 0 ? [admin.server] : options.server;
     const trials: Trial[] = [];
-    for (const fence of fences) trials.push(...(await tryFence(fence, admin, source, servers)));
+    for (const fence of fences) {
+      const { holder, pods, path } = await prepare(fence, admin);
+      for (const server of servers)
+        for (const pod of pods) {
+          const outcome = await tryWrite(loadKubeconfig({ ...source, server }), fence, pod, path);
+          trials.push({ fence, server, pod, holds: isIdentityOf(pod, holder), ...outcome });
+        }
+    }
     io.write(table().print(trials));
     return trials.every(isExpectedResult) ? 0 : 3;
   } finally {
@@ -50,12 +56,8 @@ export async function fenceProve(options: FenceProveOptions, io: LintIo = proces
   }
 }
 
-async function tryFence(
-  fence: LockFence,
-  admin: KubeClient,
-  source: KubeconfigSource,
-  servers: readonly string[],
-): Promise<readonly Trial[]> {
+/** Finds the lock's holder, the candidates, and the path of an object to write. */
+async function prepare(fence: LockFence, admin: KubeClient) {
   const { namespace, lock } = fence;
   const lease = await admin.request({
     method: 'GET',
@@ -64,21 +66,15 @@ async function tryFence(
   const holder = textAt(lease.body, 'spec', 'holderIdentity');
   const pods = await podsOf(fence, admin);
   if (!pods.some((pod) => isIdentityOf(pod, holder))) {
-    const who = holder === '' ? 'nobody' : `\`${holder}\`, which is none of its pods`;
+    const who = holder === '' ? 'nobody' : `\`${holder}\`, which is not one of its pods`;
     throw unproven(fence, `lease/${lock} is held by ${who}, so it refuses nobody`);
   }
   const path = await protectedObject(admin, fence);
   if (path === null) throw unproven(fence, 'there is no object yet that it protects');
-  const trials: Trial[] = [];
-  for (const server of servers)
-    for (const pod of pods) {
-      const about = { fence: `${namespace}/${fence.name}`, server, pod, holds: isIdentityOf(pod, holder) };
-      trials.push({ ...about, ...(await tryWrite(loadKubeconfig({ ...source, server }), fence, pod, path)) });
-    }
-  return trials;
+  return { holder, pods, path };
 }
 
-function unproven(fence: LockFence, why: string): LockwardenError {
+function unproven(fence: LockFence, why: string): Error {
   return usageError(`${describeFence(fence)} cannot be proven: ${why}`);
 }
 
@@ -130,7 +126,7 @@ function isExpectedResult({ holds, result }: Trial): boolean {
 
 function table(): Table<Trial> {
   return new Table<Trial>([
-    ['FENCE', ({ fence }) => fence],
+    ['FENCE', ({ fence }) => `${fence.namespace}/${fence.name}`],
     ['API SERVER', ({ server }) => server],
     ['POD', ({ pod }) => pod],
     ['HOLDS THE LOCK', ({ holds }) => (holds ? 'yes' : 'no')],

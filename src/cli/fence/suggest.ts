@@ -2,10 +2,9 @@
 import { createReadStream } from 'node:fs';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
 import { describeLock } from '../../core/lock.ts';
-import type { LockwardenError } from '../../errors.ts';
 import { usageError } from '../../errors.ts';
 import { lockFence } from '../../fence/api.ts';
-import { identityPattern, isIdentityOf, podPattern } from '../../fence/pods.ts';
+import { identityPattern, isIdentityOf, workloadsOf } from '../../fence/pods.ts';
 import { suggestedEntries, type PodWrite } from '../../fence/suggest.ts';
 import { isAuditEvent } from '../../history/audit-event.ts';
 import { readLog } from '../../input/files.ts';
@@ -26,7 +25,7 @@ export interface FenceSuggestOptions extends LockOptions {
 export async function fenceSuggest(options: FenceSuggestOptions, io: LintIo = processIo): Promise<number> {
   const { lock, config } = lockAndConfig(options);
   const { kind, namespace, name } = lock;
-  if (kind !== 'Lease') throw cannot(describeLock(lock), 'only Leases can be fenced');
+  if (kind !== 'Lease') throw unfenceable(describeLock(lock), 'only Leases can be fenced');
   const client = createKubeClient(config);
   try {
     const { pod, serviceAccount, workload, since } = await holderOf(client, namespace, name);
@@ -34,7 +33,7 @@ export async function fenceSuggest(options: FenceSuggestOptions, io: LintIo = pr
     const writes = suggestedEntries(pod, await writesIn(options.auditLog, user, since));
     if (writes.length === 0) {
       const why = `the audit log has no writes of \`${pod}\` since it took the lock that no other pod made as well`;
-      throw cannot(describeLock(lock), why);
+      throw unfenceable(describeLock(lock), why);
     }
     const candidates = { serviceAccount, ...(workload !== serviceAccount && { workload }) };
     // The name must be a DNS label, which cannot end with `-`.
@@ -47,7 +46,7 @@ export async function fenceSuggest(options: FenceSuggestOptions, io: LintIo = pr
   }
 }
 
-function cannot(lock: string, why: string): LockwardenError {
+function unfenceable(lock: string, why: string): Error {
   return usageError(`no fence can be suggested for ${lock}: ${why}`);
 }
 
@@ -72,26 +71,20 @@ async function holderOf(client: KubeClient, namespace: string, name: string): Pr
   }));
   const lock = `lease/${name}`;
   const own = holders.find((each) => each.lock === name);
-  if (own === undefined) throw cannot(lock, 'it does not exist');
+  if (own === undefined) throw unfenceable(lock, 'it does not exist');
   const found = listAt(pods.body, 'items').find((pod) =>
     isIdentityOf(textAt(pod, 'metadata', 'name'), own.identity),
   );
-  if (found === undefined) throw cannot(lock, `its holder \`${own.identity}\` is not named after a pod`);
+  if (found === undefined) throw unfenceable(lock, `its holder \`${own.identity}\` is not named after a pod`);
   const pod = textAt(found, 'metadata', 'name');
-  const workload = workloadIn(pod);
-  if (workload === null) throw cannot(lock, `\`${pod}\` is of no Deployment, StatefulSet or DaemonSet`);
+  const [workload] = workloadsOf(pod);
+  if (workload === undefined)
+    throw unfenceable(lock, `\`${pod}\` belongs to no Deployment, StatefulSet or DaemonSet`);
   const isOfWorkload = new RegExp(identityPattern(workload));
   const other = holders.find((each) => each.lock !== name && isOfWorkload.test(each.identity));
   if (other !== undefined)
-    throw cannot(lock, `pods of \`${workload}\` hold lease/${other.lock} as well, and may share work`);
+    throw unfenceable(lock, `pods of \`${workload}\` hold lease/${other.lock} as well, and may share work`);
   return { pod, workload, serviceAccount: textAt(found, 'spec', 'serviceAccountName'), since: own.since };
-}
-
-/** The shortest workload name that fits this pod name, or null. */
-function workloadIn(pod: string): string | null {
-  const parts = pod.split('-');
-  const names = parts.map((_, end) => parts.slice(0, end).join('-')).filter((name) => name !== '');
-  return names.find((name) => new RegExp(podPattern(name)).test(pod)) ?? null;
 }
 
 async function writesIn(file: string, user: string, since: string): Promise<readonly PodWrite[]> {
