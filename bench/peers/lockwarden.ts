@@ -6,7 +6,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 
-import { LockMemories } from '../../src/webhook/lock-memories.ts';
 import { systemClock } from '../../src/clock.ts';
 import { createWebhookServer } from '../../src/serve/webhook-server.ts';
 import { DecisionReporter } from '../../src/records/decision-reporter.ts';
@@ -15,7 +14,8 @@ import { RecentRejections } from '../../src/records/recent-rejections.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 import { createLogging } from '../../src/records/logger.ts';
 import { createMetrics } from '../../src/metrics/metrics.ts';
-import { Readiness } from '../../src/webhook/readiness.ts';
+import { createContext } from '../../src/serve/context.ts';
+import { testConfig } from '../../test/serve/context.ts';
 
 const { values: flags } = parseArgs({
   options: {
@@ -31,7 +31,9 @@ const { log } = createLogging({ level: 'info', fd: 1, pretty: false });
 const store = new PolicyStore(namespace);
 const nobodyToAsk = (): Promise<never> =>
   Promise.reject(new KubeError('unreachable', 'there is no API server'));
-const memories = new LockMemories();
+const client = { server: '', request: nobodyToAsk, stream: nobodyToAsk, close: () => undefined };
+const context = createContext(testConfig({ namespace }), { client, clock, logger: log, metrics });
+const { memories } = context;
 const reporter = new DecisionReporter({
   ...{ instance: 'bench', clock, log, memories, nowMs: () => clock.wallMs() },
   events: { record: () => undefined },
@@ -40,13 +42,7 @@ const reporter = new DecisionReporter({
   dropped: metrics.reviewsDropped,
 });
 reporter.start();
-const edge = createWebhookServer({
-  ...{ namespace, memories, reporter, metrics, clock, log },
-  isReleaser: () => false,
-  policies: { settingsFor: (lock) => store.effectiveFor(lock)?.settings ?? null },
-  client: { server: '', request: nobodyToAsk, stream: nobodyToAsk, close: () => undefined },
-  readiness: new Readiness(['serving']),
-});
+const edge = createWebhookServer(context, store, reporter);
 const read = (file: string): string => readFileSync(join(flags['cert-dir'], file), 'utf8');
 edge.reload({ certPem: read('tls.crt'), keyPem: read('tls.key') });
 await edge.listen(Number(flags.port), flags.address);

@@ -1,13 +1,9 @@
-/**
- * Metrics about decisions. INVARIANT: every label takes its values from a fixed list, never from a write, so that nobody who writes locks
- * can make the number of series grow.
- */
-import type { Counter, Histogram } from 'prom-client';
+/** Metrics about decisions. No label takes its value from a write. */
 import type { Decision } from '../core/decision.ts';
 import { isTimed } from '../core/expiry.ts';
 import { lockKinds, type LockKind, type LockWrite } from '../core/lock.ts';
 import { reasons, type Enforcement, type Reason } from '../core/reasons.ts';
-import type { MetricFactory } from './factory.ts';
+import type { MetricRegistry } from './registry.ts';
 
 export interface DecisionMetrics {
   /** Counts one decision: `reason` is the first violation's, `None` if there is none. */
@@ -26,9 +22,37 @@ const decisionBuckets = [
   0.35, 1,
 ];
 
-export function createDecisionMetrics(factory: MetricFactory): DecisionMetrics {
-  const decisions = decisionCounter(factory);
-  const { evidence, takeovers, durationSeconds } = judgementMetrics(factory);
+export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics {
+  const decisions = registry.counter(
+    'lockwarden_admission_decisions_total',
+    'Decisions about lock writes, by kind of lock, outcome (Allow, Warn, Deny), reason (the rule) and its enforcement.',
+    'kind',
+    'outcome',
+    'reason',
+    'enforcement',
+  );
+  const evidence = registry.counter(
+    'lockwarden_admission_evidence_total',
+    'Decisions by the evidence for the age of the lease (observed, stamped, recorded, none) and the verdict on it.',
+    'source',
+    'verdict',
+  );
+  const takeovers = registry.counter(
+    'lockwarden_takeovers_allowed_total',
+    'Allowed takeovers without dry runs, by kind of lock and the evidence for the age of the lease.',
+    'kind',
+    'source',
+  );
+  const durationSeconds = registry.histogram(
+    'lockwarden_decision_duration_seconds',
+    'Duration of a decision, including any pod lookup.',
+    decisionBuckets,
+  );
+  // Each series starts at 0, or Prometheus would not see the first refusal as an increase.
+  for (const kind of lockKinds)
+    for (const reason of Object.keys(reasons))
+      decisions.inc({ kind, outcome: 'Deny', reason, enforcement: 'Deny' }, 0);
+
   return {
     countDecision: (kind, outcome, reason) =>
       decisions.inc({ kind, outcome, reason, enforcement: enforcementOf(outcome, reason) }),
@@ -47,50 +71,4 @@ export function createDecisionMetrics(factory: MetricFactory): DecisionMetrics {
 function enforcementOf(outcome: 'Allow' | 'Warn' | 'Deny', reason: Reason | 'None'): Enforcement | 'None' {
   if (outcome !== 'Allow') return outcome;
   return reason === 'None' ? 'None' : 'Audit';
-}
-
-type DecisionLabel = 'kind' | 'outcome' | 'reason' | 'enforcement';
-
-function decisionCounter({ counter }: MetricFactory): Counter<DecisionLabel> {
-  const decisions = counter(
-    'lockwarden_admission_decisions_total',
-    'Decisions about lock writes, by kind of lock, outcome (Allow, Warn, Deny), reason (the rule) and its enforcement.',
-    'kind',
-    'outcome',
-    'reason',
-    'enforcement',
-  );
-  // Each series starts at 0, or Prometheus would not see the first refusal as an increase.
-  for (const kind of lockKinds)
-    for (const reason of Object.keys(reasons))
-      decisions.inc({ kind, outcome: 'Deny', reason, enforcement: 'Deny' }, 0);
-  return decisions;
-}
-
-interface JudgementMetrics {
-  readonly evidence: Counter<'source' | 'verdict'>;
-  readonly takeovers: Counter<'kind' | 'source'>;
-  readonly durationSeconds: Histogram;
-}
-
-function judgementMetrics({ counter, histogram }: MetricFactory): JudgementMetrics {
-  return {
-    evidence: counter(
-      'lockwarden_admission_evidence_total',
-      'Decisions by what bounded the age of the promise (observed, stamped, recorded, none) and by the verdict on it.',
-      'source',
-      'verdict',
-    ),
-    takeovers: counter(
-      'lockwarden_takeovers_allowed_total',
-      'Takeovers that were let pass, dry runs left out, by kind of lock and by what showed how old the promise was.',
-      'kind',
-      'source',
-    ),
-    durationSeconds: histogram(
-      'lockwarden_decision_duration_seconds',
-      'Time that a decision took, with the question about a pod where one was asked.',
-      decisionBuckets,
-    ),
-  };
 }

@@ -1,283 +1,240 @@
 /**
- * lockwarden's Prometheus metrics. Names, labels and their values are stable across versions; base units; every label has a closed set of
- * values, so that no lock, namespace or requester can make the number of series grow.
+ * lockwarden's Prometheus metrics. Names, labels and their values are stable across versions.
+ *
+ * INVARIANT: every label takes its values from a fixed list, so that no lock, namespace or requester can make the number of series grow.
  */
-import { Gauge, Registry, collectDefaultMetrics, type Counter } from 'prom-client';
+import { collectDefaultMetrics } from 'prom-client';
 import type { Clock } from '../clock.ts';
 import type { MonotonicMs } from '../core/time.ts';
-import { createDecisionMetrics, type DecisionMetrics } from './decision-metrics.ts';
-import { metricFactory, type MetricFactory } from './factory.ts';
-import { createLockMetrics, type LockMetrics } from './lock-metrics.ts';
-import { createReadApiMetrics, type ReadApiMetrics } from './read-api-metrics.ts';
-import { createDeadHolders } from './dead-holders.ts';
-import { createReplicaMetrics, type ReplicaMetrics } from './replica-metrics.ts';
+import { createDecisionMetrics } from './decision-metrics.ts';
+import { MetricRegistry, type ComputedGauge } from './registry.ts';
 
 export type MalformedCause =
   'method' | 'path' | 'contentType' | 'review' | 'size' | 'slow' | 'overload' | 'gone' | 'http';
 
-export type FactDropCause = 'size' | 'queue' | 'room' | 'refused' | 'unavailable' | 'stopped';
+export type WebhookMetrics = Metrics['edge'];
+export type ReadApiMetrics = Metrics['readApi'];
 
-export type WebhookMetrics = ReturnType<typeof createWebhookMetrics>;
-export type WatchMetrics = ReturnType<typeof createWatchMetrics>;
-export type CanaryMetrics = ReturnType<typeof createCanaryMetrics>;
-export type GuardLeaseMetrics = ReturnType<typeof createGuardLeaseMetrics>;
-export type SharedFactsMetrics = ReturnType<typeof createSharedFactsMetrics>;
-
-/** All metrics of a process, on a registry of their own. */
-export interface Metrics {
-  readonly registry: Registry;
-  readonly edge: WebhookMetrics;
-  readonly watch: WatchMetrics;
-  readonly canary: CanaryMetrics;
-  readonly guardLease: GuardLeaseMetrics;
-  readonly replica: ReplicaMetrics;
-  readonly sharedFacts: SharedFactsMetrics;
-  readonly decisions: DecisionMetrics;
-  readonly readApi: ReadApiMetrics;
-  readonly locks: LockMetrics;
-  readonly deadHolders: Counter<'outcome'>;
-  /** Set to the width of the interval in which the API server's present time is known to lie, in seconds. */
-  readonly serverClockWidthSeconds: Gauge;
-  readonly logLinesDropped: Counter;
-  /** Events that were not written. */
-  readonly eventsDropped: Counter<'cause'>;
-  /** Violations and changes of holder that were counted, but not logged. */
-  readonly reviewsDropped: Counter<'record'>;
-  /** Sets the function that reports readiness at each scrape. */
-  followReadiness(isReady: () => boolean): void;
-}
-
-/**
- * LIMIT: from a tenth of a millisecond, which a plain decision takes, to the longest time that lockwarden asks an API
- * server to wait (`timeoutSeconds: 2`).
- */
+/** LIMIT: from a tenth of a millisecond, which a plain decision takes, to the webhook's timeout of two seconds. */
 const durationBuckets = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2,
 ];
-
 /** LIMIT: from the time for one write and its watch event to the delay during a flood of changes. */
 const windowBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
+/** LIMIT: up to multiples of a common lease duration (15 s). A watch that lags by a whole lease makes a holder look dead. */
+const lagBuckets = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 30, 60];
 
-/**
- * Creates the metrics.
- *
- * @param processMetrics whether to add prom-client's metrics for the process, event loop and garbage collection. They cannot be removed, so
- * enable them only once per process.
- */
+/** @param processMetrics adds prom-client's metrics of the process. They cannot be removed, so add them only once per process. */
 export function createMetrics(
-  clock: Clock,
+  clock: Pick<Clock, 'monotonicMs'>,
   { processMetrics }: { readonly processMetrics: boolean },
 ): Metrics {
-  const registry = new Registry();
-  const factory = metricFactory(registry);
-  const { counter, gauge } = factory;
-  if (processMetrics) collectDefaultMetrics({ register: registry });
-  return {
-    deadHolders: createDeadHolders(registry),
-    registry,
-    edge: createWebhookMetrics(factory),
-    watch: createWatchMetrics(factory, clock),
-    canary: createCanaryMetrics(factory, clock),
-    guardLease: createGuardLeaseMetrics(factory),
-    replica: createReplicaMetrics(factory),
-    sharedFacts: createSharedFactsMetrics(factory),
-    decisions: createDecisionMetrics(factory),
-    readApi: createReadApiMetrics(factory),
-    locks: createLockMetrics(factory),
-    serverClockWidthSeconds: gauge(
-      'lockwarden_server_clock_width_seconds',
-      "Width of the interval in which the API server's present time is known to lie.",
-    ),
-    logLinesDropped: counter('lockwarden_log_lines_dropped_total', 'Log lines that could not be written.'),
-    eventsDropped: fromZero(
-      counter(
-        'lockwarden_events_dropped_total',
-        'Happenings that no Event tells of, by cause: no room to keep them, or the API server did not take them.',
-        'cause',
-      ),
-      'noRoom',
-      'notWritten',
-    ),
-    reviewsDropped: fromZero(
-      counter(
-        'lockwarden_reviews_dropped_total',
-        'Violations and changes of holder that neither log nor Event tells of, since there were too many, by record.',
-        'record',
-      ),
-      'violation',
-      'change',
-    ),
-    followReadiness: createReadinessMetric(factory),
-  };
+  const metrics = new Metrics(clock);
+  if (processMetrics) collectDefaultMetrics({ register: metrics.registry });
+  return metrics;
 }
 
-/** Starts the counter at 0 for each label value, so that Prometheus sees the first event as an increase. */
-function fromZero<Label extends string>(counter: Counter<Label>, ...values: string[]): Counter<Label> {
-  for (const value of values) counter.labels(value).inc(0);
-  return counter;
-}
+export class Metrics {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly registry = new MetricRegistry();
+  readonly decisions = createDecisionMetrics(this.registry);
 
-function createReadinessMetric({ registers }: MetricFactory): Metrics['followReadiness'] {
-  let isReady = (): boolean => false;
-  const gauge: Gauge = new Gauge({
-    name: 'lockwarden_ready',
-    help: 'Whether this replica may be asked (1) or not (0); /readyz?verbose says why not.',
-    registers,
-    collect: () => gauge.set(isReady() ? 1 : 0),
-  });
-  return (followed) => {
-    isReady = followed;
-  };
-}
-
-function createWebhookMetrics({ counter, gauge, histogram }: MetricFactory) {
-  return {
-    inFlight: gauge(
+  readonly edge = {
+    inFlight: this.registry.gauge(
       'lockwarden_admission_requests_in_flight',
       'Admission requests that are being read or judged.',
     ),
-    durationSeconds: histogram(
+    durationSeconds: this.registry.histogram(
       'lockwarden_admission_duration_seconds',
       'Time from the headers of an admission request to its answer.',
       durationBuckets,
     ),
-    malformed: counter(
+    malformed: this.registry.counter(
       'lockwarden_admission_malformed_total',
-      'Requests that were not a review which could be judged, by cause.',
+      'Requests without a valid review.',
       'cause',
     ),
-    unjudged: fromZero(
-      counter(
-        'lockwarden_admission_unjudged_total',
-        'Reviews that were let pass because judging them failed or took too long.',
-        'cause',
-      ),
-      'failed',
-      'late',
+    unjudged: this.registry.counter(
+      'lockwarden_admission_unjudged_total',
+      'Reviews that were allowed because judging them failed or took too long.',
+      'cause',
     ),
-    handshakeFailures: counter(
+    handshakeFailures: this.registry.counter(
       'lockwarden_tls_handshake_failures_total',
-      'TLS handshakes that did not complete.',
+      'Failed TLS handshakes.',
     ),
-    connectionsRefused: counter(
+    connectionsRefused: this.registry.counter(
       'lockwarden_connections_refused_total',
       'Connections refused because too many were open.',
     ),
   };
-}
 
-function createWatchMetrics({ registers, counter, gauge }: MetricFactory, clock: Clock) {
-  const lastEvents = new Map<string, () => MonotonicMs | null>();
-  const age = new Gauge({
-    name: 'lockwarden_watch_last_event_age_seconds',
-    help: 'Time since the watch last delivered anything, bookmarks included, by kind of lock.',
-    labelNames: ['kind'] as const,
-    registers,
-    // An age instead of a timestamp, because the local wall clock is not trusted.
-    collect: () => {
-      const nowMs = clock.monotonicMs();
-      for (const [kind, lastEventAt] of lastEvents) {
-        const atMs = lastEventAt();
-        if (atMs !== null) age.set({ kind }, (nowMs - atMs) / 1000);
-      }
-    },
-  });
-  return {
-    connected: gauge(
-      'lockwarden_watch_connected',
-      'Whether the watch is connected (1) or not (0), by kind of lock.',
-      'kind',
+  readonly readApi = {
+    requests: this.registry.counter(
+      'lockwarden_read_api_requests_total',
+      'Requests to the read API, by resource (rejections, locks, other) and HTTP status.',
+      'resource',
+      'code',
     ),
-    restarts: counter(
-      'lockwarden_watch_restarts_total',
-      'How often the watch was started anew, by kind of lock.',
-      'kind',
-    ),
-    /** Sets the function that reports the time of the watch's last event at each scrape; null: no event yet. */
-    follow: (kind: string, lastEventAt: () => MonotonicMs | null) => {
-      lastEvents.set(kind, lastEventAt);
-    },
-  };
-}
-
-function createCanaryMetrics({ registers, counter, gauge, histogram }: MetricFactory, clock: Clock) {
-  let proofAt = (): MonotonicMs | null => null;
-  const age = new Gauge({
-    name: 'lockwarden_canary_last_proof_age_seconds',
-    help: 'Time since the API server last refused an attempt on the canary as it must.',
-    registers,
-    collect: () => {
-      const atMs = proofAt();
-      // Without a proof the series is removed, because 0 would look like a fresh proof.
-      if (atMs === null) age.remove();
-      else age.set((clock.monotonicMs() - atMs) / 1000);
-    },
-  });
-  return {
-    proven: gauge(
-      'lockwarden_canary_proven',
-      'Whether the last attempt on the canary was refused as it must be (1) or not (0).',
-    ),
-    attempts: counter(
-      'lockwarden_canary_attempts_total',
-      'Attempts on the canary, by outcome: proven, or the cause for which it was not.',
+    authentications: this.registry.counter(
+      'lockwarden_read_api_authentications_total',
+      'Attempts to authenticate to the read API.',
       'outcome',
     ),
-    durationSeconds: histogram(
+    streams: this.registry.gauge('lockwarden_read_api_streams', 'Live streams of the read API.'),
+  };
+
+  readonly watch = {
+    connected: this.registry.gauge(
+      'lockwarden_watch_connected',
+      '1 if the watch is connected, else 0.',
+      'kind',
+    ),
+    restarts: this.registry.counter('lockwarden_watch_restarts_total', 'Reconnections of the watch.', 'kind'),
+    lastEvent: this.#age(
+      'lockwarden_watch_last_event_age_seconds',
+      'Time since the watch last delivered an event or a bookmark.',
+      'kind',
+    ),
+    lagSeconds: this.registry.histogram(
+      'lockwarden_watch_lag_seconds',
+      "Lower bound on the time from a write to its watch event, according to the API server's stamps.",
+      lagBuckets,
+      'kind',
+    ),
+  };
+
+  readonly locks = {
+    tracked: this.registry.computed('lockwarden_tracked_locks', 'Locks that this replica watches.', 'kind'),
+    held: this.registry.computed('lockwarden_held_locks', 'Locks that have a holder.', 'kind'),
+    holders: this.registry.computed('lockwarden_lock_holders', 'Distinct holders of locks.', 'kind'),
+    flapping: this.registry.computed(
+      'lockwarden_flapping_locks',
+      'Locks whose holder changed four times or more in the last ten minutes.',
+      'kind',
+    ),
+  };
+
+  readonly canary = {
+    proven: this.registry.gauge(
+      'lockwarden_canary_proven',
+      '1 if the last canary attempt was refused, else 0.',
+    ),
+    lastProof: this.#age('lockwarden_canary_last_proof_age_seconds', 'Time since the last canary proof.'),
+    attempts: this.registry.counter(
+      'lockwarden_canary_attempts_total',
+      'Canary attempts, by outcome: proven, or the cause of the failure.',
+      'outcome',
+    ),
+    durationSeconds: this.registry.histogram(
       'lockwarden_canary_duration_seconds',
-      'Time from an attempt on the canary to its refusal.',
+      'Time from a canary attempt to its refusal.',
       durationBuckets,
     ),
-    reviews: counter(
+    reviews: this.registry.counter(
       'lockwarden_canary_reviews_total',
-      'Attempts on the canary, by any replica, that this replica was asked about, by outcome (Deny, Allow).',
+      'Canary attempts of any replica that this replica reviewed, by outcome (Deny, Allow).',
       'outcome',
     ),
-    /** Sets the function that reports the time of the last proof at each scrape; null: no proof yet. */
-    follow: (lastProofAt: () => MonotonicMs | null) => {
-      proofAt = lastProofAt;
-    },
   };
-}
 
-function createGuardLeaseMetrics({ counter }: MetricFactory) {
-  return {
-    renewals: counter(
-      'lockwarden_guard_lease_renewals_total',
-      'Renewals of the guard Lease by this replica, each on a proof that the API server asks.',
+  readonly heartbeat = {
+    renewals: this.registry.counter('lockwarden_guard_lease_renewals_total', 'Renewals of the guard Lease.'),
+    failures: this.registry.counter('lockwarden_guard_lease_failures_total', 'Failed guard Lease updates.'),
+  };
+
+  /** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/metrics/prometheus/clientgo/leaderelection/metrics.go */
+  readonly election = {
+    leader: this.registry.gauge(
+      'leader_election_master_status',
+      'Gauge of if the reporting system is master of the relevant lease, 0 indicates backup, 1 indicates master.',
+      'name',
     ),
-    failures: counter(
-      'lockwarden_guard_lease_failures_total',
-      'Attempts of this replica to keep the guard Lease that failed; each is tried again.',
+    slowpath: this.registry.counter('leader_election_slowpath_total', 'Renewals that needed a read.', 'name'),
+  };
+
+  /** Named like the metrics of cert-manager. */
+  readonly certificates = {
+    expiry: this.registry.gauge(
+      'lockwarden_certificate_expiration_timestamp_seconds',
+      'When the serving certificate (leaf) and its CA (authority) expire, in Unix seconds.',
+      'certificate',
+    ),
+    nextStep: this.registry.gauge(
+      'lockwarden_certificate_next_step_timestamp_seconds',
+      'When the next rotation step is due, in Unix seconds; 0 if it waits for a condition, or this replica does not lead.',
+    ),
+    steps: this.registry.counter('lockwarden_certificate_steps_total', 'Rotation steps taken.', 'step'),
+    reloads: this.registry.counter('lockwarden_certificate_reloads_total', 'Serving certificates loaded.'),
+    failures: this.registry.counter(
+      'lockwarden_certificate_failures_total',
+      'Failed rotation steps, certificate reloads and writes of the webhook configuration.',
     ),
   };
-}
 
-function createSharedFactsMetrics({ counter, histogram }: MetricFactory) {
-  return {
-    published: counter(
+  readonly sharedFacts = {
+    published: this.registry.counter(
       'lockwarden_shared_facts_published_total',
-      'Changes of holder and deletions, judged by this replica, that the others were to be told of.',
+      'Changes of holder and deletions that were queued for other replicas.',
     ),
-    received: counter(
+    received: this.registry.counter(
       'lockwarden_shared_facts_received_total',
-      'Locks of which other replicas, or an earlier life of this one, have told something.',
+      'Updates about locks from other replicas, or from this one before a restart.',
     ),
-    dropped: counter(
-      'lockwarden_shared_facts_dropped_total',
-      'Facts that the others were not told of, by cause.',
-      'cause',
-    ),
-    writes: counter('lockwarden_shared_facts_writes_total', 'ConfigMaps of shared facts written.'),
-    writeFailures: counter(
+    dropped: this.registry.counter('lockwarden_shared_facts_dropped_total', 'Facts not shared.', 'cause'),
+    writes: this.registry.counter('lockwarden_shared_facts_writes_total', 'ConfigMaps of facts written.'),
+    writeFailures: this.registry.counter(
       'lockwarden_shared_facts_write_failures_total',
-      'Attempts to write shared facts that failed, lost races between replicas included.',
+      'Failed writes of shared facts, including conflicts between replicas.',
     ),
-    bytesWritten: counter('lockwarden_shared_facts_written_bytes_total', 'Size of the shared facts written.'),
-    windowSeconds: histogram(
+    bytesWritten: this.registry.counter(
+      'lockwarden_shared_facts_written_bytes_total',
+      'Size of the shared facts written.',
+    ),
+    windowSeconds: this.registry.histogram(
       'lockwarden_shared_facts_window_seconds',
-      "Time from a fact's confirmation until this replica's watch shows it stored, as the others' then do.",
+      "Time from the confirmation of a fact until this replica's watch shows it stored.",
       windowBuckets,
     ),
   };
+
+  readonly ready = this.registry.computed('lockwarden_ready', '1 if ready, else 0; see /readyz?verbose.');
+  readonly serverClockWidthSeconds = this.registry.gauge(
+    'lockwarden_server_clock_width_seconds',
+    "Uncertainty of this replica's estimate of the API server's time.",
+  );
+  readonly deadHolders = this.registry.counter(
+    'lockwarden_dead_holders_total',
+    'Holders that did not renew in time, of locks whose policy asks for an early release.',
+    'outcome',
+  );
+  readonly logLinesDropped = this.registry.counter('lockwarden_log_lines_dropped_total', 'Lost log lines.');
+  readonly eventsDropped = this.registry.counter(
+    'lockwarden_events_dropped_total',
+    'Events that were dropped because the queue was full or the API server did not accept them.',
+    'cause',
+  );
+  readonly reviewsDropped = this.registry.counter(
+    'lockwarden_reviews_dropped_total',
+    'Violations and changes of holder that got no log line or Event, because there were too many.',
+    'record',
+  );
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
+    // These series start at 0, so that Prometheus sees the first event as an increase.
+    for (const cause of ['failed', 'late']) this.edge.unjudged.inc({ cause }, 0);
+    for (const cause of ['noRoom', 'notWritten']) this.eventsDropped.inc({ cause }, 0);
+    for (const record of ['violation', 'change']) this.reviewsDropped.inc({ record }, 0);
+    for (const outcome of ['released', 'recorded', 'unproven', 'conflict', 'prevented', 'wrong'])
+      this.deadHolders.inc({ outcome }, 0);
+  }
+
+  /** Exports a time as an age and not as a timestamp, because the local wall clock is not trusted. */
+  #age(name: string, help: string, ...labelNames: string[]): ComputedGauge<MonotonicMs> {
+    const gauge = this.registry.computed(name, help, ...labelNames);
+    const secondsSince = (at: number | null) =>
+      at === null ? null : (this.#clock.monotonicMs() - at) / 1000;
+    return { follow: (read, labels) => gauge.follow(() => secondsSince(read()), labels) };
+  }
 }

@@ -1,5 +1,5 @@
 /** Where the API server finds this process, and so which names its certificate needs. */
-import type { ServeConfig } from '../config.ts';
+import { reviewPath as path, type ServeConfig } from '../config.ts';
 import type { WebhookAddress } from '../cel/webhook-configuration.ts';
 
 /** Name of lockwarden's Service, and the port that it offers. */
@@ -7,7 +7,7 @@ const serviceName = 'lockwarden';
 const servicePort = 443;
 
 /** The address to register. `port` is the one that is really listened on. */
-export function webhookAddress(config: ServeConfig, port: number, path: string): WebhookAddress {
+export function webhookAddress(config: ServeConfig, port: number): WebhookAddress {
   if (config.webhookUrl === null) {
     return { kind: 'service', namespace: config.namespace, name: serviceName, port: servicePort, path };
   }

@@ -14,13 +14,15 @@ import { readLock } from '../locks/registry.ts';
 import { microTime } from '../api-server/times.ts';
 
 /** The stored Lease, and the API server's time of the response, rounded down to whole seconds. */
-export interface CanaryReading {
+interface CanaryReading {
   readonly lease: JsonObject;
   readonly serverMs: number;
 }
 
 /** LIMIT: an hour is longer than most outages, and one write in half an hour costs nothing. */
 const leaseDurationMs = 3_600_000;
+/** LIMIT: the API server itself waits two seconds for the webhook, and must then have time to say so. */
+const timeoutMs = 3_000;
 const rogueName = 'lockwarden-canary-rogue';
 
 /** Methods reject with a KubeError. Concurrent writers cause `conflict`, `already-exists` or `not-found`. */
@@ -28,34 +30,28 @@ export class CanaryLease {
   readonly #client: KubeClient;
   readonly #collection: string;
   readonly #path: string;
-  readonly #timeoutMs: number;
 
-  /** @param timeoutMs for each request */
-  constructor(client: KubeClient, namespace: string, timeoutMs: number) {
+  constructor(client: KubeClient, namespace: string) {
     this.#client = client;
     this.#collection = `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases`;
     this.#path = `${this.#collection}/${canaryName}`;
-    this.#timeoutMs = timeoutMs;
   }
 
   /** Returns a live Lease. Writes it first if it is missing, has another holder, or is past half of its duration. */
-  async keep(signal: AbortSignal): Promise<CanaryReading> {
+  async ensureLive(signal: AbortSignal): Promise<CanaryReading> {
     const found = await this.#read(signal);
     if (found === null) return this.#create(signal);
-    if (isSound(found)) return found;
+    if (isProvablyLive(found)) return found;
     const body = { ...found.lease, spec: specOf(canaryName, found.serverMs) };
     const renewed = readingOf(await this.#send({ method: 'PUT', path: this.#path, body, signal }));
-    if (isTracked(renewed)) return renewed;
+    if (isStamped(renewed)) return renewed;
     // An update does not repair stamps that were tampered with, so the Lease is recreated.
     await this.#delete(renewed, signal);
     return this.#create(signal);
   }
 
-  /**
-   * Tries to take the Lease as a thief would, in a dry run.
-   * @returns the warnings that came with the success
-   */
-  async attempt({ lease, serverMs }: CanaryReading, signal: AbortSignal): Promise<readonly string[]> {
+  /** Tries to take the Lease as a thief would, in a dry run. Resolves to the API server's warnings if that is allowed. */
+  async trySteal({ lease, serverMs }: CanaryReading, signal: AbortSignal): Promise<readonly string[]> {
     const body = { ...lease, spec: { ...specOf(rogueName, serverMs), leaseTransitions: 1 } };
     const query = { dryRun: 'All' };
     const { warnings } = await this.#send({ method: 'PUT', path: this.#path, body, query, signal });
@@ -93,17 +89,17 @@ export class CanaryLease {
   #send(request: KubeRequest): Promise<KubeResponse> {
     const writes = request.method === 'PUT' || request.method === 'POST';
     const query = { ...request.query, ...(writes && { fieldManager: 'lockwarden' }) };
-    return this.#client.request({ ...request, query, timeoutMs: this.#timeoutMs });
+    return this.#client.request({ ...request, query, timeoutMs });
   }
 }
 
 /** Whether any replica can prove the Lease to be live, for at least half of its duration. */
-function isSound({ lease, serverMs }: CanaryReading): boolean {
+function isProvablyLive({ lease, serverMs }: CanaryReading): boolean {
   const state = readLock('Lease', lease);
   const now = secondOf(serverMs);
   const expiry = expiryOf(state, null, now, canarySettings.toleranceMs);
   return (
-    isTracked({ lease }) &&
+    isStamped({ lease }) &&
     !state.terminating &&
     isTimed(expiry) &&
     expiry.verdict === 'live' &&
@@ -114,7 +110,7 @@ function isSound({ lease, serverMs }: CanaryReading): boolean {
 }
 
 /** Whether the API server stamps renewals of the Lease, and the number of stamps is within the limit. */
-function isTracked({ lease }: Pick<CanaryReading, 'lease'>): boolean {
+function isStamped({ lease }: Pick<CanaryReading, 'lease'>): boolean {
   const { stamps } = readLock('Lease', lease);
   return renewStamp(stamps) !== null && stamps.count <= stampEntriesMax;
 }

@@ -4,7 +4,7 @@
  * SOURCE: test/conformance/canary.test.ts gets most of these messages from an API server. Those that need a cluster network come from
  * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's package net.
  */
-import type { KubeError } from '../api-server/errors.ts';
+import { KubeError } from '../api-server/errors.ts';
 import { canaryEntryName } from '../cel/webhook-configuration.ts';
 
 /** What each cause means, and what to do about it: the sentence that goes into the log. */
@@ -28,19 +28,10 @@ export const remedies = {
     'lockwarden cannot make the attempt; its namespace must exist, and it needs get, create, update and delete on the Lease `lockwarden-canary` there',
 } as const;
 
-/** Why an attempt did not prove that the API server calls lockwarden. */
-export type CanaryCause = keyof typeof remedies;
-
-/** `detail` is the API server's message, in one line. */
-export type CanaryOutcome =
-  | { readonly kind: 'proven' }
-  | { readonly kind: 'unproven'; readonly cause: CanaryCause; readonly detail: string };
-
-export function outcomeOfPass(warnings: readonly string[]): CanaryOutcome {
-  const own = warnings.find((each) => each.startsWith('lockwarden'));
-  return own === undefined
-    ? unproven('allowed', 'the attempt passed without a word')
-    : unproven('judgedWrongly', own);
+/** Why an attempt did not prove that the API server calls lockwarden. `detail` is the API server's message, in one line. */
+export interface CanaryFailure {
+  readonly cause: keyof typeof remedies;
+  readonly detail: string;
 }
 
 /**
@@ -50,10 +41,10 @@ export function outcomeOfPass(warnings: readonly string[]): CanaryOutcome {
 const entry = canaryEntryName.replaceAll('.', String.raw`\.`);
 const refusedByCanary = new RegExp(`^[^"]*admission webhook "${entry}" denied the request: `, 'u');
 const canaryNotCalled = new RegExp(`^[^"]*failed calling webhook "${entry}": `, 'u');
-const refusedRightly = '[lockwarden U15 PrematureTakeover, ';
+const expectedRule = '[lockwarden U15 PrematureTakeover, ';
 
 /** Causes of a failed call, by the API server's message. The first match wins. */
-const calls: readonly (readonly [RegExp, CanaryCause])[] = [
+const callFailures: readonly (readonly [RegExp, CanaryFailure['cause']])[] = [
   // TLS errors come first, because they quote names from a certificate, which could match any other pattern.
   [/x509: |tls: /u, 'untrusted'],
   [/service "[^"]*" not found/u, 'noService'],
@@ -62,27 +53,29 @@ const calls: readonly (readonly [RegExp, CanaryCause])[] = [
   [/context deadline exceeded|i\/o timeout|Client\.Timeout|TLS handshake timeout/u, 'timeout'],
 ];
 
-export function outcomeOfFailure(error: KubeError): CanaryOutcome {
-  const { kind, message } = error;
-  if (refusedByCanary.test(message)) {
-    return message.includes(refusedRightly) ? { kind: 'proven' } : unproven('judgedWrongly', message);
-  }
-  if (canaryNotCalled.test(message)) {
-    return unproven(calls.find(([form]) => form.test(message))?.[1] ?? 'callFailed', message);
-  }
-  return unproven(unreachableKinds.includes(kind) ? 'unreachable' : 'notPossible', message);
+/** Failures that say nothing about lockwarden's permissions or its namespace. */
+const unreachableKinds = ['unreachable', 'timeout', 'throttled', 'server-error', 'too-large', 'malformed'];
+
+/** Whether the error is the refusal that the canary expects. */
+export function isProof(error: unknown): boolean {
+  return (
+    error instanceof KubeError && refusedByCanary.test(error.message) && error.message.includes(expectedRule)
+  );
 }
 
-/** Failures that say nothing about lockwarden's permissions or its namespace. */
-const unreachableKinds: readonly KubeError['kind'][] = [
-  'unreachable',
-  'timeout',
-  'throttled',
-  'server-error',
-  'too-large',
-  'malformed',
-];
+/** Classifies an attempt that the API server allowed. */
+export function failureOfPass(warnings: readonly string[]): CanaryFailure {
+  const detail = warnings.find((each) => each.startsWith('lockwarden'));
+  if (detail !== undefined) return { cause: 'judgedWrongly', detail };
+  return { cause: 'allowed', detail: 'the attempt passed without a word' };
+}
 
-function unproven(cause: CanaryCause, detail: string): CanaryOutcome {
-  return { kind: 'unproven', cause, detail };
+/** Classifies a KubeError that is no proof. Rethrows any other error. */
+export function failureOfError(error: unknown): CanaryFailure {
+  if (!(error instanceof KubeError)) throw error;
+  const { kind, message: detail } = error;
+  if (refusedByCanary.test(detail)) return { cause: 'judgedWrongly', detail };
+  if (canaryNotCalled.test(detail))
+    return { cause: callFailures.find(([pattern]) => pattern.test(detail))?.[1] ?? 'callFailed', detail };
+  return { cause: unreachableKinds.includes(kind) ? 'unreachable' : 'notPossible', detail };
 }

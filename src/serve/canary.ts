@@ -4,38 +4,15 @@
  *
  * Every replica runs its own canary: each has its own connection to an API server, and none has to wait for a leader.
  */
-import { serverMs, type MonotonicMs, type ServerMs } from '../core/time.ts';
-import type { KubeClient } from '../api-server/client.ts';
 import { KubeError } from '../api-server/errors.ts';
 import { Loop } from '../api-server/loop.ts';
-import { timerSleep, type Logger, type MonotonicClock, type Sleep } from '../api-server/ports.ts';
-import type { CanaryMetrics } from '../metrics/metrics.ts';
-import type { Readiness } from '../webhook/readiness.ts';
-import { CanaryLease, type CanaryReading } from './canary-lease.ts';
-import { outcomeOfFailure, outcomeOfPass, remedies, type CanaryOutcome } from './canary-outcome.ts';
-import { afterAttempt, initialCanaryState, type CanaryState, type CanaryReport } from './canary-state.ts';
-
-/**
- * Proof that the API server called lockwarden and enforced its refusal after `serverAt`. Both times are taken before the attempt is sent,
- * so they are lower bounds. `serverAt` is the API server's time, rounded down to whole seconds.
- */
-export interface CanaryProof {
-  readonly serverAt: ServerMs;
-  readonly sentAt: MonotonicMs;
-}
-
-export interface CanaryOptions {
-  readonly client: KubeClient;
-  readonly namespace: string;
-  readonly clock: MonotonicClock;
-  readonly logger: Logger;
-  readonly sleep?: Sleep;
-  readonly metrics: Omit<CanaryMetrics, 'reviews'>;
-  readonly readiness: Pick<Readiness, 'tell'>;
-  readonly onProof?: (proof: CanaryProof) => void;
-  /** Checks and repairs the webhook configuration. Called when the configuration may be the cause of a failure. */
-  readonly mend: () => void;
-}
+import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
+import type { MonotonicMs } from '../core/time.ts';
+import { CanaryLease } from './canary-lease.ts';
+import { failureOfError, failureOfPass, isProof, remedies, type CanaryFailure } from './canary-outcome.ts';
+import type { Context } from './context.ts';
+import type { CanaryProof, Heartbeat } from './heartbeat.ts';
+import type { WebhookWriter } from './webhook-writer.ts';
 
 /**
  * LIMIT: a fault must be detected within ten seconds. At worst it occurs right after a proof: three seconds pass, the Lease is read, and
@@ -44,108 +21,112 @@ export interface CanaryOptions {
 const intervalMs = 3_000;
 /** LIMIT: a fix should be noticed soon, and a failed attempt costs the API server no more than a successful one. */
 const retryMs = 1_000;
-/** LIMIT: the API server itself waits two seconds for the webhook, and must then have time to say so. */
-const timeoutMs = 3_000;
 /** LIMIT: a conflict means that another replica has written the Lease, once in half an hour. */
 const conflictsMax = 2;
+/** LIMIT: an API server loads a new registration within a second, so early failures are normal. Well below the promised ten seconds. */
+const settleMs = 4_000;
+/** LIMIT: if the cause keeps changing, it is logged every half minute, not on every attempt. */
+const otherCauseMs = 30_000;
 
 export class Canary {
-  readonly #options: CanaryOptions;
+  readonly #context: Context;
+  readonly #writer: Pick<WebhookWriter, 'recheck'>;
+  readonly #heartbeat: Pick<Heartbeat, 'proven'> | null;
   readonly #lease: CanaryLease;
   readonly #loop: Loop;
-  #state: CanaryState;
-  #lastProof: CanaryProof | null = null;
+  #startedAt = 0;
+  #lastProof: { readonly sentAt: MonotonicMs; readonly refusedAt: MonotonicMs } | null = null;
+  /** The last failure that was logged since the last proof. */
+  #logged: { readonly cause: string; readonly at: MonotonicMs } | null = null;
 
-  constructor(options: CanaryOptions) {
-    const { metrics, readiness, logger, sleep = timerSleep } = options;
-    this.#options = options;
-    readiness.tell('canary', false, 'not proven yet');
-    metrics.proven.set(0);
-    metrics.follow(() => this.#lastProof?.sentAt ?? null);
+  constructor(
+    context: Context,
+    writer: Pick<WebhookWriter, 'recheck'>,
+    heartbeat: Pick<Heartbeat, 'proven'> | null,
+  ) {
+    const { config, client, metrics, readiness, logger, sleep } = context;
+    this.#context = context;
+    this.#writer = writer;
+    this.#heartbeat = heartbeat;
+    this.#lease = new CanaryLease(client, config.namespace);
     this.#loop = new Loop({
-      check: (signal) => this.#attempt(signal),
+      check: (signal) => this.#check(signal),
       onError: (error) => logger.error({ err: error }, 'canary failed'),
       sleep,
     });
-    this.#lease = new CanaryLease(options.client, options.namespace, timeoutMs);
-    this.#state = initialCanaryState(options.clock.monotonicMs());
+    readiness.tell('canary', false, 'not proven yet');
+    metrics.canary.lastProof.follow(() => this.#lastProof?.sentAt ?? null);
   }
 
   start(): void {
-    this.#state = initialCanaryState(this.#options.clock.monotonicMs());
+    this.#startedAt = this.#context.clock.monotonicMs();
     this.#loop.start();
   }
 
-  /** No callback runs after this resolves. The Lease stays, because it is shared and harmless. */
+  /** The Lease stays, because it is shared and harmless. */
   stop(): Promise<void> {
     return this.#loop.stop();
   }
 
-  /** Makes one attempt and reports it. Resolves to the delay until the next one. */
-  async #attempt(signal: AbortSignal): Promise<number> {
-    const { clock, onProof, mend } = this.#options;
-    const { outcome, reading, sentAt } = await this.#ask(signal);
+  async #check(signal: AbortSignal): Promise<number> {
+    const attempt = retryOnConflict(() => this.#attempt(signal), isRaced, conflictsMax);
+    const outcome = await attempt.catch(failureOfError);
     if (signal.aborted) return 0;
+    if ('cause' in outcome) {
+      this.#failed(outcome);
+      return retryMs;
+    }
+    this.#proven(outcome);
+    return intervalMs;
+  }
+
+  async #attempt(signal: AbortSignal): Promise<CanaryProof | CanaryFailure> {
+    const reading = await this.#lease.ensureLive(signal);
+    const sentAt = this.#context.clock.monotonicMs();
+    try {
+      return failureOfPass(await this.#lease.trySteal(reading, signal));
+    } catch (error) {
+      if (isProof(error)) return { serverAt: reading.serverMs, sentAt };
+      throw error;
+    }
+  }
+
+  #proven(proof: CanaryProof): void {
+    const { metrics, readiness, clock, logger } = this.#context;
     const now = clock.monotonicMs();
-    this.#show(outcome, now - sentAt);
-    const { state, report } = afterAttempt(this.#state, outcome, now);
-    this.#state = state;
-    if (report !== null) this.#tell(report);
-    if (outcome.kind === 'proven' && reading !== null) {
-      this.#lastProof = { serverAt: serverMs(reading.serverMs), sentAt };
-      onProof?.(this.#lastProof);
-    }
-    if (outcome.kind === 'unproven' && (outcome.cause === 'allowed' || outcome.cause === 'untrusted')) mend();
-    return outcome.kind === 'proven' ? intervalMs : retryMs;
+    metrics.canary.attempts.inc({ outcome: 'proven' });
+    metrics.canary.proven.set(1);
+    metrics.canary.durationSeconds.observe((now - proof.sentAt) / 1000);
+    readiness.tell('canary', true, 'ok');
+    if (this.#lastProof === null) logger.info({}, 'canary proven');
+    else if (this.#logged !== null)
+      logger.info({ unprovenForMs: Math.round(now - this.#lastProof.refusedAt) }, 'canary proven');
+    this.#logged = null;
+    this.#lastProof = { sentAt: proof.sentAt, refusedAt: now };
+    this.#heartbeat?.proven(proof);
   }
 
-  #show(outcome: CanaryOutcome, durationMs: number): void {
-    const { metrics, readiness } = this.#options;
-    const isProven = outcome.kind === 'proven';
-    metrics.attempts.inc({ outcome: isProven ? 'proven' : outcome.cause });
-    metrics.proven.set(isProven ? 1 : 0);
-    if (isProven) metrics.durationSeconds.observe(durationMs / 1000);
-    const why = isProven ? 'ok' : `not proven: ${outcome.cause}: ${remedies[outcome.cause]}`;
-    readiness.tell('canary', isProven, why);
-  }
-
-  async #ask(signal: AbortSignal): Promise<{
-    readonly outcome: CanaryOutcome;
-    readonly reading: CanaryReading | null;
-    readonly sentAt: MonotonicMs;
-  }> {
-    const { clock } = this.#options;
-    for (let conflicts = 0; ; conflicts += 1) {
-      let reading: CanaryReading | null = null;
-      let sentAt = clock.monotonicMs();
-      try {
-        reading = await this.#lease.keep(signal);
-        sentAt = clock.monotonicMs();
-        return { outcome: outcomeOfPass(await this.#lease.attempt(reading, signal)), reading, sentAt };
-      } catch (error) {
-        if (!(error instanceof KubeError)) throw error;
-        if (racedKinds.includes(error.kind) && conflicts < conflictsMax) continue;
-        return { outcome: outcomeOfFailure(error), reading, sentAt };
-      }
-    }
-  }
-
-  #tell(report: CanaryReport): void {
-    const { logger } = this.#options;
-    if (report.kind === 'proven') {
-      const { unprovenForMs } = report;
-      logger.info(
-        unprovenForMs === null ? {} : { unprovenForMs: Math.round(unprovenForMs) },
-        'canary proven',
-      );
-      return;
-    }
-    const { cause, detail } = report;
-    const fields = { cause, remedy: remedies[cause], detail };
+  #failed({ cause, detail }: CanaryFailure): void {
+    const { metrics, readiness, clock, logger } = this.#context;
+    const now = clock.monotonicMs();
+    metrics.canary.attempts.inc({ outcome: cause });
+    metrics.canary.proven.set(0);
+    readiness.tell('canary', false, `not proven: ${cause}: ${remedies[cause]}`);
+    if (cause === 'allowed' || cause === 'untrusted') this.#writer.recheck();
+    if (!this.#shouldLog(cause, now)) return;
+    this.#logged = { cause, at: now };
     // Only a warning if no attempt was possible, because the webhook may still work.
-    if (cause === 'unreachable' || cause === 'notPossible') logger.warn(fields, 'canary not proven');
-    else logger.error(fields, 'canary not proven');
+    const level = cause === 'unreachable' || cause === 'notPossible' ? 'warn' : 'error';
+    logger[level]({ cause, remedy: remedies[cause], detail }, 'canary not proven');
+  }
+
+  #shouldLog(cause: CanaryFailure['cause'], now: MonotonicMs): boolean {
+    if (this.#logged !== null) return this.#logged.cause !== cause && now - this.#logged.at >= otherCauseMs;
+    // `notPossible` is logged at once, because it does not depend on API servers loading the registration.
+    return this.#lastProof !== null || cause === 'notPossible' || now - this.#startedAt >= settleMs;
   }
 }
 
-const racedKinds: readonly KubeError['kind'][] = ['conflict', 'already-exists', 'not-found'];
+function isRaced(error: unknown): boolean {
+  return error instanceof KubeError && ['conflict', 'already-exists', 'not-found'].includes(error.kind);
+}

@@ -59,7 +59,7 @@ const factsEntry = z.tuple([
 export type Line = { readonly lock: LockRef; readonly facts: LockFacts } | 'foreign' | 'broken';
 
 /** The facts that fit the line format, and the number of those that do not. */
-export function fitting({ asserted, deleted }: LockFacts): {
+export function encodable({ asserted, deleted }: LockFacts): {
   readonly facts: LockFacts;
   readonly dropped: number;
 } {
@@ -91,11 +91,10 @@ export function readLine(line: string): Line {
   if (!read.success) return 'broken';
   const [, assertions, deletion] = read.data;
   const asserted: Assertion[] = [];
-  for (const [version, ownUid, by, pod, acquireTime, transitions] of assertions) {
-    const uidOfLock = ownUid || asserted.at(-1)?.uid;
-    if (uidOfLock === undefined) return 'broken';
-    const marks = { acquireTime, transitions };
-    asserted.push({ uid: uidOfLock, version, holder: by, pod: podOf(pod, lock), ...marks });
+  for (const [version, ownUid, holder, pod, acquireTime, transitions] of assertions) {
+    const uid = ownUid || asserted.at(-1)?.uid;
+    if (uid === undefined) return 'broken';
+    asserted.push({ uid, version, holder, pod: podOf(pod, lock), acquireTime, transitions });
   }
   asserted.sort((a, b) => a.version - b.version);
   const deleted = deletion && deletionOf(deletion, lock);
@@ -105,9 +104,9 @@ export function readLine(line: string): Line {
 
 /** Parses the key of a line, which is the text before the first space. */
 export function lockOf(key: string): LockRef | null {
-  const [kindText, namespace, ofLock, ...more] = key.split('/');
+  const [kindText, namespace, lockName, ...more] = key.split('/');
   const kind = lockKinds.find((each) => each.toLowerCase() === kindText);
-  const names = z.tuple([name, name]).safeParse([namespace, ofLock]);
+  const names = z.tuple([name, name]).safeParse([namespace, lockName]);
   if (kind === undefined || more.length > 0 || !names.success) return null;
   return { kind, namespace: names.data[0], name: names.data[1] };
 }
@@ -134,11 +133,16 @@ function podOf(entry: z.infer<typeof podEntry>, lock: LockRef): Assertion['pod']
 }
 
 function deletionOf(entry: z.infer<typeof deletionEntry>, lock: LockRef): Deletion | null {
-  const [version, ofLock, attribution, pod, by, leaseDurationMs, renewed, stampedAt, spentBy] = entry;
+  const [version, uid, attribution, pod, holder, leaseDurationMs, renewed, stampedAt, spentBy] = entry;
   const renewTime = readRecordedTime(renewed);
   if (renewTime === null) return null;
   return {
-    ...{ uid: ofLock, version, attribution, holderPod: podOf(pod, lock), holder: by, leaseDurationMs },
+    uid,
+    version,
+    attribution,
+    holderPod: podOf(pod, lock),
+    holder,
+    leaseDurationMs,
     renewTime,
     stampedAt: stampedAt === null ? null : serverMs(stampedAt),
     spentBy: serverMs(spentBy),

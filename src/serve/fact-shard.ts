@@ -52,9 +52,9 @@ export function readShard(
   object: JsonObject,
   known: Lines,
   seenAt: MonotonicMs,
-): { readonly lines: Lines; readonly told: readonly FactsOfLock[]; readonly broken: number } {
+): { readonly lines: Lines; readonly changed: readonly FactsOfLock[]; readonly broken: number } {
   const lines = new Map<string, Entry>();
-  const told: FactsOfLock[] = [];
+  const changed: FactsOfLock[] = [];
   let broken = 0;
   for (const line of stringAt(objectAt(object, 'data'), 'facts').split('\n')) {
     if (line === '') continue;
@@ -66,9 +66,9 @@ export function readShard(
       continue;
     }
     lines.set(key, before !== undefined && read === null ? before : { line, seenAt });
-    if (read !== null && read !== 'foreign') told.push(read);
+    if (read !== null && read !== 'foreign') changed.push(read);
   }
-  return { lines, told, broken };
+  return { lines, changed, broken };
 }
 
 /** Merges new facts into the lines, and moves changed lines to the end. `dropped` counts the locks whose facts did not fit. */
@@ -107,7 +107,7 @@ export function withFacts(
  *
  * @param serverMs a lower bound on the API server's time
  */
-export function withoutGone(
+export function withoutObsolete(
   lines: Lines,
   isGone: (lock: LockRef) => boolean,
   at: MonotonicMs,

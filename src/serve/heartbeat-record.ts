@@ -16,11 +16,11 @@ export interface Renewal {
 }
 
 /** A period in which the guard Lease was expired or released, so the switch was awake. In Unix milliseconds of the API server. */
-export interface OutageReport {
+export interface Outage {
   readonly sinceMs: number;
   readonly untilMs: number;
   /** Whether the last replica shut down gracefully and released the Lease. */
-  readonly orderly: boolean;
+  readonly wasGraceful: boolean;
 }
 
 /** How long the switch sleeps after a proof. LIMIT: three proof intervals, so one late and one lost proof do not wake it. */
@@ -67,8 +67,8 @@ function claimed(stored: LeaseRecord | null, { by, atMs }: Renewal): LeaseRecord
 function isDue(stored: LeaseRecord, { by, atMs }: Renewal, nowMs: number): boolean {
   const renewedMs = instantOf(stored.renewTime);
   if (renewedMs === null || renewedMs > nowMs + aheadMaxMs) return true;
-  const isWhole = stored.holder !== '' && stored.durationSeconds === guardSeconds;
-  if (!isWhole) return atMs > renewedMs;
+  const isHeld = stored.holder !== '' && stored.durationSeconds === guardSeconds;
+  if (!isHeld) return atMs > renewedMs;
   return atMs - renewedMs >= (stored.holder === by ? ownRenewalMs : othersRenewalMs);
 }
 
@@ -76,7 +76,7 @@ function isDue(stored: LeaseRecord, { by, atMs }: Renewal, nowMs: number): boole
  * The record that the last replica writes at shutdown: no holder, and the time of release as renew time. Null if already released. The
  * duration stays, so the record differs from a renewal only in its holder.
  */
-export function emptied(stored: LeaseRecord | null, atMs: number): LeaseRecord | null {
+export function released(stored: LeaseRecord | null, atMs: number): LeaseRecord | null {
   if (stored?.holder === '') return null;
   const record = stored ?? neverRenewed;
   const renewTime =
@@ -92,10 +92,10 @@ export function recreatedRecord(last: LeaseRecord | null, proof: Renewal | null)
 }
 
 /** The period before a renewal in which the switch was awake; null if there was none or it is unknown. */
-export function outageBefore(stored: LeaseRecord | null, { atMs }: Renewal): OutageReport | null {
+export function outageBefore(stored: LeaseRecord | null, { atMs }: Renewal): Outage | null {
   const renewedMs = stored === null ? null : instantOf(stored.renewTime);
   if (stored === null || renewedMs === null) return null;
-  const orderly = stored.holder === '';
-  const sinceMs = orderly ? renewedMs : renewedMs + stored.durationSeconds * 1000;
-  return sinceMs < atMs ? { sinceMs, untilMs: atMs, orderly } : null;
+  const wasGraceful = stored.holder === '';
+  const sinceMs = wasGraceful ? renewedMs : renewedMs + stored.durationSeconds * 1000;
+  return sinceMs < atMs ? { sinceMs, untilMs: atMs, wasGraceful } : null;
 }

@@ -6,30 +6,25 @@
  * concurrent patches could move the renew time back, and a paused replica could write long after the last one released the Lease. The watch
  * saves a read when another replica has already renewed.
  */
-import { LeaseConflict, leaseLock, type ElectionLock, type Patience } from '../election/lease-lock.ts';
+import { Loop } from '../api-server/loop.ts';
+import { ObservedObject } from '../api-server/observed-object.ts';
+import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
+import { guardLeaseName } from '../cel/switch-policies.ts';
+import type { MonotonicMs } from '../core/time.ts';
+import { LeaseConflict, leaseLock, type ElectionLock } from '../election/lease-lock.ts';
 import { recordOf, type LeaseRecord } from '../election/record.ts';
 import { messageOf } from '../errors.ts';
-import type { KubeClient } from '../api-server/client.ts';
-import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
-import { Loop } from '../api-server/loop.ts';
-import type { Logger, MonotonicClock, Sleep } from '../api-server/ports.ts';
-import { ObservedObject } from '../api-server/observed-object.ts';
-import type { LockMemories } from '../webhook/lock-memories.ts';
-import type { GuardLeaseMetrics } from '../metrics/metrics.ts';
-import { guardLeaseName } from '../cel/switch-policies.ts';
-import type { CanaryProof } from './canary.ts';
+import type { Context } from './context.ts';
+import { outageBefore, recreatedRecord, released, renewed, type Renewal } from './heartbeat-record.ts';
 import { outageFields } from './outage-report.ts';
-import { emptied, recreatedRecord, renewed, outageBefore, type Renewal } from './heartbeat-record.ts';
 
-export interface HeartbeatOptions {
-  readonly client: KubeClient;
-  readonly namespace: string;
-  readonly name: string;
-  readonly clock: MonotonicClock;
-  readonly memories: Pick<LockMemories, 'serverTimeAt' | 'states'>;
-  readonly metrics: GuardLeaseMetrics;
-  readonly logger: Logger;
-  readonly sleep?: Sleep;
+/**
+ * Proof that the API server called lockwarden and enforced its refusal after `serverAt`. Both times are taken before the attempt is sent,
+ * so they are lower bounds. `serverAt` is the API server's time, rounded down to whole seconds.
+ */
+export interface CanaryProof {
+  readonly serverAt: number;
+  readonly sentAt: MonotonicMs;
 }
 
 /** LIMIT: even if one request hangs, the Lease is renewed well before the switch wakes. */
@@ -41,95 +36,75 @@ const conflictsMax = 2;
 
 const isConflict = (error: unknown): boolean => error instanceof LeaseConflict;
 
-/** Call `proven` for each proof between `start` and `stop`. The last replica then calls `empty`. */
+/** Call `proven` for each proof between `start` and `stop`. The last replica then calls `release`. */
 export class Heartbeat {
-  readonly #options: HeartbeatOptions;
+  readonly #context: Context;
   readonly #lock: ElectionLock;
   readonly #observed: ObservedObject;
   readonly #loop: Loop;
-  #isStopped = false;
   #proof: Renewal | null = null;
   /** The last known record. It is kept after a deletion, so that the Lease can be recreated from it. */
   #last: LeaseRecord | null = null;
   /** Whether the current failure was already logged. */
   #isFailing = false;
 
-  constructor(options: HeartbeatOptions) {
-    const { client, namespace, name, clock, logger, sleep } = options;
-    this.#options = options;
-    this.#lock = leaseLock({
-      api: client,
-      namespace,
-      name: guardLeaseName,
-      identity: name,
-      labels: { 'app.kubernetes.io/managed-by': 'lockwarden' },
-    });
-    const collection = `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases`;
+  constructor(context: Context) {
+    const { config, client, metrics, logger, sleep } = context;
+    const { namespace, replicaName: identity } = config;
+    const labels = { 'app.kubernetes.io/managed-by': 'lockwarden' };
+    this.#context = context;
+    this.#lock = leaseLock({ api: client, namespace, name: guardLeaseName, identity, labels });
     this.#observed = new ObservedObject(
-      { collection, name: guardLeaseName },
-      {
-        ...{ client, clock, logger, what: `lease/${guardLeaseName}`, ...(sleep !== undefined && { sleep }) },
-        onChange: () => this.#changed(),
-      },
+      { collection: `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`, name: guardLeaseName },
+      { ...context, what: `lease/${guardLeaseName}`, onChange: () => this.#changed() },
     );
     this.#loop = new Loop({
       check: async (signal) => {
-        await retryOnConflict(() => this.#keep({ timeoutMs, signal }), isConflict, conflictsMax);
+        await retryOnConflict(() => this.#renew(signal), isConflict, conflictsMax);
         this.#isFailing = false;
         return retryMs;
       },
       onError: (error) => {
-        options.metrics.failures.inc();
-        const fields = { lease: guardLeaseName, reason: messageOf(error) };
-        if (!this.#isFailing) logger.warn(fields, 'guard lease not kept');
+        metrics.heartbeat.failures.inc();
+        if (!this.#isFailing)
+          logger.warn({ lease: guardLeaseName, reason: messageOf(error) }, 'guard lease not kept');
         this.#isFailing = true;
       },
       retryMs,
-      ...(sleep !== undefined && { sleep }),
+      sleep,
     });
   }
 
   start(): void {
-    if (this.#isStopped) return;
     this.#observed.start();
     this.#loop.start();
   }
 
   /** Records a canary proof, and renews the Lease if that is due. */
   proven({ serverAt, sentAt }: CanaryProof): void {
-    const { name, memories } = this.#options;
+    const { config, memories } = this.#context;
     // Rounding down to whole seconds would lose up to one of the ten. The finer estimate is trusted only if it lies in the same second.
     const finer = memories.serverTimeAt(sentAt)?.min ?? serverAt;
     const atMs = finer > serverAt && finer < serverAt + 1_000 ? finer : serverAt;
-    this.#proof = { by: name, atMs };
+    this.#proof = { by: config.replicaName, atMs };
     this.#loop.wake();
   }
 
   /** Stops writing. The Lease expires unless another replica renews it. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
     await Promise.all([this.#loop.stop(), this.#observed.stop()]);
   }
 
-  /** Releases the Lease, which wakes the switch. The last replica calls this after `stop`. Never rejects. */
-  async empty(signal: AbortSignal): Promise<void> {
-    const { clock, memories, logger } = this.#options;
-    // The Lease never existed, so there is nothing to release.
-    const never = this.#last === null && this.#observed.known;
-    if (never || this.#last?.holder === '') return;
-    const atMs = memories.serverTimeAt(clock.monotonicMs())?.min ?? 0;
+  /** Releases the Lease, which wakes the switch. Never rejects. */
+  async release(signal: AbortSignal): Promise<void> {
+    const { serverTime, logger } = this.#context;
+    const neverExisted = this.#last === null && this.#observed.known;
+    if (neverExisted || this.#last?.holder === '') return;
+    const atMs = serverTime.bounds?.min ?? 0;
+    const attempt = () => this.#update((stored) => released(stored ?? this.#last, atMs), signal);
     try {
-      await retryOnConflict(
-        async () => {
-          const stored = await this.#lock.read({ timeoutMs, signal });
-          const record = emptied(stored?.record ?? this.#last, atMs);
-          if (record === null) return;
-          await this.#write(stored, record, { timeoutMs, signal });
-          logger.info({}, 'switch awake');
-        },
-        isConflict,
-        conflictsMax,
-      );
+      const { written } = await retryOnConflict(attempt, isConflict, conflictsMax);
+      if (written !== null) logger.info({}, 'switch awake');
     } catch (error) {
       logger.warn({ lease: guardLeaseName, reason: messageOf(error) }, 'guard lease not emptied');
     }
@@ -141,62 +116,44 @@ export class Heartbeat {
     else if (known) this.#loop.wake();
   }
 
-  get #isGone(): boolean {
-    return this.#observed.known && this.#observed.object === null;
-  }
-
-  /** An upper bound on the API server's time. */
-  get #latestMs(): number {
-    const { clock, memories } = this.#options;
-    return memories.serverTimeAt(clock.monotonicMs())?.max ?? Infinity;
-  }
-
   /** Creates the Lease if it is missing, and renews it if the latest proof makes a renewal due. */
-  async #keep(patience: Patience): Promise<void> {
+  async #renew(signal: AbortSignal): Promise<void> {
     const proof = this.#proof;
-    const isDue = proof !== null && renewed(this.#last, proof, this.#latestMs) !== null;
-    if (!isDue && !this.#isGone) return;
-    const stored = await this.#lock.read(patience);
+    const renewalOf = (stored: LeaseRecord | null): LeaseRecord | null =>
+      proof && renewed(stored, proof, this.#context.serverTime.bounds?.max ?? Infinity);
+    const isMissing = this.#observed.known && this.#observed.object === null;
+    if (!isMissing && renewalOf(this.#last) === null) return;
+    const { before, written } = await this.#update(
+      (stored) => (stored === null ? recreatedRecord(this.#last, proof) : renewalOf(stored)),
+      signal,
+    );
+    if (proof !== null && written?.holder === proof.by && written.renewTime !== before?.renewTime)
+      this.#reportRenewal(before, proof);
+  }
+
+  /** Reads the Lease, and writes the result of `change` unless it is null. */
+  async #update(change: (stored: LeaseRecord | null) => LeaseRecord | null, signal: AbortSignal) {
+    const limits = { timeoutMs, signal };
+    const stored = await this.#lock.read(limits);
     const before = stored?.record ?? this.#last;
-    const record =
-      stored === null
-        ? recreatedRecord(this.#last, proof)
-        : proof === null
-          ? null
-          : renewed(stored.record, proof, this.#latestMs);
-    if (record === null) this.#last = before;
+    const written = change(stored?.record ?? null);
+    if (written === null) this.#last = before;
+    else if (stored !== null) this.#last = (await this.#lock.replace(stored, written, limits)).record;
     else {
-      await this.#write(stored, record, patience);
-      this.#tell(before, record, proof);
+      this.#last = (await this.#lock.create(written, limits)).record;
+      if (before !== null) this.#context.logger.info({ lease: guardLeaseName }, 'guard lease made anew');
     }
+    return { before, written };
   }
 
-  async #write(
-    stored: Awaited<ReturnType<ElectionLock['read']>>,
-    record: LeaseRecord,
-    patience: Patience,
-  ): Promise<void> {
-    const { logger } = this.#options;
-    // Evaluated before the write, because the watch event may arrive before the response.
-    const isBack = stored === null && this.#last !== null;
-    const written =
-      stored === null
-        ? await this.#lock.create(record, patience)
-        : await this.#lock.replace(stored, record, patience);
-    if (isBack) logger.info({ lease: guardLeaseName }, 'guard lease made anew');
-    this.#last = written.record;
-  }
-
-  #tell(before: LeaseRecord | null, { holder, renewTime }: LeaseRecord, proof: Renewal | null): void {
-    const { metrics, logger, memories, namespace, name } = this.#options;
-    if (proof === null || holder !== name || renewTime === before?.renewTime) return;
-    metrics.renewals.inc();
+  #reportRenewal(before: LeaseRecord | null, proof: Renewal): void {
+    const { config, metrics, logger, memories } = this.#context;
+    metrics.heartbeat.renewals.inc();
     if (before === null || before.renewTime === '') logger.info({}, 'switch asleep');
     const outage = outageBefore(before, proof);
     if (outage === null) return;
-    const fields = outageFields(outage, memories, namespace);
     // An operator who stopped the last replica knows about the outage. A crash may have gone unnoticed, so it is a warning.
-    if (outage.orderly) logger.info(fields, 'switch stood watch');
-    else logger.warn(fields, 'switch stood watch');
+    const level = outage.wasGraceful ? 'info' : 'warn';
+    logger[level](outageFields(outage, memories, config.namespace), 'switch stood watch');
   }
 }

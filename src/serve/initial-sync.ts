@@ -1,50 +1,56 @@
 /**
- * Tracks the initial lists that readiness waits for: `needed` ones without a time limit, `useful` ones only briefly.
+ * Keeps a replica unready until its watches have delivered their first lists.
  *
- * Policies are needed, or an exempt lock would be judged. Locks are only useful: without their history, reviews are judged by the stamps
+ * Policies are required, or an exempt lock would be judged. Locks are optional: without their history, reviews are judged by the stamps
  * alone, as in a process that has just started.
  */
-
-/** Whether enough lists are loaded. `why` is shown in `/readyz`. */
-export interface SyncState {
-  readonly ready: boolean;
-  readonly why: string;
-}
+import { lockKinds } from '../core/lock.ts';
+import type { Readiness } from '../webhook/readiness.ts';
 
 /** LIMIT: lists take a second or two. A kind that lockwarden may not list must not leave the others unguarded. */
-export const optionalSyncTimeoutMs = 10_000;
+const optionalTimeoutMs = 10_000;
 
 export class InitialSync {
-  readonly #needed: Set<string>;
-  readonly #useful: Set<string>;
-  #hasWaited = false;
+  readonly #readiness: Readiness;
+  readonly #required = new Set(['LockPolicy', 'ClusterLockPolicy', 'Namespace']);
+  readonly #optional = new Set([...lockKinds, 'SharedFacts']);
+  readonly #done = Promise.withResolvers<undefined>();
+  readonly done = this.#done.promise;
+  #waitsForOptional = true;
 
-  constructor(options: { readonly needed: Iterable<string>; readonly useful: Iterable<string> }) {
-    this.#needed = new Set(options.needed);
-    this.#useful = new Set(options.useful);
+  constructor(readiness: Readiness) {
+    this.#readiness = readiness;
   }
 
-  /** Adds a useful list. A replica that is already ready stays ready. */
-  alsoUseful(name: string): void {
-    if (this.state.ready) this.#hasWaited = true;
-    this.#useful.add(name);
+  /** INVARIANT: once true, it stays true. */
+  get isDone(): boolean {
+    return this.#required.size === 0 && (this.#optional.size === 0 || !this.#waitsForOptional);
   }
 
-  /** Stops waiting for useful lists. Called after `optionalSyncTimeoutMs`. */
-  waited(): void {
-    this.#hasWaited = true;
+  start(): void {
+    setTimeout(() => {
+      this.#waitsForOptional = false;
+      this.#report();
+    }, optionalTimeoutMs).unref();
+  }
+
+  addOptional(name: string): void {
+    if (this.isDone) this.#waitsForOptional = false;
+    this.#optional.add(name);
+    this.#report();
   }
 
   /** Marks a resource as listed, or as known not to exist. */
-  filled(name: string): void {
-    this.#needed.delete(name);
-    this.#useful.delete(name);
+  listed(name: string): void {
+    this.#required.delete(name);
+    this.#optional.delete(name);
+    this.#report();
   }
 
-  get state(): SyncState {
-    const missing = [...this.#useful, ...this.#needed].join(', ');
-    if (missing === '') return { ready: true, why: 'ok' };
-    const ready = this.#needed.size === 0 && this.#hasWaited;
-    return { ready, why: ready ? `going on without ${missing}` : `waiting for ${missing}` };
+  #report(): void {
+    const missing = [...this.#optional, ...this.#required].join(', ');
+    const why = this.isDone ? `going on without ${missing}` : `waiting for ${missing}`;
+    this.#readiness.set('caches', this.isDone, missing === '' ? 'ok' : why);
+    if (this.isDone) this.#done.resolve(undefined);
   }
 }

@@ -1,95 +1,110 @@
 /** Runs for election as long as the replica lives. Losing the Lease only stops the leader's tasks: followers answer reviews too. */
+import { randomUUID } from 'node:crypto';
 import type { KubeConfig } from '@kubernetes/client-node';
-import type { Clock } from '../clock.ts';
-import {
-  Elector,
-  leaseLock,
-  type ElectionEvent,
-  type ElectionMetrics,
-  type Term,
-} from '../election/elector.ts';
 import { Backoff } from '../api-server/backoff.ts';
-import { timerSleep, type Logger, type Sleep } from '../api-server/ports.ts';
+import type { EventRecorder } from '../api-server/event-recorder.ts';
+import { Loop } from '../api-server/loop.ts';
+import type { ElectionConfig } from '../config.ts';
+import { Elector, leaseLock, type Term } from '../election/elector.ts';
+import type { LeaderTask } from '../election/leader-task.ts';
+import type { Context } from './context.ts';
 
 /** Name of the election, and of its Lease in lockwarden's namespace. */
 export const electionName = 'lockwarden';
 
-/** Times are in milliseconds, and mean the same as in client-go. */
-export interface LeadershipOptions {
-  readonly kubeconfig: KubeConfig;
-  readonly namespace: string;
-  /** Unique among all processes, including past ones. */
-  readonly identity: string;
-  readonly leaseDurationMs: number;
-  readonly renewDeadlineMs: number;
-  readonly retryPeriodMs: number;
-  /** Runs the leader's tasks until the term's signal aborts. */
-  readonly onTerm: (term: Term) => Promise<void>;
-  readonly onLeader: (identity: string | null) => void;
-  readonly metrics: ElectionMetrics;
-  readonly recordEvent: (event: ElectionEvent) => void;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly sleep?: Sleep;
-}
-
 /** LIMIT: the usual retry period, so a replica that lost the Lease rejoins the election without extra delay. */
-const restMs = 2_000;
+const backoff = { baseMs: 2_000 };
 
 export class Leadership {
-  readonly #options: LeadershipOptions;
-  readonly #stopping = new AbortController();
+  readonly #context: Context;
+  readonly #kubeconfig: KubeConfig;
+  readonly #events: EventRecorder;
+  readonly #resigning = new AbortController();
+  #tasks: readonly LeaderTask[] = [];
   #elector: Elector | null = null;
-  #running: Promise<void> | null = null;
+  #running = Promise.resolve();
 
-  constructor(options: LeadershipOptions) {
-    this.#options = options;
+  constructor(context: Context, kubeconfig: KubeConfig, events: EventRecorder) {
+    this.#context = context;
+    this.#kubeconfig = kubeconfig;
+    this.#events = events;
   }
 
   get leads(): boolean {
-    return this.#elector?.isLeader ?? false;
+    return this.#elector?.isLeader ?? this.#context.isStandalone;
   }
 
-  start(): void {
-    this.#running ??= this.#run(this.#stopping.signal);
+  /** Runs `tasks` in each term. A standalone process has one term, which begins at once. */
+  start(tasks: readonly LeaderTask[]): void {
+    const { election } = this.#context.config;
+    const { signal } = this.#resigning;
+    this.#tasks = tasks;
+    this.#running = election === null ? this.#lead(standaloneTerm(signal)) : this.#campaign(election, signal);
   }
 
-  /** Ends the term gracefully and releases the Lease. */
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#running;
+  /** Makes the leader's tasks check their desired state now. */
+  wakeTasks(): void {
+    for (const task of this.#tasks) task.wake();
   }
 
-  async #run(signal: AbortSignal): Promise<void> {
-    const { sleep = timerSleep, logger } = this.#options;
-    const backoff = new Backoff({ baseMs: restMs });
-    while (!signal.aborted) {
-      try {
-        this.#elector = this.#stand();
-        if ((await this.#elector.run(signal)) === 'lost') backoff.reset();
-      } catch (error) {
-        logger.error({ err: error }, 'election failed');
-      }
-      await sleep(backoff.nextMs(), signal);
-    }
+  /** Ends the tasks and releases the Lease, so that another replica can take over at once. */
+  resign(): Promise<void> {
+    this.#resigning.abort();
+    return this.#running;
   }
 
-  #stand(): Elector {
-    const { kubeconfig: api, namespace, identity, onTerm, onLeader, clock, logger } = this.#options;
-    const { leaseDurationMs, renewDeadlineMs, retryPeriodMs, metrics, recordEvent } = this.#options;
+  async #lead(term: Term): Promise<void> {
+    await Promise.all(this.#tasks.map((task) => task.run(term)));
+  }
+
+  #campaign(election: ElectionConfig, signal: AbortSignal): Promise<void> {
+    const { config, logger } = this.#context;
+    const identity = `${config.replicaName}_${randomUUID()}`;
+    return new Loop({
+      check: async () => {
+        this.#elector = this.#createElector(election, identity);
+        await this.#elector.run(signal);
+        return new Backoff(backoff).nextMs();
+      },
+      onError: (error) => logger.error({ err: error }, 'election failed'),
+      backoff,
+    }).run(signal);
+  }
+
+  #createElector(election: ElectionConfig, identity: string): Elector {
+    const { config, metrics, readiness, clock, logger } = this.#context;
+    const lease = { namespace: config.namespace, name: electionName };
     return new Elector({
-      lock: leaseLock({ api, namespace, name: electionName, identity, userAgent: 'lockwarden' }),
-      leaseDurationMs,
-      renewDeadlineMs,
-      retryPeriodMs,
-      onStartedLeading: onTerm,
+      ...election,
+      lock: leaseLock({ ...lease, api: this.#kubeconfig, identity, userAgent: 'lockwarden' }),
+      onStartedLeading: (term) => this.#lead(term),
       onStoppedLeading: () => undefined,
-      onNewLeader: onLeader,
+      onNewLeader: (leader) => {
+        const why = leader === identity ? 'this replica leads' : `${leader ?? 'nobody'} leads`;
+        readiness.tell('election', leader !== null, why);
+      },
       onError: (error) => logger.error({ err: error }, 'election callback failed'),
-      metrics,
-      recordEvent,
+      metrics: {
+        leaderOn: (name) => metrics.election.leader.set({ name }, 1),
+        leaderOff: (name) => metrics.election.leader.set({ name }, 0),
+        slowpathExercised: (name) => metrics.election.slowpath.inc({ name }),
+      },
+      recordEvent: ({ type, reason, message, regarding: { apiVersion, kind, uid } }) => {
+        const regarding = { apiVersion, kind, ...lease, uid };
+        this.#events.record({ regarding, type, reason, action: 'Elect', note: message });
+      },
       clock,
       log: logger,
     });
   }
+}
+
+function standaloneTerm(signal: AbortSignal): Term {
+  return {
+    signal,
+    fence: 0,
+    token: '0',
+    guard: () => signal.throwIfAborted(),
+    remainingMs: () => (signal.aborted ? 0 : Infinity),
+  };
 }

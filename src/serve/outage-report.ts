@@ -1,22 +1,34 @@
-/** What the log says after an outage: how long the switch was awake, and which locks were taken meanwhile. Pure. */
+/** What the log says after an outage: how long the switch was awake, and which Leases were acquired meanwhile. Pure. */
+import { describeLock, type LockState } from '../core/lock.ts';
+import { recordOf } from '../core/stamps.ts';
+import { stampResolutionMs } from '../core/time.ts';
 import type { LockMemories } from '../webhook/lock-memories.ts';
-import { acquiredBetween } from './acquired-between.ts';
-import type { OutageReport } from './heartbeat-record.ts';
+import type { Outage } from './heartbeat-record.ts';
+
+/** LIMIT: keeps the log line readable. Further locks are only counted. */
+const namedMax = 20;
 
 /** Covers only Leases, as the switch does. Leaves out lockwarden's own, which change holders whenever it is down. */
-export function outageFields(
-  outage: OutageReport,
-  memories: Pick<LockMemories, 'states'>,
-  ownNamespace: string,
-): object {
-  const { sinceMs, untilMs } = outage;
-  const span = {
-    since: new Date(sinceMs).toISOString(),
-    seconds: Math.round((untilMs - sinceMs) / 1000),
-  };
-  const leases = memories.states('Lease')?.filter(([{ namespace }]) => namespace !== ownNamespace);
+export function outageFields(outage: Outage, memories: LockMemories, ownNamespace: string): object {
+  const since = new Date(outage.sinceMs).toISOString();
+  const seconds = Math.round((outage.untilMs - outage.sinceMs) / 1000);
+  const leases = memories.states('Lease');
   // The Leases are not listed yet, so the fields about them are left out.
-  if (leases === undefined) return span;
-  const { count, locks } = acquiredBetween(leases, outage);
-  return { ...span, acquired: count, locks };
+  if (leases === null) return { since, seconds };
+  const acquired = leases
+    .filter(([{ namespace }, state]) => namespace !== ownNamespace && wasAcquiredDuring(state, outage))
+    .map(([lock]) => describeLock(lock));
+  return { since, seconds, acquired: acquired.length, locks: acquired.sort().slice(0, namedMax) };
+}
+
+/**
+ * The holder writes the acquire time, so it is only a claim, but good enough for a log line. It is ignored if the API server's stamps
+ * contradict it: the owner of the holder field must have written since the outage began.
+ */
+function wasAcquiredDuring(state: LockState, { sinceMs, untilMs }: Outage): boolean {
+  const record = recordOf(state);
+  const at = record?.acquireTime?.at ?? null;
+  if (record?.holder == null || at === null || at < sinceMs || at > untilMs) return false;
+  const stamps = state.stamps.entries.flatMap((each) => (each.ownsHolder ? (each.at ?? []) : []));
+  return stamps.length === 0 || Math.max(...stamps) + stampResolutionMs > sinceMs;
 }

@@ -1,63 +1,30 @@
-/** The live replicas and their certificates: shared in a ConfigMap, or in memory for a standalone process. */
-import { messageOf } from '../errors.ts';
-import type { KubeClient } from '../api-server/client.ts';
+/** Reports this replica's state to the others, and watches theirs. Each replica patches its own line, so no two writes compete. */
 import { isKind } from '../api-server/errors.ts';
 import { objectAt, type JsonObject } from '../api-server/json.ts';
 import { Loop } from '../api-server/loop.ts';
-import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
-import type { Logger, MonotonicClock, Sleep } from '../api-server/ports.ts';
 import { ObservedObject } from '../api-server/observed-object.ts';
-import {
-  heartbeatMs,
-  hasSuccessor,
-  living,
-  presenceName,
-  readReplicas,
-  type Replica,
-  type ReplicaState,
-} from './presence.ts';
-
-export interface Roster {
-  start(): void;
-  stop(): Promise<void>;
-  /** Sets the state that this replica reports. A change is written at once. */
-  tell(state: ReplicaState): void;
-  /** The live replicas, including this one. */
-  living(): readonly Replica[];
-  /** Announces the shutdown. Resolves to whether this is the last serving replica. Never rejects. */
-  leave(signal: AbortSignal): Promise<boolean>;
-  /** Removes the lines of replicas that were killed. Never rejects. */
-  tidy(): Promise<void>;
-}
-
-export interface RosterOptions {
-  readonly client: KubeClient;
-  readonly namespace: string;
-  /** This replica's name: letters, digits, dots and dashes. */
-  readonly name: string;
-  /** The API server's time, in Unix milliseconds; null: not known yet, and then nothing is reported. */
-  readonly nowMs: () => number | null;
-  readonly onChange: () => void;
-  readonly clock: MonotonicClock;
-  readonly logger: Logger;
-  readonly sleep?: Sleep;
-}
+import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
+import { messageOf } from '../errors.ts';
+import type { Context } from './context.ts';
+import type { Leadership } from './leadership.ts';
+import { living, presenceName, readReplicas, type Replica, type ReplicaState } from './presence.ts';
 
 /** Lines by the name of the replica; null removes one. */
 type Lines = Readonly<Record<string, string | null>>;
 
+/** LIMIT: five replicas that report every five seconds make one small write a second. */
+const intervalMs = 5_000;
 /** LIMIT: a dead replica's line stays long after the leader stops waiting for it, so that an operator can still see it. */
 const forgottenMs = 5 * 60_000;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const removeTimeoutMs = 1_000;
-const labels = {
-  'app.kubernetes.io/managed-by': 'lockwarden',
-  'lockwarden.dev/component': 'replicas',
-};
+const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'replicas' };
 
-/** A roster in the cluster. Each replica patches its own line, so no two writes compete. */
-export class SharedRoster implements Roster {
-  readonly #options: RosterOptions;
+/** A standalone process has a roster of one, in memory. */
+export class Roster {
+  readonly #context: Context;
+  readonly #leadership: Pick<Leadership, 'wakeTasks'>;
+  readonly #name: string;
   readonly #collection: string;
   readonly #observed: ObservedObject;
   readonly #loop: Loop;
@@ -66,160 +33,123 @@ export class SharedRoster implements Roster {
   /** Whether the current failure was already logged. */
   #isFailing = false;
 
-  constructor(options: RosterOptions) {
-    const { client, namespace, name, onChange, clock, logger, sleep } = options;
-    const timing = { clock, ...(sleep !== undefined && { sleep }) };
-    this.#options = options;
-    this.#collection = `/api/v1/namespaces/${namespace}/configmaps`;
+  constructor(context: Context, leadership: Pick<Leadership, 'wakeTasks'>) {
+    const { config, logger, sleep } = context;
+    this.#context = context;
+    this.#leadership = leadership;
+    this.#name = config.replicaName;
+    this.#collection = `/api/v1/namespaces/${config.namespace}/configmaps`;
     this.#observed = new ObservedObject(
       { collection: this.#collection, name: presenceName },
-      {
-        ...{ client, logger, what: `configmap/${presenceName}`, ...timing },
-        onChange: () => {
-          // Somebody has deleted the list, or this line of it. Until it is back, a leader would not wait for this replica.
-          if (!Object.hasOwn(objectAt(this.#observed.object, 'data'), name)) this.#loop.wake();
-          onChange();
-        },
-      },
+      { ...context, what: `configmap/${presenceName}`, onChange: () => this.#changed() },
     );
     this.#loop = new Loop({
       check: async (signal) => {
         const line = this.#line();
-        if (line !== null) await this.#write({ [name]: line }, signal);
+        if (line !== null) await this.#write({ [this.#name]: line }, signal);
         this.#isFailing = false;
-        return heartbeatMs;
+        return intervalMs;
       },
       onError: (error) => {
-        if (!this.#isFailing) logger.warn({ replica: name, reason: messageOf(error) }, 'presence not told');
+        if (!this.#isFailing)
+          logger.warn({ replica: this.#name, reason: messageOf(error) }, 'presence not told');
         this.#isFailing = true;
       },
-      retryMs: heartbeatMs,
-      ...timing,
+      retryMs: intervalMs,
+      sleep,
     });
   }
 
   start(): void {
+    if (this.#context.isStandalone) return;
     this.#loop.start();
     this.#observed.start();
   }
 
   /** Removes this replica's line, so that nobody waits for it. */
   async stop(): Promise<void> {
+    if (this.#context.isStandalone) return;
     await Promise.all([this.#loop.stop(), this.#observed.stop()]);
-    await this.#write({ [this.#options.name]: null }, AbortSignal.timeout(removeTimeoutMs)).catch(
-      () => undefined,
-    );
+    await this.#write({ [this.#name]: null }, AbortSignal.timeout(removeTimeoutMs)).catch(() => undefined);
   }
 
-  tell(state: ReplicaState): void {
+  /** Sets this replica's state. A change is written at once. */
+  report(state: ReplicaState): void {
     if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
     this.#state = state;
-    this.#loop.wake();
+    if (this.#context.isStandalone) this.#leadership.wakeTasks();
+    else this.#loop.wake();
   }
 
+  /** The live replicas, including this one. */
   living(): readonly Replica[] {
-    return living(readReplicas(this.#observed.object), this.#options.nowMs() ?? 0);
+    if (!this.#context.isStandalone) return living(readReplicas(this.#observed.object), this.#nowMs);
+    return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
+  /**
+   * Announces the shutdown. Resolves to whether this is the last replica that serves a certificate. Another one counts even if it is
+   * unready for a different reason. Never rejects.
+   */
   async leave(signal: AbortSignal): Promise<boolean> {
-    const { name, nowMs, logger } = this.#options;
+    if (this.#context.isStandalone) return true;
     this.#isLeaving = true;
     let list = this.#observed.object;
     try {
       // The response has the list right after this write. If several replicas leave at once, the last writer sees all others leaving.
-      list = await this.#write({ [name]: this.#line() }, signal);
+      list = await this.#write({ [this.#name]: this.#line() }, signal);
     } catch (error) {
-      logger.warn({ replica: name, reason: messageOf(error) }, 'leave not told');
+      this.#context.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
     }
-    // If the time is unknown, all listed replicas count as live.
-    return !hasSuccessor(readReplicas(list), name, nowMs() ?? 0);
+    const others = living(readReplicas(list), this.#nowMs).filter(({ name }) => name !== this.#name);
+    return others.every(({ leaves, servesLeaf }) => leaves === true || servesLeaf === null);
   }
 
-  async tidy(): Promise<void> {
-    const { nowMs, logger } = this.#options;
-    const now = nowMs();
-    const gone = readReplicas(this.#observed.object).filter(
-      ({ saidAtMs }) => now !== null && now - saidAtMs > forgottenMs,
+  /** Removes the lines of replicas that were killed. Never rejects. */
+  async removeDead(): Promise<void> {
+    const dead = readReplicas(this.#observed.object).filter(
+      ({ saidAtMs }) => this.#nowMs - saidAtMs > forgottenMs,
     );
-    if (gone.length === 0) return;
+    if (dead.length === 0) return;
     try {
-      await this.#write(Object.fromEntries(gone.map(({ name }) => [name, null])));
+      await this.#write(Object.fromEntries(dead.map(({ name }) => [name, null])));
     } catch (error) {
-      logger.warn({ reason: messageOf(error) }, 'roster not tidied');
+      this.#context.logger.warn({ reason: messageOf(error) }, 'roster not tidied');
     }
+  }
+
+  /** If the time is unknown, all listed replicas count as live. */
+  get #nowMs(): number {
+    return this.#context.serverTime.atLeastMs ?? 0;
+  }
+
+  #changed(): void {
+    // Somebody has deleted the list, or this line of it. Until it is back, a leader would not wait for this replica.
+    if (!Object.hasOwn(objectAt(this.#observed.object, 'data'), this.#name)) this.#loop.wake();
+    this.#leadership.wakeTasks();
   }
 
   /** Null: there is nothing to report yet, or the time is not known. */
   #line(): string | null {
-    const saidAtMs = this.#options.nowMs();
+    const saidAtMs = this.#context.serverTime.atLeastMs;
     if (this.#state === null || saidAtMs === null) return null;
     return JSON.stringify({ ...this.#state, saidAtMs, ...(this.#isLeaving && { leaves: true }) });
   }
 
-  /** Resolves to the updated ConfigMap. @throws KubeError */
-  #write(data: Lines, signal?: AbortSignal): Promise<JsonObject> {
-    const { client } = this.#options;
-    return retryOnConflict(
-      async () => {
-        try {
-          const { body } = await client.request({
-            method: 'PATCH',
-            path: `${this.#collection}/${presenceName}`,
-            contentType: 'application/merge-patch+json',
-            body: { data },
-            signal,
-          });
-          return objectAt({ body }, 'body');
-        } catch (error) {
-          const lines = Object.entries(data).filter(([, line]) => line !== null);
-          if (!isKind(error, 'not-found') || lines.length === 0) throw error;
-          const list = { metadata: { name: presenceName, labels }, data: Object.fromEntries(lines) };
-          const { body } = await client.request({
-            method: 'POST',
-            path: this.#collection,
-            body: list,
-            signal,
-          });
-          return objectAt({ body }, 'body');
-        }
-      },
-      (error) => isKind(error, 'already-exists'),
-    );
-  }
-}
-
-export class SoleRoster implements Roster {
-  readonly #options: Pick<RosterOptions, 'name' | 'nowMs' | 'onChange'>;
-  #state: ReplicaState | null = null;
-
-  constructor(options: Pick<RosterOptions, 'name' | 'nowMs' | 'onChange'>) {
-    this.#options = options;
-  }
-
-  start(): void {
-    // There are no other replicas to report to.
-  }
-
-  stop(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  tell(state: ReplicaState): void {
-    if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
-    this.#state = state;
-    this.#options.onChange();
-  }
-
-  living(): readonly Replica[] {
-    const { name, nowMs } = this.#options;
-    return this.#state === null ? [] : [{ ...this.#state, name, saidAtMs: nowMs() ?? 0 }];
-  }
-
-  leave(): Promise<boolean> {
-    return Promise.resolve(true);
-  }
-
-  tidy(): Promise<void> {
-    return Promise.resolve();
+  /** Patches the ConfigMap, or creates it. Resolves to its new state. @throws KubeError */
+  async #write(data: Lines, signal?: AbortSignal): Promise<JsonObject> {
+    const { client } = this.#context;
+    const path = `${this.#collection}/${presenceName}`;
+    const contentType = 'application/merge-patch+json';
+    const attempt = async () => {
+      try {
+        return await client.request({ method: 'PATCH', path, contentType, body: { data }, signal });
+      } catch (error) {
+        if (!isKind(error, 'not-found') || Object.values(data).includes(null)) throw error;
+        const body = { metadata: { name: presenceName, labels }, data };
+        return client.request({ method: 'POST', path: this.#collection, body, signal });
+      }
+    };
+    return objectAt(await retryOnConflict(attempt, (error) => isKind(error, 'already-exists')), 'body');
   }
 }

@@ -2,120 +2,94 @@
  * Graceful shutdown: remaining calls are answered, the switch wakes before the last replica stops answering, and the leader resigns. A
  * second signal, or the end of the grace period, cuts it short.
  */
-import type { ServeConfig } from '../config.ts';
-import { messageOf } from '../errors.ts';
 import { timerSleep, untilAborted } from '../api-server/ports.ts';
-import type { ReadApi } from '../read-api/read-api.ts';
-import type { Log } from '../records/logger.ts';
-import type { DrainTimes, HttpsListener } from '../webhook/https.ts';
-import type { Canary } from './canary.ts';
-import type { Heartbeat } from './heartbeat.ts';
-import type { Replica } from './replica.ts';
-import type { DecisionReporter } from '../records/decision-reporter.ts';
-import type { SwitchKeeper } from './switch-keeper.ts';
+import { messageOf } from '../errors.ts';
+import type { HttpsListener } from '../webhook/https.ts';
+import type { Context } from './context.ts';
 
-export interface ShutdownParts {
-  readonly canary: Pick<Canary, 'stop'>;
-  readonly guardLease: Pick<Heartbeat, 'stop' | 'empty'> | null;
-  /** Whether startup got far enough to announce this replica in the cluster. */
-  readonly hasBegun: () => boolean;
-  readonly replica: Pick<Replica, 'resign' | 'leave' | 'unregister' | 'stop'>;
-  readonly switchKeeper: Pick<SwitchKeeper, 'remove'> | null;
-  readonly edge: Pick<HttpsListener, 'drain'>;
-  readonly readApi: Pick<ReadApi, 'close'> | null;
-  readonly reporter: Pick<DecisionReporter, 'stop'>;
-  /** Parts that are stopped after the drain, in any order. */
-  readonly others: readonly { stop(): Promise<void> }[];
-  readonly log: Pick<Log, 'error'>;
+interface Stoppable {
+  stop(): Promise<void>;
+}
+
+export interface ShutdownComponents {
+  readonly context: Context;
+  readonly canary: Stoppable;
+  /** Null if the switch is off, or startup did not get far enough to announce this replica. */
+  readonly heartbeat: (Stoppable & { release(signal: AbortSignal): Promise<void> }) | null;
+  readonly roster: { leave(signal: AbortSignal): Promise<boolean> };
+  readonly leadership: { resign(): Promise<void> };
+  readonly webhookWriter: { remove(signal: AbortSignal): Promise<void> };
+  readonly switchKeeper: { remove(signal: AbortSignal): Promise<void> };
+  readonly webhook: Pick<HttpsListener, 'drain'>;
+  readonly readApi: { close(): Promise<void> } | null;
+  readonly reporter: { stop(): void };
+  /** Stopped after the drain, in any order. */
+  readonly background: readonly Stoppable[];
 }
 
 /** LIMIT: a service stops sending new connections to a pod within seconds of its becoming unready. */
 const settleMs = 5_000;
 /** LIMIT: no new calls arrive once the registration is removed. */
-const settleAloneMs = 200;
+const standaloneSettleMs = 200;
 /** LIMIT: a normal stop takes a tenth of this. Anything slower is waiting for an unresponsive API server. */
 const hurryMs = 1_000;
 /** LIMIT: a call takes at most two seconds, and a replica keeps answering for longer than this after SIGTERM. */
 const wakeSwitchTimeoutMs = 1_000;
 
-/** Call `run` once. `hurry` cuts it short. */
-export class Shutdown {
-  readonly #parts: ShutdownParts;
-  readonly #isAlone: boolean;
-  readonly #drainTimes: DrainTimes;
-  /** Aborts the remaining waits. */
-  readonly #hurrying = new AbortController();
+/** Resolves at the latest `hurryMs` after `hurry` aborts, or after the grace period of a replica. */
+export async function shutDown(components: ShutdownComponents, hurry: AbortSignal): Promise<void> {
+  const { config, isStandalone } = components.context;
+  // A second drain closes all connections.
+  hurry.addEventListener('abort', () => void drain(components));
+  const gracePeriod = isStandalone ? [] : [timerSleep(config.shutdownGraceMs, hurry)];
+  const deadline = Promise.race([untilAborted(hurry), ...gracePeriod]).then(() =>
+    timerSleep(hurryMs, new AbortController().signal),
+  );
+  await Promise.race([Promise.all([components.readApi?.close(), stopInOrder(components, hurry)]), deadline]);
+}
 
-  constructor(
-    { election, shutdownGraceMs }: Pick<ServeConfig, 'election' | 'shutdownGraceMs'>,
-    parts: ShutdownParts,
-  ) {
-    this.#parts = parts;
-    this.#isAlone = election === null;
-    const settles = this.#isAlone ? settleAloneMs : settleMs;
-    this.#drainTimes = { settleMs: Math.min(shutdownGraceMs, settles), graceMs: shutdownGraceMs };
+/** May take long if the API server hangs. */
+async function stopInOrder(components: ShutdownComponents, hurry: AbortSignal): Promise<void> {
+  const { context, canary, leadership, reporter, background } = components;
+  await canary.stop();
+  // The switch must wake before the answers stop: before a standalone process unregisters, and long before a replica has drained.
+  if (context.isStandalone) {
+    await wakeSwitch(components, hurry);
+    // A write that is under way may still be stored, so the tasks must end before their objects are removed.
+    await Promise.race([leadership.resign(), untilAborted(hurry)]);
+    await unregister(components, hurry);
+    await drain(components);
+  } else {
+    await Promise.all([wakeSwitch(components, hurry), drain(components), leadership.resign()]);
   }
+  // No more reviews arrive. This is the last chance to report the grouped refusals.
+  reporter.stop();
+  await Promise.all(background.map((component) => component.stop()));
+}
 
-  async run(): Promise<void> {
-    const { readApi } = this.#parts;
-    await Promise.race([Promise.all([readApi?.close(), this.#windUp()]), this.#outOfPatience()]);
-  }
+function drain({ context, webhook }: ShutdownComponents): Promise<void> {
+  const graceMs = context.config.shutdownGraceMs;
+  const settleMaxMs = context.isStandalone ? standaloneSettleMs : settleMs;
+  return webhook.drain({ settleMs: Math.min(graceMs, settleMaxMs), graceMs });
+}
 
-  hurry(): void {
-    this.#hurrying.abort();
-    void this.#parts.edge.drain(this.#drainTimes);
-  }
+/** Wakes the switch if this is the last replica. */
+async function wakeSwitch({ heartbeat, roster }: ShutdownComponents, hurry: AbortSignal): Promise<void> {
+  if (heartbeat === null) return;
+  const signal = AbortSignal.any([hurry, AbortSignal.timeout(wakeSwitchTimeoutMs)]);
+  await heartbeat.stop();
+  if (await roster.leave(signal)) await heartbeat.release(signal);
+}
 
-  /** May take long if the API server hangs. */
-  async #windUp(): Promise<void> {
-    const { canary, replica, edge, reporter, others } = this.#parts;
-    await canary.stop();
-    // The switch must wake before the answers stop: before a standalone process unregisters, and long before a replica has drained.
-    if (this.#isAlone) {
-      await this.#wakeSwitch();
-      await replica.resign();
-      await this.#unregister();
-      await edge.drain(this.#drainTimes);
-    } else {
-      await Promise.all([this.#wakeSwitch(), edge.drain(this.#drainTimes), replica.resign()]);
-    }
-    // No more reviews arrive. This is the last chance to report the grouped refusals.
-    reporter.stop();
-    await Promise.all([replica, ...others].map((part) => part.stop()));
-  }
-
-  /** Wakes the switch if this is the last replica. Waits at most `wakeSwitchTimeoutMs` for the API server. */
-  async #wakeSwitch(): Promise<void> {
-    const { guardLease, replica, hasBegun } = this.#parts;
-    if (guardLease === null || !hasBegun()) return;
-    const signal = AbortSignal.any([this.#hurrying.signal, AbortSignal.timeout(wakeSwitchTimeoutMs)]);
-    await guardLease.stop();
-    if (await replica.leave(signal)) await guardLease.empty(signal);
-  }
-
-  async #unregister(): Promise<void> {
-    const { replica, switchKeeper, log } = this.#parts;
-    try {
-      await replica.unregister(this.#hurrying.signal);
-    } catch (error) {
-      const reason = messageOf(error);
-      const remedy = 'kubectl delete validatingwebhookconfiguration lockwarden';
-      log.error({ reason, remedy }, 'webhook configuration not removed');
-    }
-    try {
-      await switchKeeper?.remove(this.#hurrying.signal);
-    } catch (error) {
-      const reason = messageOf(error);
-      const kinds = 'validatingadmissionpolicybindings,validatingadmissionpolicies';
-      const remedy = `kubectl delete ${kinds} -l app.kubernetes.io/component=switch`;
-      log.error({ reason, remedy }, 'switch not removed');
-    }
-  }
-
-  /** The deadline of the shutdown: `hurryMs` after a second `stop`, or after the grace period of a replica. */
-  async #outOfPatience(): Promise<void> {
-    const isOver = this.#isAlone ? [] : [AbortSignal.timeout(this.#drainTimes.graceMs)];
-    await untilAborted(AbortSignal.any([this.#hurrying.signal, ...isOver]));
-    await timerSleep(hurryMs, new AbortController().signal);
-  }
+async function unregister(components: ShutdownComponents, hurry: AbortSignal): Promise<void> {
+  const { logger } = components.context;
+  await components.webhookWriter.remove(hurry).catch((error: unknown) => {
+    const remedy = 'kubectl delete validatingwebhookconfiguration lockwarden';
+    logger.error({ reason: messageOf(error), remedy }, 'webhook configuration not removed');
+  });
+  await components.switchKeeper.remove(hurry).catch((error: unknown) => {
+    const kinds = 'validatingadmissionpolicybindings,validatingadmissionpolicies';
+    const remedy = `kubectl delete ${kinds} -l app.kubernetes.io/component=switch`;
+    logger.error({ reason: messageOf(error), remedy }, 'switch not removed');
+  });
 }

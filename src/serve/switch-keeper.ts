@@ -6,56 +6,68 @@
  */
 import type { Term } from '../election/term.ts';
 import { messageOf } from '../errors.ts';
-import { timeoutMsDefault, type KubeClient } from '../api-server/client.ts';
+import { timeoutMsDefault } from '../api-server/client.ts';
 import { isKind, isUnserved, KubeError } from '../api-server/errors.ts';
-import { type JsonObject } from '../api-server/json.ts';
+import type { JsonObject } from '../api-server/json.ts';
 import { KeptObject } from '../api-server/kept-object.ts';
 import { Loop } from '../api-server/loop.ts';
 import { ownName } from '../api-server/own-user.ts';
-import type { Logger, MonotonicClock, Sleep } from '../api-server/ports.ts';
 import { changeSink, Watch } from '../api-server/watch.ts';
 import { specDrift } from '../cel/webhook-drift.ts';
 import { writeLimitsOf, type LeaderTask } from '../election/leader-task.ts';
 import { anchorObjects } from '../cel/anchors.ts';
 import { collectionOf, describeObject, isPolicy, nameOf, pathOf } from '../cel/admission-paths.ts';
-import { inertObjects, isInert } from '../cel/switch-policies.ts';
-
-export interface SwitchKeeperOptions {
-  readonly client: KubeClient;
-  readonly clock: MonotonicClock;
-  readonly logger: Logger;
-  /** Whether this process is standalone, and so creates and deletes the objects itself. */
-  readonly isAlone: boolean;
-  /** Builds the desired objects from lockwarden's user name. Null: not known yet, and no request is made. */
-  readonly desired: () => ((username: string) => readonly JsonObject[]) | null;
-  readonly sleep?: Sleep;
-}
+import { inertObjects, isInert, switchObjects } from '../cel/switch-policies.ts';
+import type { SwitchScope } from '../cel/switch-scope.ts';
+import { switchScope } from '../cel/switch-terms.ts';
+import type { PolicyStore } from '../policy/store.ts';
+import type { Context } from './context.ts';
 
 /** LIMIT: what the watches have missed is found within this time. */
-const tickMs = 300_000;
+const resyncMs = 300_000;
 /** LIMIT: permissions and API server versions change about once a month, so a minute's delay is acceptable. */
-const rareMs = 60_000;
+const slowRetryMs = 60_000;
 
 export class SwitchKeeper implements LeaderTask {
-  readonly #options: SwitchKeeperOptions;
+  readonly #context: Context;
+  readonly #store: PolicyStore;
   readonly #kept = new Map<string, KeptObject>();
   #loop: Loop | null = null;
   /** Chains the terms, so that they never overlap. */
   #running = Promise.resolve();
-  #username: string | null = null;
+  #isEnabled = false;
+  /** Cached, because it is read far more often than policies change. */
+  #cached: { readonly version: number; readonly scope: SwitchScope } | null = null;
   /** The last warning that was logged, so that it is not repeated. */
   #lastWarning: string | null = null;
   #watches: readonly Watch[] = [];
-  #lookedAt = -Infinity;
+  #resyncedAt = -Infinity;
+  /** Whether the last check found all objects in place and not inert. */
   #standsIn = false;
 
-  constructor(options: SwitchKeeperOptions) {
-    this.#options = options;
+  constructor(context: Context, store: PolicyStore) {
+    this.#context = context;
+    this.#store = store;
   }
 
-  /** Whether the last check found all objects in place and not inert. */
-  get standsIn(): boolean {
-    return this.#standsIn;
+  /** The locks that the switch guards while lockwarden is down; null if it is off or missing. */
+  get activeScope(): SwitchScope | null {
+    const { standIn, generatePolicies } = this.#context.config;
+    // Externally managed admission policies are assumed to exist.
+    return standIn && (this.#standsIn || !generatePolicies) ? this.#scope : null;
+  }
+
+  get #scope(): SwitchScope {
+    const { version } = this.#store;
+    if (this.#cached?.version !== version)
+      this.#cached = { version, scope: switchScope(this.#store, this.#context.config.namespace) };
+    return this.#cached.scope;
+  }
+
+  /** Call this once the webhook is registered and all policies are known. Until then, no active switch is written. */
+  enable(): void {
+    this.#isEnabled = true;
+    this.wake();
   }
 
   wake(): void {
@@ -63,40 +75,34 @@ export class SwitchKeeper implements LeaderTask {
   }
 
   run(term: Term): Promise<void> {
-    this.#running = this.#running.then(() => this.#keepFor(term));
+    this.#running = this.#running.then(() => this.#runTerm(term));
     return this.#running;
   }
 
-  /**
-   * Once `run` has ended: deletes what this process has created, bindings first, and leaves the rest inert.
-   *
-   * @throws KubeError
-   */
+  /** After the term: deletes what this process has created, bindings first, and leaves the rest inert. @throws KubeError */
   async remove(signal: AbortSignal): Promise<void> {
-    await this.#running;
     // A process that was not allowed to read the objects has created none.
     const hasKept = [...this.#kept.values()].some(({ applied }) => applied !== null);
-    if (!this.#options.isAlone || !hasKept) return;
-    const terms = { signal, writeTimeoutMs: () => timeoutMsDefault, mayCreate: false };
+    if (!hasKept) return;
+    const conditions = { signal, writeTimeoutMs: () => timeoutMsDefault, mayCreate: false };
     for (const object of inertObjects.toReversed()) {
       const kept = this.#keptFor(object);
       const isRemoved = await kept.remove((stored) => kept.isCreator(stored), signal);
-      if (!isRemoved && isPolicy(object)) await kept.keep(object, terms);
+      if (!isRemoved && isPolicy(object)) await kept.keep(object, conditions);
     }
   }
 
-  async #keepFor(term: Term): Promise<void> {
-    const { sleep } = this.#options;
-    this.#lookedAt = -Infinity;
+  async #runTerm(term: Term): Promise<void> {
+    this.#resyncedAt = -Infinity;
     this.#loop = new Loop({
       check: () => this.#check(term),
       onError: (error, retryInMs) => this.#failed(error, retryInMs),
       retryAfterMs: (error) => {
         // A policy change cannot fix a missing permission or API, so these errors are retried rarely.
-        if (isUnserved(error) || isKind(error, 'forbidden')) return rareMs;
+        if (isUnserved(error) || isKind(error, 'forbidden')) return slowRetryMs;
         return error instanceof KubeError ? error.retryAfterMs : 0;
       },
-      ...(sleep !== undefined && { sleep }),
+      sleep: this.#context.sleep,
     });
     await this.#loop.run(term.signal);
     this.#loop = null;
@@ -106,46 +112,46 @@ export class SwitchKeeper implements LeaderTask {
   }
 
   async #check(term: Term): Promise<number> {
-    const desiredBy = this.#options.desired();
-    if (desiredBy === null) return tickMs;
-    this.#lookNowAndThen();
+    const { config, client, identity } = this.#context;
+    if (!config.generatePolicies || (config.standIn && !this.#isEnabled)) return resyncMs;
+    this.#resyncIfDue();
     try {
-      this.#username ??= await ownName(this.#options.client, term.signal);
-      const desired = desiredBy(this.#username);
+      identity.username ??= await ownName(client, term.signal);
+      const desired = config.standIn
+        ? switchObjects({ scope: this.#scope, ownNamespace: config.namespace, username: identity.username })
+        : inertObjects;
       const waitMs = await this.#keepAll(desired, term);
-      if (this.#options.isAlone && this.#standsIn) await this.#anchor(term);
+      if (this.#context.isStandalone && this.#standsIn) await this.#createAnchors(term);
       this.#watch(desired);
-      return Math.min(waitMs, tickMs);
+      return Math.min(waitMs, resyncMs);
     } catch (error) {
       this.#standsIn = false;
       // An object that the API server rejects as invalid may become valid after a policy change.
       if (!isKind(error, 'invalid')) throw error;
       this.#warn('switch not written', { reason: messageOf(error) });
-      return rareMs;
+      return slowRetryMs;
     }
   }
 
-  #lookNowAndThen(): void {
-    const now = this.#options.clock.monotonicMs();
-    if (now - this.#lookedAt < tickMs) return;
-    this.#lookedAt = now;
+  #resyncIfDue(): void {
+    const now = this.#context.clock.monotonicMs();
+    if (now - this.#resyncedAt < resyncMs) return;
+    this.#resyncedAt = now;
     for (const kept of this.#kept.values()) kept.look();
   }
 
   /** Resolves to the delay before an object that somebody else keeps changing is restored again. */
   async #keepAll(desired: readonly JsonObject[], term: Term): Promise<number> {
-    const { isAlone, logger } = this.#options;
+    const { isStandalone, logger } = this.#context;
     const inert = isInert(desired);
+    // Inert objects need not exist.
+    const conditions = { ...writeLimitsOf(term), mayCreate: isStandalone && !inert };
     const written: string[] = [];
     const missing: string[] = [];
     let waitMs = Infinity;
     for (const object of desired) {
       const name = describeObject(object);
-      // Inert objects need not exist.
-      const result = await this.#keptFor(object).keep(object, {
-        ...writeLimitsOf(term),
-        mayCreate: isAlone && !inert,
-      });
+      const result = await this.#keptFor(object).keep(object, conditions);
       if (result.kind === 'missing') {
         if (!inert) missing.push(name);
       } else if (result.kind === 'contested') waitMs = Math.min(waitMs, result.waitMs);
@@ -160,11 +166,11 @@ export class SwitchKeeper implements LeaderTask {
   }
 
   /** Creates the anchors. They stay when this process deletes its own policies, so that API servers keep watching Leases. */
-  async #anchor(term: Term): Promise<void> {
-    const terms = { ...writeLimitsOf(term), mayCreate: true };
+  async #createAnchors(term: Term): Promise<void> {
+    const conditions = { ...writeLimitsOf(term), mayCreate: true };
     for (const object of [...anchorObjects('Validating'), ...anchorObjects('Mutating')]) {
       try {
-        await this.#keptFor(object).keep(object, terms);
+        await this.#keptFor(object).keep(object, conditions);
       } catch (error) {
         // Before Kubernetes 1.36 there are no mutating policies.
         if (!isUnserved(error)) throw error;
@@ -174,7 +180,7 @@ export class SwitchKeeper implements LeaderTask {
 
   #keptFor(object: JsonObject): KeptObject {
     const path = pathOf(object);
-    const { client, clock } = this.#options;
+    const { client, clock } = this.#context;
     const known = this.#kept.get(path);
     if (known !== undefined) return known;
     const place = { collection: collectionOf(object), name: nameOf(object) };
@@ -185,7 +191,7 @@ export class SwitchKeeper implements LeaderTask {
 
   #watch(objects: readonly JsonObject[]): void {
     if (this.#watches.length > 0) return;
-    const { client, clock, logger, sleep } = this.#options;
+    const { client, logger } = this.#context;
     // One watch per object, because RBAC with `resourceNames` allows a list or watch only for a single name.
     this.#watches = objects.map((object) => {
       const resource = { path: collectionOf(object), fieldSelector: `metadata.name=${nameOf(object)}` };
@@ -197,7 +203,7 @@ export class SwitchKeeper implements LeaderTask {
         ({ message: reason }, retryInMs) =>
           logger.warn({ object: describeObject(object), reason, retryInMs }, 'watch of the switch lost'),
       );
-      return new Watch(client, resource, sink, { clock, logger, ...(sleep !== undefined && { sleep }) });
+      return new Watch(client, resource, sink, this.#context);
     });
     for (const watch of this.#watches) watch.start();
   }
@@ -206,7 +212,7 @@ export class SwitchKeeper implements LeaderTask {
     const reason = messageOf(error);
     if (isUnserved(error)) this.#warn('switch not available', { reason: unservedReason });
     else if (isKind(error, 'forbidden')) this.#warn('switch not written', { reason });
-    else this.#options.logger.warn({ reason, retryInMs }, 'switch not written');
+    else this.#context.logger.warn({ reason, retryInMs }, 'switch not written');
   }
 
   /** Logs a warning, unless it is the same as the last one. */
@@ -214,7 +220,7 @@ export class SwitchKeeper implements LeaderTask {
     const warning = JSON.stringify({ message, fields });
     if (this.#lastWarning === warning) return;
     this.#lastWarning = warning;
-    this.#options.logger.warn(fields, message);
+    this.#context.logger.warn(fields, message);
   }
 }
 

@@ -1,45 +1,53 @@
 /** Creates the webhook's HTTPS listener, and connects it to the judge. */
 import { createHandler } from '../webhook/handler.ts';
 import { Judge } from '../webhook/judge.ts';
-import type { LockMemories } from '../webhook/lock-memories.ts';
 import { answerUnjudged } from '../webhook/unjudged.ts';
-import type { Clock } from '../clock.ts';
 import { canaryIn, canaryName } from '../core/canary.ts';
-import type { LockWrite } from '../core/lock.ts';
-import type { KubeClient } from '../api-server/client.ts';
+import type { LockRef } from '../core/lock.ts';
 import { HolderProcesses } from '../api-server/holder-processes.ts';
 import type { Log } from '../records/logger.ts';
 import { createApp } from '../webhook/app.ts';
 import { createHttpsListener, type HttpsListener } from '../webhook/https.ts';
 import { connectionLimits, requestLimits } from '../webhook/limits.ts';
-import type { Metrics } from '../metrics/metrics.ts';
-import type { Readiness } from '../webhook/readiness.ts';
-import type { Policies } from './policies.ts';
 import type { DecisionReporter } from '../records/decision-reporter.ts';
-
-export interface WebhookServerOptions {
-  readonly client: KubeClient;
-  readonly namespace: string;
-  /** Whether the writer is lockwarden itself, and a policy lets it release this lock when the holder is dead. */
-  readonly isReleaser: (write: LockWrite) => boolean;
-  readonly memories: LockMemories;
-  readonly policies: Pick<Policies, 'settingsFor'>;
-  readonly reporter: Pick<DecisionReporter, 'report'>;
-  readonly metrics: Metrics;
-  readonly readiness: Readiness;
-  readonly clock: Clock;
-  readonly log: Log;
-}
+import type { PolicyStore } from '../policy/store.ts';
+import type { Context } from './context.ts';
 
 /** The listener; without a certificate until the first `reload`. */
-export function createWebhookServer(options: WebhookServerOptions): HttpsListener {
-  const { namespace, policies, metrics, readiness, clock, log } = options;
+export function createWebhookServer(
+  context: Context,
+  store: PolicyStore,
+  reporter: Pick<DecisionReporter, 'report'>,
+): HttpsListener {
+  const { config, client, identity, memories, metrics, readiness, clock, logger: log } = context;
+  const settingsFor = (lock: LockRef) => store.effectiveFor(lock)?.settings ?? null;
+  const processes = new HolderProcesses(client);
+  const isCanary = canaryIn(config.namespace);
+  const judge = new Judge({
+    memories,
+    monotonicNow: () => clock.monotonicMs(),
+    settingsFor,
+    isCanary,
+    // A person who runs lockwarden outside the cluster may share its user name. So the name counts only for locks with early release.
+    isReleaser: ({ lock, requester }) =>
+      requester.username === identity.username &&
+      store.effectiveFor(lock)?.deadHolder.action.startsWith('Release') === true,
+    processOf: (question) => processes.ask(question),
+    onJudged: (write, decision, tookMs) => metrics.decisions.judged(write, decision, tookMs),
+  });
+  const reviewHandler = createHandler({
+    judge,
+    countDecision: (kind, outcome, reason) => metrics.decisions.countDecision(kind, outcome, reason),
+    tell: (write, decision, reviewUid) =>
+      onceAnswered(() => reporter.report(write, decision, reviewUid), log),
+    canary: { isCanary, count: (outcome) => metrics.canary.reviews.inc({ outcome }) },
+  });
   const handler = createApp({
-    judge: createReviewHandler(options),
-    unjudged: (request, why) => answerUnjudged(request, why, (lock) => policies.settingsFor(lock)),
+    judge: reviewHandler,
+    unjudged: (request, why) => answerUnjudged(request, why, settingsFor),
     // Each canary attempt needs a new connection, because a reused one tests neither the Service nor the certificate.
     closesAfter: (request) =>
-      request.dryRun && request.name === canaryName && request.namespace === namespace,
+      request.dryRun && request.name === canaryName && request.namespace === config.namespace,
     limits: requestLimits,
     clock,
     log,
@@ -51,40 +59,6 @@ export function createWebhookServer(options: WebhookServerOptions): HttpsListene
     limits: connectionLimits,
     metrics: metrics.edge,
     readiness,
-  });
-}
-
-function createReviewHandler({
-  client,
-  namespace,
-  isReleaser,
-  memories,
-  policies,
-  reporter,
-  metrics,
-  clock,
-  log,
-}: WebhookServerOptions): ReturnType<typeof createHandler> {
-  const processes = new HolderProcesses(client);
-  const isCanary = canaryIn(namespace);
-  const judge = new Judge({
-    memories,
-    monotonicNow: () => clock.monotonicMs(),
-    settingsFor: (lock) => policies.settingsFor(lock),
-    isCanary,
-    isReleaser,
-    processOf: (question) => processes.ask(question),
-    onJudged: (write, decision, tookMs) => metrics.decisions.judged(write, decision, tookMs),
-  });
-  return createHandler({
-    judge,
-    countDecision: (kind, outcome, reason) => metrics.decisions.countDecision(kind, outcome, reason),
-    tell: (write, decision, reviewUid) =>
-      onceAnswered(() => reporter.report(write, decision, reviewUid), log),
-    canary: {
-      isCanary,
-      count: (outcome) => metrics.canary.reviews.inc({ outcome }),
-    },
   });
 }
 

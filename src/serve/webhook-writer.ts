@@ -1,34 +1,25 @@
-/** Writes the ValidatingWebhookConfiguration from the policies and the CA bundle, while this replica leads. */
-import { reviewPath, type ServeConfig } from '../config.ts';
+/** Watches the ValidatingWebhookConfiguration on every replica. The leader writes it from the policies and the CA bundle. */
 import { splitBundle } from '../certificates/bundle.ts';
 import { NotLeading, type Term } from '../election/term.ts';
 import { messageOf } from '../errors.ts';
-import { timeoutMsDefault, type KubeClient } from '../api-server/client.ts';
+import { timeoutMsDefault } from '../api-server/client.ts';
 import { KubeError } from '../api-server/errors.ts';
-import type { JsonObject } from '../api-server/json.ts';
+import { arrayAt, type JsonObject } from '../api-server/json.ts';
 import { KeptObject, type KeepResult } from '../api-server/kept-object.ts';
 import { Loop } from '../api-server/loop.ts';
-import { untilAborted, type Logger, type MonotonicClock, type Sleep } from '../api-server/ports.ts';
 import { configurationName, configurationsPath, desiredConfiguration } from '../cel/webhook-configuration.ts';
 import { drift } from '../cel/webhook-drift.ts';
-import type { Certificates } from '../certificates/certificates.ts';
 import { writeLimitsOf, type LeaderTask } from '../election/leader-task.ts';
 import { webhookAddress } from './address.ts';
-import type { Policies } from './policies.ts';
+import { ObservedObject } from '../api-server/observed-object.ts';
+import { callClasses, unnamedNotLocks } from '../policy/classes.ts';
+import type { PolicyStore } from '../policy/store.ts';
+import type { Context } from './context.ts';
 
-export interface WebhookWriterOptions {
-  readonly config: ServeConfig;
-  readonly client: KubeClient;
-  readonly policies: Pick<Policies, 'calls'>;
-  readonly certificates: Pick<Certificates, 'caBundle'>;
-  /** Whether lockwarden is ready to receive calls. */
-  readonly mayRegister: () => boolean;
-  /** Reports whether the configuration is in the desired state, and if not, why. */
-  readonly onRegistered: (registered: boolean, reason: string | null) => void;
-  readonly onFailure: () => void;
-  readonly clock: MonotonicClock;
-  readonly logger: Logger;
-  readonly sleep?: Sleep;
+interface Certificates {
+  readonly isServing: boolean;
+  readonly source: { caBundle(): string | null };
+  observe(configuration: JsonObject | null): void;
 }
 
 /** LIMIT: policies and certificates wake the writer; changes that depend only on time are noticed within a second. */
@@ -36,28 +27,51 @@ const tickMs = 1_000;
 /** LIMIT: a failing write succeeds within three seconds after its cause is fixed. */
 const retryCapMs = 3_000;
 
+const place = { collection: configurationsPath, name: configurationName };
 const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: apply lockwarden’s manifests again to have locks guarded, or let it create one`;
 
 export class WebhookWriter implements LeaderTask {
-  readonly #options: WebhookWriterOptions;
+  readonly #context: Context;
+  readonly #store: PolicyStore;
+  readonly #certificates: Certificates;
+  readonly #observed: ObservedObject;
+  readonly #registered = Promise.withResolvers<undefined>();
+  /** Resolves when the API server first has the configuration. */
+  readonly registered = this.#registered.promise;
   #port = 0;
   #kept: KeptObject;
+  /** Null unless this replica leads. */
   #loop: Loop | null = null;
-  #running: Promise<void> = Promise.resolve();
   #desired: JsonObject | null = null;
   /** The bundle that was written last in this term; null: none yet. */
   #published: string | null = null;
   /** Whether the missing configuration was already logged. */
   #isMissing = false;
 
-  constructor(options: WebhookWriterOptions) {
-    this.#options = options;
-    this.#kept = this.#createKept();
+  constructor(context: Context, store: PolicyStore, certificates: Certificates) {
+    this.#context = context;
+    this.#store = store;
+    this.#certificates = certificates;
+    this.#observed = new ObservedObject(place, {
+      ...context,
+      what: `validatingwebhookconfiguration/${configurationName}`,
+      onChange: () => this.#changed(),
+      onLost: (reason, retryInMs) => {
+        if (this.#loop !== null)
+          context.logger.warn({ reason, retryInMs }, 'watch of the webhook configuration lost');
+      },
+    });
+    this.#kept = new KeptObject({ ...this.#context, ...place, drift });
   }
 
   /** `port` is the one that the webhook really listens on. */
   start(port: number): void {
     this.#port = port;
+    this.#observed.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#observed.stop();
   }
 
   wake(): void {
@@ -65,14 +79,22 @@ export class WebhookWriter implements LeaderTask {
   }
 
   /** Rereads the configuration, and restores it if it differs. Call this when it may have changed or may not be in effect. */
-  look(): void {
+  recheck(): void {
     this.#kept.look();
     this.wake();
   }
 
-  run(term: Term): Promise<void> {
-    this.#running = this.#run(term);
-    return this.#running;
+  async run(term: Term): Promise<void> {
+    this.#kept = new KeptObject({ ...this.#context, ...place, drift });
+    this.#published = null;
+    this.#loop = new Loop({
+      check: () => this.#check(term),
+      onError: (error, retryInMs) => this.#failed(error, retryInMs),
+      backoff: { baseMs: 200, capMs: retryCapMs },
+      sleep: this.#context.sleep,
+    });
+    await this.#loop.run(term.signal);
+    this.#loop = null;
   }
 
   /**
@@ -82,8 +104,6 @@ export class WebhookWriter implements LeaderTask {
    * @throws KubeError; `aborted` if `signal` aborts
    */
   async remove(signal: AbortSignal): Promise<void> {
-    // A write that is under way may still be stored.
-    await Promise.race([this.#running, untilAborted(signal)]);
     const ours = [this.#desired, this.#kept.applied].filter((each) => each !== null);
     if (ours.length === 0) return;
     const found = { isOurs: false };
@@ -99,32 +119,37 @@ export class WebhookWriter implements LeaderTask {
       const writeTimeoutMs = (): number => timeoutMsDefault;
       await this.#kept.keep({ ...ours[0], webhooks: [] }, { signal, writeTimeoutMs, mayCreate: false });
     }
-    this.#options.onRegistered(false, null);
-    this.#options.logger.info({ configuration: configurationName }, 'webhook removed');
+    this.#setRegistered(false);
+    this.#context.logger.info({ configuration: configurationName }, 'webhook removed');
   }
 
-  async #run(term: Term): Promise<void> {
-    const { sleep } = this.#options;
-    this.#kept = this.#createKept();
-    this.#published = null;
-    this.#loop = new Loop({
-      check: () => this.#check(term),
-      onError: (error, retryInMs) => this.#failed(error, retryInMs),
-      backoff: { baseMs: 200, capMs: retryCapMs },
-      ...(sleep !== undefined && { sleep }),
-    });
-    await this.#loop.run(term.signal);
-    this.#loop = null;
+  /** Whether the stored configuration has entries, so that calls may arrive. */
+  get #hasEntries(): boolean {
+    return arrayAt(this.#observed.object, 'webhooks').length > 0;
+  }
+
+  #changed(): void {
+    if (!this.#observed.known) return;
+    this.#certificates.observe(this.#observed.object);
+    // The stored configuration may be left over from a dead process, so a standalone process relies only on its own writes.
+    if (!this.#context.isStandalone) this.#setRegistered(this.#hasEntries);
+    this.recheck();
   }
 
   async #check(term: Term): Promise<number> {
-    const { config, policies, certificates, mayRegister } = this.#options;
-    const caBundle = certificates.caBundle();
-    if (caBundle === null || !mayRegister()) return tickMs;
+    const { config, sync } = this.#context;
+    const caBundle = this.#certificates.source.caBundle();
+    if (caBundle === null || !sync.isDone) return tickMs;
+    // The first registration waits for a certificate. An existing one is updated without waiting, because calls already arrive.
+    if (!this.#certificates.isServing && !this.#hasEntries) return tickMs;
+    const renewals = config.inspectRenewals ? 'inspect' : 'skip';
     const desired = desiredConfiguration({
-      address: webhookAddress(config, this.#port, reviewPath),
+      address: webhookAddress(config, this.#port),
       caBundle,
-      ...policies.calls(config.inspectRenewals ? 'inspect' : 'skip'),
+      ownNamespace: config.namespace,
+      leases: { renewals, ...callClasses(this.#store, ['Lease'], config.namespace) },
+      records: { renewals, ...callClasses(this.#store, ['ConfigMap', 'Endpoints'], config.namespace) },
+      notLocks: unnamedNotLocks(this.#store),
     });
     this.#desired = { ...desired };
     const result = await this.#kept.keep(this.#desired, { ...writeLimitsOf(term), mayCreate: true });
@@ -133,17 +158,17 @@ export class WebhookWriter implements LeaderTask {
   }
 
   #report(result: KeepResult, caBundle: string): void {
-    const { logger, onRegistered } = this.#options;
+    const { logger } = this.#context;
     const configuration = configurationName;
     if (result.kind === 'missing') {
       const reason = `${missingReason} (${result.refusal?.message ?? ''})`;
       if (!this.#isMissing) logger.error({ reason }, 'webhook configuration missing');
       this.#isMissing = true;
-      onRegistered(false, reason);
+      this.#setRegistered(false, reason);
       return;
     }
     this.#isMissing = false;
-    onRegistered(result.kind === 'kept', null);
+    this.#setRegistered(result.kind === 'kept');
     if (result.kind === 'contested') return;
     const { changed, wasEdited } = result;
     if (wasEdited) logger.warn({ configuration, changed }, 'webhook configuration put back');
@@ -154,7 +179,7 @@ export class WebhookWriter implements LeaderTask {
   }
 
   #failed(error: unknown, retryInMs: number): void {
-    const { logger, onFailure, onRegistered } = this.#options;
+    const { logger, metrics } = this.#context;
     const reason = messageOf(error);
     // Unexpected errors are logged with their stack.
     const defect = error instanceof KubeError || error instanceof NotLeading ? {} : { err: error };
@@ -162,12 +187,15 @@ export class WebhookWriter implements LeaderTask {
     const isRepair = JSON.stringify(this.#desired) === JSON.stringify(this.#kept.applied);
     if (isRepair) logger.error(fields, 'webhook configuration not put back');
     else logger.warn(fields, 'webhook not registered');
-    onRegistered(false, reason);
-    onFailure();
+    this.#setRegistered(false, reason);
+    metrics.certificates.failures.inc();
   }
 
-  #createKept(): KeptObject {
-    const { client, clock } = this.#options;
-    return new KeptObject({ client, clock, collection: configurationsPath, name: configurationName, drift });
+  #setRegistered(isRegistered: boolean, reason = 'not registered'): void {
+    const { isStandalone, readiness } = this.#context;
+    const why = isRegistered ? 'ok' : reason;
+    if (isStandalone) readiness.set('webhook', isRegistered, why);
+    else readiness.tell('webhook', isRegistered, why);
+    if (isRegistered) this.#registered.resolve(undefined);
   }
 }

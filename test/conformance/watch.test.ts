@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, t
 
 import { LockMemories } from '../../src/webhook/lock-memories.ts';
 import { systemClock } from '../../src/clock.ts';
-import { LockWatches } from '../../src/serve/lock-watches.ts';
+import { LockWatches } from '../../src/serve/lock-watch.ts';
 import { createKubeClient, type KubeClient, type KubeStream } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
 import { isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
@@ -14,7 +14,6 @@ import type { WatchedObject, WatchedResource } from '../../src/api-server/resour
 import { Watch } from '../../src/api-server/watch.ts';
 import { nodeNamespace } from '../../src/policy/built-in.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { createMetrics } from '../../src/metrics/metrics.ts';
 import {
   failureOf,
   leaderAnnotation,
@@ -23,6 +22,7 @@ import {
   withRecord,
 } from '../api-server/support/cluster.ts';
 import { RecordingLogger, RecordingSink } from '../api-server/support/recorder.ts';
+import { testContext, untilListed } from '../serve/context.ts';
 
 /** Keeps the objects that arrive, and can wait for a line anywhere. */
 class KeepingSink extends RecordingSink {
@@ -163,20 +163,13 @@ describe('the Leases of nodes', () => {
   let watches: LockWatches;
 
   beforeAll(async () => {
-    const clock = systemClock();
-    const { watch: metrics } = createMetrics(clock, { processMetrics: false });
-    const listed = Promise.withResolvers<undefined>();
-    watches = new LockWatches({
-      ...{ client, memories, metrics, clock, logger: new RecordingLogger() },
-      onSynced: (kind) => {
-        if (kind === 'Lease') listed.resolve(undefined);
-      },
-    });
+    const context = { ...testContext(client), memories };
+    watches = new LockWatches(context);
     // NB: the API server makes this namespace itself, a moment after it has started.
     await vi.waitFor(() => nodes().post('leases', 'node-1', { spec: { holderIdentity: 'node-1' } }), 10_000);
     await ns.post('leases', 'before', { spec: { holderIdentity: 'a' } });
     watches.start();
-    await listed.promise;
+    await untilListed(context, 'Lease');
   });
   afterAll(async () => {
     await watches.stop();

@@ -2,15 +2,12 @@
 import { describe, expect, it } from 'vitest';
 import { createHandler } from '../../src/webhook/handler.ts';
 import { Judge, answered } from '../../src/webhook/judge.ts';
-import { LockMemories } from '../../src/webhook/lock-memories.ts';
 import { parseReview } from '../../src/webhook/review.ts';
-import { monotonicMs, serverMs } from '../../src/core/time.ts';
-import { LockTally } from '../../src/serve/lock-tally.ts';
+import { LockStatistics } from '../../src/serve/lock-statistics.ts';
 import { readLock } from '../../src/locks/registry.ts';
 import { builtInSettings } from '../../src/policy/built-in.ts';
-import { createMetrics } from '../../src/metrics/metrics.ts';
+import { context } from '../serve/fixture.ts';
 
-const clock = { monotonicMs: () => monotonicMs(1_000), wallMs: () => 0 };
 /** What ends up in text of one's own making: quotes, line breaks, label syntax, and lengths that add up. */
 const hostile = (index: number): string =>
   `evil-${String(index)}"} 1\nlockwarden_ready{x="\\${'é'.repeat(index % 50)}\u202e`;
@@ -35,7 +32,8 @@ function objectOf(index: number, holder: string): Record<string, unknown> {
       namespace: hostile(index),
       uid: hostile(index),
       resourceVersion: String(index + 1),
-      ...{ annotations, managedFields },
+      annotations,
+      managedFields,
     },
     spec: { ...record, leaseTransitions: index },
   };
@@ -60,19 +58,12 @@ function reviewOf(index: number): Buffer {
 }
 
 function replica() {
-  const metrics = createMetrics(clock, { processMetrics: false });
-  const memories = new LockMemories();
-  const tally = new LockTally({
-    monotonicNow: () => clock.monotonicMs(),
-    serverNow: () => memories.serverTimeAt(clock.monotonicMs()),
-    onLag: (kind, seconds) => metrics.locks.watchLagSeconds.observe({ kind }, seconds),
-  });
-  memories.onShown((...shown) => tally.shown(...shown));
-  metrics.locks.follow(tally);
-  memories.dated(monotonicMs(0), monotonicMs(0), serverMs(t0));
+  const { metrics, memories } = context;
+  const statistics = new LockStatistics(context);
+  memories.onShown((...change) => statistics.record(...change));
   const judge = new Judge({
     memories,
-    monotonicNow: () => clock.monotonicMs(),
+    monotonicNow: () => context.clock.monotonicMs(),
     settingsFor: (lock) => builtInSettings(lock, 'lockwarden-system'),
     processOf: () => answered('unknown'),
     onJudged: (...judged) => metrics.decisions.judged(...judged),
@@ -92,7 +83,12 @@ async function attack({ memories, handle }: ReturnType<typeof replica>, from: nu
     const ref = { namespace: hostile(index), name: hostile(index) };
     for (const kind of ['Lease', 'ConfigMap', 'Endpoints'] as const)
       for (const holder of [hostile(index), hostile(index + 1)])
-        memories.stored({ kind, ...ref }, readLock(kind, objectOf(index, holder)), clock.monotonicMs(), true);
+        memories.stored(
+          { kind, ...ref },
+          readLock(kind, objectOf(index, holder)),
+          context.clock.monotonicMs(),
+          true,
+        );
   }
   return judged;
 }

@@ -1,10 +1,5 @@
 import { expect, test } from 'vitest';
-import {
-  outcomeOfFailure,
-  outcomeOfPass,
-  remedies,
-  type CanaryCause,
-} from '../../src/serve/canary-outcome.ts';
+import { failureOfError, failureOfPass, remedies, isProof } from '../../src/serve/canary-outcome.ts';
 import { errorOfStatus, KubeError } from '../../src/api-server/errors.ts';
 
 const entry = 'admission webhook "canary.lockwarden.dev"';
@@ -15,12 +10,12 @@ const forbidden = (message: string): KubeError => errorOfStatus(403, { reason: '
 const failed = (why: string): KubeError =>
   errorOfStatus(500, { reason: 'InternalError', message: `${call}: ${why}` });
 
-test('a refusal of the canary’s own is a proof', () => {
+test('a refusal by the canary entry is a proof', () => {
   const message = `${entry} denied the request: lease/lockwarden-system/lockwarden-canary: another identity takes the lock before the holder's lease has run out; free in at most 3599 s; [lockwarden U15 PrematureTakeover, built-in canary]`;
-  expect(outcomeOfFailure(forbidden(message))).toEqual({ kind: 'proven' });
+  expect(isProof(forbidden(message))).toBe(true);
 });
 
-test.for<[string, KubeError, CanaryCause]>([
+test.for<[string, KubeError, string]>([
   [
     'another authority',
     failed('tls: failed to verify certificate: x509: certificate signed by unknown authority'),
@@ -78,21 +73,17 @@ test.for<[string, KubeError, CanaryCause]>([
     errorOfStatus(500, { message: 'etcdserver: timed out' }),
     'unreachable',
   ],
-])('%s is told apart', ([, error, cause]) =>
-  expect(outcomeOfFailure(error)).toEqual({ kind: 'unproven', cause, detail: error.message }),
+])('%s is classified', ([, error, cause]) =>
+  expect([isProof(error), failureOfError(error)]).toEqual([false, { cause, detail: error.message }]),
 );
 
-test('an attempt that passes without a word was not asked about, one with lockwarden’s warning was judged wrongly', () => {
-  expect(outcomeOfPass([])).toMatchObject({ cause: 'allowed' });
-  expect(outcomeOfPass(['unknown field "spec.x"'])).toMatchObject({ cause: 'allowed' });
+test('an allowed attempt was judged only if it has a warning from lockwarden', () => {
+  expect(failureOfPass([])).toMatchObject({ cause: 'allowed' });
+  expect(failureOfPass(['unknown field "spec.x"'])).toMatchObject({ cause: 'allowed' });
   const warning = 'lockwarden could not judge this write, and let it pass: it took too long [CouldNotJudge]';
-  expect(outcomeOfPass(['other', warning])).toEqual({
-    kind: 'unproven',
-    cause: 'judgedWrongly',
-    detail: warning,
-  });
+  expect(failureOfPass(['other', warning])).toEqual({ cause: 'judgedWrongly', detail: warning });
 });
 
-test('every cause says what to do', () => {
+test('every cause has a remedy', () => {
   for (const remedy of Object.values(remedies)) expect(remedy).toMatch(/^[a-z].*[^.]$/u);
 });

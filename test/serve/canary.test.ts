@@ -1,16 +1,9 @@
-/** The canary against an API server that a test plays: what it sends, when, and what it makes of the answers. */
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
-import { Canary, type CanaryProof } from '../../src/serve/canary.ts';
-import { objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import {
-  failure,
-  startFakeApiServer,
-  type Asked,
-  type FakeApiServer,
-} from '../api-server/support/fake-api-server.ts';
-import { ManualTime } from '../api-server/support/manual-time.ts';
-import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { Canary } from '../../src/serve/canary.ts';
+import { type JsonObject } from '../../src/api-server/json.ts';
+import { failure, type Asked } from '../api-server/support/fake-api-server.ts';
+import { context, logger, metric, server, time } from './fixture.ts';
 
 const serverMs = Date.parse('2026-03-01T12:00:00Z');
 const path = '/apis/coordination.k8s.io/v1/namespaces/own/leases/lockwarden-canary';
@@ -20,52 +13,19 @@ const refusal = failure(
   'admission webhook "canary.lockwarden.dev" denied the request: lease/own/lockwarden-canary: taken early; [lockwarden U15 PrematureTakeover, built-in canary]',
 );
 
-let server: FakeApiServer;
-let time: ManualTime;
-let logger: RecordingLogger;
+const recheck = vi.fn();
+const proven = vi.fn();
 let canary: Canary;
-let outcomes: string[];
-let proofs: CanaryProof[];
-let mended: number;
 
-beforeEach(async () => {
-  server = await startFakeApiServer();
-  time = new ManualTime();
-  logger = new RecordingLogger();
-  outcomes = [];
-  proofs = [];
-  mended = 0;
-  canary = new Canary({
-    client: server.client,
-    namespace: 'own',
-    clock: time,
-    logger,
-    sleep: time.sleep,
-    metrics: {
-      attempts: { inc: ({ outcome }: { outcome: string }) => void outcomes.push(outcome) },
-      durationSeconds: { observe: () => undefined },
-      proven: { set: () => undefined },
-      follow: () => undefined,
-    } as never,
-    readiness: { tell: () => undefined },
-    onProof: (proof) => void proofs.push(proof),
-    mend: () => {
-      mended += 1;
-    },
-  });
+beforeEach(() => {
+  vi.clearAllMocks();
+  canary = new Canary(context, { recheck }, { proven });
+  canary.start();
 });
 
-afterEach(async () => {
-  await canary.stop();
-  await server.close();
-});
+afterEach(() => canary.stop());
 
-/** A Lease as an API server has it whose stamps are its own. */
-function leaseOf({
-  ageS = 0,
-  spec = {},
-  stamped = true,
-}: { ageS?: number; spec?: JsonObject; stamped?: boolean } = {}): JsonObject {
+function leaseOf({ ageS = 0, spec = {}, stamped = true } = {}): JsonObject {
   const at = new Date(serverMs - ageS * 1000).toISOString();
   const entry = {
     manager: 'lockwarden',
@@ -74,13 +34,7 @@ function leaseOf({
     fieldsV1: { 'f:spec': { 'f:holderIdentity': {}, 'f:renewTime': {} } },
   };
   return {
-    metadata: {
-      name: 'lockwarden-canary',
-      namespace: 'own',
-      uid: 'uid-1',
-      resourceVersion: '7',
-      managedFields: stamped ? [entry] : [],
-    },
+    metadata: { uid: 'uid-1', resourceVersion: '7', managedFields: stamped ? [entry] : [] },
     spec: {
       holderIdentity: 'lockwarden-canary',
       leaseDurationSeconds: 3_600,
@@ -93,7 +47,6 @@ function leaseOf({
 const reply = (asked: Asked, status: number, body: object): void =>
   asked.reply(status, body, { date: new Date(serverMs).toUTCString() });
 
-/** Takes the next request, which must be as told. */
 async function expectNext(method: string, pathname = path): Promise<Asked> {
   const asked = await server.next();
   expect([asked.method, asked.url.pathname]).toEqual([method, pathname]);
@@ -106,16 +59,53 @@ async function expectAttempt(): Promise<Asked> {
   return asked;
 }
 
-async function proveOnce(): Promise<void> {
-  reply(await expectNext('GET'), 200, leaseOf());
-  reply(await expectAttempt(), 403, refusal);
+/** Refuses the next attempt, which must be the only one that is counted. */
+async function expectProof(): Promise<Asked> {
+  const attempt = await expectAttempt();
+  reply(attempt, 403, refusal);
+  await time.asleep(3_000, 3_000);
+  const { values } = await context.metrics.canary.attempts.get();
+  expect(values).toMatchObject([{ labels: { outcome: 'proven' }, value: 1 }]);
+  return attempt;
+}
+
+async function expectCreation(): Promise<Asked> {
+  reply(await expectNext('GET', '/version'), 200, {});
+  const created = await expectNext('POST', path.replace('/lockwarden-canary', ''));
+  expect(created.body).toMatchObject({ metadata: { name: 'lockwarden-canary' }, spec: leaseOf()['spec'] });
+  return created;
+}
+
+const failedCall = (why: string) =>
+  failure(500, '', `failed calling webhook "canary.lockwarden.dev": ${why}`);
+const answers: Readonly<Record<string, readonly [number, object]>> = {
+  proven: [403, refusal],
+  allowed: [200, leaseOf()],
+  notPossible: [403, failure(403, 'Forbidden')],
+  timeout: [500, failedCall('context deadline exceeded')],
+  untrusted: [500, failedCall('x509: unknown authority')],
+};
+
+/** Plays attempts such as `3:timeout`, at that second. Returns those that were logged. */
+async function play(attempts: string): Promise<string> {
+  const startMs = time.monotonicMs();
+  const logged: string[] = [];
+  for (const attempt of attempts.split(' ')) {
+    const [second, outcome] = attempt.split(':') as [string, string];
+    time.advance(startMs + Number(second) * 1000 - time.monotonicMs());
+    reply(await expectNext('GET'), 200, leaseOf());
+    reply(await expectAttempt(), ...answers[outcome]!);
+    expect(await time.asleep(1_000, 3_000)).toBe(outcome === 'proven' ? 3_000 : 1_000);
+    if (logger.lines.length > logged.length) logged.push(attempt);
+  }
+  return logged.join(' ');
 }
 
 describe('an attempt', () => {
-  test('is a takeover of a live Lease in a dry run; refused, it is a proof with the time before it', async () => {
-    canary.start();
+  test('is a dry run of a takeover, and its refusal is a proof', async () => {
     reply(await expectNext('GET'), 200, leaseOf({ ageS: 1_700 }));
-    const attempt = await expectAttempt();
+    expect(await metric('canary_last_proof_age_seconds')).toBeUndefined();
+    const attempt = await expectProof();
     expect(attempt.body).toMatchObject({
       metadata: { resourceVersion: '7' },
       spec: {
@@ -124,112 +114,74 @@ describe('an attempt', () => {
         leaseTransitions: 1,
       },
     });
-    reply(attempt, 403, refusal);
-    expect(await time.asleep(3_000, 3_000)).toBe(3_000);
-    expect(outcomes).toEqual(['proven']);
-    expect(proofs).toEqual([{ serverAt: serverMs, sentAt: time.monotonicMs() }]);
-    expect(logger.lines).toEqual(['info canary proven']);
+    expect(proven.mock.calls).toEqual([[{ serverAt: serverMs, sentAt: time.monotonicMs() }]]);
+    time.advance(2_500);
+    expect(await metric('canary_last_proof_age_seconds')).toBe(2.5);
   });
 
-  test('that passes has the registration looked at, and comes again after a second', async () => {
-    canary.start();
-    reply(await expectNext('GET'), 200, leaseOf());
-    reply(await expectAttempt(), 200, leaseOf());
-    await time.asleep(1_000, 1_000);
-    expect(outcomes).toEqual(['allowed']);
-    expect(mended).toBe(1);
-    expect(proofs).toEqual([]);
-    time.advance(1_000);
-    await proveOnce();
-    await time.asleep(3_000, 3_000);
-    expect(logger.lines).toEqual(['info canary proven']);
+  test.each([
+    ['allowed', 1],
+    ['untrusted', 1],
+    ['timeout', 0],
+  ])('that ends as %s causes %i checks of the configuration', async (outcome, rechecks) => {
+    await play(`0:${outcome}`);
+    expect(await metric(`canary_attempts_total{outcome="${outcome}"}`)).toBe(1);
+    expect(recheck).toHaveBeenCalledTimes(rechecks);
+    expect(proven).not.toHaveBeenCalled();
   });
 
-  test('that fails for the bundle has the registration looked at; one that fails for the path has not', async () => {
-    canary.start();
-    await proveOnce();
-    await time.asleep(3_000, 3_000);
-    const call = 'failed calling webhook "canary.lockwarden.dev": failed to call webhook: Post "https://x"';
-    for (const why of ['context deadline exceeded', 'x509: certificate signed by unknown authority']) {
-      time.advance(3_000);
-      reply(await expectNext('GET'), 200, leaseOf());
-      reply(await expectAttempt(), 500, failure(500, 'InternalError', `${call}: ${why}`));
-      await time.asleep(1_000, 1_000);
-    }
-    expect(mended).toBe(1);
-    expect(logger.lines).toEqual(['info canary proven', 'error canary not proven']);
-    expect(logger.fields.at(-1)).toMatchObject({
-      cause: 'timeout',
-      remedy: expect.stringContaining('NetworkPolicy') as string,
-      detail: expect.stringContaining('context deadline exceeded') as string,
-    });
-    expect(outcomes.slice(1)).toEqual(['timeout', 'untrusted']);
-    time.advance(3_000);
-    await proveOnce();
-    await logger.until('info canary proven');
-    expect(logger.fields.at(-1)).toEqual({ unprovenForMs: 9_000 });
+  test.each([
+    ['0:proven 3:proven 6:proven', '0:proven'],
+    ['0:allowed 1:allowed 2:proven', '2:proven'],
+    ['0:allowed 4:allowed', '4:allowed'],
+    ['0:notPossible 3:notPossible', '0:notPossible'],
+    ['0:proven 3:timeout 6:allowed 32:allowed 33:allowed 36:allowed', '0:proven 3:timeout 33:allowed'],
+    ['0:proven 3:timeout 6:proven 9:timeout', '0:proven 3:timeout 6:proven 9:timeout'],
+  ])('in %j is logged as %j', async (attempts, logged) => expect(await play(attempts)).toBe(logged));
+
+  test('that fails is logged with a remedy, and the recovery with its delay', async () => {
+    await play('0:proven 3:timeout 6:timeout 9:proven 12:proven');
+    expect(logger.lines).toEqual(['info canary proven', 'error canary not proven', 'info canary proven']);
+    expect(logger.fields).toMatchObject([{}, { cause: 'timeout' }, { unprovenForMs: 9_000 }]);
+    expect(JSON.stringify(logger.fields[1])).toMatch(
+      /"remedy":.*NetworkPolicy.*"detail":.*deadline exceeded/,
+    );
   });
 
-  test('that another replica’s write gets in the way of is made again at once', async () => {
-    canary.start();
+  test('is repeated at once after a conflict', async () => {
     reply(await expectNext('GET'), 200, leaseOf());
     reply(await expectAttempt(), 409, failure(409, 'Conflict'));
-    await proveOnce();
-    await time.asleep(3_000, 3_000);
-    expect(outcomes).toEqual(['proven']);
+    reply(await expectNext('GET'), 200, leaseOf());
+    await expectProof();
   });
 
-  test('that is under way when the canary is stopped tells nobody anything', async () => {
-    canary.start();
+  test('is not reported if the canary is stopped meanwhile', async () => {
     reply(await expectNext('GET'), 200, leaseOf());
     await expectAttempt();
     await canary.stop();
-    expect([outcomes, logger.lines]).toEqual([[], []]);
+    expect([(await context.metrics.canary.attempts.get()).values, logger.lines]).toEqual([[], []]);
   });
 });
 
 describe('the Lease', () => {
-  test('is created in the API server’s time where there is none', async () => {
-    canary.start();
+  test('is created with the API server’s time', async () => {
     reply(await expectNext('GET'), 404, failure(404, 'NotFound'));
-    reply(await expectNext('GET', '/version'), 200, {});
-    const created = await expectNext('POST', path.replace(/\/[^/]*$/u, ''));
-    expect(created.body).toMatchObject({
-      metadata: { name: 'lockwarden-canary' },
-      spec: {
-        holderIdentity: 'lockwarden-canary',
-        leaseDurationSeconds: 3_600,
-        renewTime: '2026-03-01T12:00:00.000000Z',
-      },
-    });
-    reply(created, 201, leaseOf());
-    reply(await expectAttempt(), 403, refusal);
-    await time.asleep(3_000, 3_000);
-    expect(outcomes).toEqual(['proven']);
+    reply(await expectCreation(), 201, leaseOf());
+    await expectProof();
   });
 
-  test('is not needed any more when another replica was faster', async () => {
-    canary.start();
+  test('may be created by another replica first', async () => {
     reply(await expectNext('GET'), 404, failure(404, 'NotFound'));
-    reply(await expectNext('GET', '/version'), 200, {});
-    const created = await expectNext('POST', path.replace(/\/[^/]*$/u, ''));
-    reply(created, 409, failure(409, 'AlreadyExists'));
-    await proveOnce();
-    await time.asleep(3_000, 3_000);
-    expect(outcomes).toEqual(['proven']);
+    reply(await expectCreation(), 409, failure(409, 'AlreadyExists'));
+    reply(await expectNext('GET'), 200, leaseOf());
+    await expectProof();
   });
 
-  test('that cannot be created where its namespace is missing is told at once', async () => {
-    canary.start();
-    const asked = (async () => {
-      for (;;) {
-        const each = await server.next();
-        if (each.url.pathname === '/version') reply(each, 200, {});
-        else if (each.method === 'GET') reply(each, 404, failure(404, 'NotFound'));
-        else reply(each, 404, failure(404, 'NotFound', 'namespaces "own" not found'));
-      }
-    })();
-    void asked;
+  test('causes a warning at once if its namespace is missing', async () => {
+    for (let attempt = 0; attempt < 3; attempt += 1) {
+      reply(await expectNext('GET'), 404, failure(404, 'NotFound'));
+      reply(await expectCreation(), 404, failure(404, 'NotFound', 'namespaces "own" not found'));
+    }
     await logger.until('warn canary not proven');
     expect(logger.fields.at(-1)).toMatchObject({
       cause: 'notPossible',
@@ -244,8 +196,7 @@ describe('the Lease', () => {
     ['too short', { spec: { leaseDurationSeconds: 15 } }],
     ['without a time', { spec: { renewTime: null } }],
     ['stamped at another time than it says', { spec: { renewTime: '2026-03-01T11:00:00.000000Z' } }],
-  ])('that is %s is written anew, by compare-and-swap', async ([, found]) => {
-    canary.start();
+  ])('that is %s is rewritten by compare-and-swap', async ([, found]) => {
     reply(await expectNext('GET'), 200, leaseOf(found));
     const written = await expectNext('PUT');
     expect(written.url.searchParams.has('dryRun')).toBe(false);
@@ -254,36 +205,26 @@ describe('the Lease', () => {
       spec: leaseOf()['spec'] as object,
     });
     reply(written, 200, leaseOf());
-    reply(await expectAttempt(), 403, refusal);
-    await time.asleep(3_000, 3_000);
-    expect(outcomes).toEqual(['proven']);
+    await expectProof();
   });
 
-  test('that the API server no longer stamps is replaced', async () => {
-    canary.start();
+  test('is recreated if the API server no longer stamps it', async () => {
     reply(await expectNext('GET'), 200, leaseOf({ stamped: false }));
     reply(await expectNext('PUT'), 200, leaseOf({ stamped: false }));
     const deleted = await expectNext('DELETE');
     expect(deleted.body).toEqual({ preconditions: { uid: 'uid-1', resourceVersion: '7' } });
     reply(deleted, 200, {});
-    reply(await expectNext('GET', '/version'), 200, {});
-    const created = await expectNext('POST', path.replace(/\/[^/]*$/u, ''));
-    expect(stringAt(objectAt(created.body, 'spec'), 'holderIdentity')).toBe('lockwarden-canary');
-    reply(created, 201, leaseOf());
-    reply(await expectAttempt(), 403, refusal);
-    await time.asleep(3_000, 3_000);
-    expect(outcomes).toEqual(['proven']);
+    reply(await expectCreation(), 201, leaseOf());
+    await expectProof();
   });
 
-  test('is not judged by an answer that names no time', async () => {
-    canary.start();
+  test('is not judged if the response has no date', async () => {
     // The log says so once it has lasted for four seconds.
     for (let second = 0; second < 5; second += 1) {
       (await expectNext('GET')).reply(200, leaseOf(), { date: '' });
       await time.asleep(1_000, 1_000);
       time.advance(1_000);
     }
-    expect(outcomes[0]).toBe('unreachable');
-    expect(logger.fields).toMatchObject([{ detail: 'the answer carries no date' }]);
+    expect(logger.fields).toMatchObject([{ cause: 'unreachable', detail: 'the answer carries no date' }]);
   });
 });

@@ -9,33 +9,37 @@ import {
   type LockFacts,
 } from '../../src/core/shared-facts.ts';
 import { serverMs } from '../../src/core/time.ts';
-import { assertionsMax, fitting, lineOf, readLine } from '../../src/serve/fact-entry.ts';
+import { assertionsMax, encodable, lineOf, readLine } from '../../src/serve/fact-entry.ts';
 import { lock, t0 } from '../support/locks.ts';
 
 const uid = '705ab4f5-6393-11e8-b7cc-42010a800002';
 const pod = { namespace: 'team', name: 'op-7d4b9', uid: '805ab4f5-6393-11e8-b7cc-42010a800002' };
-const says = (more: Partial<Assertion> = {}): Assertion => ({
-  ...{
-    uid,
-    version: 5,
-    holder: 'op-7d4b9_x',
-    pod,
-    acquireTime: '2026-03-01T12:00:00.123456Z',
-    transitions: 3,
-  },
+const assertionOf = (more: Partial<Assertion> = {}): Assertion => ({
+  uid,
+  version: 5,
+  holder: 'op-7d4b9_x',
+  pod,
+  acquireTime: '2026-03-01T12:00:00.123456Z',
+  transitions: 3,
   ...more,
 });
 const deleted = (more: Partial<Deletion> = {}): Deletion => ({
-  ...{ uid, version: 9, attribution: 'other', holderPod: pod, holder: 'op', leaseDurationMs: 15_000 },
-  ...{ renewTime: { raw: '2026-03-01T12:00:00.123456Z', at: serverMs(t0 + 123) } },
-  ...{ stampedAt: serverMs(t0), spentBy: serverMs(t0 + 20_000) },
+  uid,
+  version: 9,
+  attribution: 'other',
+  holderPod: pod,
+  holder: 'op',
+  leaseDurationMs: 15_000,
+  renewTime: { raw: '2026-03-01T12:00:00.123456Z', at: serverMs(t0 + 123) },
+  stampedAt: serverMs(t0),
+  spentBy: serverMs(t0 + 20_000),
   ...more,
 });
 
 describe('a line', () => {
-  it('is compact, and in plain words where it can be', () => {
+  it('has a compact, stable format', () => {
     const facts = {
-      asserted: [says(), says({ version: 8, pod: { ...pod, namespace: 'x' } })],
+      asserted: [assertionOf(), assertionOf({ version: 8, pod: { ...pod, namespace: 'x' } })],
       deleted: null,
     };
     expect(lineOf(lock, facts)).toBe(
@@ -56,7 +60,7 @@ describe('a line', () => {
   });
   const kinds: readonly LockRef['kind'][] = ['Lease', 'ConfigMap', 'Endpoints'];
 
-  it('is read as it was meant, whatever names and holders it is about', () =>
+  it('survives a round trip with any names and holders', () =>
     fc.assert(
       fc.property(
         fc.record({ kind: fc.constantFrom(...kinds), namespace: name, name }),
@@ -74,7 +78,7 @@ describe('a line', () => {
       ),
     ));
 
-  it('of a time without an offset keeps the text', () => {
+  it('keeps the text of a time without an offset', () => {
     const facts: LockFacts = {
       asserted: [],
       deleted: deleted({ renewTime: { raw: '2026-03-01 12:00:00', at: null } }),
@@ -82,10 +86,10 @@ describe('a line', () => {
     expect(readLine(lineOf(lock, facts)!)).toEqual({ lock, facts });
   });
 
-  it('of a later layout is not touched', () =>
+  it('in a newer format is recognized', () =>
     expect(readLine('lease/team/election [2,{"anything":1}]')).toBe('foreign'));
 
-  const good = `["v5"]`.replace('"v5"', `5,"u","h",null,null,null`);
+  const good = '[5,"u","h",null,null,null]';
   it.each([
     ['', 'nothing'],
     ['lease/team/election', 'no value'],
@@ -120,43 +124,43 @@ describe('a line', () => {
     ['lease//election [1,[],null]', 'no namespace'],
     ['lease/team/election/x [1,[],null]', 'too much of a name'],
     [`lease/team/${'x'.repeat(254)} [1,[],null]`, 'too long a name'],
-  ])('%j is none: %s', (line) => expect(readLine(line)).toBe('broken'));
+  ])('%j is invalid: %s', (line) => expect(readLine(line)).toBe('broken'));
 });
 
-describe('what can be written down', () => {
-  it('leaves out what its writers made too long, and says how much', () => {
+describe('the size limits', () => {
+  it('drop and count facts with long values', () => {
     const long = 'x'.repeat(257);
     const asserted = [
-      says(),
-      says({ version: 6, holder: long }),
-      says({ version: 7, acquireTime: 'x'.repeat(65) }),
-      says({ version: 8, uid: 'x'.repeat(65) }),
-      says({ version: 9, pod: { ...pod, name: 'x'.repeat(254) } }),
+      assertionOf(),
+      assertionOf({ version: 6, holder: long }),
+      assertionOf({ version: 7, acquireTime: 'x'.repeat(65) }),
+      assertionOf({ version: 8, uid: 'x'.repeat(65) }),
+      assertionOf({ version: 9, pod: { ...pod, name: 'x'.repeat(254) } }),
     ];
-    expect(fitting({ asserted, deleted: deleted({ holder: long }) })).toEqual({
+    expect(encodable({ asserted, deleted: deleted({ holder: long }) })).toEqual({
       facts: { asserted: [asserted[0]], deleted: null },
       dropped: 5,
     });
     const renewTime = { raw: 'x'.repeat(65), at: null };
-    expect(fitting({ asserted: [], deleted: deleted({ renewTime }) }).dropped).toBe(1);
-    expect(fitting({ asserted: [], deleted: deleted() })).toEqual({
+    expect(encodable({ asserted: [], deleted: deleted({ renewTime }) }).dropped).toBe(1);
+    expect(encodable({ asserted: [], deleted: deleted() })).toEqual({
       facts: { asserted: [], deleted: deleted() },
       dropped: 0,
     });
   });
 
-  it('are the latest four assertions', () => {
-    const asserted = [1, 2, 3, 4, 5].map((version) => says({ version }));
-    expect(fitting({ asserted, deleted: null })).toEqual({
+  it('keep the latest four assertions', () => {
+    const asserted = [1, 2, 3, 4, 5].map((version) => assertionOf({ version }));
+    expect(encodable({ asserted, deleted: null })).toEqual({
       facts: { asserted: asserted.slice(1), deleted: null },
       dropped: 0,
     });
   });
 
-  it('is no line that is longer than can be read', () => {
+  it('reject a line that is too long to be read', () => {
     const wide = { namespace: 'x'.repeat(253), name: 'x'.repeat(253), uid: 'x'.repeat(64) };
     const asserted = [1, 2, 3, 4].map((version) =>
-      says({ version, holder: '"'.repeat(256), pod: wide, uid: String(version).repeat(64) }),
+      assertionOf({ version, holder: '"'.repeat(256), pod: wide, uid: String(version).repeat(64) }),
     );
     expect(lineOf(lock, { asserted, deleted: null })).toBeNull();
   });

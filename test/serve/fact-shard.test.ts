@@ -8,7 +8,7 @@ import {
   shardObject,
   shardOf,
   withFacts,
-  withoutGone,
+  withoutObsolete,
   type Lines,
 } from '../../src/serve/fact-shard.ts';
 import { t0 } from '../support/locks.ts';
@@ -21,23 +21,29 @@ const locks: readonly LockRef[] = Array.from({ length: 20_000 }, (_, i) => ({
   name: `l${String(i)}`,
 })).filter((each) => shardOf(each) === shard);
 const [one, two, three] = locks as [LockRef, LockRef, LockRef];
-const says = (version: number, holder = 'h'): Assertion => ({
-  ...{ uid: 'u', version, holder, acquireTime: null, transitions: null, pod: null },
-});
+const unmarked = { uid: 'u', acquireTime: null, transitions: null, pod: null };
+const assertionOf = (version: number, holder = 'h'): Assertion => ({ ...unmarked, version, holder });
 const facts = (version: number, holder?: string): LockFacts => ({
-  asserted: [says(version, holder)],
+  asserted: [assertionOf(version, holder)],
   deleted: null,
 });
 const gone = (spentBy: number): Deletion => ({
-  ...{ uid: 'u', version: 9, attribution: 'other', holderPod: null, holder: 'h', leaseDurationMs: 15_000 },
-  ...{ renewTime: { raw: 't', at: null }, stampedAt: null, spentBy: serverMs(spentBy) },
+  uid: 'u',
+  version: 9,
+  attribution: 'other',
+  holderPod: null,
+  holder: 'h',
+  leaseDurationMs: 15_000,
+  renewTime: { raw: 't', at: null },
+  stampedAt: null,
+  spentBy: serverMs(spentBy),
 });
 const none: Lines = new Map();
 const read = (text: string, known = none) => readShard(shard, { data: { facts: text } }, known, ms(0));
 const textOf = (lines: Lines): readonly string[] => [...lines.values()].map(({ line }) => line);
 
-describe('which ConfigMap', () => {
-  it('all are used, about alike', () => {
+describe('the choice of a ConfigMap', () => {
+  it('spreads locks evenly', () => {
     const counts = new Map<string, number>();
     for (let i = 0; i < 6400; i += 1) {
       const name = shardOf({ kind: 'Lease', namespace: `n${String(i % 37)}`, name: `lock-${String(i)}` });
@@ -48,12 +54,12 @@ describe('which ConfigMap', () => {
     expect(Math.max(...counts.values())).toBeLessThan(170);
   });
 
-  it('is the same in every version: a restart must find what was written', () =>
+  it('is the same in every version', () =>
     expect(shardOf({ kind: 'Lease', namespace: 'team', name: 'election' })).toBe('lockwarden-facts-27'));
 });
 
 describe('the lines of a ConfigMap', () => {
-  it('are written with its labels, and only over the version that is known', () => {
+  it('are written with labels and a resource version', () => {
     const { lines } = withFacts(none, [{ lock: one, facts: facts(5) }], ms(0));
     const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
     expect(shardObject(shard, 'ns', lines, '7')).toEqual({
@@ -64,61 +70,61 @@ describe('the lines of a ConfigMap', () => {
     });
   });
 
-  it('tell what is new in them, once', () => {
+  it('report only what has changed', () => {
     const first = read(`${lineOf(one, facts(5))!}\n${lineOf(two, facts(6))!}\n`);
-    expect(first.told).toEqual([
+    expect(first.changed).toEqual([
       { lock: one, facts: facts(5) },
       { lock: two, facts: facts(6) },
     ]);
     const changed = `${lineOf(one, facts(5))!}\n${lineOf(two, facts(8))!}\n`;
-    expect(read(changed, first.lines).told).toEqual([{ lock: two, facts: facts(8) }]);
+    expect(read(changed, first.lines).changed).toEqual([{ lock: two, facts: facts(8) }]);
   });
 
-  it('keep what others wrote, joined with what is known of the same lock', () => {
+  it('merge new facts with those of other replicas', () => {
     const { lines } = read(`${lineOf(one, facts(5, 'x'))!}\n${lineOf(two, facts(6))!}\n`);
-    const both = { asserted: [says(5, 'x'), says(8, 'y')], deleted: null };
+    const both = { asserted: [assertionOf(5, 'x'), assertionOf(8, 'y')], deleted: null };
     const next = withFacts(lines, [{ lock: one, facts: facts(8, 'y') }], ms(0));
     expect(textOf(next.lines)).toEqual([lineOf(two, facts(6)), lineOf(one, both)]);
   });
 
-  it('are left out where they cannot be read, or are of another ConfigMap', () => {
+  it('are dropped if they are invalid or belong to another ConfigMap', () => {
     const elsewhere = { ...one, name: 'elsewhere' };
-    const { lines, told, broken } = read(
+    const { lines, changed, broken } = read(
       `garbage\n${lineOf(elsewhere, facts(1))!}\n${lineOf(two, facts(6))!}\n`,
     );
-    expect(told).toMatchObject([{ lock: two }]);
+    expect(changed).toMatchObject([{ lock: two }]);
     expect(broken).toBe(2);
     expect(textOf(lines)).toEqual([lineOf(two, facts(6))]);
-    expect(readShard(shard, {}, none, ms(0))).toMatchObject({ told: [], broken: 0 });
+    expect(readShard(shard, {}, none, ms(0))).toMatchObject({ changed: [], broken: 0 });
   });
 
-  it('stay as they are where a later lockwarden wrote them', () => {
+  it('stay unchanged if a newer lockwarden wrote them', () => {
     const later = `lease/team/${one.name} [2,"?"]`;
-    const { lines, told, broken } = read(`${later}\n`);
-    expect({ told, broken }).toEqual({ told: [], broken: 0 });
+    const { lines, changed, broken } = read(`${later}\n`);
+    expect({ changed, broken }).toEqual({ changed: [], broken: 0 });
     const added = [one, two].map((lock) => ({ lock, facts: facts(5) }));
     const next = withFacts(lines, added, ms(0));
     expect(textOf(next.lines)).toEqual([later, lineOf(two, facts(5))]);
     expect(next.dropped).toBe(1);
   });
 
-  it('are forgotten when their lock is gone, its lease has run out and the watches agree', () => {
-    const deleted = { asserted: [says(5)], deleted: gone(t0 + 10_000) };
+  it('are removed a minute after their lock is gone, if its lease has run out', () => {
+    const deleted = { asserted: [assertionOf(5)], deleted: gone(t0 + 10_000) };
     const text = [lineOf(one, facts(5)), lineOf(two, deleted), lineOf(three, facts(5))].join('\n');
     const left = (at: number, serverTimeMs: number): readonly string[] =>
-      textOf(withoutGone(read(text).lines, ({ name }) => name !== three.name, ms(at), serverTimeMs));
+      textOf(withoutObsolete(read(text).lines, ({ name }) => name !== three.name, ms(at), serverTimeMs));
     expect(left(59_999, t0)).toHaveLength(3);
     expect(left(60_000, t0)).toEqual([lineOf(two, deleted), lineOf(three, facts(5))]);
     expect(left(60_000, t0 + 10_000)).toEqual([lineOf(three, facts(5))]);
   });
 
-  it('stay below half a mebibyte: who has been without news for longest goes first', () => {
+  it('stay below 512 KiB by dropping the least recently changed', () => {
     const long = 'h'.repeat(256);
     const many = [...locks, ...locks.map((each) => ({ ...each, kind: 'Endpoints' as const }))]
       .filter((lock) => shardOf(lock) === shard || lock.kind === 'Endpoints')
       .map((lock) => ({
         lock,
-        facts: { asserted: [1, 2, 3, 4].map((n) => says(n, long)), deleted: null },
+        facts: { asserted: [1, 2, 3, 4].map((n) => assertionOf(n, long)), deleted: null },
       }));
     const { lines, dropped } = withFacts(none, many, ms(0));
     const bytes = textOf(lines).reduce((sum, line) => sum + line.length + 1, 0);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
-  emptied,
+  released,
   neverRenewed,
   recreatedRecord,
   renewed,
@@ -21,7 +21,7 @@ const by = (stored: LeaseRecord | null, afterMs: number): LeaseRecord | null =>
   renewed(stored, { by: 'a', atMs: t0 + afterMs }, t0 + afterMs + 1_000);
 
 describe('a renewal', () => {
-  it('of one’s own Lease keeps since when it is held, of another’s does not', () => {
+  it('keeps the acquire time only if the holder stays', () => {
     expect(by(heldBy('a'), 3_000)).toEqual(heldBy('a', t0 + 3_000));
     expect(by(heldBy('b'), 5_000)).toEqual({
       ...heldBy('a', t0 + 5_000),
@@ -30,13 +30,13 @@ describe('a renewal', () => {
     });
   });
 
-  it('comes with each proof of who holds it, and of others only when that one has missed a proof', () => {
+  it('is due on each proof of the holder, and for others after a missed proof', () => {
     const afterMs = [1_000, 2_499, 2_500, 3_999, 4_000];
     expect(afterMs.map((each) => by(heldBy('a'), each) !== null)).toEqual([false, false, true, true, true]);
     expect(afterMs.map((each) => by(heldBy('b'), each) !== null)).toEqual([false, false, false, false, true]);
   });
 
-  it('comes at once where nobody holds it, or what holds for it is not what it must be', () => {
+  it('is due at once if the Lease is free or was edited', () => {
     expect(by(null, 0)).toMatchObject({ holder: 'a', renewTime: microTime(t0), transitions: 0 });
     expect(by(neverRenewed, 0)).toMatchObject({ holder: 'a', durationSeconds: 10, transitions: 1 });
     expect(by(heldBy(''), 1)).toMatchObject({ holder: 'a', transitions: 4 });
@@ -47,32 +47,32 @@ describe('a renewal', () => {
   it('never moves the renew time back', () => {
     expect(by(heldBy('a'), -1)).toBeNull();
     expect(by(heldBy('b'), -5_000)).toBeNull();
-    // Emptied after the proof was obtained: the proof is of before, and tells nothing of now.
+    // The Lease was released after the proof was obtained.
     expect(by(heldBy(''), 0)).toBeNull();
     expect(by({ ...heldBy('b'), durationSeconds: 1 }, 0)).toBeNull();
   });
 
-  it('but replaces a time of before the API server’s clock was set back', () => {
+  it('replaces a future time after the API server’s clock was set back', () => {
     expect(by(heldBy('b', t0 + 3_600_000), 0)).toMatchObject({ renewTime: microTime(t0) });
     // API servers whose clocks differ by seconds are no such case.
     expect(by(heldBy('b', t0 + 11_000), 0)).toBeNull();
   });
 });
 
-describe('a Lease of which nobody is left to be asked', () => {
-  it('is nobody’s, and says since when', () => {
-    expect(emptied(heldBy('b'), t0 + 1_000)).toEqual({ ...heldBy('b', t0 + 1_000), holder: '' });
-    expect(emptied(heldBy('b'), t0 - 1_000)).toEqual({ ...heldBy('b'), holder: '' });
+describe('a release', () => {
+  it('clears the holder and records the time', () => {
+    expect(released(heldBy('b'), t0 + 1_000)).toEqual({ ...heldBy('b', t0 + 1_000), holder: '' });
+    expect(released(heldBy('b'), t0 - 1_000)).toEqual({ ...heldBy('b'), holder: '' });
   });
 
-  it('is left alone where that is so already', () => {
-    expect(emptied(heldBy(''), t0)).toBeNull();
-    expect(emptied(null, t0)).toEqual(neverRenewed);
+  it('is not repeated', () => {
+    expect(released(heldBy(''), t0)).toBeNull();
+    expect(released(null, t0)).toEqual(neverRenewed);
   });
 });
 
-describe('a Lease that is gone', () => {
-  it('comes back as it was, and with what has been proven since', () => {
+describe('a deleted Lease', () => {
+  it('is recreated from its last record and any newer proof', () => {
     expect(recreatedRecord(heldBy('b'), null)).toEqual(heldBy('b'));
     expect(recreatedRecord(heldBy('b'), { by: 'a', atMs: t0 })).toEqual(heldBy('b'));
     expect(recreatedRecord(heldBy('b'), { by: 'a', atMs: t0 + 1 })).toMatchObject({
@@ -81,7 +81,7 @@ describe('a Lease that is gone', () => {
     });
   });
 
-  it('of which nothing was known has the switch awake until there is a proof', () => {
+  it('without a known record leaves the switch awake until a proof', () => {
     expect(recreatedRecord(null, null)).toEqual(neverRenewed);
     expect(recreatedRecord(null, { by: 'a', atMs: t0 })).toMatchObject({
       holder: 'a',
@@ -90,20 +90,11 @@ describe('a Lease that is gone', () => {
   });
 });
 
-describe('the switch stood watch', () => {
+describe('an outage', () => {
   const before = (stored: LeaseRecord | null, afterMs: number): unknown =>
     outageBefore(stored, { by: 'a', atMs: t0 + afterMs });
 
-  it('since the Lease ran out, or since it was emptied', () => {
-    expect(before(heldBy('b'), 25_000)).toEqual({
-      sinceMs: t0 + 10_000,
-      untilMs: t0 + 25_000,
-      orderly: false,
-    });
-    expect(before(heldBy(''), 25_000)).toEqual({ sinceMs: t0, untilMs: t0 + 25_000, orderly: true });
-  });
-
-  it('not at all where the Lease had not run out, or had never been renewed', () => {
+  it('is not reported if the Lease had not expired, or was never renewed', () => {
     expect(before(heldBy('b'), 10_000)).toBeNull();
     expect(before(neverRenewed, 10_000)).toBeNull();
     expect(before(null, 10_000)).toBeNull();

@@ -1,49 +1,29 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { InitialSync } from '../../src/serve/initial-sync.ts';
+import { Readiness } from '../../src/webhook/readiness.ts';
 
-let caches: InitialSync;
+afterEach(() => vi.useRealTimers());
 
-beforeEach(() => {
-  caches = new InitialSync({ needed: ['policies'], useful: ['Leases', 'Endpoints'] });
-});
-
-describe('what has to be known before reviews are answered', () => {
-  it('is all of it at first, and what is missing is named', () => {
-    expect(caches.state).toEqual({ ready: false, why: 'waiting for Leases, Endpoints, policies' });
-    caches.filled('Leases');
-    caches.filled('policies');
-    expect(caches.state).toEqual({ ready: false, why: 'waiting for Endpoints' });
-    caches.filled('Endpoints');
-    expect(caches.state).toEqual({ ready: true, why: 'ok' });
-  });
-
-  it('is what nobody can do without, when the rest does not come', () => {
-    caches.filled('Leases');
-    caches.filled('policies');
-    caches.waited();
-    expect(caches.state).toEqual({ ready: true, why: 'going on without Endpoints' });
-    caches.filled('Endpoints');
-    expect(caches.state).toEqual({ ready: true, why: 'ok' });
-  });
-
-  it('is what turns out to be useful, too, unless somebody is ready without it', () => {
-    caches.alsoUseful('NodeLease');
-    for (const name of ['Leases', 'Endpoints', 'policies']) caches.filled(name);
-    expect(caches.state).toEqual({ ready: false, why: 'waiting for NodeLease' });
-    caches.filled('NodeLease');
-    expect(caches.state).toEqual({ ready: true, why: 'ok' });
-    caches.alsoUseful('more');
-    expect(caches.state).toEqual({ ready: true, why: 'going on without more' });
-    caches.filled('more');
-    expect(caches.state).toEqual({ ready: true, why: 'ok' });
-  });
-
-  it('is policies for as long as it takes: a lock may be exempt', () => {
-    caches.filled('Leases');
-    caches.filled('Endpoints');
-    caches.waited();
-    expect(caches.state).toEqual({ ready: false, why: 'waiting for policies' });
-    caches.filled('policies');
-    expect(caches.state.ready).toBe(true);
-  });
+test.each([
+  ['', false, 'waiting for Lease, LockPolicy'],
+  ['LockPolicy', false, 'waiting for Lease'],
+  ['LockPolicy Lease', true, 'ok'],
+  ['LockPolicy timeout', true, 'going on without Lease'],
+  ['LockPolicy timeout Lease', true, 'ok'],
+  ['Lease timeout', false, 'waiting for LockPolicy'],
+  ['Lease timeout LockPolicy', true, 'ok'],
+  ['nodes Lease LockPolicy', false, 'waiting for NodeLease'],
+  ['Lease LockPolicy nodes', true, 'going on without NodeLease'],
+  ['Lease LockPolicy nodes NodeLease', true, 'ok'],
+])('after %j, readiness is %s: %s', (steps, ready, why) => {
+  vi.useFakeTimers();
+  const readiness = new Readiness(['caches']);
+  const sync = new InitialSync(readiness);
+  sync.start();
+  for (const step of `ClusterLockPolicy Namespace ConfigMap Endpoints SharedFacts ${steps}`.split(' ')) {
+    if (step === 'timeout') vi.advanceTimersByTime(10_000);
+    else if (step === 'nodes') sync.addOptional('NodeLease');
+    else sync.listed(step);
+  }
+  expect(readiness.states()).toMatchObject([{ ready, why }]);
 });

@@ -1,38 +1,39 @@
-import { describe, expect, it } from 'vitest';
-import { LockMemories } from '../../src/webhook/lock-memories.ts';
-import type { LockRef } from '../../src/core/lock.ts';
+import { expect, test } from 'vitest';
+import type { LockRef, LockState } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { outageFields } from '../../src/serve/outage-report.ts';
-import { record, stored, t0 } from '../support/locks.ts';
+import { LockMemories } from '../../src/webhook/lock-memories.ts';
+import { lock, record, stored, t0 } from '../support/locks.ts';
 
-const outage = { sinceMs: t0, untilMs: t0 + 61_499, orderly: false };
-const lease = (namespace: string, name: string): LockRef => ({ kind: 'Lease', namespace, name });
+const during = record({ acquired: t0 + 1 });
+const later = t0 + 70_000;
 
-function memoriesOf(...locks: readonly LockRef[]): LockMemories {
+function report(state: LockState, locks: readonly LockRef[] = [lock]): object {
   const memories = new LockMemories();
-  for (const lock of locks)
-    memories.stored(lock, stored(record({ acquired: t0 + 1_000 }), t0 + 1_000), monotonicMs(0), false);
-  return memories;
+  for (const each of locks) memories.stored(each, state, monotonicMs(0), false);
+  memories.listed('Lease');
+  return outageFields({ sinceMs: t0, untilMs: t0 + 60_499, wasGraceful: false }, memories, 'own');
 }
 
-describe('what is told of the time for which the switch stood watch', () => {
-  it('says since when, for how long, and which Leases were taken, but for lockwarden’s own', () => {
-    const memories = memoriesOf(lease('team', 'b'), lease('team', 'a'), lease('own', 'lockwarden'), {
-      ...lease('team', 'c'),
-      kind: 'ConfigMap',
-    });
-    memories.listed('Lease');
-    expect(outageFields(outage, memories, 'own')).toEqual({
-      since: '2026-03-01T12:00:00.000Z',
-      seconds: 61,
-      acquired: 2,
-      locks: ['lease/team/a', 'lease/team/b'],
-    });
-  });
+test.each([
+  ['acquired during the outage', 1, stored(during, later)],
+  ['acquired at its end', 1, stored(record({ acquired: t0 + 60_499 }), later)],
+  ['without stamps', 1, stored(during, t0, null)],
+  ['stamped in its first second', 1, stored(during, t0)],
+  ['stamped before it', 0, stored(during, t0 - 2_000)],
+  ['acquired before it', 0, stored(record({ acquired: t0 - 1 }), later)],
+  ['acquired after it', 0, stored(record({ acquired: t0 + 60_500 }), later)],
+  ['that was released', 0, stored(record({ acquired: t0 + 1, holder: null }), later)],
+  ['without an acquire time', 0, stored(record({ acquired: null }), later)],
+])('a Lease %s counts as %i', (_, acquired, state) => expect(report(state)).toMatchObject({ acquired }));
 
-  it('says nothing of Leases before all of them are known', () =>
-    expect(outageFields(outage, memoriesOf(lease('team', 'a')), 'own')).toEqual({
-      since: '2026-03-01T12:00:00.000Z',
-      seconds: 61,
-    }));
+test('all Leases of other namespaces are counted, and the first twenty are named', () => {
+  const leases = Array.from({ length: 50 }, (_, index) => ({ ...lock, name: `${59 - index}` }));
+  const locks: LockRef[] = [...leases, { ...lock, namespace: 'own' }, { ...lock, kind: 'ConfigMap' }];
+  expect(report(stored(during, later), locks)).toEqual({
+    since: '2026-03-01T12:00:00.000Z',
+    seconds: 60,
+    acquired: 50,
+    locks: Array.from({ length: 20 }, (_, index) => `lease/team/${10 + index}`),
+  });
 });

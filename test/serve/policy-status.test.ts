@@ -1,72 +1,55 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { LockRef } from '../../src/core/lock.ts';
-import { PolicyStatusKeeper } from '../../src/serve/policy-status.ts';
-import type { KubeClient, KubeRequest } from '../../src/api-server/client.ts';
+import { PolicyStatusWriter } from '../../src/serve/policy-status.ts';
+import type { KubeRequest } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
-import { isObject, objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { objectAt, type JsonObject } from '../../src/api-server/json.ts';
 import type { PolicyRef } from '../../src/policy/policy-ref.ts';
-import { PolicyStore } from '../../src/policy/store.ts';
+import { context, logger, server, time } from './fixture.ts';
+import { switchScope } from '../../src/cel/switch-terms.ts';
+import { LockWatches } from '../../src/serve/lock-watch.ts';
+import { Policies } from '../../src/serve/policies.ts';
 
 const ref: PolicyRef = { kind: 'LockPolicy', namespace: 'team', name: 'p' };
-const nowMs = Date.parse('2026-03-01T12:00:00.700Z');
+const name = 'lockpolicy/team/p';
 
-let store: PolicyStore;
+let policies: Policies;
 let written: KubeRequest[];
 let refusal: KubeError | null;
-let warned: object[];
 let locks: LockRef[];
-let leads: boolean;
-let isLeader: () => boolean;
-let keeper: PolicyStatusKeeper;
+let leadership: { leads: boolean };
+let writer: PolicyStatusWriter;
 
-const client: KubeClient = {
-  server: 'https://made.up',
-  request: async (request) => {
-    await Promise.resolve();
-    written.push(request);
-    if (refusal !== null) throw refusal;
-    return { status: 200, body: {}, dateMs: null, warnings: [] };
-  },
-  stream: () => Promise.reject(new Error('nothing streams here')),
-  close: () => undefined,
-};
-
-/** The policy is stored with this status, as of this version. */
 function observe(status: unknown, resourceVersion = '7'): void {
-  const object = { metadata: { name: 'p', namespace: 'team' }, status };
-  keeper.observe(ref, { namespace: 'team', name: 'p', uid: 'u', resourceVersion, object });
+  const latest = { ...ref, uid: 'u', resourceVersion, object: { status } };
+  policies.watched.set(name, { unwrittenRejections: 0, ...policies.watched.get(name), latest });
 }
 
-function statusWritten(): JsonObject {
-  const body = written.at(-1)?.body;
-  return isObject(body) ? objectAt(body, 'status') : {};
-}
+const statusWritten = (): JsonObject => objectAt(written.at(-1)?.body, 'status');
 
 beforeEach(() => {
-  store = new PolicyStore('lockwarden-system');
-  store.put({ ref, generation: 1, spec: {} });
   written = [];
   refusal = null;
-  warned = [];
-  leads = true;
-  isLeader = () => leads;
-  locks = ['a', 'b'].map((name) => ({ kind: 'Lease', namespace: 'team', name }));
-  keeper = new PolicyStatusKeeper({
-    client,
-    store,
-    logger: { info: () => undefined, warn: (fields) => warned.push(fields), error: () => undefined },
-    locks: () => [...locks, { kind: 'Lease', namespace: 'other', name: 'c' }],
-    nowMs: () => nowMs,
-    leads: () => isLeader(),
-    outlookOf: () => null,
-    protectionOf: ({ name }) => (name === 'a' ? 'Switch' : 'Nothing'),
+  vi.spyOn(server.client, 'request').mockImplementation((request) => {
+    written.push(request);
+    return refusal ? Promise.reject(refusal) : Promise.resolve({} as never);
   });
+  time.advance(700);
+  locks = (['Lease', 'ConfigMap'] as const).map((kind) => ({ kind, namespace: 'team', name: 'a' }));
+  context.memories.locks = () => [...locks, { kind: 'Lease', namespace: 'other', name: 'c' }];
+  policies = new Policies(context, new LockWatches(context));
+  policies.store.putNamespace('team', {});
+  policies.store.put({ ref, generation: 1, spec: {} });
+  leadership = { leads: true };
+  const switchKeeper = { activeScope: switchScope(policies.store, 'own') };
+  const failover = { outlook: () => null };
+  writer = new PolicyStatusWriter(context, { policies, leadership, switchKeeper, failover });
   observe({});
 });
 
-describe('PolicyStatusKeeper', () => {
-  it('writes by compare-and-swap, to the status alone', async () => {
-    await keeper.refresh();
+describe('the status writer', () => {
+  it('patches the status by compare-and-swap', async () => {
+    await writer.refresh();
     expect(written).toMatchObject([
       {
         method: 'PATCH',
@@ -79,93 +62,83 @@ describe('PolicyStatusKeeper', () => {
     expect(JSON.stringify(statusWritten())).toContain('2026-03-01T12:00:00Z');
   });
 
-  it('writes nothing where nothing has changed, whatever the order of the keys', async () => {
-    await keeper.refresh();
+  it('writes only changes, whatever the order of the keys', async () => {
+    await writer.refresh();
     const { conditions, ...rest } = statusWritten();
     observe({ conditions, ...rest }, '8');
-    await keeper.refresh();
+    await writer.refresh();
     expect(written).toHaveLength(1);
     locks.pop();
-    await keeper.refresh();
+    await writer.refresh();
     expect(statusWritten()).toMatchObject({ locksMatched: 1 });
   });
 
-  it('counts refusals under the policy that was named, and forgets them with it', async () => {
-    keeper.refused('lockpolicy/team/p');
-    keeper.refused('lockpolicy/team/p');
-    keeper.refused('built-in defaults');
-    await keeper.refresh();
+  it('counts refusals for the named policy, and forgets them with it', async () => {
+    policies.countRejection(name);
+    policies.countRejection(name);
+    policies.countRejection('built-in defaults');
+    await writer.refresh();
     expect(statusWritten()).toMatchObject({ rejections: 2 });
-    keeper.refused('lockpolicy/team/p');
-    keeper.observe(ref, null);
+    policies.countRejection(name);
+    policies.watched.delete(name);
     observe({}, '9');
-    await keeper.refresh();
+    await writer.refresh();
     expect(statusWritten()).toMatchObject({ rejections: 0 });
   });
 
-  it('adds its refusals to those that others have counted, once each', async () => {
+  it('adds each refusal once to the stored count', async () => {
     observe({ rejections: 40 });
-    keeper.refused('lockpolicy/team/p');
+    policies.countRejection(name);
     refusal = new KubeError('conflict', 'somebody else was faster');
-    await keeper.refresh();
+    await writer.refresh();
     refusal = null;
     observe({ rejections: 42 }, '8');
-    keeper.refused('lockpolicy/team/p');
-    await keeper.refresh();
+    policies.countRejection(name);
+    await writer.refresh();
     expect(statusWritten()).toMatchObject({ rejections: 44 });
     observe({ rejections: 44 }, '9');
     locks.pop();
-    await keeper.refresh();
+    await writer.refresh();
     expect(statusWritten()).toMatchObject({ rejections: 44, locksMatched: 1 });
   });
 
-  it('of a replica that does not lead writes the refusals, where there are any, and nothing else', async () => {
-    leads = false;
-    await keeper.refresh();
+  it('writes only refusals on a follower', async () => {
+    leadership.leads = false;
+    await writer.refresh();
     expect(written).toEqual([]);
-    keeper.refused('lockpolicy/team/p');
+    policies.countRejection(name);
     observe({ rejections: 40, locksMatched: 3 });
-    await keeper.refresh();
+    await writer.refresh();
     expect(statusWritten()).toEqual({ rejections: 41 });
-    await keeper.refresh();
+    await writer.refresh();
     expect(written).toHaveLength(1);
   });
 
-  it('is left to the next leader from the moment that another leads', async () => {
-    const asked = [true, false];
-    isLeader = () => asked.shift() ?? false;
-    await keeper.refresh();
+  it('stops when leadership is lost', async () => {
+    const refreshing = writer.refresh();
+    leadership.leads = false;
+    await refreshing;
     expect(written).toEqual([]);
   });
 
-  it.each(['conflict', 'not-found'] as const)(
-    'leaves it to the next run when somebody else was faster (%s)',
-    async (kind) => {
-      refusal = new KubeError(kind, 'no');
-      await keeper.refresh();
-      expect(warned).toEqual([]);
-      refusal = null;
-      await keeper.refresh();
-      expect(written).toHaveLength(2);
-    },
-  );
-
-  it('says what else went wrong, and goes on', async () => {
-    refusal = new KubeError('forbidden', '`x` may not patch lockpolicies/status');
-    await keeper.refresh();
-    expect(warned).toEqual([
-      { policy: 'lockpolicy/team/p', reason: '`x` may not patch lockpolicies/status' },
-    ]);
-    await keeper.refresh();
+  it.each([
+    ['conflict', []],
+    ['not-found', []],
+    ['forbidden', [{ policy: name, reason: 'no' }]],
+  ] as const)('retries after %s, and logs %j', async (kind, warnings) => {
+    refusal = new KubeError(kind, 'no');
+    await writer.refresh();
+    expect(logger.fields).toEqual(warnings);
+    await writer.refresh();
     expect(written).toHaveLength(2);
   });
 
-  it('runs once at a time, and not any more once stopped', async () => {
-    await Promise.all([keeper.refresh(), keeper.refresh()]);
+  it('runs once at a time, and not after it is stopped', async () => {
+    await Promise.all([writer.refresh(), writer.refresh()]);
     expect(written).toHaveLength(1);
-    await keeper.stop();
+    await writer.stop();
     locks.pop();
-    await keeper.refresh();
+    await writer.refresh();
     expect(written).toHaveLength(1);
   });
 });

@@ -3,86 +3,52 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { systemClock } from '../../src/clock.ts';
-import { serveConfigOf } from '../../src/config.ts';
 import { Server } from '../../src/serve/server.ts';
-import type { Log } from '../../src/records/logger.ts';
-import {
-  failure,
-  kubeconfigText,
-  startFakeApiServer,
-  type Asked,
-  type FakeApiServer,
-} from '../api-server/support/fake-api-server.ts';
+import { failure, kubeconfigText, type Asked } from '../api-server/support/fake-api-server.ts';
+import { context, logger, server, standalone } from './fixture.ts';
+import { testConfig } from './context.ts';
 
-let server: FakeApiServer;
-let folder: string;
-let lines: { readonly message: string; readonly fields: object }[];
-
-beforeEach(async () => {
-  server = await startFakeApiServer();
-  folder = await mkdtemp(join(tmpdir(), 'lockwarden-test-'));
-  lines = [];
-});
-
-afterEach(async () => {
-  await server.close();
-  await rm(folder, { recursive: true });
-});
-
-async function createGuard(ports: { port?: number; healthPort?: number } = {}): Promise<Server> {
+async function createReplica(ports = {}): Promise<Server> {
+  const folder = await mkdtemp(join(tmpdir(), 'lockwarden-test-'));
   const kubeconfig = join(folder, 'kubeconfig');
+  onTestFinished(() => rm(folder, { recursive: true }));
   await writeFile(kubeconfig, kubeconfigText(server.url));
-  const serveConfig = serveConfigOf({
-    kubeconfig,
-    namespace: 'lockwarden-system',
-    port: String(ports.port ?? 0),
-    healthPort: String(ports.healthPort ?? 0),
-    bindAddress: '127.0.0.1',
-    webhookUrl: 'https://127.0.0.1',
-    inspectRenewals: false,
-    logLevel: 'info',
-  });
-  const note = ((fields: object, message: string) => {
-    lines.push({ fields, message });
-  }) as Log['info'];
-  const log: Log = { error: note, warn: note, info: note, debug: note };
-  return new Server(serveConfig, { log, clock: systemClock() });
+  const config = testConfig({ ...standalone, ...ports, kubeconfig });
+  return new Server(config, { log: context.logger, clock: systemClock() });
 }
-
-const messages = (): readonly string[] => lines.map(({ message }) => message);
 
 /** Answers requests until the first to which `answer` says false; that one is left without an answer. */
 async function answerUntil(answer: (asked: Asked) => boolean): Promise<void> {
   while (answer(await server.next()));
 }
 
-test('a guard that is stopped before the API server answers ends without a word of failure', async () => {
-  const guard = await createGuard();
-  const starting = guard.start();
+test('a stop before the API server answers logs no failure', async () => {
+  const replica = await createReplica();
+  const starting = replica.start();
   await server.next();
-  await guard.stop();
+  await replica.stop();
   await starting;
-  expect(messages()).toEqual(['health port listening', 'webhook listening']);
+  expect(logger.lines).toEqual(['info health port listening', 'info webhook listening']);
 });
 
-test('a server that is stopped during its last startup request starts nothing', async () => {
-  const guard = await createGuard();
-  const starting = guard.start();
+test('a stop during the last startup request starts nothing', async () => {
+  const replica = await createReplica();
+  const starting = replica.start();
   await answerUntil((asked) => {
     if (asked.url.pathname.endsWith('/selfsubjectreviews')) return false;
     asked.reply(200, {});
     return true;
   });
-  await Promise.all([guard.stop(), starting]);
+  await Promise.all([replica.stop(), starting]);
   expect(server.waiting).toBe(0);
 });
 
-test('a guard next to an installation says so, ends, and has only read', async () => {
-  const guard = await createGuard();
-  const starting = guard.start();
+test('next to another installation, the server fails without writing anything', async () => {
+  const replica = await createReplica();
+  const starting = replica.start();
   const service = { namespace: 'lockwarden-system', name: 'lockwarden' };
   const asked = await server.next();
   expect(asked.method).toBe('GET');
@@ -91,13 +57,13 @@ test('a guard next to an installation says so, ends, and has only read', async (
     code: 'AlreadyGuarded',
     message: expect.stringContaining('another lockwarden guards this cluster already') as string,
   });
-  await guard.stop();
+  await replica.stop();
   expect(server.waiting).toBe(0);
 });
 
-test('a second stop does not wait for an API server that leaves the removal without an answer', async () => {
-  const guard = await createGuard();
-  const starting = guard.start();
+test('a second stop does not wait for the API server', async () => {
+  const replica = await createReplica();
+  const starting = replica.start();
   const registered = answerUntil((asked) => {
     const isConfiguration = asked.url.pathname.endsWith('/validatingwebhookconfigurations');
     if (asked.method === 'POST') asked.reply(201, { metadata: { resourceVersion: '1' } });
@@ -108,24 +74,24 @@ test('a second stop does not wait for an API server that leaves the removal with
     return asked.method !== 'POST' || !isConfiguration;
   });
   await Promise.all([starting, registered]);
-  const stopping = guard.stop();
+  const stopping = replica.stop();
   await answerUntil((asked) => !asked.url.pathname.endsWith('/lockwarden'));
-  await guard.stop();
+  await replica.stop();
   await stopping;
-  const told = lines.find(({ message }) => message === 'webhook configuration not removed');
-  expect(told?.fields).toMatchObject({
+  expect(logger.fields[logger.lines.indexOf('error webhook configuration not removed')]).toMatchObject({
     remedy: 'kubectl delete validatingwebhookconfiguration lockwarden',
   });
 });
 
-test('a guard that starts under a policy for the Leases of nodes waits for those, too', async () => {
+test('the initial sync includes the Leases of nodes if a policy names them', async () => {
   const policy = {
     metadata: { name: 'nodes', uid: 'p', resourceVersion: '1', generation: 1 },
     spec: { match: { namespaces: ['kube-node-lease'] }, enforcement: 'Warn' },
   };
-  const caches = (guard: Server): unknown => guard.readiness.states().find(({ name }) => name === 'caches');
-  const guard = await createGuard();
-  const starting = guard.start();
+  const caches = (replica: Server): unknown =>
+    replica.readiness.states().find(({ name }) => name === 'caches');
+  const replica = await createReplica();
+  const starting = replica.start();
   const ofNodes = Promise.withResolvers<Asked>();
   const answered = answerUntil((asked) => {
     const { pathname, searchParams } = asked.url;
@@ -139,13 +105,13 @@ test('a guard that starts under a policy for the Leases of nodes waits for those
   });
   const asked = await ofNodes.promise;
   await vi.waitFor(() =>
-    expect(caches(guard)).toEqual({ name: 'caches', ready: false, why: 'waiting for NodeLease' }),
+    expect(caches(replica)).toEqual({ name: 'caches', ready: false, why: 'waiting for NodeLease' }),
   );
   asked.reply(200, { metadata: { resourceVersion: '1' }, items: [] });
-  await vi.waitFor(() => expect(caches(guard)).toEqual({ name: 'caches', ready: true, why: 'ok' }));
+  await vi.waitFor(() => expect(caches(replica)).toEqual({ name: 'caches', ready: true, why: 'ok' }));
   await answered;
-  const stopping = guard.stop();
-  void guard.stop();
+  const stopping = replica.stop();
+  void replica.stop();
   await stopping;
   await starting;
 });
@@ -153,17 +119,17 @@ test('a guard that starts under a policy for the Leases of nodes waits for those
 test.each([
   ['port', '--port'],
   ['healthPort', '--health-port'],
-] as const)('a %s that is taken is told with its flag', async (which, flag) => {
+] as const)('a %s that is in use is reported with its flag', async (which, flag) => {
   const other = createServer().listen(0, '127.0.0.1');
   await new Promise((resolve) => other.once('listening', resolve));
   const address = other.address();
   const taken = typeof address === 'object' && address !== null ? address.port : 0;
-  const guard = await createGuard({ [which]: taken });
-  const starting = guard.start();
+  const replica = await createReplica({ [which]: String(taken) });
+  const starting = replica.start();
   await expect(starting).rejects.toMatchObject({
     code: 'ListenFailed',
     message: expect.stringMatching(new RegExp(`127\\.0\\.0\\.1:${String(taken)}.*${flag}$`)) as string,
   });
-  await guard.stop();
+  await replica.stop();
   other.close();
 });

@@ -1,92 +1,49 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { serveConfigOf } from '../../src/config.ts';
-import type { Term } from '../../src/election/term.ts';
 import { WebhookWriter } from '../../src/serve/webhook-writer.ts';
 import { arrayAt, objectAt, stringAt } from '../../src/api-server/json.ts';
-import { failure, startFakeApiServer, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
-import { ManualTime } from '../api-server/support/manual-time.ts';
-import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { Store } from '../api-server/support/store.ts';
+import { failure } from '../api-server/support/fake-api-server.ts';
+import { configure, context, logger, metric, server, standalone, termOf, time } from './fixture.ts';
+import { PolicyStore } from '../../src/policy/store.ts';
+import { untilListed } from './context.ts';
 
-const config = serveConfigOf({
-  namespace: 'lockwarden-system',
-  port: '0',
-  healthPort: '0',
-  bindAddress: '127.0.0.1',
-  webhookUrl: 'https://127.0.0.1',
-  inspectRenewals: false,
-  logLevel: 'info',
-});
 const tickMs = 1_000;
 
-let server: FakeApiServer;
 let store: Store;
-let time: ManualTime;
-let logger: RecordingLogger;
-let ending: AbortController;
+let policies: PolicyStore;
+let term: AbortController;
 let running: Promise<void>;
 let writer: WebhookWriter;
 let caBundle: string | null;
-let unguarded: readonly string[];
-let mayRegister: boolean;
-/** What `onRegistered` was told, without repetitions. */
-let told: string[];
-let failures: number;
+const certificates = { isServing: true, source: { caBundle: () => caBundle }, observe: () => undefined };
 
 beforeEach(async () => {
-  server = await startFakeApiServer();
   store = new Store();
   void store.serve(server);
-  time = new ManualTime();
-  logger = new RecordingLogger();
+  policies = new PolicyStore('own');
   caBundle = 'one';
-  unguarded = ['kube-system'];
-  mayRegister = true;
-  told = [];
-  failures = 0;
-  const classes = { renewals: 'skip', special: [] } as const;
-  writer = new WebhookWriter({
-    config,
-    client: server.client,
-    policies: {
-      calls: () => ({
-        ownNamespace: config.namespace,
-        notLocks: [],
-        leases: { ...classes, unguarded },
-        records: { ...classes, unguarded },
-      }),
-    },
-    certificates: { caBundle: () => caBundle },
-    mayRegister: () => mayRegister,
-    onRegistered: (registered, reason) => {
-      const line = registered ? 'registered' : `not registered: ${reason ?? ''}`;
-      if (told.at(-1) !== line) told.push(line);
-    },
-    onFailure: () => {
-      failures += 1;
-    },
-    clock: time,
-    logger,
-    sleep: time.sleep,
-  });
+  writer = new WebhookWriter(configure(standalone), policies, certificates);
+  // The watch is stopped, so that the tests decide when the writer notices a change.
   writer.start(4711);
+  await Promise.all([writer.stop(), untilListed(context)]);
 });
 
-afterEach(async () => {
-  ending.abort();
-  await running;
-  await server.close();
-});
+afterEach(endTerm);
 
-function begin(): void {
-  ending = new AbortController();
-  const { signal } = ending;
-  const term: Term = { signal, fence: 1, token: '1', guard: () => undefined, remainingMs: () => 5_000 };
-  running = writer.run(term);
+function endTerm(): Promise<void> {
+  term.abort();
+  return running;
 }
 
-async function begun(): Promise<void> {
-  begin();
+function startTerm(): void {
+  term = new AbortController();
+  running = writer.run(termOf(term));
+}
+
+const readiness = () => context.readiness.states().find(({ name }) => name === 'webhook');
+
+async function lead(): Promise<void> {
+  startTerm();
   await time.asleep(tickMs, tickMs);
 }
 
@@ -100,20 +57,20 @@ const entry = () => arrayAt(store.object, 'webhooks')[0];
 const trusted = (): string => atob(stringAt(objectAt(entry(), 'clientConfig'), 'caBundle'));
 const putBack = 'warn webhook configuration put back';
 
-describe('the writer of the webhook configuration', () => {
-  it('writes what policies and certificates ask for', async () => {
-    await begun();
+describe('the webhook writer', () => {
+  it('writes the configuration from policies and certificates', async () => {
+    await lead();
     expect(trusted()).toBe('one');
     expect(stringAt(objectAt(entry(), 'clientConfig'), 'url')).toBe('https://127.0.0.1:4711/validate');
     expect(JSON.stringify(objectAt(entry(), 'namespaceSelector'))).toContain('kube-system');
     expect(logger.take()).toEqual(['info webhook registered']);
-    expect(told).toEqual(['registered']);
+    expect(readiness()).toMatchObject({ ready: true, why: 'ok' });
   });
 
-  it('waits until calls could be answered, and until it is known whom to trust', async () => {
-    mayRegister = false;
-    await begun();
-    mayRegister = true;
+  it('waits for a certificate and a CA bundle', async () => {
+    certificates.isServing = false;
+    await lead();
+    certificates.isServing = true;
     caBundle = null;
     await check();
     expect(store.object).toBeNull();
@@ -122,12 +79,13 @@ describe('the writer of the webhook configuration', () => {
     expect(store.object).not.toBeNull();
   });
 
-  it('follows a change of the policies, and one of the certificates', async () => {
-    await begun();
+  it('follows changes of policies and certificates', async () => {
+    await lead();
     logger.take();
-    unguarded = ['kube-system', 'another'];
+    const ref = { kind: 'ClusterLockPolicy', namespace: '', name: 'p' } as const;
+    policies.put({ ref, generation: 1, spec: { match: { namespaces: ['kube-system'] } } });
     await check();
-    expect(JSON.stringify(objectAt(entry(), 'namespaceSelector'))).toContain('another');
+    expect(JSON.stringify(objectAt(entry(), 'namespaceSelector'))).not.toContain('kube-system');
     expect(logger.take()).toEqual([]);
     caBundle = 'two';
     await check();
@@ -135,10 +93,10 @@ describe('the writer of the webhook configuration', () => {
     expect(logger.take()).toEqual(['info trust published']);
   });
 
-  it('puts back what somebody has edited, and says what it was', async () => {
-    await begun();
+  it('restores an edited configuration, and logs the changed paths', async () => {
+    await lead();
     store.object = { ...store.object, webhooks: [] };
-    writer.look();
+    writer.recheck();
     await logger.until(putBack);
     expect(logger.fields.at(-1)).toMatchObject({
       configuration: 'lockwarden',
@@ -147,88 +105,82 @@ describe('the writer of the webhook configuration', () => {
     expect(trusted()).toBe('one');
   });
 
-  it('says why it cannot write, and tries again', async () => {
+  it('reports a failed write, and retries', async () => {
     store.refusal = { status: 500, body: failure(500, 'InternalError', 'no space') };
-    begin();
+    startTerm();
     time.advance(await time.asleep(100, 200));
+    expect(readiness()).toMatchObject({ ready: false, why: 'the API server failed: no space' });
     await time.asleep(tickMs, tickMs);
     expect(logger.take()).toEqual(['warn webhook not registered', 'info webhook registered']);
-    expect(told).toEqual(['not registered: the API server failed: no space', 'registered']);
-    expect(failures).toBe(1);
+    expect(readiness()).toMatchObject({ ready: true, why: 'ok' });
+    expect(await metric('certificate_failures_total')).toBe(1);
     store.refusal = { status: 500, body: failure(500, 'InternalError', 'no space') };
     store.object = null;
-    writer.look();
+    writer.recheck();
     await time.asleep(100, 200);
     expect(logger.take()).toEqual(['error webhook configuration not put back']);
   });
 
-  it('says once what to do where the configuration is missing and may not be created', async () => {
-    const said =
+  it('logs once if the configuration is missing and may not be created', async () => {
+    const message =
       'validatingwebhookconfigurations.admissionregistration.k8s.io is forbidden: User "u" cannot create resource "validatingwebhookconfigurations" in API group "admissionregistration.k8s.io" at the cluster scope';
-    store.refusal = { status: 403, body: failure(403, 'Forbidden', said) };
-    await begun();
+    store.refusal = { status: 403, body: failure(403, 'Forbidden', message) };
+    await lead();
     await check();
     expect(logger.take()).toEqual(['error webhook configuration missing']);
     expect(logger.fields).toEqual([
       { reason: expect.stringMatching(/does not exist.*apply lockwarden’s manifests again/) as string },
     ]);
-    expect(failures).toBe(0);
+    expect(await metric('certificate_failures_total')).toBe(0);
     store.set({ metadata: {} });
     await check();
     expect(logger.take()).toEqual(['info webhook registered']);
   });
 });
 
-describe('the end of the registration', () => {
+describe('unregistering', () => {
   const { signal } = new AbortController();
 
-  it('leaves the configuration where it is, unless it is to be removed', async () => {
-    await begun();
-    ending.abort();
-    await running;
+  it('deletes the configuration, which the end of a term does not', async () => {
+    await lead();
+    await endTerm();
     expect(store.object).not.toBeNull();
     await writer.remove(signal);
     expect(store.object).toBeNull();
     expect(logger.lines.at(-1)).toBe('info webhook removed');
   });
 
-  it('takes the webhooks out of a configuration that it did not create, and leaves it', async () => {
+  it('only empties a configuration that this process did not create', async () => {
     store.set({ metadata: {} });
-    await begun();
-    ending.abort();
-    await running;
+    await lead();
+    await endTerm();
     await writer.remove(signal);
     expect(arrayAt(store.object, 'webhooks')).toEqual([]);
     expect(logger.lines.at(-1)).toBe('info webhook removed');
   });
 
-  it('waits for a write that is under way: the API server may store it after all', async () => {
+  it('includes a write that was under way at the end of the term', async () => {
     store.holdsNextWrite = true;
-    begin();
+    startTerm();
     await store.hanging;
-    ending.abort();
-    const removing = writer.remove(signal);
+    const removing = endTerm().then(() => writer.remove(signal));
     store.held?.();
     await removing;
     expect(store.writes.lines).toEqual(['POST', 'DELETE 2']);
   });
 
-  it('is given up when nobody wants to wait for it any more', async () => {
+  it('can be aborted', async () => {
     store.holdsNextWrite = true;
-    begin();
+    startTerm();
     await store.hanging;
-    ending.abort();
-    const hurry = new AbortController();
-    const removing = writer.remove(hurry.signal);
-    hurry.abort();
-    await expect(removing).rejects.toMatchObject({ kind: 'aborted' });
+    term.abort();
+    await expect(writer.remove(AbortSignal.abort())).rejects.toMatchObject({ kind: 'aborted' });
     store.held?.();
   });
 
-  it('leaves alone what another lockwarden has put there', async () => {
-    await begun();
-    ending.abort();
-    await running;
+  it('leaves the configuration of another lockwarden unchanged', async () => {
+    await lead();
+    await endTerm();
     const webhooks = [{ name: 'x', clientConfig: { url: 'https://another' } }];
     store.set({ ...store.object, webhooks });
     await writer.remove(signal);

@@ -1,17 +1,15 @@
-/** Many locks that change hands at once: what one replica has to tell of it, and what it costs to tell another. */
+/** Measures the delay and cost of sharing facts when many locks change holders at once. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { Registry } from 'prom-client';
 
-import { systemClock } from '../../src/clock.ts';
 import type { LockRef } from '../../src/core/lock.ts';
-import { serverMs } from '../../src/core/time.ts';
 import { SharedFacts } from '../../src/serve/shared-facts.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { createMetrics } from '../../src/metrics/metrics.ts';
+import { testContext, untilListed } from '../serve/context.ts';
 
-/** What a storm came to. Times in milliseconds. */
+/** Times are in milliseconds. */
 export interface Storm {
   readonly locks: number;
   readonly tookMs: number;
@@ -20,17 +18,15 @@ export interface Storm {
   readonly failures: number;
   readonly writes: number;
   readonly bytes: number;
-  /** From `publish` at one replica until the memories of the other are told: median, 99th percentile, longest. */
+  /** From `publish` at one replica until the other has the facts: median, 99th percentile, longest. */
   readonly lagMs: { readonly p50: number; readonly p99: number; readonly max: number };
   /** Of this process, with both replicas in it, in seconds. */
   readonly cpuS: number;
 }
 
-const clock = systemClock();
-const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
 const tickMs = 20;
 /** LIMIT: several times what the last of ten thousand takes. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 /** Has `locks` locks change hands at one replica, evenly at `perSecond`, and waits until another knows of all. */
 export async function storm(
@@ -40,20 +36,20 @@ export async function storm(
 ): Promise<Storm> {
   const since = new Map<string, number>();
   const lags: number[] = [];
-  const hear = (lock: LockRef): void => {
+  const receive = (lock: LockRef): void => {
     const from = since.get(lock.name);
     if (from === undefined) return;
     since.delete(lock.name);
     lags.push(performance.now() - from);
   };
-  const [one, other] = [replica(client, namespace, () => undefined), replica(client, namespace, hear)];
+  const [one, other] = [replica(client, namespace, () => undefined), replica(client, namespace, receive)];
   one.shared.start();
   other.shared.start();
-  await Promise.all([one.shared.synced, other.shared.synced]);
+  await Promise.all([one.synced, other.synced]);
   const cpu = process.cpuUsage();
-  const begunMs = performance.now();
+  const startMs = performance.now();
   for (let index = 0; index < locks;) {
-    const due = Math.min(locks, Math.ceil(((performance.now() - begunMs) / 1000) * perSecond));
+    const due = Math.min(locks, Math.ceil(((performance.now() - startMs) / 1000) * perSecond));
     for (; index < due; index += 1) {
       const lock = lockAt(index);
       since.set(lock.name, performance.now());
@@ -61,15 +57,18 @@ export async function storm(
     }
     await sleep(tickMs);
   }
-  const deadline = performance.now() + patienceMs;
+  const deadline = performance.now() + timeoutMs;
   while (lags.length < locks && performance.now() < deadline) await sleep(tickMs);
-  const tookMs = performance.now() - begunMs;
+  const tookMs = performance.now() - startMs;
   const { user, system } = process.cpuUsage(cpu);
   await Promise.all([one.shared.stop(), other.shared.stop()]);
   const sorted = lags.sort((a, b) => a - b);
   const at = (share: number): number => sorted[Math.floor((sorted.length - 1) * share)] ?? NaN;
   return {
-    ...{ locks, tookMs, received: lags.length, cpuS: (user + system) / 1_000_000 },
+    locks,
+    tookMs,
+    received: lags.length,
+    cpuS: (user + system) / 1_000_000,
     dropped: await sumOf(one.registry, 'lockwarden_shared_facts_dropped_total'),
     failures: await sumOf(one.registry, 'lockwarden_shared_facts_write_failures_total'),
     writes: await sumOf(one.registry, 'lockwarden_shared_facts_writes_total'),
@@ -78,18 +77,8 @@ export async function storm(
   };
 }
 
-/** One line for people. */
-export function describeStorm({
-  locks,
-  tookMs,
-  received,
-  dropped,
-  failures,
-  writes,
-  bytes,
-  lagMs,
-  cpuS,
-}: Storm): string {
+export function describeStorm(result: Storm): string {
+  const { locks, tookMs, received, dropped, failures, writes, bytes, lagMs, cpuS } = result;
   const seconds = tookMs / 1000;
   return (
     `${String(locks)} locks changed hands in ${seconds.toFixed(1)} s: ${String(received)} known to the other replica, ` +
@@ -99,21 +88,11 @@ export function describeStorm({
   );
 }
 
-function replica(
-  client: KubeClient,
-  namespace: string,
-  onFacts: (lock: LockRef) => void,
-): { readonly shared: SharedFacts; readonly registry: Registry } {
-  const { registry, sharedFacts: metrics } = createMetrics(clock, { processMetrics: false });
-  const shared = new SharedFacts({
-    ...{ client, namespace, clock, logger: log, metrics },
-    memories: {
-      told: onFacts,
-      isGone: () => false,
-      serverTimeAt: () => ({ min: Date.now(), max: Date.now() + 1000 }),
-    },
-  });
-  return { shared, registry };
+function replica(client: KubeClient, namespace: string, onFacts: (lock: LockRef) => void) {
+  const context = testContext(client, { namespace });
+  context.memories.told = onFacts;
+  const { registry } = context.metrics;
+  return { shared: new SharedFacts(context), registry, synced: untilListed(context, 'SharedFacts') };
 }
 
 function lockAt(index: number): LockRef {
@@ -123,7 +102,7 @@ function lockAt(index: number): LockRef {
 function factsOf(index: number) {
   const name = `operator-${String(index)}-7d4b9c6f5-x2x7k`;
   const pod = { namespace: `team-${String(index % 200)}`, name, uid: randomUUID() };
-  const acquireTime = `${new Date(serverMs(Date.now())).toISOString().slice(0, -1)}000Z`;
+  const acquireTime = `${new Date().toISOString().slice(0, -1)}000Z`;
   const assertion = { uid: randomUUID(), version: 1_000 + index, holder: `${name}_${randomUUID()}` };
   return { asserted: [{ ...assertion, pod, acquireTime, transitions: 1 }], deleted: null };
 }

@@ -61,7 +61,7 @@ export function readFacts(scope: ClusterScope, locks: LockStore, only?: LockRef)
     ...(only && { fieldSelector: `metadata.name=${shardOf(only)}` }),
   };
   return listEach(scope.client, shards, ({ name, object }) => {
-    for (const { lock, facts } of readShard(name, object, new Map(), at).told)
+    for (const { lock, facts } of readShard(name, object, new Map(), at).changed)
       locks.applyFacts(lock, facts, at);
   });
 }

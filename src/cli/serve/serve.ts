@@ -3,7 +3,7 @@ import { systemClock } from '../../clock.ts';
 import { serveConfigOf, type ServeOptions } from '../../config.ts';
 import { Server } from '../../serve/server.ts';
 import { createLogging } from '../../records/logger.ts';
-import { version } from '../../version.ts';
+import { createMetrics } from '../../metrics/metrics.ts';
 import { untilSignalled } from '../signals.ts';
 
 const standardOutput = 1;
@@ -13,30 +13,25 @@ const lingerMs = 250;
 /** Serves until SIGTERM or SIGINT; a second signal stops it immediately. Resolves to the exit code. */
 export async function serve(options: ServeOptions): Promise<number> {
   const config = serveConfigOf(options);
-  let countDropped = (): void => undefined;
+  const clock = systemClock();
+  const metrics = createMetrics(clock, { processMetrics: true });
   const logging = createLogging({
     level: config.logLevel,
     fd: standardOutput,
     pretty: process.stdout.isTTY,
-    onDrop: () => countDropped(),
+    onDrop: () => metrics.logLinesDropped.inc(),
   });
   const { log } = logging;
   process.once('exit', () => logging.flush());
   try {
-    const guard = new Server(config, {
-      log,
-      clock: systemClock(),
-      version: version(),
-      processMetrics: true,
-    });
-    countDropped = () => guard.lineDropped();
+    const server = new Server(config, { log, clock, metrics });
     const { first, second } = untilSignalled();
     try {
-      const signal = await Promise.race([guard.start().then(() => first), first]);
+      const signal = await Promise.race([server.start().then(() => first), first]);
       log.info({ signal }, 'stopping');
     } finally {
-      void second.then(() => guard.stop());
-      await guard.stop();
+      void second.then(() => server.stop());
+      await server.stop();
     }
     log.info({}, 'stopped');
     return 0;

@@ -9,7 +9,6 @@ import type { AddressInfo } from 'node:net';
 
 import { createHandler } from '../../../src/webhook/handler.ts';
 import { Judge } from '../../../src/webhook/judge.ts';
-import { LockMemories } from '../../../src/webhook/lock-memories.ts';
 import { parseReview } from '../../../src/webhook/review.ts';
 import { issueServingCertificate } from '../../support/serving-certificate.ts';
 import { systemClock } from '../../../src/clock.ts';
@@ -17,19 +16,18 @@ import type { LockRef } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import type { LockFacts } from '../../../src/core/shared-facts.ts';
 import { serverMs } from '../../../src/core/time.ts';
-import { lockWatch } from '../../../src/serve/lock-watch.ts';
+import { LockWatches } from '../../../src/serve/lock-watch.ts';
 import { SharedFacts } from '../../../src/serve/shared-facts.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { stringAt, type JsonObject } from '../../../src/api-server/json.ts';
 import { HolderProcesses } from '../../../src/api-server/holder-processes.ts';
 import { ServerTimeSamples } from '../../../src/api-server/server-time.ts';
 import { desiredConfiguration } from '../../../src/cel/webhook-configuration.ts';
-import { createMetrics } from '../../../src/metrics/metrics.ts';
+import { testContext, untilListed } from '../../serve/context.ts';
 
 /** LIMIT: a watch reconnects within ten seconds, and a busy machine takes longer. */
 const patienceMs = 45_000;
 const clock = systemClock();
-const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
 /** What a replica has come to know of a lock from others, and when (`performance.now()`). */
 export interface Heard {
@@ -43,42 +41,33 @@ export class Replica {
   readonly told: Heard[] = [];
   readonly heard: Heard[] = [];
   readonly handler: ReturnType<typeof createHandler>;
-  readonly metrics = createMetrics(clock, { processMetrics: false });
+  readonly metrics;
   readonly shared: SharedFacts;
-  readonly #memories: LockMemories;
   readonly #parts: readonly { start(): void; stop(): Promise<void> }[];
   readonly #synced: readonly Promise<unknown>[];
   readonly #news = new EventEmitter();
 
   constructor(client: KubeClient, namespace: string) {
-    const [locks, time] = [1, 2].map(() => Promise.withResolvers<undefined>());
-    this.#memories = new LockMemories();
-    const memories = this.#memories;
-    const told: LockMemories['told'] = (lock, each, at) => {
-      memories.told(lock, each, at);
+    const time = Promise.withResolvers<undefined>();
+    const context = testContext(client, { namespace });
+    const { memories } = context;
+    const addFacts = memories.told.bind(memories);
+    memories.told = (lock, each, at) => {
+      addFacts(lock, each, at);
       this.#hear(lock, each);
     };
-    this.shared = new SharedFacts({
-      ...{ client, namespace, clock, logger: log, metrics: this.metrics.sharedFacts },
-      memories: {
-        told,
-        isGone: (lock) => memories.isGone(lock),
-        serverTimeAt: (at) => memories.serverTimeAt(at),
-      },
-    });
+    this.metrics = context.metrics;
+    this.shared = new SharedFacts(context);
     memories.onFacts((lock, each) => {
       this.told.push({ lock: lock.name, facts: each, atMs: performance.now() });
       this.shared.publish(lock, each);
     });
-    const watch = lockWatch('Lease', {
-      ...{ client, memories, clock, logger: log, metrics: this.metrics.watch },
-      onSynced: () => locks?.resolve(undefined),
-    });
+    const watch = new LockWatches(context);
     const samples = new ServerTimeSamples(client, {
       clock,
       onSample: ({ sentAt, receivedAt, dateMs }) => {
         memories.dated(sentAt, receivedAt, serverMs(dateMs));
-        time?.resolve(undefined);
+        time.resolve(undefined);
       },
     });
     const processes = new HolderProcesses(client);
@@ -90,11 +79,7 @@ export class Replica {
     });
     this.handler = createHandler({ judge, countDecision: () => undefined });
     this.#parts = [samples, watch, this.shared];
-    this.#synced = [
-      locks?.promise ?? Promise.resolve(),
-      time?.promise ?? Promise.resolve(),
-      this.shared.synced,
-    ];
+    this.#synced = [time.promise, untilListed(context, 'Lease', 'SharedFacts')];
   }
 
   /** Resolves once it knows what there is. */

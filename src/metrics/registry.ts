@@ -1,0 +1,40 @@
+/** A prom-client registry that creates its metrics. */
+import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+
+/** A gauge that is computed at each scrape. */
+export interface ComputedGauge<Value = number> {
+  /** Adds a series. It is left out of a scrape if `read` returns null. */
+  follow(read: () => Value | null, labels?: Readonly<Record<string, string>>): void;
+}
+
+export class MetricRegistry extends Registry {
+  counter<Label extends string>(name: string, help: string, ...labelNames: Label[]): Counter<Label> {
+    return new Counter({ name, help, labelNames, registers: [this] });
+  }
+
+  gauge<Label extends string>(name: string, help: string, ...labelNames: Label[]): Gauge<Label> {
+    return new Gauge({ name, help, labelNames, registers: [this] });
+  }
+
+  histogram<Label extends string>(
+    name: string,
+    help: string,
+    buckets: number[],
+    ...labelNames: Label[]
+  ): Histogram<Label> {
+    return new Histogram({ name, help, buckets, labelNames, registers: [this] });
+  }
+
+  computed(name: string, help: string, ...labelNames: string[]): ComputedGauge {
+    const series: Parameters<ComputedGauge['follow']>[] = [];
+    const collect = (): void => {
+      for (const [read, labels = {}] of series) {
+        const value = read();
+        if (value === null) gauge.remove(labels);
+        else gauge.set(labels, value);
+      }
+    };
+    const gauge = new Gauge({ name, help, labelNames, collect, registers: [this] });
+    return { follow: (read, labels = {}) => series.push([read, labels]) };
+  }
+}
