@@ -52,8 +52,7 @@ export class CliCommand extends Command {
 
   /** `-f FILE`, which people know from kubectl, for commands that take files as arguments. */
   filenameFlag(): this {
-    const add = (path: string, before: readonly string[] = []): readonly string[] => [...before, path];
-    return this.option('-f, --filename <path>', 'the same as an argument; may be repeated', add);
+    return this.option('-f, --filename <path>', 'the same as an argument; may be repeated', collected);
   }
 
   /** Adds the files of `-f` before commander counts the arguments. */
@@ -86,7 +85,7 @@ export class CliCommand extends Command {
   /** `-o`; the first format is the default. */
   outputFlag(...formats: readonly [string, ...string[]]): this {
     return this.addOption(
-      new Option('-o, --output <format>', 'how to print').choices(formats).default(formats[0]),
+      new Option('-o, --output <format>', 'output format').choices(formats).default(formats[0]),
     );
   }
 
@@ -119,6 +118,6 @@ function booleanOf(value: string): boolean {
 }
 
 /** Collects a repeated flag. A variadic flag would also consume the argument after it. */
-export function collected(value: string, before: readonly string[]): readonly string[] {
+export function collected(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value];
 }

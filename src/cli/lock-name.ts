@@ -3,7 +3,6 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { loadKubeconfig } from '../api-server/kubeconfig.ts';
 import { namespaceOf } from '../config.ts';
 import type { LockKind, LockRef } from '../core/lock.ts';
-import type { LockwardenError } from '../errors.ts';
 import { usageError } from '../errors.ts';
 import { suggestion } from '../input/nearest.ts';
 
@@ -20,13 +19,6 @@ const kinds: ReadonlyMap<string, LockKind> = new Map([
   ['ep', 'Endpoints'],
 ]);
 
-interface TypedLock {
-  readonly kind: LockKind;
-  /** Null if the argument has no namespace. */
-  readonly namespace: string | null;
-  readonly name: string;
-}
-
 /** Options of commands that take one lock. */
 export interface LockOptions {
   /** `lease/NAME` or `lease/NAMESPACE/NAME`; only the kind if `name` is given. */
@@ -40,12 +32,12 @@ export interface LockOptions {
 /** Parses the lock and loads the kubeconfig, whose context supplies the default namespace. @throws LockwardenError */
 export function lockAndConfig(options: LockOptions): { readonly lock: LockRef; readonly config: KubeConfig } {
   const { lock, name, namespace, kubeconfig, context } = options;
-  const typed = typedLock(name === undefined ? lock : `${lock}/${name}`);
-  if (typed.namespace !== null && namespace !== undefined && typed.namespace !== namespace)
-    throw unusable(lock, `is in another namespace than \`${namespace}\`: leave out -n`);
+  const parsed = parseLock(name === undefined ? lock : `${lock}/${name}`);
+  if (parsed.namespace !== null && namespace !== undefined && parsed.namespace !== namespace)
+    throw usageError(`\`${lock}\` is not in namespace \`${namespace}\`: leave out -n`);
   const config = loadKubeconfig({ file: kubeconfig, context });
-  const chosen = typed.namespace ?? namespace ?? contextNamespace(config);
-  return { lock: { ...typed, namespace: namespaceOf(chosen) }, config };
+  const chosen = parsed.namespace ?? namespace ?? contextNamespace(config);
+  return { lock: { ...parsed, namespace: namespaceOf(chosen) }, config };
 }
 
 /** kubectl's default: the namespace of the kubeconfig's context. */
@@ -56,21 +48,17 @@ export function contextNamespace(config: KubeConfig): string {
 /** Parses `lease/NAME` or a bare name. The kind of a bare name is null. @throws LockwardenError */
 export function lockOrName(text: string): { readonly kind: LockKind | null; readonly name: string } {
   if (text !== '' && !text.includes('/')) return { kind: null, name: text };
-  const { kind, namespace, name } = typedLock(text);
-  if (namespace !== null) throw unusable(text, 'names a namespace: give that with -n');
+  const { kind, namespace, name } = parseLock(text);
+  if (namespace !== null) throw usageError(`\`${text}\` names a namespace: give that with -n`);
   return { kind, name };
 }
 
-function typedLock(text: string): TypedLock {
+function parseLock(text: string): { kind: LockKind; namespace: string | null; name: string } {
   const [word = '', ...names] = text.split('/');
   const kind = kinds.get(word.toLowerCase());
   const [name = '', namespace = null] = names.toReversed();
   if (kind !== undefined && name !== '' && namespace !== '' && names.length <= 2)
     return { kind, namespace, name };
-  const meant = kind === undefined ? suggestion(word, kinds.keys()) : '';
-  throw unusable(text, `names no lock: give lease/NAME, configmap/NAME or endpoints/NAME${meant}`);
-}
-
-function unusable(text: string, why: string): LockwardenError {
-  return usageError(`\`${text}\` ${why}`);
+  const hint = kind === undefined ? suggestion(word, kinds.keys()) : '';
+  throw usageError(`\`${text}\` names no lock: give lease/NAME, configmap/NAME or endpoints/NAME${hint}`);
 }

@@ -14,22 +14,22 @@ export function untilSignalled(): Signalled {
   const first = Promise.withResolvers<NodeJS.Signals>();
   const second = Promise.withResolvers<NodeJS.Signals>();
   let count = 0;
-  const hear = (signal: NodeJS.Signals): void => {
+  const onSignal = (signal: NodeJS.Signals): void => {
     count += 1;
     (count === 1 ? first : second).resolve(signal);
   };
-  process.on('SIGTERM', hear).on('SIGINT', hear);
-  onNpmsEnd(() => hear('SIGTERM'));
+  process.on('SIGTERM', onSignal).on('SIGINT', onSignal);
+  onNpmExit(() => onSignal('SIGTERM'));
   return { first: first.promise, second: second.promise };
 }
 
-/** Calls `act` when the parent exits. npm runs commands in a shell, and a signal to npm ends that shell but not the command. */
-function onNpmsEnd(act: () => void): void {
+/** Calls `listener` when the parent exits. npm runs commands in a shell, and a signal to npm ends that shell but not the command. */
+function onNpmExit(listener: () => void): void {
   if (process.env['npm_lifecycle_event'] === undefined) return;
   const parent = process.ppid;
   const checking = setInterval(() => {
     if (process.ppid === parent) return;
     clearInterval(checking);
-    act();
+    listener();
   }, parentCheckMs).unref();
 }

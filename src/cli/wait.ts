@@ -20,18 +20,18 @@ const pollMs = 500;
 const lineMax = 400;
 
 /**
- * Calls `look` until nothing is missing. `look` resolves to what is missing, or to null.
+ * Calls `check` until nothing is missing. `check` resolves to what is missing, or to null.
  *
  * @returns null, or what was still missing at the timeout
  */
 export async function waitUntil(
-  look: () => Promise<string | null>,
+  check: () => Promise<string | null>,
   { clock, sleep, shown, timeoutMs }: Waiting,
 ): Promise<string | null> {
   const startedMs = clock.monotonicMs();
   let last = { missing: '', atMs: startedMs };
   for (;;) {
-    const missing = await look().catch(unreachable);
+    const missing = await check().catch(unreachable);
     const atMs = clock.monotonicMs();
     if (missing === null || atMs - startedMs >= timeoutMs) return missing;
     const line = `waiting for ${printable(missing, lineMax)}`;

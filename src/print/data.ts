@@ -23,12 +23,7 @@ function json(data: unknown, indent = 0): string {
 }
 
 /** One YAML document, with a final newline. */
-export function yaml(
-  data: unknown,
-  { lineWidth, aliasDuplicateObjects = true }: { lineWidth: number; aliasDuplicateObjects?: boolean } = {
-    lineWidth: 0,
-  },
-): string {
+export function yaml(data: unknown, { lineWidth = 0, aliasDuplicateObjects = true } = {}): string {
   const document = new Document(data, { aliasDuplicateObjects });
   visit(document, {
     // Only text in double quotes can hold escapes.
@@ -37,10 +32,6 @@ export function yaml(
         scalar.type = 'QUOTE_DOUBLE';
     },
   });
-  return document
-    .toString({ lineWidth })
-    .replace(
-      unreadable,
-      (character) => `\\U${(character.codePointAt(0) ?? 0).toString(16).padStart(8, '0')}`,
-    );
+  const hex = (character: string): string => (character.codePointAt(0) ?? 0).toString(16).padStart(8, '0');
+  return document.toString({ lineWidth }).replace(unreadable, (character) => `\\U${hex(character)}`);
 }

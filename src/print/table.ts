@@ -1,6 +1,6 @@
 /** The table printer of all commands. */
 import { printable } from './text.ts';
-import { painter, type Style } from './terminal.ts';
+import { painter, type Paint, type Style } from './terminal.ts';
 
 /** A column: its title, the text of a row's cell, and the colour of that cell. */
 export type Column<Row> = readonly [
@@ -16,6 +16,11 @@ export interface TableOptions {
   readonly textMax?: number;
 }
 
+interface Cell {
+  readonly text: string;
+  readonly style: Style | null;
+}
+
 /** LIMIT: a wider column would push the next one off the screen. */
 const widthMax = 60;
 
@@ -23,8 +28,9 @@ const widthMax = 60;
 export class Table<Row> {
   readonly #columns: readonly Column<Row>[];
   readonly #textMax: number;
-  readonly #paint: ReturnType<typeof painter>;
-  #widths: readonly number[] | null = null;
+  readonly #paint: Paint;
+  /** Empty until the titles are printed. Columns only grow. */
+  readonly #widths: number[] = [];
 
   constructor(columns: readonly Column<Row>[], { colour = false, textMax = widthMax }: TableOptions = {}) {
     this.#columns = columns;
@@ -35,40 +41,26 @@ export class Table<Row> {
   /** Prints rows, each with a final newline. The first rows come with the titles; later ones stay in the same columns. */
   print(rows: readonly Row[]): string {
     if (rows.length === 0) return '';
-    const titles = this.#columns.map(([title]) => title);
-    const cells = rows.map((row) => this.#columns.map(([, text]) => printable(text(row), this.#textMax)));
-    const widths = widthsOf(cells, this.#widths ?? widthsOf([titles], []));
-    const header = this.#widths === null ? [aligned(titles, widths, () => 'bold', this.#paint)] : [];
-    this.#widths = widths;
-    const lines = rows.map((row, index) =>
-      aligned(cells[index] ?? [], widths, (column) => this.#columns[column]?.[2]?.(row), this.#paint),
+    const lines = rows.map((row) =>
+      this.#columns.map(([, text, style]) => ({
+        text: printable(text(row), this.#textMax),
+        style: style?.(row) ?? null,
+      })),
     );
-    return [...header, ...lines].map((line) => `${line}\n`).join('');
+    if (this.#widths.length === 0) lines.unshift(this.#columns.map(([text]) => ({ text, style: 'bold' })));
+    for (const cells of lines) {
+      for (const [column, { text }] of cells.entries())
+        this.#widths[column] = Math.max(this.#widths[column] ?? 0, Math.min(widthMax, text.length));
+    }
+    return lines.map((cells) => this.#line(cells)).join('');
   }
-}
 
-/** Widens the columns of `before` to fit these rows. */
-function widthsOf(rows: readonly (readonly string[])[], before: readonly number[]): readonly number[] {
-  return rows.reduce<readonly number[]>(
-    (widths, row) =>
-      row.map((cell, column) => Math.max(widths[column] ?? 0, Math.min(widthMax, cell.length))),
-    before,
-  );
-}
-
-function aligned(
-  cells: readonly string[],
-  widths: readonly number[],
-  styleOf: (column: number) => Style | null | undefined,
-  paint: ReturnType<typeof painter>,
-): string {
-  return cells
-    .map((cell, column) => {
-      const style = styleOf(column);
+  #line(cells: readonly Cell[]): string {
+    const padded = cells.map(({ text, style }, column) => {
       // Colour codes have no width, so the padding is computed from the plain text.
-      const padding = ' '.repeat(Math.max(0, (widths[column] ?? 0) - cell.length));
-      return `${style == null ? cell : paint(style, cell)}${padding}`;
-    })
-    .join('  ')
-    .trimEnd();
+      const padding = ''.padEnd((this.#widths[column] ?? 0) - text.length);
+      return `${style === null ? text : this.#paint(style, text)}${padding}`;
+    });
+    return `${padded.join('  ').trimEnd()}\n`;
+  }
 }

@@ -40,7 +40,7 @@ describe('the lock of a command', () => {
     ['lease/', undefined, /names no lock/],
     ['lease//orders', undefined, /names no lock/],
     ['lease/a/b/c', undefined, /names no lock/],
-    ['lease/team/orders', 'other', /is in another namespace than `other`/],
+    ['lease/team/orders', 'other', /is not in namespace `other`/],
     ['lease/Team/orders', undefined, /--namespace does not take `Team`/],
   ])('is not %s with -n %s', (lock, namespace, why) =>
     expect(() => lockAndConfig({ kubeconfig, lock, ...(namespace && { namespace }) })).toThrow(why),

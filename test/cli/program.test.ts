@@ -1,4 +1,4 @@
-/** The command line: what each command is given for what was typed. Which flags there are is in test/compatibility. */
+/** How command lines are parsed. test/compatibility checks which flags exist. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 import { CliCommand } from '../../src/cli/command.ts';
@@ -6,18 +6,11 @@ import { buildProgram } from '../../src/cli/program.ts';
 import { findingCodes } from '../../src/history/lock-findings.ts';
 import { main } from '../../src/main.ts';
 
-interface Parsed {
-  /** The command that would have run, and what it would have been given; null: none. */
-  readonly ran: string | null;
-  readonly given: object | null;
-  /** What was printed, and the error that it ended with. */
-  readonly text: string;
-  readonly error: unknown;
-}
-
-async function parse(...args: readonly string[]): Promise<Parsed> {
+/** `given` is what the command's action would receive, or null if none would run. */
+async function parse(...args: string[]): Promise<{ given: object | null; text: string; error: unknown }> {
   const program = buildProgram('1.2.3');
-  let [ran, given, text]: [string | null, object | null, string] = [null, null, ''];
+  let given: object | null = null;
+  let text = '';
   const write = (part: string): void => {
     text += part;
   };
@@ -25,7 +18,7 @@ async function parse(...args: readonly string[]): Promise<Parsed> {
     command.configureOutput({ writeOut: write, writeErr: write });
     if (command.registeredArguments.length > 0 || command.commands.length === 0)
       command.action(() => {
-        [ran, given] = [command.fullName, command.given()];
+        given = command.given();
       });
     for (const each of command.commands) if (each instanceof CliCommand) prepare(each);
   };
@@ -34,7 +27,7 @@ async function parse(...args: readonly string[]): Promise<Parsed> {
     () => null,
     (thrown: unknown) => thrown,
   );
-  return { ran, given, text, error };
+  return { given, text, error };
 }
 
 afterEach(() => {
@@ -49,7 +42,7 @@ describe('a flag', () => {
     expect(given).toMatchObject({ healthPort: '1', port: '3' });
   });
 
-  it.each(['true', 'false'])('without a value means what its variable says: %s', async (value) => {
+  it.each(['true', 'false'])('without a value takes %s from its variable', async (value) => {
     vi.stubEnv('LOCKWARDEN_INSPECT_RENEWALS', value);
     vi.stubEnv('LOCKWARDEN_STAND_IN', value);
     const isOn = value === 'true';
@@ -59,6 +52,7 @@ describe('a flag', () => {
 });
 
 const lockwardenNamespace = 'lockwarden-system';
+const reviewDefaults = { live: false, cluster: false, previous: false, lockwardenNamespace };
 
 describe('a command is given its flags and arguments', () =>
   it.each<[string, object]>([
@@ -69,22 +63,32 @@ describe('a command is given its flags and arguments', () =>
     [
       'replay -f a.yaml audit.log -f policies/ audit.log.gz',
       {
-        ...{ files: ['audit.log', 'audit.log.gz'], policies: ['a.yaml', 'policies/'] },
-        ...{ output: 'table', records: false, lockwardenNamespace },
+        files: ['audit.log', 'audit.log.gz'],
+        policies: ['a.yaml', 'policies/'],
+        output: 'table',
+        records: false,
+        lockwardenNamespace,
       },
     ],
     [
       'test policies --run x --cluster --kubeconfig F --scale 0.5',
       {
-        ...{ paths: ['policies'], run: 'x', cluster: true, kubeconfig: 'F', scale: '0.5' },
-        ...{ output: 'tree', watch: false },
+        paths: ['policies'],
+        run: 'x',
+        cluster: true,
+        kubeconfig: 'F',
+        scale: '0.5',
+        output: 'tree',
+        watch: false,
       },
     ],
     [
       'lint -f a.yaml policies/ --filename b.yaml',
       {
-        ...{ files: ['policies/', 'a.yaml', 'b.yaml'], filename: ['a.yaml', 'b.yaml'] },
-        ...{ output: 'text', lockwardenNamespace },
+        files: ['policies/', 'a.yaml', 'b.yaml'],
+        filename: ['a.yaml', 'b.yaml'],
+        output: 'text',
+        lockwardenNamespace,
       },
     ],
     [
@@ -97,16 +101,17 @@ describe('a command is given its flags and arguments', () =>
     [
       'review a.log - -n N',
       {
-        ...{ files: ['a.log', '-'], namespace: 'N', output: 'table', follow: false, limit: '200' },
-        ...{ live: false, cluster: false, previous: false, lockwardenNamespace },
+        ...reviewDefaults,
+        files: ['a.log', '-'],
+        namespace: 'N',
+        output: 'table',
+        follow: false,
+        limit: '200',
       },
     ],
     [
       'review show UID --cluster --since 1h -o json',
-      {
-        ...{ uid: 'UID', files: [], since: '1h', output: 'json' },
-        ...{ live: false, cluster: true, previous: false, lockwardenNamespace },
-      },
+      { ...reviewDefaults, uid: 'UID', files: [], since: '1h', output: 'json', cluster: true },
     ],
   ])('%s', async (line, expected) => {
     const { given, error } = await parse(...line.split(' '));
@@ -125,19 +130,18 @@ describe('wrong usage', () =>
     ['certs rotate nonsense', '`lockwarden certs rotate --help`'],
     ['review timeline lease/x --live', '`lockwarden review timeline --help`'],
   ])('%s: the error says where the help is', async (line, help) => {
-    const { ran, text, error } = await parse(...line.split(' '));
+    const { given, text, error } = await parse(...line.split(' '));
     expect(error).toMatchObject({ name: 'CommanderError' });
-    expect(ran).toBeNull();
+    expect(given).toBeNull();
     expect(text).toMatch(/^error: /);
     expect(text).toContain(`see ${help}`);
   }));
 
 describe('help', () => {
   it('has examples for every command', async () => {
-    for (const { commands } of [buildProgram('')]) {
-      for (const command of commands.filter((each) => !['complete', 'version'].includes(each.name())))
-        expect((await parse(command.name(), '--help')).text, command.name()).toContain('Examples:');
-    }
+    const names = buildProgram('').commands.map((command) => command.name());
+    for (const name of names.filter((each) => !['complete', 'version'].includes(each)))
+      expect((await parse(name, '--help')).text, name).toContain('Examples:');
   });
 
   it('of locks names every finding', async () => {

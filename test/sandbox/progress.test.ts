@@ -21,7 +21,7 @@ describe('progress', () => {
     expect(written()).toBe('building\nbuilding (15 s)\n');
   });
 
-  it('is written over as time goes by on a terminal, and kept when something else begins', () => {
+  it('overwrites its line on a terminal until another step begins', () => {
     const { progress, done, written } = show(true);
     progress('building');
     progress('building (1 s)');
@@ -30,7 +30,7 @@ describe('progress', () => {
     expect(written()).toBe('\r\x1b[2Kbuilding\r\x1b[2Kbuilding (1 s)\n\r\x1b[2Kstarting\n');
   });
 
-  it('shows no control character of a file or test that it names', () => {
+  it('escapes control characters', () => {
     for (const isTTY of [true, false]) {
       const { progress, written } = show(isTTY);
       progress('playing \x1b[2J\n::error::x');

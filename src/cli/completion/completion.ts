@@ -1,104 +1,128 @@
-/** Computes shell completions: commands, flags, their values, or files. */
-import type { Argument, Command, Option } from 'commander';
-import {
-  optionCalled,
-  parserStateAfter,
-  takesValue,
-  visibleCommands,
-  visibleOptions,
-  type ParserState,
-} from './words.ts';
+/** Computes shell completions from the command definitions alone: commands, flags, their values, or files. */
+import { Help, type Command, type Option } from 'commander';
 
-/** A word that may come next. */
-export interface Candidate {
-  readonly value: string;
-  readonly description: string;
+interface Completions {
+  readonly candidates: readonly (readonly [value: string, description?: string])[];
+  /** Whether the shell should complete file names if there is no candidate. */
+  readonly isFile?: boolean;
 }
 
-export interface Answer {
-  readonly candidates: readonly Candidate[];
-  /** Whether the shell should complete file names if there is no candidate. */
-  readonly isFile: boolean;
+/** Lists what the help shows. That includes `--help` and `help`, which commander generates. */
+const help = new Help();
+
+/**
+ * Completes the last of `words`, which may be empty. The result is in cobra's format: one line per candidate, then a directive (0, or 4
+ * for no file completion). Values for `--flag=` come without that prefix, which the shell scripts add.
+ */
+export function complete(program: Command, words: readonly string[]): string {
+  const line = new CommandLine(program);
+  for (const word of words.slice(0, -1)) line.add(word);
+  const { candidates, isFile = false } = line.complete(words.at(-1) ?? '');
+  const lines = candidates.map(([value, description = '']) =>
+    description === '' ? `${value}\n` : `${value}\t${description.replaceAll(/\s+/g, ' ')}\n`,
+  );
+  return `${lines.join('')}:${isFile ? '0' : '4'}\n`;
 }
 
 /**
- * Computes completions from the command definitions alone. The last of `words` is being typed, and may be empty. Values for `--flag=` are
- * returned without that prefix, which the shell scripts add.
+ * Parses an unfinished command line the way commander will, but skips the words that commander would reject.
+ * LIMIT: it knows no aliases and no variadic or hidden flags. A test checks that lockwarden has none.
  */
-export function completions(program: Command, words: readonly string[]): Answer {
-  const typed = words.at(-1) ?? '';
-  const place = parserStateAfter(program, words.slice(0, -1));
-  const { awaiting, isLiteral } = place;
-  const isFlag = typed.startsWith('-');
-  if (awaiting !== null && (awaiting.isNeeded || !isFlag))
-    return startingWith(typed, valuesOf(awaiting.option));
-  if (!isFlag || isLiteral) return startingWith(typed, operandsAt(place));
-  const equals = typed.indexOf('=');
-  if (equals < 0) return startingWith(typed, flagsAt(place));
-  const option = optionCalled(place.command, typed.slice(0, equals));
-  // `-o=json` has the value `=json`.
-  if (option === undefined || !takesValue(option) || !typed.startsWith('--')) return nothing;
-  return startingWith(typed.slice(equals + 1), valuesOf(option));
-}
+class CommandLine {
+  #command: Command;
+  #argumentCount = 0;
+  readonly #usedOptions = new Set<Option>();
+  /** The option that is waiting for a value. An optional value cannot look like a flag. */
+  #pending: Option | null = null;
+  #isAfterDoubleDash = false;
+  #isAfterHelp = false;
 
-/** Prints completions in cobra's format: one line per candidate, then a directive (0, or 4 for no file completion). */
-export function complete(
-  program: Command,
-  words: readonly string[],
-  write: (text: string) => void = (text) => {
-    process.stdout.write(text);
-  },
-): Promise<number> {
-  const { candidates, isFile } = completions(program, words);
-  const lines = candidates.map(({ value, description }) =>
-    description === '' ? `${value}\n` : `${value}\t${description.replaceAll(/\s+/g, ' ')}\n`,
-  );
-  write(`${lines.join('')}:${isFile ? '0' : '4'}\n`);
-  return Promise.resolve(0);
-}
+  constructor(program: Command) {
+    this.#command = program;
+  }
 
-const nothing: Answer = { candidates: [], isFile: false };
+  add(word: string): void {
+    const isFlag = word.length > 1 && word.startsWith('-') && !this.#isAfterDoubleDash;
+    const isValue = this.#pending !== null && (this.#pending.required || !isFlag);
+    this.#pending = null;
+    if (isValue) return;
+    if (!isFlag) this.#addOperand(word);
+    else if (word === '--') this.#isAfterDoubleDash = true;
+    else this.#addFlag(word);
+  }
 
-function startingWith(typed: string, { candidates, isFile }: Answer): Answer {
-  return { candidates: candidates.filter(({ value }) => value.startsWith(typed)), isFile };
-}
+  complete(word: string): Completions {
+    const isFlag = word.startsWith('-') && !this.#isAfterDoubleDash;
+    const pending = this.#pending;
+    if (pending !== null && (pending.required || !isFlag)) return startingWith(word, valuesOf(pending));
+    if (!isFlag) return startingWith(word, this.#operands());
+    // Only long flags take `=`: `-o=json` has the value `=json`.
+    const [, flag, value = ''] = /^(--[^=]*)=(.*)$/s.exec(word) ?? [];
+    const option = flag === undefined ? undefined : this.#option(flag);
+    return option === undefined ? startingWith(word, this.#flags()) : startingWith(value, valuesOf(option));
+  }
 
-function flagsAt({ command, given, isHelp }: ParserState): Answer {
-  const options = isHelp ? [] : visibleOptions(command);
-  const candidates = options
-    .filter((option) => mayBeRepeated(option) || !given.has(option))
-    .flatMap(({ long, short, description }) =>
-      [long, short].flatMap((value) => (value == null ? [] : [{ value, description }])),
+  #addOperand(word: string): void {
+    const { commands } = this.#command;
+    const subcommand = [...commands, ...help.visibleCommands(this.#command)].find(
+      (each) => each.name() === word,
     );
-  return { candidates, isFile: false };
+    if (subcommand === undefined || this.#argumentCount > 0 || this.#isAfterHelp) this.#argumentCount += 1;
+    else if (word === 'help') this.#isAfterHelp = true;
+    else {
+      this.#command = subcommand;
+      this.#usedOptions.clear();
+    }
+  }
+
+  /** Takes `--output`, `--output=json`, `-o`, `-ojson`, or combined short flags such as `-Aw`. */
+  #addFlag(word: string): void {
+    const isLong = word.startsWith('--');
+    const flag = isLong ? word.replace(/=.*/s, '') : word.slice(0, 2);
+    const rest = word.slice(flag.length);
+    const option = this.#option(flag);
+    if (option === undefined) return;
+    this.#usedOptions.add(option);
+    if (option.required || option.optional) this.#pending = rest === '' ? option : null;
+    else if (!isLong && rest !== '') this.#addFlag(`-${rest}`);
+  }
+
+  #option(flag: string): Option | undefined {
+    return help.visibleOptions(this.#command).find(({ long, short }) => long === flag || short === flag);
+  }
+
+  #flags(): Completions {
+    const options = this.#isAfterHelp ? [] : help.visibleOptions(this.#command);
+    const candidates = options
+      .filter((option) => Array.isArray(option.defaultValue) || !this.#usedOptions.has(option))
+      .flatMap(({ long, short, description }) =>
+        [long, short].filter((flag) => flag != null).map((flag) => [flag, description] as const),
+      );
+    return { candidates };
+  }
+
+  #operands(): Completions {
+    const subcommands = this.#argumentCount === 0 ? help.visibleCommands(this.#command) : [];
+    const candidates = subcommands.map((each) => [each.name(), each.description()] as const);
+    if (this.#isAfterHelp) return { candidates: candidates.filter(([name]) => name !== 'help') };
+    const declared = this.#command.registeredArguments;
+    const argument = declared[this.#argumentCount] ?? declared.find(({ variadic }) => variadic);
+    const values = valuesFor(argument?.argChoices, argument?.name());
+    return { ...values, candidates: [...candidates, ...values.candidates] };
+  }
 }
 
-function mayBeRepeated(option: Option): boolean {
-  return option.variadic || Array.isArray(option.defaultValue);
+function startingWith(prefix: string, all: Completions): Completions {
+  return { ...all, candidates: all.candidates.filter(([value]) => value.startsWith(prefix)) };
 }
 
-function operandsAt({ command, operands, isHelp }: ParserState): Answer {
-  const subcommands = operands === 0 ? visibleCommands(command) : [];
-  const candidates = subcommands.map((each) => ({ value: each.name(), description: each.description() }));
-  if (isHelp) return { candidates: candidates.filter(({ value }) => value !== 'help'), isFile: false };
-  const argument = argumentAt(command, operands);
-  if (argument === undefined) return { candidates, isFile: false };
-  const words = wordsOf(argument.argChoices, argument.name());
-  return { candidates: [...candidates, ...words.candidates], isFile: words.isFile };
-}
-
-function argumentAt({ registeredArguments }: Command, index: number): Argument | undefined {
-  const last = registeredArguments.at(-1);
-  return registeredArguments[index] ?? (last?.variadic === true ? last : undefined);
-}
-
-function valuesOf({ argChoices, flags }: Option): Answer {
-  return wordsOf(argChoices, /[<[]([^>\].]+)/.exec(flags)?.[1] ?? '');
+function valuesOf({ argChoices, flags }: Option): Completions {
+  return valuesFor(argChoices, /[<[]([^>\].]+)/.exec(flags)?.[1]);
 }
 
 /** `placeholder` is the name of the value in the help, such as `file` in `--kubeconfig <file>`. */
-function wordsOf(choices: readonly string[] | undefined, placeholder: string): Answer {
-  const words = choices ?? (placeholder === 'boolean' ? ['true', 'false'] : []);
-  const isFile = words.length === 0 && /^(?:file|path|folder)s?$/.test(placeholder);
-  return { candidates: words.map((value) => ({ value, description: '' })), isFile };
+function valuesFor(choices: readonly string[] | undefined, placeholder = ''): Completions {
+  const values = choices ?? (placeholder === 'boolean' ? ['true', 'false'] : []);
+  const isFile = values.length === 0 && /^(?:file|path|folder)s?$/.test(placeholder);
+  return { candidates: values.map((value) => [value]), isFile };
 }
