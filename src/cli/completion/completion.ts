@@ -1,5 +1,6 @@
 /** Computes shell completions from the command definitions alone: commands, flags, their values, or files. */
 import { Help, type Command, type Option } from 'commander';
+import { collected } from '../command.ts';
 
 interface Completions {
   readonly candidates: readonly (readonly [value: string, description?: string])[];
@@ -94,7 +95,7 @@ class CommandLine {
   #flags(): Completions {
     const options = this.#isAfterHelp ? [] : help.visibleOptions(this.#command);
     const candidates = options
-      .filter((option) => Array.isArray(option.defaultValue) || !this.#usedOptions.has(option))
+      .filter((option) => option.parseArg === collected || !this.#usedOptions.has(option))
       .flatMap(({ long, short, description }) =>
         [long, short].filter((flag) => flag != null).map((flag) => [flag, description] as const),
       );

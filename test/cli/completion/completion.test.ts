@@ -71,6 +71,8 @@ describe('completion', () => {
     ['locks -wAowide --ou', []],
     ['lint --help --he', []],
     ['replay a.log -f p --policies q --pol', ['--policies']],
+    ['lint -f a.yaml --file', ['--filename']],
+    ['fence prove --server A --ser', ['--server']],
     ['certs status --wa', []],
     ['review --limit 3 timeline --lim', []],
     ['review -n team show -n', ['-n']],
