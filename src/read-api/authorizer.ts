@@ -3,18 +3,21 @@
  * SubjectAccessReview have succeeded, in this order, each within the last minute.
  */
 import { createHash } from 'node:crypto';
+import { arrayAt, objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
 import { messageOf } from '../errors.ts';
 import { AnswerCache } from './answer-cache.ts';
-import { reviewGroup } from './query.ts';
-import { ClusterKeys, type ClusterKeysOptions } from './cluster-keys.ts';
-import type { ReadLimits } from './limits.ts';
-import { tooManyRequests, unauthorized, unavailable, type Refusal } from './refusal.ts';
-import { Reviews, TooManyReviews, type Access, type User } from './reviews.ts';
-import { hasTokenShape, readToken, type TokenFault, type TokenReading } from './token.ts';
+import { ClusterKeys } from './cluster-keys.ts';
+import type { ReadContext } from './context.ts';
+import { reviewGroup, type ReadQuery } from './query.ts';
+import { overloaded, Refusal, unauthorized, unavailable } from './refusal.ts';
+import { hasTokenShape, reviewAudience, verifyToken, type TokenFault } from './token.ts';
 
-/** `remembered`: accepted from the cache. `rejected`: refused by the API server. */
-export type AuthenticationOutcome =
-  'accepted' | 'remembered' | 'missing' | TokenFault | 'rejected' | 'unavailable' | 'overload';
+interface User {
+  readonly username: string;
+  readonly uid: string;
+  readonly groups: readonly string[];
+  readonly extra: Readonly<Record<string, readonly string[]>>;
+}
 
 /** An authenticated caller. */
 export interface Caller {
@@ -25,120 +28,147 @@ export interface Caller {
   readonly expiresMs: number;
 }
 
-export interface AuthorizerOptions extends ClusterKeysOptions {
-  readonly limits: ReadLimits;
-  /** The best estimate of the API server's time. */
-  readonly nowMs: () => number;
-  readonly onAuthenticated: (outcome: AuthenticationOutcome) => void;
-  /** Called when a request to the API server fails. */
-  readonly onFailure: (reason: string) => void;
-}
+type Access = Pick<ReadQuery, 'resource' | 'verb' | 'namespace'>;
 
-type Verdict<T> = ({ readonly ok: true } & T) | { readonly ok: false; readonly refusal: Refusal };
+/** `remembered`: accepted from the cache. `rejected`: refused by the API server. */
+type Authentication =
+  | { readonly outcome: 'accepted' | 'remembered'; readonly caller: Caller }
+  | { readonly outcome: 'missing' | 'rejected' | TokenFault };
 
-/** The methods return refusals, and never reject. */
+/** LIMIT: a user with a thousand groups takes some 100 KiB. */
+const answerBytesMax = 1024 * 1024;
+/** LIMIT: other log lines already report an unreachable API server. */
+const warnEveryMs = 60_000;
+
 export class Authorizer {
-  readonly #options: AuthorizerOptions;
+  readonly #context: ReadContext;
   readonly #keys: ClusterKeys;
-  readonly #reviews: Reviews;
   readonly #users: AnswerCache<User | null>;
-  readonly #rights: AnswerCache<boolean>;
+  readonly #permissions: AnswerCache<boolean>;
+  #reviewsInFlight = 0;
+  #warnedAt = -Infinity;
 
-  constructor(options: AuthorizerOptions) {
-    const { client, limits, monotonicNow } = options;
-    this.#options = options;
-    this.#keys = new ClusterKeys(options);
-    this.#reviews = new Reviews(client, limits);
-    this.#users = new AnswerCache(limits.rememberedMax, monotonicNow);
-    this.#rights = new AnswerCache(limits.rememberedMax, monotonicNow);
+  constructor(context: ReadContext) {
+    this.#context = context;
+    this.#keys = new ClusterKeys(context);
+    this.#users = new AnswerCache(context.limits.cacheEntriesMax, context.clock);
+    this.#permissions = new AnswerCache(context.limits.cacheEntriesMax, context.clock);
   }
 
-  /** Authenticates the caller by the `Authorization` header. */
-  async authenticate(authorization: string | undefined): Promise<Verdict<{ readonly caller: Caller }>> {
-    const token = bearerIn(authorization);
-    if (token === null) return this.#turnAway('missing', unauthorized);
-    if (!hasTokenShape(token, this.#options.limits.tokenLengthMax))
-      return this.#turnAway('malformed', unauthorized);
-    try {
-      const reading = await this.#read(token);
-      if (!reading.ok) return this.#turnAway(reading.fault, unauthorized);
-      return await this.#known(token, reading.expiresMs);
-    } catch (error) {
-      return this.#failed(error);
-    }
-  }
-
-  /** Authorizes the access. Returns a refusal if it is denied or cannot be checked. */
-  async authorize({ user, key }: Caller, access: Access): Promise<Verdict<object>> {
-    const { resource, verb, namespace } = access;
-    const { yesMs, noMs } = this.#options.limits;
-    try {
-      const allowed = await this.#rights.of(JSON.stringify([key, resource, verb, namespace]), async () => {
-        const value = await this.#reviews.isAuthorized(user, access);
-        return { value, keepMs: value ? yesMs : noMs };
-      });
-      return allowed ? { ok: true } : { ok: false, refusal: forbidden(access) };
-    } catch (error) {
-      return { ok: false, refusal: this.#refusalFor(error) };
-    }
-  }
-
-  async #read(token: string): Promise<TokenReading> {
-    const { nowMs } = this.#options;
-    const keys = await this.#keys.current();
-    const reading = await readToken(token, keys, nowMs());
-    if (reading.ok || reading.fault !== 'unknownKey') return reading;
-    const newer = await this.#keys.newerThan(keys);
-    return newer === null ? reading : readToken(token, newer, nowMs());
-  }
-
-  /** INVARIANT: only tokens signed by the cluster get here, so a forged one costs neither a TokenReview nor a cache entry. */
-  async #known(token: string, expiresMs: number): Promise<Verdict<{ readonly caller: Caller }>> {
-    const { limits, nowMs, onAuthenticated } = this.#options;
-    const key = createHash('sha256').update(token).digest('base64url');
-    const isRemembered = this.#users.known(key) !== undefined;
-    const user = await this.#users.of(key, async () => {
-      const value = await this.#reviews.userOf(token);
-      const leftMs = Math.max(0, expiresMs - nowMs());
-      return { value, keepMs: value === null ? limits.noMs : Math.min(limits.yesMs, leftMs) };
+  /** Authenticates the caller by the `Authorization` header. @throws Refusal */
+  async authenticate(authorization = ''): Promise<Caller> {
+    const { authentications } = this.#context.metrics;
+    const result = await this.#identify(authorization).catch((error: unknown) => {
+      authentications.inc({ outcome: error === overloaded ? 'overload' : 'unavailable' });
+      return this.#failClosed(error);
     });
-    if (user === null) return this.#turnAway('rejected', unauthorized);
-    onAuthenticated(isRemembered ? 'remembered' : 'accepted');
-    return { ok: true, caller: { user, key, expiresMs } };
+    authentications.inc({ outcome: result.outcome });
+    if ('caller' in result) return result.caller;
+    throw unauthorized;
   }
 
-  #failed(error: unknown): { readonly ok: false; readonly refusal: Refusal } {
-    const outcome = error instanceof TooManyReviews ? 'overload' : 'unavailable';
-    return this.#turnAway(outcome, this.#refusalFor(error));
+  /** @throws Refusal if the access is denied or cannot be checked */
+  async authorize({ user, key }: Caller, access: Access): Promise<void> {
+    const { resource, verb, namespace } = access;
+    const { allowedTtlMs, deniedTtlMs } = this.#context.limits;
+    const isAllowed = await this.#permissions.get(
+      JSON.stringify([key, resource, verb, namespace]),
+      () => this.#reviewAccess(user, access).catch((error: unknown) => this.#failClosed(error)),
+      (allowed) => (allowed ? allowedTtlMs : deniedTtlMs),
+    );
+    if (isAllowed) return;
+    // In the API server's words. INVARIANT: the same whether the namespace exists or not, and whatever is in it.
+    const scope = namespace === null ? 'at the cluster scope' : `in the namespace "${namespace}"`;
+    const message = `you cannot ${verb} resource "${resource}" in API group "${reviewGroup}" ${scope}`;
+    throw new Refusal(403, 'Forbidden', message);
   }
 
-  #refusalFor(error: unknown): Refusal {
-    if (error instanceof TooManyReviews)
-      return { ...tooManyRequests, code: 503, reason: 'ServiceUnavailable' };
-    this.#options.onFailure(messageOf(error));
-    return unavailable;
+  async #identify(authorization: string): Promise<Authentication> {
+    const { limits, nowMs } = this.#context;
+    // SOURCE: https://www.rfc-editor.org/rfc/rfc6750#section-2.1; the scheme's name is case-insensitive
+    const token = /^bearer +(\S+)$/i.exec(authorization)?.[1];
+    if (token === undefined) return { outcome: 'missing' };
+    const expiry = await this.#verify(token);
+    if (typeof expiry !== 'number') return { outcome: expiry };
+
+    // INVARIANT: only tokens signed by the cluster get here, so a forged one costs neither a TokenReview nor a cache entry.
+    const key = createHash('sha256').update(token).digest('base64url');
+    const outcome = this.#users.peek(key) === undefined ? 'accepted' : 'remembered';
+    const user = await this.#users.get(
+      key,
+      () => this.#reviewToken(token),
+      (found) => (found === null ? limits.deniedTtlMs : Math.min(limits.allowedTtlMs, expiry - nowMs())),
+    );
+    return user === null ? { outcome: 'rejected' } : { outcome, caller: { user, key, expiresMs: expiry } };
   }
 
-  #turnAway(
-    outcome: AuthenticationOutcome,
-    refusal: Refusal,
-  ): { readonly ok: false; readonly refusal: Refusal } {
-    this.#options.onAuthenticated(outcome);
-    return { ok: false, refusal };
+  async #verify(token: string): Promise<number | TokenFault> {
+    const { limits, nowMs } = this.#context;
+    if (!hasTokenShape(token, limits.tokenLengthMax)) return 'malformed';
+    const keys = await this.#keys.current();
+    const result = await verifyToken(token, keys, nowMs());
+    const newer = result === 'unknownKey' ? await this.#keys.newerThan(keys) : null;
+    return newer === null ? result : verifyToken(token, newer, nowMs());
+  }
+
+  /** The token's user; null if the token is invalid or not for lockwarden's audience. */
+  async #reviewToken(token: string): Promise<User | null> {
+    const spec = { token, audiences: [reviewAudience] };
+    const status = await this.#review('authentication.k8s.io', 'TokenReview', spec);
+    // INVARIANT: the audience must be confirmed. An authenticator without audience support omits it, and the token may be for anybody.
+    const isForUs = arrayAt(status, 'audiences').includes(reviewAudience);
+    if (status['authenticated'] !== true || !isForUs) return null;
+    const user = readUser(status['user']);
+    return user.username === '' || user.username === 'system:anonymous' ? null : user;
+  }
+
+  async #reviewAccess({ username, ...details }: User, access: Access): Promise<boolean> {
+    const { resource, verb, namespace } = access;
+    const status = await this.#review('authorization.k8s.io', 'SubjectAccessReview', {
+      user: username,
+      ...details,
+      // SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/authorization-resources/subject-access-review-v1/ (an empty namespace: all)
+      resourceAttributes: { group: reviewGroup, version: 'v1', resource, verb, namespace: namespace ?? '' },
+    });
+    return status['allowed'] === true && status['denied'] !== true;
+  }
+
+  async #review(group: string, kind: string, spec: object): Promise<JsonObject> {
+    const { client, limits } = this.#context;
+    if (this.#reviewsInFlight >= limits.reviewsInFlightMax) throw overloaded;
+    this.#reviewsInFlight += 1;
+    try {
+      const { body } = await client.request({
+        method: 'POST',
+        path: `/apis/${group}/v1/${kind.toLowerCase()}s`,
+        body: { apiVersion: `${group}/v1`, kind, spec },
+        timeoutMs: limits.reviewTimeoutMs,
+        bytesMax: answerBytesMax,
+      });
+      return objectAt(body, 'status');
+    } finally {
+      this.#reviewsInFlight -= 1;
+    }
+  }
+
+  #failClosed(error: unknown): never {
+    if (error === overloaded) throw overloaded;
+    const now = this.#context.clock.monotonicMs();
+    if (now - this.#warnedAt >= warnEveryMs) {
+      this.#warnedAt = now;
+      this.#context.log.warn({ reason: messageOf(error) }, 'read API cannot let anybody in');
+    }
+    throw unavailable;
   }
 }
 
-/** SOURCE: https://www.rfc-editor.org/rfc/rfc6750#section-2.1; the scheme's name is case-insensitive */
-function bearerIn(authorization: string | undefined): string | null {
-  return /^bearer +(\S+)$/i.exec(authorization ?? '')?.[1] ?? null;
-}
-
-/** In the API server's words. INVARIANT: the same whether the namespace exists or not, and whatever is in it. */
-function forbidden({ resource, verb, namespace }: Access): Refusal {
-  const where = namespace === null ? 'at the cluster scope' : `in the namespace "${namespace}"`;
+function readUser(user: unknown): User {
+  // Drops `__proto__`, as a precaution against prototype pollution.
+  const extra = Object.entries(objectAt(user, 'extra')).filter(([key]) => key !== '__proto__');
   return {
-    code: 403,
-    reason: 'Forbidden',
-    message: `you cannot ${verb} resource "${resource}" in API group "${reviewGroup}" ${where}`,
+    username: stringAt(user, 'username'),
+    uid: stringAt(user, 'uid'),
+    groups: arrayAt(user, 'groups').map(String),
+    extra: Object.fromEntries(extra.map(([key, values]) => [key, arrayAt(values).map(String)])),
   };
 }

@@ -3,17 +3,9 @@
  * as after a rotation, triggers an early refresh, at most once per cooldown for all callers.
  */
 import { createLocalJWKSet, type JSONWebKeySet } from 'jose';
-import type { MonotonicMs } from '../core/time.ts';
-import type { KubeClient } from '../api-server/client.ts';
 import { arrayAt, isObject, stringAt } from '../api-server/json.ts';
-import type { ReadLimits } from './limits.ts';
+import type { ReadContext } from './context.ts';
 import type { IssuerKeys } from './token.ts';
-
-export interface ClusterKeysOptions {
-  readonly client: Pick<KubeClient, 'request'>;
-  readonly limits: Pick<ReadLimits, 'keysMs' | 'keysCooldownMs' | 'reviewTimeoutMs'>;
-  readonly monotonicNow: () => MonotonicMs;
-}
 
 /** LIMIT: an RSA key takes 500 bytes; a cluster has one or two, and a few more while it rotates them. */
 const answerBytesMax = 64 * 1024;
@@ -21,50 +13,41 @@ const keysMax = 32;
 /** LIMIT: a failed fetch is retried soon, but not for every request. */
 const failedMs = 1_000;
 
-interface Fetched extends IssuerKeys {
-  readonly askedAt: MonotonicMs;
-}
-
 export class ClusterKeys {
-  readonly #options: ClusterKeysOptions;
-  #fetched: Fetched | null = null;
-  #fetching: Promise<Fetched> | null = null;
-  #failure: { readonly error: unknown; readonly at: MonotonicMs } | null = null;
-  #refreshedAt: MonotonicMs | null = null;
+  readonly #context: ReadContext;
+  #keys: IssuerKeys | null = null;
+  #fetching: Promise<IssuerKeys> | null = null;
+  #failure: { readonly error: unknown; readonly at: number } | null = null;
+  #fetchedAt = -Infinity;
+  #refreshedAt = -Infinity;
 
-  constructor(options: ClusterKeysOptions) {
-    this.#options = options;
+  constructor(context: ReadContext) {
+    this.#context = context;
   }
 
-  /** INVARIANT: never returns keys older than `keysMs`. Without keys, nobody is authenticated. @throws if they cannot be fetched */
+  /** INVARIANT: never returns keys older than `keysTtlMs`. Without keys, nobody is authenticated. @throws if they cannot be fetched */
   async current(): Promise<IssuerKeys> {
-    const { limits, monotonicNow } = this.#options;
-    const known = this.#fetched;
-    if (known !== null && monotonicNow() - known.askedAt < limits.keysMs) return known;
-    return this.#fetch();
+    const now = this.#context.clock.monotonicMs();
+    if (this.#keys !== null && now - this.#fetchedAt < this.#context.limits.keysTtlMs) return this.#keys;
+    return this.#sharedFetch(now);
   }
 
   /** Newer keys than `known`; null during the cooldown after a refresh. */
   async newerThan(known: IssuerKeys): Promise<IssuerKeys | null> {
-    if (this.#fetched !== null && this.#fetched !== known) return this.#fetched;
-    const { limits, monotonicNow } = this.#options;
-    const now = monotonicNow();
+    if (this.#keys !== known) return this.#keys;
     if (this.#fetching !== null) return this.#fetching;
-    if (this.#refreshedAt !== null && now - this.#refreshedAt < limits.keysCooldownMs) return null;
+    const now = this.#context.clock.monotonicMs();
+    if (now - this.#refreshedAt < this.#context.limits.keysCooldownMs) return null;
     this.#refreshedAt = now;
-    return this.#fetch();
+    return this.#sharedFetch(now);
   }
 
-  async #fetch(): Promise<Fetched> {
-    const now = this.#options.monotonicNow();
+  #sharedFetch(now: number): Promise<IssuerKeys> {
     if (this.#failure !== null && now - this.#failure.at < failedMs) throw this.#failure.error;
-    this.#fetching ??= this.#ask(now).finally(() => {
-      this.#fetching = null;
-    });
-    return this.#fetching;
+    return (this.#fetching ??= this.#fetch(now));
   }
 
-  async #ask(askedAt: MonotonicMs): Promise<Fetched> {
+  async #fetch(now: number): Promise<IssuerKeys> {
     try {
       const [discovery, keySet] = await Promise.all([
         this.#get('/.well-known/openid-configuration'),
@@ -73,17 +56,19 @@ export class ClusterKeys {
       ]);
       const issuer = stringAt(discovery, 'issuer');
       if (issuer === '') throw new Error('the API server does not say who issues its tokens');
-      this.#fetched = { issuer, find: createLocalJWKSet(keySetOf(keySet)), askedAt };
-      this.#failure = null;
-      return this.#fetched;
+      this.#keys = { issuer, find: createLocalJWKSet(keySetOf(keySet)) };
+      this.#fetchedAt = now;
+      return this.#keys;
     } catch (error) {
-      this.#failure = { error, at: this.#options.monotonicNow() };
+      this.#failure = { error, at: this.#context.clock.monotonicMs() };
       throw error;
+    } finally {
+      this.#fetching = null;
     }
   }
 
   async #get(path: string): Promise<unknown> {
-    const { client, limits } = this.#options;
+    const { client, limits } = this.#context;
     const { body } = await client.request({
       method: 'GET',
       path,
@@ -101,7 +86,7 @@ function keySetOf(body: unknown): JSONWebKeySet {
     .filter(isObject)
     .filter((key) => ['RSA', 'EC'].includes(stringAt(key, 'kty')));
   if (keys.length === 0 || keys.length > keysMax) {
-    throw new Error(`the API server tells of ${String(keys.length)} keys that tokens are signed by`);
+    throw new Error(`the API server tells of ${keys.length} keys that tokens are signed by`);
   }
-  return { keys: keys };
+  return { keys };
 }

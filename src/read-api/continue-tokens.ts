@@ -8,23 +8,22 @@ const algorithm = 'aes-256-gcm';
 const ivBytes = 12;
 const tagBytes = 16;
 /** LIMIT: the key of a lock is 63 + 253 + 9 characters; with IV and tag, in base64, it stays below 600. */
-const sealedLengthMax = 700;
+const tokenLengthMax = 700;
 
 export class ContinueTokens {
   /** INVARIANT: the key never leaves this process. Tokens from another replica or from before a restart would be stale anyway. */
   readonly #key = randomBytes(32);
 
-  /** Encrypts the position `place`, and binds it to the query `scope`. */
-  close(scope: string, place: string): string {
+  encrypt(scope: string, position: string): string {
     const iv = randomBytes(ivBytes);
     const cipher = createCipheriv(algorithm, this.#key, iv).setAAD(Buffer.from(scope));
-    const text = Buffer.concat([cipher.update(place, 'utf8'), cipher.final()]);
+    const text = Buffer.concat([cipher.update(position, 'utf8'), cipher.final()]);
     return Buffer.concat([iv, cipher.getAuthTag(), text]).toString('base64url');
   }
 
   /** Decrypts the position; null if the token is from another process or for another query. */
-  open(scope: string, token: string): string | null {
-    if (token.length > sealedLengthMax) return null;
+  decrypt(scope: string, token: string): string | null {
+    if (token.length > tokenLengthMax) return null;
     const bytes = Buffer.from(token, 'base64url');
     if (bytes.length < ivBytes + tagBytes) return null;
     try {

@@ -2,164 +2,136 @@
  * The HTTP handler of the read API. All checks run before any data is read: the cheap ones (method, size, rate, path), authentication, the
  * query, then authorization. It uses plain node:http, because there are only two paths and express has its own error format.
  */
-import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { MonotonicMs } from '../core/time.ts';
 import { TokenBucket } from '../records/token-bucket.ts';
-import type { Log } from '../records/logger.ts';
-import { parseReadQuery, resourceAt, type ReadQuery, type ReadResource } from './query.ts';
-import type { Caller, Authorizer } from './authorizer.ts';
-import type { ReadLimits } from './limits.ts';
-import { pageOf, type ReadSources } from './pages.ts';
-import { statusOf, tooManyRequests, type Refusal } from './refusal.ts';
+import { Authorizer, type Caller } from './authorizer.ts';
+import type { ReadContext } from './context.ts';
 import { ContinueTokens } from './continue-tokens.ts';
-import type { Streams } from './streams.ts';
+import { listOf } from './pages.ts';
+import { parseReadQuery, resourceAt, type ReadQuery, type ReadResource } from './query.ts';
+import { Refusal, tooManyRequests, unavailable } from './refusal.ts';
+import { RejectionStream } from './rejection-stream.ts';
 
-export interface ReadHandlerOptions {
-  readonly authorizer: Pick<Authorizer, 'authenticate' | 'authorize'>;
-  readonly sources: ReadSources;
-  readonly streams: Pick<Streams, 'whyFull' | 'begin'>;
-  readonly limits: ReadLimits;
-  readonly monotonicNow: () => MonotonicMs;
-  readonly log: Log;
-  /** Counts an answer. `other`: an unknown path. */
-  readonly onAnswer: (resource: ReadResource | 'other', code: number) => void;
-}
+/** `other`: an unknown path. */
+type Resource = ReadResource | 'other';
 
 /** LIMIT: a page of locks scans all known locks. Measured: 20 ms with 100,000 locks, and 1 ms for a page of 500 rejections. */
-const costs: Readonly<Record<ReadResource, number>> = { rejections: 1, locks: 10 };
+const costs: Readonly<Record<Resource, number>> = { rejections: 1, locks: 10, other: 1 };
 
-export function createReadHandler(options: ReadHandlerOptions): RequestListener {
-  const handler = new ReadHandler(options);
-  return (request, response) => {
-    void handler.serve(request, response);
-  };
-}
+/** INVARIANT: responses are never cached, and pages of other origins cannot read them. */
+const commonHeaders = { 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' };
 
-class ReadHandler {
-  readonly #options: ReadHandlerOptions;
-  readonly #seal = new ContinueTokens();
-  readonly #all: TokenBucket;
-  readonly #ofConnections = new WeakMap<Socket, TokenBucket>();
+export class ReadHandler {
+  readonly #context: ReadContext;
+  readonly #authorizer: Authorizer;
+  readonly #tokens = new ContinueTokens();
+  readonly #sharedRate: TokenBucket;
+  readonly #connectionRates = new WeakMap<Socket, TokenBucket>();
+  /** The open streams, each with the name of its user. */
+  readonly #streams = new Map<RejectionStream, string>();
+  #closed = false;
 
-  constructor(options: ReadHandlerOptions) {
-    this.#options = options;
-    this.#all = new TokenBucket(options.limits.inAll);
+  constructor(context: ReadContext) {
+    this.#context = context;
+    this.#authorizer = new Authorizer(context);
+    this.#sharedRate = new TokenBucket(context.limits.allCallers);
   }
 
-  async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const [path = '', query = ''] = (request.url ?? '').split(/\?(.*)/s, 2);
-    const resource = resourceAt(path);
+  async serve(response: ServerResponse): Promise<void> {
+    const [path = '', search = ''] = (response.req.url ?? '').split(/\?(.*)/s, 2);
+    const resource = resourceAt(path) ?? 'other';
     // A reset after the answer must not end the process.
-    request.on('error', () => undefined);
+    response.req.on('error', () => undefined);
     response.on('error', () => undefined);
     try {
-      const refusal =
-        this.#early(request, response, resource) ?? (await this.#answer(request, response, resource, query));
-      if (refusal !== null) this.#refuse(response, resource, refusal);
+      this.#checkRequest(response, resource);
+      await this.#answer(response, resource, search);
     } catch (error) {
-      this.#options.log.error({ err: error }, 'read request failed');
+      if (!(error instanceof Refusal)) this.#context.log.error({ err: error }, 'read request failed');
+      const refusal = error instanceof Refusal ? error : new Refusal(500, 'InternalError', 'internal error');
       if (response.headersSent) response.destroy();
-      else
-        this.#refuse(response, resource, { code: 500, reason: 'InternalError', message: 'internal error' });
+      else this.#refuse(response, resource, refusal);
     }
+  }
+
+  /** Ends all streams, and refuses new ones. */
+  closeStreams(): void {
+    this.#closed = true;
+    for (const stream of this.#streams.keys()) stream.close(unavailable);
   }
 
   /** The checks that come before authentication. */
-  #early(request: IncomingMessage, response: ServerResponse, resource: ReadResource | null): Refusal | null {
-    const { limits } = this.#options;
-    const { 'content-length': length = '0', 'transfer-encoding': coding } = request.headers;
-    if (coding !== undefined || length !== '0') {
+  #checkRequest(response: ServerResponse, resource: Resource): asserts resource is ReadResource {
+    const { limits, clock } = this.#context;
+    const { headers, url = '', method, socket } = response.req;
+    if (headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0') {
       // The body is not read, so the connection is closed after the response.
       response.shouldKeepAlive = false;
-      return { code: 413, reason: 'RequestEntityTooLarge', message: 'no request has a body' };
+      throw new Refusal(413, 'RequestEntityTooLarge', 'no request has a body');
     }
-    if ((request.url ?? '').length > limits.targetLengthMax)
-      return { code: 414, reason: 'RequestURITooLong', message: 'the path with its query is too long' };
-    if (!this.#isInRate(request.socket, resource)) return tooManyRequests;
-    if (request.method !== 'GET') {
-      response.setHeader('Allow', 'GET');
-      return { code: 405, reason: 'MethodNotAllowed', message: 'only GET is served' };
-    }
-    return resource === null
-      ? { code: 404, reason: 'NotFound', message: 'there is nothing at this path' }
-      : null;
+    if (url.length > limits.targetLengthMax)
+      throw new Refusal(414, 'RequestURITooLong', 'the path with its query is too long');
+    const rate = this.#connectionRates.get(socket) ?? new TokenBucket(limits.perConnection);
+    this.#connectionRates.set(socket, rate);
+    if (!rate.take(clock.monotonicMs(), costs[resource])) throw tooManyRequests;
+    if (method !== 'GET') throw new Refusal(405, 'MethodNotAllowed', 'only GET is served');
+    if (resource === 'other') throw new Refusal(404, 'NotFound', 'there is nothing at this path');
   }
 
-  async #answer(
-    request: IncomingMessage,
-    response: ServerResponse,
-    resource: ReadResource | null,
-    query: string,
-  ): Promise<Refusal | null> {
-    if (resource === null) return null;
-    const { authorizer, streams } = this.#options;
-    const { authorization } = request.headers;
-    // Node would silently use the first of several `Authorization` headers. Such a request is suspicious, and is refused.
-    const headers = request.headersDistinct['authorization'] ?? [];
-    const who = await authorizer.authenticate(headers.length > 1 ? undefined : authorization);
-    if (!who.ok) return who.refusal;
+  async #answer(response: ServerResponse, resource: ReadResource, search: string): Promise<void> {
+    const caller = await this.#authenticate(response);
     // INVARIANT: only authenticated callers count, or anybody could exhaust the shared rate limit.
-    if (!this.#all.take(this.#options.monotonicNow(), costs[resource])) return tooManyRequests;
-    const ask = parseReadQuery(resource, query);
-    if ('code' in ask) return ask;
-    const may = await authorizer.authorize(who.caller, ask);
-    if (!may.ok) return may.refusal;
-    if (response.destroyed) return null;
-    if (ask.verb === 'list') return this.#list(response, ask);
-    const full = streams.whyFull(who.caller);
-    if (full === null) this.#watch(response, ask, who.caller, authorization);
-    return full;
-  }
+    if (!this.#sharedRate.take(this.#context.clock.monotonicMs(), costs[resource])) throw tooManyRequests;
+    const query = parseReadQuery(resource, search);
+    await this.#authorizer.authorize(caller, query);
+    if (response.destroyed) return;
+    if (query.verb === 'watch') return this.#watch(response, query, caller);
 
-  #list(response: ServerResponse, ask: ReadQuery): Refusal | null {
-    const { sources, limits, onAnswer } = this.#options;
-    const page = pageOf(ask, sources, this.#seal);
-    if (!page.ok) return page.refusal;
-    const body = JSON.stringify(page.list);
+    const list = listOf(this.#context, query, this.#tokens);
     // A stalled reader would keep the page in memory.
-    response.setTimeout(limits.stalledMs, () => response.destroy());
-    response.writeHead(200, headersFor('application/json', body)).end(body);
-    onAnswer(ask.resource, 200);
-    return null;
+    response.setTimeout(this.#context.limits.stalledMs, () => response.destroy());
+    this.#send(response, resource, 200, list);
   }
 
-  #watch(response: ServerResponse, ask: ReadQuery, caller: Caller, authorization: string | undefined): void {
-    const { authorizer, streams, onAnswer } = this.#options;
-    response.writeHead(200, headersFor('application/jsonl'));
-    response.flushHeaders();
-    onAnswer(ask.resource, 200);
-    streams.begin(response, ask, caller, async () => {
-      const who = await authorizer.authenticate(authorization);
-      if (!who.ok) return who.refusal;
-      const may = await authorizer.authorize(who.caller, ask);
-      return may.ok ? null : may.refusal;
-    });
+  /** Node would silently use the first of several `Authorization` headers. Such a request is suspicious, and is refused. */
+  #authenticate({ req: request }: ServerResponse): Promise<Caller> {
+    const headers = request.headersDistinct['authorization'] ?? [];
+    return this.#authorizer.authenticate(headers.length === 1 ? headers[0] : undefined);
   }
 
-  #isInRate(socket: Socket, resource: ReadResource | null): boolean {
-    const { limits, monotonicNow } = this.#options;
-    const own = this.#ofConnections.get(socket) ?? new TokenBucket(limits.perConnection);
-    this.#ofConnections.set(socket, own);
-    return own.take(monotonicNow(), resource === null ? 1 : costs[resource]);
+  async #watch(response: ServerResponse, query: ReadQuery, { user, expiresMs }: Caller): Promise<void> {
+    const { limits, metrics } = this.#context;
+    const own = [...this.#streams.values()].filter((name) => name === user.username).length;
+    if (this.#closed) throw unavailable;
+    if (this.#streams.size >= limits.streamsMax || own >= limits.streamsPerUserMax) throw tooManyRequests;
+
+    response.writeHead(200, { 'Content-Type': 'application/jsonl', ...commonHeaders }).flushHeaders();
+    metrics.requests.inc({ resource: query.resource, code: '200' });
+    const reauthorize = async () => this.#authorizer.authorize(await this.#authenticate(response), query);
+    const stream = new RejectionStream(this.#context, response, { ...query, expiresMs, reauthorize });
+    this.#streams.set(stream, user.username);
+    metrics.streams.inc();
+    try {
+      await stream.run();
+    } finally {
+      this.#streams.delete(stream);
+      metrics.streams.dec();
+    }
   }
 
-  #refuse(response: ServerResponse, resource: ReadResource | null, refusal: Refusal): void {
-    const body = JSON.stringify(statusOf(refusal));
+  #refuse(response: ServerResponse, resource: Resource, refusal: Refusal): void {
     const { code, retryAfterSeconds } = refusal;
     if (code === 401) response.setHeader('WWW-Authenticate', 'Bearer realm="lockwarden"');
-    if (retryAfterSeconds !== undefined) response.setHeader('Retry-After', String(retryAfterSeconds));
-    response.writeHead(code, headersFor('application/json', body)).end(body);
-    this.#options.onAnswer(resource ?? 'other', code);
+    if (code === 405) response.setHeader('Allow', 'GET');
+    if (retryAfterSeconds !== null) response.setHeader('Retry-After', retryAfterSeconds);
+    this.#send(response, resource, code, refusal.toStatus());
   }
-}
 
-/** INVARIANT: responses are never cached, and pages of other origins cannot read them. */
-function headersFor(contentType: string, body?: string): Record<string, string | number> {
-  return {
-    'Content-Type': contentType,
-    'Cache-Control': 'no-store',
-    'X-Content-Type-Options': 'nosniff',
-    ...(body !== undefined && { 'Content-Length': Buffer.byteLength(body) }),
-  };
+  #send(response: ServerResponse, resource: Resource, code: number, content: object): void {
+    const body = JSON.stringify(content);
+    const headers = { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) };
+    response.writeHead(code, { ...headers, ...commonHeaders }).end(body);
+    this.#context.metrics.requests.inc({ resource, code: String(code) });
+  }
 }

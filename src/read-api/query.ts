@@ -1,12 +1,13 @@
 /** Parses the path and query of a request. Pure. Only errors that reveal nothing may be returned before authentication. */
-import { badRequest, type Refusal } from './refusal.ts';
+import { Refusal } from './refusal.ts';
 
 /** The API group of the virtual resources in RBAC rules. No object of this group exists. */
 export const reviewGroup = 'review.lockwarden.dev';
+export const reviewVersion = `${reviewGroup}/v1`;
 /** The base path of the API. */
 export const reviewRoot = '/apis/review/v1';
 
-export const readResources = ['rejections', 'locks'] as const;
+const readResources = ['rejections', 'locks'] as const;
 
 export type ReadResource = (typeof readResources)[number];
 
@@ -17,7 +18,7 @@ export interface ReadQuery {
   readonly namespace: string | null;
   readonly limit: number;
   /** The encrypted continue token from the previous page. */
-  readonly continued: string | null;
+  readonly continueToken: string | null;
   /** Unix milliseconds. */
   readonly sinceMs: number | null;
 }
@@ -31,31 +32,28 @@ export function resourceAt(path: string): ReadResource | null {
   return readResources.find((each) => path === `${reviewRoot}/${each}`) ?? null;
 }
 
-/** Reads the query of a request for `resource`. */
-export function parseReadQuery(resource: ReadResource, query: string): ReadQuery | Refusal {
+/** @throws Refusal */
+export function parseReadQuery(resource: ReadResource, query: string): ReadQuery {
   const parameters = new URLSearchParams(query);
   const keys = [...parameters.keys()];
   const known: readonly string[] = parametersOf[resource];
-  if (keys.some((key) => !known.includes(key))) return badRequest(`the parameters are ${known.join(', ')}`);
-  if (new Set(keys).size < keys.length) return badRequest('a parameter can be given only once');
+  if (keys.some((key) => !known.includes(key))) throw badRequest(`the parameters are ${known.join(', ')}`);
+  if (new Set(keys).size < keys.length) throw badRequest('a parameter can be given only once');
   const namespace = parameters.get('namespace') ?? '';
-  if (namespace !== '' && !isNamespace(namespace)) return badRequest('`namespace` is no name of a namespace');
+  if (namespace !== '' && !isNamespace(namespace)) throw badRequest('`namespace` is no name of a namespace');
   const limit = limitOf(parameters.get('limit'));
-  if (limit === null) return badRequest(`\`limit\` is a number from 1 to ${String(limitMax)}`);
   const watch = parameters.get('watch') ?? 'false';
-  if (watch !== 'true' && watch !== 'false') return badRequest('`watch` is true or false');
-  const since = parameters.get('since');
-  const sinceMs = since === null ? null : instantOf(since);
-  if (since !== null && sinceMs === null)
-    return badRequest('`since` is a time such as 2026-03-01T03:12:03Z (RFC 3339)');
-  const continued = parameters.get('continue');
-  if (watch === 'true' && continued !== null) return badRequest('a watch has no pages: leave `continue` out');
+  if (watch !== 'true' && watch !== 'false') throw badRequest('`watch` is true or false');
+  const sinceMs = sinceOf(parameters.get('since'));
+  const continueToken = parameters.get('continue');
+  if (watch === 'true' && continueToken !== null)
+    throw badRequest('a watch has no pages: leave `continue` out');
   return {
     resource,
     verb: watch === 'true' ? 'watch' : 'list',
     namespace: namespace === '' ? null : namespace,
     limit,
-    continued: continued === '' ? null : continued,
+    continueToken: continueToken === '' ? null : continueToken,
     sinceMs,
   };
 }
@@ -73,14 +71,20 @@ function isNamespace(text: string): boolean {
 }
 
 /** 0 is what client-go sends for no limit. */
-function limitOf(text: string | null): number | null {
+function limitOf(text: string | null): number {
   if (text === null || text === '' || text === '0') return limitDefault;
-  const limit = /^\d{1,4}$/.test(text) ? Number(text) : 0;
-  return limit >= 1 && limit <= limitMax ? limit : null;
+  if (/^\d{1,4}$/.test(text) && Number(text) >= 1 && Number(text) <= limitMax) return Number(text);
+  throw badRequest(`\`limit\` is a number from 1 to ${limitMax}`);
 }
 
-function instantOf(text: string): number | null {
-  if (!/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/.test(text)) return null;
+function sinceOf(text: string | null): number | null {
+  if (text === null) return null;
   const ms = Date.parse(text);
-  return Number.isNaN(ms) ? null : ms;
+  if (/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/.test(text) && !Number.isNaN(ms))
+    return ms;
+  throw badRequest('`since` is a time such as 2026-03-01T03:12:03Z (RFC 3339)');
+}
+
+function badRequest(message: string): Refusal {
+  return new Refusal(400, 'BadRequest', message);
 }

@@ -1,54 +1,49 @@
 /** Error responses in the API server's format, so that Kubernetes clients understand them. */
 
-/** INVARIANT: the message reveals only what the caller sent or is allowed to know. */
-export interface Refusal {
-  readonly code: 400 | 401 | 403 | 404 | 405 | 410 | 413 | 414 | 429 | 500 | 503;
+/** Thrown by any check of a request. INVARIANT: the message reveals only what the caller sent or is allowed to know. */
+export class Refusal extends Error {
+  override readonly name = 'Refusal';
+  readonly code: number;
   readonly reason: string;
-  readonly message: string;
-  /** Seconds after which it may be worth trying again. */
-  readonly retryAfterSeconds?: number;
-}
+  readonly retryAfterSeconds: number | null;
 
-/**
- * A `Status` object.
- * SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/status/
- */
-export function statusOf({ code, reason, message, retryAfterSeconds }: Refusal): object {
-  return {
-    kind: 'Status',
-    apiVersion: 'v1',
-    metadata: {},
-    status: 'Failure',
-    message,
-    reason,
-    ...(retryAfterSeconds !== undefined && { details: { retryAfterSeconds } }),
-    code,
-  };
-}
+  constructor(code: number, reason: string, message: string) {
+    super(message);
+    this.code = code;
+    this.reason = reason;
+    this.retryAfterSeconds = code === 429 || code === 503 ? 1 : null;
+  }
 
-export function badRequest(message: string): Refusal {
-  return { code: 400, reason: 'BadRequest', message };
+  /** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/status/ */
+  toStatus(): object {
+    const { code, reason, message, retryAfterSeconds } = this;
+    const details = retryAfterSeconds === null ? undefined : { retryAfterSeconds };
+    return {
+      kind: 'Status',
+      apiVersion: 'v1',
+      metadata: {},
+      status: 'Failure',
+      message,
+      reason,
+      details,
+      code,
+    };
+  }
 }
 
 /** All authentication failures get the same message, so that an attacker cannot learn which check failed. */
-export const unauthorized: Refusal = {
-  code: 401,
-  reason: 'Unauthorized',
-  message:
-    'give a ServiceAccount’s token for the audience `lockwarden-review` as `Authorization: Bearer TOKEN`',
-};
+export const unauthorized = new Refusal(
+  401,
+  'Unauthorized',
+  'give a ServiceAccount’s token for the audience `lockwarden-review` as `Authorization: Bearer TOKEN`',
+);
 
 /** INVARIANT: a request that cannot be checked with the API server is refused. */
-export const unavailable: Refusal = {
-  code: 503,
-  reason: 'ServiceUnavailable',
-  message: 'the API server could not be asked who you are or what you may see',
-  retryAfterSeconds: 1,
-};
+export const unavailable = new Refusal(
+  503,
+  'ServiceUnavailable',
+  'the API server could not be asked who you are or what you may see',
+);
 
-export const tooManyRequests: Refusal = {
-  code: 429,
-  reason: 'TooManyRequests',
-  message: 'too many requests at once',
-  retryAfterSeconds: 1,
-};
+export const overloaded = new Refusal(503, 'ServiceUnavailable', 'too many requests at once');
+export const tooManyRequests = new Refusal(429, 'TooManyRequests', 'too many requests at once');

@@ -2,154 +2,136 @@
  * One live stream of rejections: first the existing ones, then each new or updated one. Each line is a JSON object, as in a Kubernetes
  * watch. The stream respects backpressure, and disconnects a slow reader whose queue is full.
  */
-import type { MonotonicMs } from '../core/time.ts';
+import type { Writable } from 'node:stream';
 import type { RecentRejection } from '../records/recent-rejections.ts';
-import type { ReadLimits } from './limits.ts';
-import { reviewVersion } from './pages.ts';
-import { statusOf, type Refusal } from './refusal.ts';
+import type { ReadContext } from './context.ts';
+import { reviewVersion, type ReadQuery } from './query.ts';
+import { Refusal, unavailable } from './refusal.ts';
 
-/** Where lines go: an HTTP response. */
-export interface LineSink {
-  /** False: nothing more should be written until `drain`. */
-  write(text: string): boolean;
-  on(event: 'drain' | 'close', listener: () => void): unknown;
-  end(): unknown;
-  /** Ends without waiting for what is still to be sent. */
-  destroy(): unknown;
+/** INVARIANT: the caller is authorized for `namespace`. */
+export interface Subscription extends Pick<ReadQuery, 'namespace' | 'sinceMs'> {
+  /** When the caller's token expires, by the API server's clock. The stream does not outlive it. */
+  readonly expiresMs: number;
+  /** Rejects if the caller may no longer read. */
+  readonly reauthorize: () => Promise<void>;
 }
 
-export interface StreamOptions {
-  readonly replica: string;
-  readonly limits: Pick<ReadLimits, 'heartbeatMs' | 'reauthoriseMs' | 'stalledMs' | 'waitingMax'>;
-  /** The existing rejections, oldest first. */
-  readonly first: readonly RecentRejection[];
-  readonly startedAt: MonotonicMs;
-  /** The deadline of the stream, in monotonic milliseconds. */
-  readonly endsAt: number;
-  /** Resolves to a refusal if the caller may no longer read. Never rejects. */
-  readonly reauthorise: () => Promise<Refusal | null>;
-  readonly onEnd: () => void;
+interface Line {
+  readonly type: 'ADDED' | 'MODIFIED' | 'BOOKMARK' | 'ERROR';
+  readonly object: object;
 }
 
-type Line = readonly ['ADDED' | 'MODIFIED', RecentRejection];
+/** LIMIT: heartbeats and deadlines only need a precision of seconds. */
+const tickMs = 1_000;
 
-/** Call `tick` about once a second. */
 export class RejectionStream {
-  readonly #sink: LineSink;
-  readonly #options: StreamOptions;
-  readonly #waiting: Line[];
+  readonly #context: ReadContext;
+  readonly #output: Writable;
+  readonly #subscription: Subscription;
+  /** By sequence number, so that a group takes one slot however often it changes. */
+  readonly #queue = new Map<number, Line>();
+  readonly #ended = Promise.withResolvers<undefined>();
+  readonly #endsAt: number;
   /** Whether the initial rejections have all been written. A bookmark follows them. */
   #caughtUp = false;
-  #blockedAt: MonotonicMs | null = null;
-  #now: MonotonicMs;
-  #wroteAt: MonotonicMs;
-  #authorisedAt: MonotonicMs;
-  #asking = false;
-  #ended = false;
+  #state: 'flowing' | 'blocked' | 'ended' = 'flowing';
+  #wroteAt: number;
+  #authorizedAt: number;
 
-  constructor(sink: LineSink, options: StreamOptions) {
-    this.#sink = sink;
-    this.#options = options;
-    this.#waiting = options.first.map((each) => ['ADDED', each]);
-    this.#now = options.startedAt;
-    this.#wroteAt = options.startedAt;
-    this.#authorisedAt = options.startedAt;
-    sink.on('drain', () => {
-      this.#blockedAt = null;
-      this.#pump();
+  constructor(context: ReadContext, output: Writable, subscription: Subscription) {
+    const now = context.clock.monotonicMs();
+    this.#context = context;
+    this.#output = output;
+    this.#subscription = subscription;
+    this.#endsAt = now + Math.min(context.limits.streamMs, subscription.expiresMs - context.nowMs());
+    this.#wroteAt = now;
+    this.#authorizedAt = now;
+  }
+
+  /** Resolves when the stream has ended. */
+  async run(): Promise<void> {
+    const { recent } = this.#context;
+    const { namespace, sinceMs } = this.#subscription;
+    const { rejections } = recent.list({ namespace, sinceMs, before: null, limit: Infinity });
+    for (const { sequence, record } of rejections.toReversed())
+      this.#queue.set(sequence, { type: 'ADDED', object: record });
+    this.#output.on('close', () => this.#finish());
+    this.#output.on('drain', () => {
+      if (this.#state === 'blocked') this.#state = 'flowing';
+      this.#flush();
     });
-    sink.on('close', () => this.#finish());
-    this.#pump();
+    this.#flush();
+
+    const unsubscribe = recent.subscribe((rejection, kind) => {
+      if (namespace === null || namespace === rejection.record.namespace) this.#enqueue(rejection, kind);
+    });
+    const timer = setInterval(() => this.#tick(), tickMs).unref();
+    await this.#ended.promise;
+    clearInterval(timer);
+    unsubscribe();
   }
 
-  get ended(): boolean {
-    return this.#ended;
+  /** Ends the stream with `refusal` as its last line. A blocked reader would never get to the end, so it is disconnected. */
+  close(refusal?: Refusal): void {
+    if (this.#state === 'blocked') this.#output.destroy();
+    if (this.#state === 'flowing') {
+      if (refusal !== undefined) this.#write({ type: 'ERROR', object: refusal.toStatus() });
+      this.#output.end();
+    }
+    this.#finish();
   }
 
-  /** Queues a new or updated group for the next `flush`. INVARIANT: the caller has checked that it is in the stream's namespace. */
-  enqueue(rejection: RecentRejection, kind: 'added' | 'modified'): void {
-    if (this.#ended) return;
-    const { waitingMax } = this.#options.limits;
-    const { sequence } = rejection;
-    const known = this.#waiting.findIndex(([, { sequence: each }]) => each === sequence);
-    // A queued group is updated in place, so that it takes one slot however often it changes.
-    const waiting = this.#waiting[known];
-    if (waiting !== undefined) this.#waiting[known] = [waiting[0], rejection];
-    else if (this.#waiting.length >= waitingMax) this.#cut();
-    else this.#waiting.push([kind === 'added' ? 'ADDED' : 'MODIFIED', rejection]);
+  #enqueue({ sequence, record }: RecentRejection, kind: 'added' | 'modified'): void {
+    // Writes are deferred, so that they do not delay admission reviews.
+    if (this.#queue.size === 0) setImmediate(() => this.#flush());
+    const type = this.#queue.get(sequence)?.type ?? (kind === 'added' ? 'ADDED' : 'MODIFIED');
+    this.#queue.set(sequence, { type, object: record });
+    if (this.#queue.size > this.#context.limits.queuedMax) {
+      this.#output.destroy();
+      this.#finish();
+    }
   }
 
-  /** Writes queued lines until the reader applies backpressure. */
-  flush(): void {
-    this.#pump();
-  }
-
-  /** Sends a heartbeat, rechecks the caller's permissions or ends the stream, if due. */
-  tick(now: MonotonicMs): void {
-    this.#now = now;
-    if (this.#ended) return;
-    const { limits, endsAt } = this.#options;
-    if (this.#blockedAt !== null && now - this.#blockedAt >= limits.stalledMs) this.#cut();
-    else if (now >= endsAt) this.close(null);
-    else if (now - this.#authorisedAt >= limits.reauthoriseMs) void this.#reauthorise();
+  #tick(): void {
+    const { clock, limits } = this.#context;
+    const now = clock.monotonicMs();
+    const isStalled = this.#state === 'blocked' && now - this.#wroteAt >= limits.stalledMs;
+    if (isStalled || now >= this.#endsAt) this.close();
+    else if (now - this.#authorizedAt >= limits.reauthorizeMs) {
+      this.#authorizedAt = now;
+      this.#subscription.reauthorize().catch((error: unknown) => {
+        this.close(error instanceof Refusal ? error : unavailable);
+      });
+    }
     if (now - this.#wroteAt >= limits.heartbeatMs) this.#bookmark();
   }
 
-  /** Ends the stream gracefully, with `refusal` as its last line. Destroys it if the reader is blocked. */
-  close(refusal: Refusal | null): void {
-    if (this.#ended) return;
-    if (this.#blockedAt !== null) {
-      this.#cut();
-      return;
+  /** Writes queued lines until the reader applies backpressure. */
+  #flush(): void {
+    for (const [sequence, line] of this.#queue) {
+      if (this.#state !== 'flowing') return;
+      this.#queue.delete(sequence);
+      this.#write(line);
     }
-    if (refusal !== null) this.#write({ type: 'ERROR', object: statusOf(refusal) });
-    this.#finish();
-    this.#sink.end();
-  }
-
-  async #reauthorise(): Promise<void> {
-    if (this.#asking) return;
-    this.#asking = true;
-    const askedAt = this.#now;
-    const refusal = await this.#options.reauthorise();
-    this.#asking = false;
-    if (refusal !== null) this.close(refusal);
-    else this.#authorisedAt = askedAt;
-  }
-
-  #pump(): void {
-    while (!this.#ended && this.#blockedAt === null) {
-      const next = this.#waiting.shift();
-      if (next === undefined) break;
-      this.#write({ type: next[0], object: next[1].record });
-    }
-    if (this.#caughtUp || this.#ended || this.#waiting.length > 0) return;
-    this.#caughtUp = true;
-    this.#bookmark();
+    if (!this.#caughtUp) this.#bookmark();
   }
 
   /** Says that the reader has everything up to now. */
   #bookmark(): void {
-    if (this.#ended || this.#blockedAt !== null) return;
-    const { replica } = this.#options;
+    this.#caughtUp = true;
+    if (this.#state !== 'flowing') return;
+    const { replica } = this.#context.sources;
     this.#write({ type: 'BOOKMARK', object: { kind: 'Rejection', apiVersion: reviewVersion, replica } });
   }
 
-  #write(line: object): void {
-    this.#wroteAt = this.#now;
-    if (!this.#sink.write(`${JSON.stringify(line)}\n`)) this.#blockedAt = this.#now;
-  }
-
-  /** Destroys the connection, because a graceful end would wait for the stalled reader. */
-  #cut(): void {
-    this.#finish();
-    this.#sink.destroy();
+  #write(line: Line): void {
+    this.#wroteAt = this.#context.clock.monotonicMs();
+    if (!this.#output.write(`${JSON.stringify(line)}\n`)) this.#state = 'blocked';
   }
 
   #finish(): void {
-    if (this.#ended) return;
-    this.#ended = true;
-    this.#waiting.length = 0;
-    this.#options.onEnd();
+    this.#state = 'ended';
+    this.#queue.clear();
+    this.#ended.resolve(undefined);
   }
 }

@@ -17,10 +17,6 @@ export interface IssuerKeys {
 export type TokenFault =
   'malformed' | 'issuer' | 'audience' | 'expired' | 'notYetValid' | 'unknownKey' | 'signature';
 
-/** The result of the local check. */
-export type TokenReading =
-  { readonly ok: true; readonly expiresMs: number } | { readonly ok: false; readonly fault: TokenFault };
-
 /**
  * What API servers sign tokens with. INVARIANT: asymmetric only; `none`, or an HMAC with a public key for its secret, is no signature.
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/serviceaccount/jwt.go (signerFromRSAPrivateKey, signerFromECDSAPrivateKey)
@@ -45,14 +41,18 @@ export function hasTokenShape(token: string, lengthMax: number): boolean {
   }
 }
 
-/** Verifies a token that passed `hasTokenShape`. `nowMs` is the API server's time. Never rejects. */
-export async function readToken(
+/** Verifies a token that passed `hasTokenShape`, at the API server's time `nowMs`. Resolves to its expiry time or its fault. */
+export async function verifyToken(
   token: string,
-  { issuer, find }: IssuerKeys,
+  keys: IssuerKeys,
   nowMs: number,
-): Promise<TokenReading> {
-  const early = claimsFault(token, issuer);
-  if (early !== null) return { ok: false, fault: early };
+): Promise<number | TokenFault> {
+  const { issuer, find } = keys;
+  // INVARIANT: unverified claims can only reject a token, never accept it. This saves the signature check, and keeps tokens for other
+  // services from triggering a key refresh.
+  const { iss, aud } = decodeJwt(token);
+  if (iss !== issuer) return 'issuer';
+  if (![aud].flat().includes(reviewAudience)) return 'audience';
   try {
     const { payload } = await jwtVerify(token, find, {
       issuer,
@@ -62,34 +62,18 @@ export async function readToken(
       clockTolerance: toleranceSeconds,
       currentDate: new Date(nowMs),
     });
-    return { ok: true, expiresMs: (payload.exp ?? 0) * 1_000 };
+    return (payload.exp ?? 0) * 1_000;
   } catch (error) {
-    return { ok: false, fault: faultOf(error) };
+    return faultOf(error);
   }
-}
-
-/**
- * Checks the unverified claims. INVARIANT: this can only reject a token, never accept it. It saves the signature check, and keeps tokens
- * for other services from triggering a key refresh.
- */
-function claimsFault(token: string, issuer: string): TokenFault | null {
-  const { iss, aud } = decodeJwt(token);
-  if (iss !== issuer) return 'issuer';
-  const audiences = Array.isArray(aud) ? aud : [aud];
-  return audiences.includes(reviewAudience) ? null : 'audience';
 }
 
 function faultOf(error: unknown): TokenFault {
   if (error instanceof errors.JWTExpired) return 'expired';
   if (error instanceof errors.JWKSNoMatchingKey) return 'unknownKey';
-  if (error instanceof errors.JWTClaimValidationFailed) return faultsByClaim[error.claim] ?? 'malformed';
+  if (error instanceof errors.JWTClaimValidationFailed)
+    return error.claim === 'nbf' ? 'notYetValid' : 'malformed';
   if (error instanceof errors.JWTInvalid || error instanceof errors.JWSInvalid) return 'malformed';
   // INVARIANT: any other error also leaves the token unverified.
   return 'signature';
 }
-
-const faultsByClaim: Readonly<Partial<Record<string, TokenFault>>> = {
-  iss: 'issuer',
-  aud: 'audience',
-  nbf: 'notYetValid',
-};

@@ -7,7 +7,7 @@ import type { LockRef } from '../core/lock.ts';
 import { HolderProcesses } from '../api-server/holder-processes.ts';
 import type { Log } from '../records/logger.ts';
 import { createApp } from '../webhook/app.ts';
-import { createHttpsListener, type HttpsListener } from '../webhook/https.ts';
+import { HttpsListener } from '../webhook/https.ts';
 import { connectionLimits, requestLimits } from '../webhook/limits.ts';
 import type { DecisionReporter } from '../records/decision-reporter.ts';
 import type { PolicyStore } from '../policy/store.ts';
@@ -53,9 +53,8 @@ export function createWebhookServer(
     log,
     metrics: metrics.edge,
   });
-  return createHttpsListener({
+  return new HttpsListener({
     handler,
-    certificate: null,
     limits: connectionLimits,
     metrics: metrics.edge,
     readiness,

@@ -9,62 +9,60 @@
  * express routes the other requests. Its JSON middleware is not used, because it answers errors in HTML and decompresses bodies.
  */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
-import express, { type ErrorRequestHandler } from 'express';
-import { couldNotJudge, errored, type AdmissionReviewResponse } from './response.ts';
-import { findUid, parseReview, type AdmissionRequest } from './review.ts';
+import express from 'express';
 import type { Clock } from '../clock.ts';
-import type { Log } from '../records/logger.ts';
-import { send, sendAndClose } from './answer.ts';
-import { readBody, type BodyReading } from './body.ts';
-import { ByteBudget } from './budget.ts';
-import { judgeTimeoutMs, judgeWithin, type ReviewHandler } from './deadline.ts';
-import type { RequestLimits } from './limits.ts';
 import type { WebhookMetrics, MalformedCause } from '../metrics/metrics.ts';
+import type { Log } from '../records/logger.ts';
+import { BodyReader, type Body } from './body.ts';
+import type { ReviewHandler } from './handler.ts';
+import type { RequestLimits } from './limits.ts';
+import { errored, type AdmissionReviewResponse } from './response.ts';
+import { findUid, parseReview, type AdmissionRequest } from './review.ts';
 
 export interface AppOptions {
   readonly judge: ReviewHandler;
-  /** Answers a request that could not be judged. `why` is a lower-case clause. Default: allow with a warning. */
-  readonly unjudged?: (request: AdmissionRequest, why: string) => AdmissionReviewResponse;
-  /** Requests after whose answer the connection is closed. Default: none. */
-  readonly closesAfter?: (request: AdmissionRequest) => boolean;
+  /** Answers a request that could not be judged. `why` is a lower-case clause. */
+  readonly unjudged: (request: AdmissionRequest, why: string) => AdmissionReviewResponse;
+  /** Requests after whose answer the connection is closed. */
+  readonly closesAfter: (request: AdmissionRequest) => boolean;
   readonly limits: RequestLimits;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: WebhookMetrics;
 }
 
-/** The application: `POST /validate` takes admission.k8s.io/v1 reviews; anything else is answered 404 or 405. */
+/** Why a request is not judged. `uid` is empty if it is unknown. */
+interface Malformed {
+  readonly uid: string;
+  readonly status: number;
+  readonly message: string;
+}
+
+const bodyFailures = {
+  size: { status: 413, message: 'the body is too large' },
+  slow: { status: 408, message: 'the body did not arrive in time' },
+  overload: { status: 503, message: 'too many reviews at once' },
+};
+
+/** `POST /validate` takes admission.k8s.io/v1 reviews; anything else is answered 404 or 405. */
 export function createApp(options: AppOptions): RequestListener {
-  const budget = new ByteBudget(options.limits.bytesInFlightMax);
-  const refuse = (response: ServerResponse, code: number, cause: MalformedCause, message: string): void => {
-    options.metrics.malformed.inc({ cause });
-    send(response, code, errored('', { code, message }));
-  };
-  const failed = (error: unknown, response: ServerResponse, close: () => void): void => {
-    options.log.error({ err: error }, 'request failed');
-    if (response.headersSent) close();
-    else send(response, 500, errored('', { code: 500, message: 'internal error' }));
-  };
-  const onError: ErrorRequestHandler = (error: unknown, _request, response, next) => {
-    // express's own handler closes the connection.
-    failed(error, response, () => next(error));
+  const bodies = new BodyReader(options.limits);
+  const validate: RequestListener = (_request, response) => {
+    serve(options, bodies, response).catch(() => response.destroy());
   };
 
-  const others = express();
-  others.disable('x-powered-by').disable('etag').set('query parser', false);
-  others.post('/validate', (request, response) => serve(options, budget, request, response));
-  others.all('/validate', (_request, response) => {
+  const router = express().disable('x-powered-by').disable('etag').set('query parser', false);
+  router.post('/validate', validate);
+  router.all('/validate', (_request, response) => {
     response.setHeader('Allow', 'POST');
-    refuse(response, 405, 'method', 'reviews are sent with POST');
+    refuse(options, response, 'method', { uid: '', status: 405, message: 'reviews are sent with POST' });
   });
-  others.use((_request, response) => refuse(response, 404, 'path', 'reviews are sent to /validate'));
-  others.use(onError);
+  router.use((_request, response) => {
+    refuse(options, response, 'path', { uid: '', status: 404, message: 'reviews are sent to /validate' });
+  });
   return (request, response) => {
-    if (isReview(request)) {
-      serve(options, budget, request, response)
-        .catch((error: unknown) => failed(error, response, () => response.destroy()))
-        .catch(() => response.destroy());
-    } else others(request, response);
+    if (isReview(request)) validate(request, response);
+    else router(request, response);
   };
 }
 
@@ -73,109 +71,120 @@ function isReview({ method, url = '' }: IncomingMessage): boolean {
   return method === 'POST' && (url === '/validate' || url.startsWith('/validate?'));
 }
 
-async function serve(
-  options: AppOptions,
-  budget: ByteBudget,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  const { metrics, clock } = options;
+async function serve(options: AppOptions, bodies: BodyReader, response: ServerResponse): Promise<void> {
+  const { metrics, clock, log } = options;
   const startMs = clock.monotonicMs();
   metrics.inFlight.inc();
-  const reading = await readBody(request, options.limits, budget);
+  const body = await bodies.read(response.req);
   try {
-    if (reading.outcome === 'complete') await review(options, reading.read, request, response);
-    else refuseBody(options, reading, request, response);
+    const review = readReview(options, body, response);
+    const answer = review === null ? null : await judgeInTime(options, review, response);
+    if (answer !== null) response.end(writeHead(response, 200, answer));
+  } catch (error) {
+    log.error({ err: error }, 'request failed');
+    if (response.headersSent) response.destroy();
+    else response.end(writeHead(response, 500, errored('', 500, 'internal error')));
   } finally {
-    budget.give(reading.heldBytes);
+    bodies.release(body);
     metrics.inFlight.dec();
     metrics.durationSeconds.observe((clock.monotonicMs() - startMs) / 1000);
   }
 }
 
-const unread = {
-  tooLarge: { code: 413, cause: 'size', message: 'the body is too large' },
-  tooSlow: { code: 408, cause: 'slow', message: 'the body did not arrive in time' },
-  noRoom: { code: 503, cause: 'overload', message: 'too many reviews at once' },
-} as const;
-
-function refuseBody(
-  options: AppOptions,
-  reading: BodyReading,
-  request: IncomingMessage,
-  response: ServerResponse,
-): void {
-  if (reading.outcome === 'gone' || reading.outcome === 'complete') {
+/** Returns the review in `body`. If there is none, refuses the request and returns null. */
+function readReview(options: AppOptions, body: Body, response: ServerResponse): AdmissionRequest | null {
+  const { failure, bytes } = body;
+  if (failure === 'gone') {
     options.metrics.malformed.inc({ cause: 'gone' });
-    return;
+  } else if (failure !== null) {
+    const uid = failure === 'overload' ? '' : findUid(bytes);
+    refuse(options, response, failure, { uid, ...bodyFailures[failure] });
+  } else if (!isJson(response.req)) {
+    const message = 'reviews are sent as application/json';
+    refuse(options, response, 'contentType', { uid: findUid(bytes), status: 415, message });
+  } else {
+    const parsed = parseReview(bytes);
+    if (parsed.ok) return parsed.request;
+    refuse(options, response, 'review', parsed);
   }
-  const { code, cause, message } = unread[reading.outcome];
-  options.metrics.malformed.inc({ cause });
-  const uid = code === 503 ? '' : findUid(reading.read);
-  const answer = errored(uid, { code, message });
-  const headers: Record<string, string> = code === 503 ? { 'Retry-After': '1' } : {};
-  sendAndClose(
-    request,
-    response,
-    { httpStatus: httpStatusOf(uid, code), answer, headers },
-    options.limits.lingerMs,
-  );
-}
-
-async function review(
-  options: AppOptions,
-  body: Buffer,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  if (!isJson(request.headers['content-type'])) {
-    const uid = findUid(body);
-    options.metrics.malformed.inc({ cause: 'contentType' });
-    const answer = errored(uid, { code: 415, message: 'reviews are sent as application/json' });
-    send(response, httpStatusOf(uid, 415), answer);
-    return;
-  }
-  const parsed = parseReview(body);
-  if (!parsed.ok) {
-    const { uid, status: code, message } = parsed;
-    options.metrics.malformed.inc({ cause: 'review' });
-    send(response, httpStatusOf(uid, code), errored(uid, { code, message }));
-    return;
-  }
-  if (options.closesAfter?.(parsed.request) === true) response.shouldKeepAlive = false;
-  const timeoutMs = (): number => judgeTimeoutMs(request.url ?? '', options.limits.judgeTimeoutMs);
-  const judgement = await judgeWithin(options.judge, parsed.request, response, timeoutMs);
-  if (judgement.kind === 'gone') options.metrics.malformed.inc({ cause: 'gone' });
-  else send(response, 200, answerFrom(judgement, parsed.request, options));
-}
-
-type Settled = Exclude<Awaited<ReturnType<typeof judgeWithin>>, { readonly kind: 'gone' }>;
-
-function answerFrom(
-  judgement: Settled,
-  request: AdmissionRequest,
-  options: AppOptions,
-): AdmissionReviewResponse {
-  if (judgement.kind === 'answer') return judgement.answer;
-  const { log, metrics, unjudged = passWithWarning } = options;
-  metrics.unjudged.inc({ cause: judgement.kind });
-  if (judgement.kind === 'late') {
-    log.warn({ reviewUid: request.uid }, 'judgement took too long');
-    return unjudged(request, 'it took too long');
-  }
-  log.error({ reviewUid: request.uid, err: judgement.error }, 'judgement failed');
-  return unjudged(request, 'internal error');
-}
-
-function passWithWarning({ uid }: AdmissionRequest, why: string): AdmissionReviewResponse {
-  return couldNotJudge(uid, why);
-}
-
-function httpStatusOf(uid: string, code: number): number {
-  return uid === '' ? code : 200;
+  return null;
 }
 
 /** The API server sends `application/json`; parameters (a charset) are ignored, since UTF-8 is checked anyway. */
-function isJson(contentType: string | undefined): boolean {
-  return /^application\/json\s*(;|$)/i.test(contentType ?? '');
+function isJson({ headers }: IncomingMessage): boolean {
+  return /^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '');
+}
+
+/** Resolves to an answer before the API server times out, even if the judge fails or hangs. Null if the caller has disconnected. */
+async function judgeInTime(
+  options: AppOptions,
+  review: AdmissionRequest,
+  response: ServerResponse,
+): Promise<AdmissionReviewResponse | null> {
+  const { judge, unjudged, closesAfter, limits, metrics, log } = options;
+  if (closesAfter(review)) response.shouldKeepAlive = false;
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    const answer = judge(review);
+    if (!(answer instanceof Promise)) return answer;
+    const interrupted = new Promise<'late' | 'gone'>((resolve) => {
+      timer = setTimeout(resolve, judgeTimeoutMs(response.req.url ?? '', limits.judgeTimeoutMs), 'late');
+      response.once('close', () => resolve('gone'));
+    });
+    const result = await Promise.race([answer, interrupted]);
+    if (typeof result === 'object') return result;
+    if (result === 'gone') {
+      metrics.malformed.inc({ cause: 'gone' });
+      return null;
+    }
+    metrics.unjudged.inc({ cause: 'late' });
+    log.warn({ reviewUid: review.uid }, 'judgement took too long');
+    return unjudged(review, 'it took too long');
+  } catch (error) {
+    metrics.unjudged.inc({ cause: 'failed' });
+    log.error({ reviewUid: review.uid, err: error }, 'judgement failed');
+    return unjudged(review, 'internal error');
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/**
+ * How long a judgement may take: `maxMs`, or less when the caller waits for less. The API server sends its timeout in the query
+ * (`?timeout=2s`), rounded up to a second; a fifth of it is left for the response.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/webhook/validating/dispatcher.go (callHook)
+ */
+export function judgeTimeoutMs(url: string, maxMs: number): number {
+  const match = /[?&]timeout=(?:(\d{1,3})m)?(?:(\d{1,5})s)?(?:&|$)/.exec(url);
+  const givenMs = (Number(match?.[1] ?? 0) * 60 + Number(match?.[2] ?? 0)) * 1000;
+  return givenMs > 0 ? Math.min(maxMs, givenMs * 0.8) : maxMs;
+}
+
+function refuse(options: AppOptions, response: ServerResponse, cause: MalformedCause, why: Malformed): void {
+  const { uid, status, message } = why;
+  const isBodyUnread = cause in bodyFailures;
+  options.metrics.malformed.inc({ cause });
+  if (cause === 'overload') response.setHeader('Retry-After', '1');
+  if (isBodyUnread) response.shouldKeepAlive = false;
+  response.write(writeHead(response, uid === '' ? status : 200, errored(uid, status, message)));
+  if (isBodyUnread) endAfterBody(response, options.limits.lingerMs);
+  else response.end();
+}
+
+/** Discards input for up to `lingerMs` first: closing a socket with unread bytes resets it, and the reset can overtake the answer. */
+function endAfterBody(response: ServerResponse, lingerMs: number): void {
+  const end = (): void => {
+    clearTimeout(timer);
+    response.end();
+  };
+  const timer = setTimeout(end, lingerMs);
+  response.req.on('end', end).on('close', end).resume();
+}
+
+/** Writes the headers for `answer`, and returns the body to send. */
+function writeHead(response: ServerResponse, status: number, answer: AdmissionReviewResponse): string {
+  const body = JSON.stringify(answer);
+  const length = Buffer.byteLength(body);
+  response.writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': length });
+  return body;
 }

@@ -1,68 +1,68 @@
 /** Buffers a request body within limits on size, time and memory. A streaming parser would only spread out the same work. */
 import type { IncomingMessage } from 'node:http';
-import type { ByteBudget } from './budget.ts';
-import { requestBytesMin, type RequestLimits } from './limits.ts';
+import type { RequestLimits } from './limits.ts';
 
-/**
- * The result of reading a body. `noRoom`: the memory budget is used up. `gone`: the sender disconnected. After a failure, `read` holds the
- * bytes that had arrived. `heldBytes` must be returned to the budget.
- */
-export interface BodyReading {
-  readonly outcome: 'complete' | 'tooLarge' | 'tooSlow' | 'noRoom' | 'gone';
-  readonly read: Buffer;
-  readonly heldBytes: number;
+export interface Body {
+  /** `overload`: the memory for all bodies is used up. `gone`: the sender disconnected. */
+  readonly failure: 'size' | 'slow' | 'overload' | 'gone' | null;
+  /** After a failure, the bytes that had arrived. */
+  readonly bytes: Buffer;
+  readonly reservedBytes: number;
 }
 
-/** Reads the body of `request`. Never rejects. The caller gives `heldBytes` back to `budget` when done with the body. */
-export function readBody(
-  request: IncomingMessage,
-  limits: RequestLimits,
-  budget: ByteBudget,
-): Promise<BodyReading> {
-  return new Promise((resolve) => {
+/** LIMIT: the minimum charge per request, for its socket, parser and objects; a usual lock's review is 2 to 10 KiB. */
+const requestBytesMin = 16 * 1024;
+
+const ignore = (): void => undefined;
+
+export class BodyReader {
+  readonly #limits: RequestLimits;
+  #bytesInFlight = 0;
+
+  constructor(limits: RequestLimits) {
+    this.#limits = limits;
+  }
+
+  /** Never rejects. The caller must `release` the body, also after a failure. */
+  read(request: IncomingMessage): Promise<Body> {
+    const { bodyBytesMax, bodyTimeoutMs, bytesInFlightMax } = this.#limits;
+    const declared = Number(request.headers['content-length'] ?? 0);
+    const { promise, resolve } = Promise.withResolvers<Body>();
     const chunks: Buffer[] = [];
     let length = 0;
-    let heldBytes = 0;
-    let isSettled = false;
+    let reservedBytes = 0;
 
-    const hold = (bytes: number): boolean => {
-      if (bytes <= heldBytes) return true;
-      if (!budget.take(bytes - heldBytes)) return false;
-      heldBytes = bytes;
+    const settle = (failure: Body['failure'] = null): void => {
+      clearTimeout(timer);
+      request.off('data', onData).off('end', settle).off('close', onClose);
+      resolve({ failure, bytes: Buffer.concat(chunks), reservedBytes });
+    };
+    const reserve = (totalBytes: number): boolean => {
+      const more = Math.max(0, totalBytes - reservedBytes);
+      if (this.#bytesInFlight + more > bytesInFlightMax) return false;
+      this.#bytesInFlight += more;
+      reservedBytes += more;
       return true;
     };
-    const settle = (outcome: BodyReading['outcome']): void => {
-      isSettled = true;
-      clearTimeout(timer);
-      request.off('data', onData).off('end', onEnd).off('close', onGone);
-      const [first = Buffer.alloc(0)] = chunks;
-      resolve({ outcome, read: chunks.length === 1 ? first : Buffer.concat(chunks), heldBytes });
-    };
+    // An oversized body is not refused before its first bytes are in, since they hold the uid to answer with.
     const onData = (chunk: Buffer): void => {
       chunks.push(chunk);
       length += chunk.length;
-      if (length > limits.bodyBytesMax || declared > limits.bodyBytesMax) settle('tooLarge');
-      else if (!hold(length)) settle('noRoom');
+      if (Math.max(length, declared) > bodyBytesMax) settle('size');
+      else if (!reserve(length)) settle('overload');
     };
-    const onEnd = (): void => settle('complete');
-    const onGone = (): void => settle('gone');
+    const onClose = (): void => settle('gone');
 
-    const declared = Number(request.headers['content-length'] ?? 0);
-    let timer: NodeJS.Timeout | undefined;
-    // Nearly every body arrives with its headers and is complete by the next tick, so it needs no timer.
-    process.nextTick(() => {
-      if (isSettled || request.complete) return;
-      timer = setTimeout(() => settle('tooSlow'), limits.bodyTimeoutMs);
-    });
-    // An oversized body is not refused before its first bytes are in, since they hold the uid to answer with.
-    if (!hold(Math.max(requestBytesMin, Math.min(declared, limits.bodyBytesMax)))) settle('noRoom');
+    const timer = setTimeout(settle, bodyTimeoutMs, 'slow');
     // `error` needs a listener as long as the socket lives, or a reset after the answer would crash the process. The listener is not a
     // closure, which would keep the body in memory. `close` follows every error.
-    else request.on('data', onData).on('end', onEnd).on('close', onGone);
     request.on('error', ignore);
-  });
-}
+    if (!reserve(Math.max(requestBytesMin, Math.min(declared, bodyBytesMax)))) settle('overload');
+    else request.on('data', onData).on('end', settle).on('close', onClose);
+    return promise;
+  }
 
-function ignore(): void {
-  // Nothing to do.
+  release({ reservedBytes }: Body): void {
+    this.#bytesInFlight -= reservedBytes;
+  }
 }

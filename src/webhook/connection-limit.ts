@@ -13,11 +13,7 @@ interface Connection {
  * got a response go first, then the longest idle. `onClosed` is called for each. Below the limit no idle connection is closed, because an
  * API server may be sending a review on it, and would not retry.
  */
-export function limitConnections(
-  server: Pick<Server, 'on'>,
-  max: number,
-  onClosed: () => void = () => undefined,
-): void {
+export function limitConnections(server: Pick<Server, 'on'>, max: number, onClosed?: () => void): void {
   const open = new Map<string, Connection>();
   let answers = 0;
   server.on('connection', (socket: Socket) => {
@@ -30,7 +26,7 @@ export function limitConnections(
       const { socket: closed } = longestIdle ?? connection;
       open.delete(peerOf(closed));
       closed.destroy();
-      onClosed();
+      onClosed?.();
       if (closed === socket) return;
     }
     open.set(peer, connection);

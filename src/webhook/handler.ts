@@ -1,22 +1,26 @@
 /** Handles one admission request: converts it to a lock write, judges it, reports the decision and builds the answer. */
 import type { IsCanary } from '../core/canary.ts';
-import type { Decision, Violation } from '../core/decision.ts';
+import type { Decision } from '../core/decision.ts';
 import type { LockKind, LockWrite } from '../core/lock.ts';
 import type { Reason } from '../core/reasons.ts';
+import { at } from '../locks/json.ts';
 import { toLockWrite } from '../locks/write.ts';
 import { apiGroup } from '../policy/api.ts';
+import { parsePolicy } from '../policy/policy.ts';
 import type { Judge } from './judge.ts';
-import { reviewPolicy } from './policy-review.ts';
 import { allowed, couldNotJudge, denied, type AdmissionReviewResponse } from './response.ts';
 import type { AdmissionRequest } from './review.ts';
 
+/** Answers one review, synchronously if possible. It is never cancelled, so slow operations need their own timeouts. */
+export type ReviewHandler = (
+  request: AdmissionRequest,
+) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
+
+type Outcome = 'Allow' | 'Warn' | 'Deny';
+
 export interface HandlerPorts {
   readonly judge: Judge;
-  readonly countDecision: (
-    kind: LockKind,
-    outcome: 'Allow' | 'Warn' | 'Deny',
-    reason: Reason | 'None',
-  ) => void;
+  readonly countDecision: (kind: LockKind, outcome: Outcome, reason: Reason | 'None') => void;
   /** Called with each decision, except for the canary. Must not throw or block. */
   readonly tell?: (write: LockWrite, decision: Decision, reviewUid: string) => void;
   readonly canary?: {
@@ -27,62 +31,60 @@ export interface HandlerPorts {
 }
 
 /** The handler is synchronous unless it must look up a pod. It throws or rejects only on a bug, and `app.ts` then answers. */
-export function createHandler(
-  ports: HandlerPorts,
-): (request: AdmissionRequest) => AdmissionReviewResponse | Promise<AdmissionReviewResponse> {
+export function createHandler({ judge, countDecision, tell, canary }: HandlerPorts): ReviewHandler {
+  function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
+    if (canary?.isCanary(write) === true) {
+      canary.count(decision?.outcome ?? 'Allow');
+      return answerCanary(uid, decision);
+    }
+    if (decision === null) return allowed(uid);
+    countDecision(write.lock.kind, outcomeOf(decision), decision.violations[0]?.reason ?? 'None');
+    tell?.(write, decision, uid);
+    return answer(uid, decision);
+  }
+
   return (request) => {
-    if (request.kind.group === apiGroup) return reviewPolicy(request);
+    if (request.kind.group === apiGroup) return answerPolicy(request);
     const write = toLockWrite(request);
     if ('notALock' in write) return couldNotJudge(request.uid, write.notALock);
-    const judged = ports.judge.judge(write);
-    if (!(judged instanceof Promise)) return answerTo(ports, request, write, judged);
-    return judged.then((decision) => answerTo(ports, request, write, decision));
+    const judged = judge.judge(write);
+    if (!(judged instanceof Promise)) return conclude(request.uid, write, judged);
+    return judged.then((decision) => conclude(request.uid, write, decision));
   };
 }
 
-function answerTo(
-  ports: HandlerPorts,
-  { uid }: AdmissionRequest,
-  write: LockWrite,
-  decision: Decision | null,
-): AdmissionReviewResponse {
-  if (ports.canary?.isCanary(write) === true) return answerCanary(ports.canary, uid, decision);
-  if (decision === null) return allowed(uid);
-  const [first] = decision.violations;
-  ports.countDecision(write.lock.kind, outcomeOf(decision), first?.reason ?? 'None');
-  ports.tell?.(write, decision, uid);
-  return answer(uid, decision);
+/**
+ * Warns the writer of a policy that lockwarden cannot use, because the API server accepts any text as an expression. The write is never
+ * refused: the last good version stays in force.
+ */
+function answerPolicy({ uid, kind, namespace, name, object }: AdmissionRequest): AdmissionReviewResponse {
+  const ref =
+    kind.kind === 'LockPolicy'
+      ? { kind: 'LockPolicy' as const, namespace, name }
+      : { kind: 'ClusterLockPolicy' as const, namespace: '', name };
+  const parsed = parsePolicy({ ref, generation: 1, spec: at(object, 'spec') });
+  const faults = parsed.ok ? [] : parsed.faults;
+  const warnings = faults.map(({ field, why }) => `lockwarden cannot use this policy: ${field}: ${why}`);
+  return allowed(uid, { warnings });
 }
 
 /** An allowed attempt gets a warning, so that the canary can distinguish it from one that never reached lockwarden. */
-function answerCanary(
-  { count }: NonNullable<HandlerPorts['canary']>,
-  uid: string,
-  decision: Decision | null,
-): AdmissionReviewResponse {
-  count(decision?.outcome ?? 'Allow');
+function answerCanary(uid: string, decision: Decision | null): AdmissionReviewResponse {
   if (decision?.outcome === 'Deny') return answer(uid, decision);
   const why = decision?.violations[0]?.message ?? 'it found nothing wrong';
   return allowed(uid, { warnings: [`lockwarden did not refuse an attempt on its canary: ${why}`] });
 }
 
-function answer(uid: string, decision: Decision): AdmissionReviewResponse {
-  const [first] = decision.violations;
+function answer(uid: string, { outcome, violations }: Decision): AdmissionReviewResponse {
+  const [first] = violations;
   if (first === undefined) return allowed(uid);
-  const warnings = messagesOf(decision.violations, 'Warn');
+  const warnings = violations.filter((each) => each.enforcement === 'Warn').map((each) => each.message);
   const auditAnnotations = { reason: first.reason, clause: first.clause, detail: first.message };
-  if (decision.outcome === 'Deny') return denied(uid, { message: first.message, warnings, auditAnnotations });
+  if (outcome === 'Deny') return denied(uid, { message: first.message, warnings, auditAnnotations });
   return allowed(uid, { warnings, auditAnnotations });
 }
 
-function messagesOf(
-  violations: readonly Violation[],
-  enforcement: Violation['enforcement'],
-): readonly string[] {
-  return violations.filter((each) => each.enforcement === enforcement).map((each) => each.message);
-}
-
-function outcomeOf({ outcome, violations }: Decision): 'Allow' | 'Warn' | 'Deny' {
+function outcomeOf({ outcome, violations }: Decision): Outcome {
   if (outcome === 'Deny') return 'Deny';
   return violations[0]?.enforcement === 'Warn' ? 'Warn' : 'Allow';
 }

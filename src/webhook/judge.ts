@@ -2,6 +2,7 @@
  * Wraps the pure decision with state and I/O: gets the facts, decides, checks the holder's process if needed, and records the effect of an
  * allowed write. That check is the only wait on the admission path.
  */
+import type { ProcessAnswer } from '../api-server/holder-processes.ts';
 import { canarySettings, type IsCanary } from '../core/canary.ts';
 import { belatedAttribution, decide } from '../core/decide.ts';
 import type { Decision } from '../core/decision.ts';
@@ -12,12 +13,6 @@ import type { ProcessState } from '../core/process.ts';
 import type { Settings } from '../core/settings.ts';
 import type { MonotonicMs } from '../core/time.ts';
 import type { LockMemories } from './lock-memories.ts';
-
-/** `soon` is the state known by the review's deadline, and `late` the final state. Neither rejects. */
-export interface ProcessAnswer {
-  readonly soon: Promise<ProcessState>;
-  readonly late: Promise<ProcessState>;
-}
 
 export function answered(state: ProcessState): ProcessAnswer {
   const given = Promise.resolve(state);
@@ -50,14 +45,14 @@ export class Judge {
   judge(given: LockWrite): Decision | null | Promise<Decision> {
     const { memories, monotonicNow, settingsFor, isCanary, isReleaser, onJudged } = this.#ports;
     const write = isReleaser?.(given) === true ? asReleaser(given) : given;
-    const isOfCanary = isCanary?.(write) === true;
-    const settings = isOfCanary ? canarySettings : settingsFor(write.lock);
+    const isCanaryAttempt = isCanary?.(write) === true;
+    const settings = isCanaryAttempt ? canarySettings : settingsFor(write.lock);
     if (settings === null) return null;
     const at = monotonicNow();
     const facts = memories.factsFor(write, at);
     const conclude = (decision: Decision): Decision => {
       if (decision.effect !== null) memories.admitted(write.lock, decision.effect, at);
-      if (!isOfCanary) onJudged?.(write, decision, monotonicNow() - at);
+      if (!isCanaryAttempt) onJudged?.(write, decision, monotonicNow() - at);
       return decision;
     };
     const decision = decide(write, facts, settings);
@@ -66,7 +61,7 @@ export class Judge {
     return soon.then((state) => {
       const final = conclude(decide(write, withProcess(facts, state), settings));
       if (state === 'unknown' && final.outcome === 'Allow')
-        void late.then((told) => this.#attribute(write, withProcess(facts, told), settings));
+        void late.then((lateState) => this.#attribute(write, withProcess(facts, lateState), settings));
       return final;
     });
   }

@@ -1,44 +1,24 @@
 /** The limits of the webhook's HTTPS server, each with its reason. */
+import type { ServerOptions } from 'node:https';
 import { reviewBytesMax } from './bounds.ts';
 
-/** Bounds on one request and on all requests together. Times in milliseconds, sizes in bytes. */
-export interface RequestLimits {
-  readonly bodyBytesMax: number;
-  readonly bodyTimeoutMs: number;
-  /** How long a judgement may take when the caller gives no shorter time. */
-  readonly judgeTimeoutMs: number;
-  /** The total size of the bodies being read or judged. Further requests get 503 at once. */
-  readonly bytesInFlightMax: number;
-  /** How long the rest of a refused body is read and discarded, so that the caller receives the answer. */
-  readonly lingerMs: number;
-}
+export type RequestLimits = Readonly<typeof requestLimits>;
 
-/** The limits in production. */
-export const requestLimits: RequestLimits = {
+export const requestLimits = {
   bodyBytesMax: reviewBytesMax,
   // LIMIT: an API server sends a review in one go and waits `timeoutSeconds` in all: 1 or 2 as lockwarden registers
   // itself, 30 at the very most. Half a review after 5 s is a fault or an attack.
   bodyTimeoutMs: 5_000,
   // LIMIT: a judgement waits for at most one request to the API server, for up to 800 ms.
   judgeTimeoutMs: 1_000,
-  // LIMIT: three of the largest reviews, or four thousand of the usual size.
+  // LIMIT: all bodies being read or judged: three of the largest reviews, or four thousand usual ones. Further requests get 503 at once.
   bytesInFlightMax: 64 * 1024 * 1024,
+  // How long the rest of a refused body is read and discarded, so that the caller receives the answer.
   lingerMs: 1_000,
 };
 
-/** LIMIT: the minimum charge per request, for its socket, parser and objects; a usual lock's review is 2 to 10 KiB. */
-export const requestBytesMin = 16 * 1024;
-
-/** Bounds on connections. Times in milliseconds. */
-export interface ConnectionLimits {
-  readonly keepAliveTimeoutMs: number;
-  readonly headersTimeoutMs: number;
-  readonly requestTimeoutMs: number;
-  readonly handshakeTimeoutMs: number;
-  /** How often the header and request timeouts are checked. */
-  readonly checkIntervalMs: number;
-  readonly connectionsMax: number;
-}
+/** The timeouts of node:https, in milliseconds, and the number of connections. */
+export type ConnectionLimits = ServerOptions & { readonly connectionsMax: number };
 
 /**
  * LIMIT: API servers keep idle connections for 90 s. Closing one while the API server sends fails a POST, which Go does not retry. So
@@ -47,19 +27,18 @@ export interface ConnectionLimits {
  */
 const idleTimeoutMs = 120_000;
 
-/** The limits in production. */
 export const connectionLimits: ConnectionLimits = {
-  keepAliveTimeoutMs: idleTimeoutMs,
+  keepAliveTimeout: idleTimeoutMs,
   // LIMIT: as long as the idle timeout, because node:http applies these timeouts to connections that have sent nothing yet. Go may open a
   // connection, send the request on another one, and keep the first for later. Slow headers gain an attacker nothing over an idle
   // connection. Bodies have a shorter limit (`bodyTimeoutMs`).
   // SOURCE: https://github.com/golang/go/blob/go1.26.0/src/net/http/transport.go (queueForDial)
   // SOURCE: https://github.com/nodejs/node/blob/v26.12.1/src/node_http_parser.cc (Initialize, ConnectionsList::Expired)
-  headersTimeoutMs: idleTimeoutMs,
-  requestTimeoutMs: idleTimeoutMs,
+  headersTimeout: idleTimeoutMs,
+  requestTimeout: idleTimeoutMs,
   // LIMIT: a handshake is two round trips and a millisecond of work; API servers give up on it after 10 s.
-  handshakeTimeoutMs: 10_000,
-  checkIntervalMs: 1_000,
+  handshakeTimeout: 10_000,
+  connectionsCheckingInterval: 1_000,
   // LIMIT: an API server handles 200 writes at a time by default, each with one call to a webhook; five of them make
   // 1,000. A connection takes some 50 KiB.
   // SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/config.go (MaxMutatingRequestsInFlight)

@@ -64,9 +64,9 @@ export class LockMemories {
   readonly #isApart: (lock: LockRef) => boolean;
   readonly #listed = new Set<LockGroup>();
   /** Groups whose watch has timed out, so their state may be stale. */
-  readonly #unseen = new Set<LockGroup>();
+  readonly #stale = new Set<LockGroup>();
   /** Locks that were evicted at `locksMax` and not seen since. They may still exist. */
-  readonly #forgotten = new Set<string>();
+  readonly #evicted = new Set<string>();
   /** The last key of `#memories`, if known. It needs no re-insertion. */
   #latest = '';
   #clock: ServerClock = unknownClock;
@@ -123,7 +123,7 @@ export class LockMemories {
   /** What is known about a write that has arrived at `at`. */
   factsFor(write: LockWrite, at: MonotonicMs): Facts {
     const known = this.#memories.get(describeLock(write.lock)) ?? emptyMemory;
-    const memory = this.#unseen.has(this.#groupOf(write.lock))
+    const memory = this.#stale.has(this.#groupOf(write.lock))
       ? { ...emptyMemory, pending: known.pending }
       : known;
     return factsFor(memory, write, at, serverTimeAt(this.#clock, at), this.#clock.steppedAt);
@@ -155,7 +155,7 @@ export class LockMemories {
   /** The lock's object is gone; `state` is its last one, or null if only its absence was noticed. */
   deleted(lock: LockRef, state: LockState | null, at: MonotonicMs): void {
     const key = describeLock(lock);
-    this.#forgotten.delete(key);
+    this.#evicted.delete(key);
     const before = this.#memories.get(key) ?? emptyMemory;
     const memory = afterDeleted(before, state, at, this.serverTimeAt(at));
     if (memory.deletedLock === null && memory.pending.length === 0 && memory.learntAt === null)
@@ -164,7 +164,7 @@ export class LockMemories {
       this.#memories.set(key, memory);
       this.#latest = '';
     }
-    this.#tell(lock, before, memory);
+    this.#notify(lock, before, memory);
   }
 
   /** Adds shared facts from another replica, or from this one before a restart. */
@@ -190,14 +190,14 @@ export class LockMemories {
 
   /** Sets whether a group's watch is up to date. If not, decisions use only stamps and the writes admitted here. */
   watched(group: LockGroup, isWatched: boolean): void {
-    if (isWatched) this.#unseen.delete(group);
-    else this.#unseen.add(group);
+    if (isWatched) this.#stale.delete(group);
+    else this.#stale.add(group);
   }
 
   /** Whether a lock is known not to exist. False for an evicted lock. */
   isGone(lock: LockRef): boolean {
     const key = describeLock(lock);
-    if (!this.#listed.has(this.#groupOf(lock)) || this.#forgotten.has(key)) return false;
+    if (!this.#listed.has(this.#groupOf(lock)) || this.#evicted.has(key)) return false;
     return (this.#memories.get(key)?.stored ?? null) === null;
   }
 
@@ -216,7 +216,7 @@ export class LockMemories {
    */
   sweep(at: MonotonicMs): void {
     for (const [key, memory] of this.#memories) {
-      if (memory.stored !== null || memory.allowedDeletion !== null || !isSpent(memory, at)) continue;
+      if (memory.stored !== null || memory.allowedDeletion !== null || !isUnguarded(memory, at)) continue;
       // The creation of a lock was admitted, and the watch may still show it.
       if (memory.pending.some((write) => at - write.at < unknownLockGraceMs)) continue;
       const isSettled = this.isGone(refOf(key)) && at - (memory.learntAt ?? at) >= unknownLockGraceMs;
@@ -236,19 +236,19 @@ export class LockMemories {
     if (key !== this.#latest) this.#memories.delete(key);
     this.#latest = key;
     this.#memories.set(key, memory);
-    if (memory.stored !== null) this.#forgotten.delete(key);
-    this.#tell(lock, before, memory);
+    if (memory.stored !== null) this.#evicted.delete(key);
+    this.#notify(lock, before, memory);
     if (this.#memories.size <= this.#locksMax) return;
     const [quietest] = this.#memories;
     if (quietest === undefined) return;
-    const [forgotten, { stored }] = quietest;
-    this.#memories.delete(forgotten);
+    const [evictedKey, { stored }] = quietest;
+    this.#memories.delete(evictedKey);
     if (stored === null) return;
-    this.#forgotten.add(forgotten);
-    this.#onShown(refOf(forgotten), stored, null);
+    this.#evicted.add(evictedKey);
+    this.#onShown(refOf(evictedKey), stored, null);
   }
 
-  #tell(lock: LockRef, before: LockMemory, after: LockMemory): void {
+  #notify(lock: LockRef, before: LockMemory, after: LockMemory): void {
     if (after.own !== before.own) this.#onFacts(lock, after.own);
     if (after.stored !== before.stored) this.#onShown(lock, before.stored, after.stored);
   }
@@ -267,7 +267,7 @@ function refOf(key: string): LockRef {
 }
 
 /** Whether the memory has no tombstone that still guards the lock. A tombstone guards for at most one lease duration. */
-function isSpent(memory: LockMemory, at: MonotonicMs): boolean {
+function isUnguarded(memory: LockMemory, at: MonotonicMs): boolean {
   if (memory.deletedLock === null) return true;
   const { state, since } = memory.deletedLock.stored;
   const durationMs = state.reading.kind === 'record' ? state.reading.record.leaseDurationMs : null;

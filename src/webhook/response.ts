@@ -8,12 +8,10 @@ import { printable } from '../print/text.ts';
 export interface AdmissionReviewResponse {
   readonly apiVersion: 'admission.k8s.io/v1';
   readonly kind: 'AdmissionReview';
-  readonly response: {
+  readonly response: Notes & {
     readonly uid: string;
     readonly allowed: boolean;
     readonly status?: ResponseStatus;
-    readonly warnings?: readonly string[];
-    readonly auditAnnotations?: Readonly<Record<string, string>>;
   };
 }
 
@@ -56,15 +54,12 @@ export function denied(uid: string, refusal: Notes & { readonly message: string 
 }
 
 /** Refuses a malformed request. The API server never sends one, so no write is lost. `code` is an HTTP status of 400 or above. */
-export function errored(
-  uid: string,
-  error: { readonly code: number; readonly message: string },
-): AdmissionReviewResponse {
-  return review({ uid, allowed: false, status: failure(error.code, error.message) });
+export function errored(uid: string, code: number, message: string): AdmissionReviewResponse {
+  return review({ uid, allowed: false, status: failure(code, message) });
 }
 
 /**
- * Allows a write that lockwarden failed to judge, with a warning and an audit annotation. A broken guard must not block the cluster. If a
+ * Allows a write that lockwarden failed to judge, with a warning and an audit annotation. A broken webhook must not block the cluster. If a
  * policy asks to deny instead, `unjudged.ts` does so.
  */
 export function couldNotJudge(uid: string, why: string): AdmissionReviewResponse {

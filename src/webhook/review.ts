@@ -6,8 +6,9 @@
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/admission/v1/types.go
  */
 import { isUtf8 } from 'node:buffer';
+import { objectAt, parseJson } from '../api-server/json.ts';
 import { holdsMoreValues, reviewBytesMax, reviewValuesMax, uncountedBytesMax } from './bounds.ts';
-import { isObject } from '../locks/json.ts';
+import { at, isObject, listAt, textAt, type JsonObject } from '../locks/json.ts';
 
 /** Group and version of a kind or resource; the core group is the empty string. */
 export interface GroupVersion {
@@ -51,15 +52,20 @@ export type ParsedReview =
 /** Reads an AdmissionReview from a request body (UTF-8 when given as bytes). */
 export function parseReview(body: string | Buffer): ParsedReview {
   const bytes = typeof body === 'string' ? Buffer.from(body) : body;
-  const refusal = refusalOf(bytes);
-  if (refusal !== null) return { ok: false, uid: findUid(bytes), ...refusal };
-  let review: unknown;
-  try {
-    review = JSON.parse(bytes.toString());
-  } catch {
-    return { ok: false, uid: findUid(bytes), status: 400, message: 'the body is not JSON' };
-  }
-  return readReview(review);
+  const refuse = (status: number, message: string, uid = findUid(bytes)): ParsedReview => {
+    return { ok: false, uid, status, message };
+  };
+  if (bytes.length === 0) return refuse(400, 'the body is empty');
+  if (bytes.length > reviewBytesMax) return refuse(413, `the body is larger than ${reviewBytesMax} bytes`);
+  if (!isUtf8(bytes)) return refuse(400, 'the body is not UTF-8');
+  if (bytes.length > uncountedBytesMax && holdsMoreValues(bytes, reviewValuesMax))
+    return refuse(413, `the body holds more than ${reviewValuesMax} values`);
+
+  const review = parseJson(bytes.toString());
+  if (review === undefined) return refuse(400, 'the body is not JSON');
+  const request = readRequest(objectAt(review, 'request'));
+  const fault = faultOf(review, request);
+  return fault === null ? { ok: true, request } : refuse(400, fault, request.uid);
 }
 
 /**
@@ -71,104 +77,57 @@ export function findUid(body: Buffer): string {
   return match?.[1] ?? '';
 }
 
-function refusalOf(bytes: Buffer): { status: number; message: string } | null {
-  if (bytes.length === 0) return { status: 400, message: 'the body is empty' };
-  if (bytes.length > reviewBytesMax) {
-    return { status: 413, message: `the body is larger than ${String(reviewBytesMax)} bytes` };
-  }
-  if (!isUtf8(bytes)) return { status: 400, message: 'the body is not UTF-8' };
-  if (bytes.length > uncountedBytesMax && holdsMoreValues(bytes, reviewValuesMax)) {
-    return { status: 413, message: `the body holds more than ${String(reviewValuesMax)} values` };
-  }
-  return null;
-}
-
-function readReview(review: unknown): ParsedReview {
-  const request = field(review, 'request');
-  const uid = text(field(request, 'uid'));
-  // LIMIT: the API server sends a UUID (36 characters). The uid is echoed in the answer, so its length is limited anyway.
-  const known = uid.length <= 128 ? uid : '';
-  const malformed = (message: string): ParsedReview => ({ ok: false, uid: known, status: 400, message });
-
-  if (field(review, 'apiVersion') !== 'admission.k8s.io/v1' || field(review, 'kind') !== 'AdmissionReview') {
-    return malformed('the body is not an AdmissionReview of admission.k8s.io/v1');
-  }
-  if (!isObject(request)) return malformed('the review has no request');
-  if (known === '') return malformed('the request has no uid');
-  const operation = operationOf(request['operation']);
-  if (operation === null) return malformed('the operation is not one of CREATE, UPDATE, DELETE, CONNECT');
-  const missing = missingObject(operation, request);
-  if (missing !== null) return malformed(`the ${operation} carries no ${missing}`);
-  const { kind, resource } = request;
-  if (text(field(kind, 'kind')) === '' || text(field(kind, 'version')) === '')
-    return malformed('the kind is missing');
-  if (text(field(resource, 'resource')) === '') return malformed('the resource is missing');
-  return { ok: true, request: readRequest(request, uid, operation) };
-}
-
-function readRequest(
-  request: Record<string, unknown>,
-  uid: string,
-  operation: AdmissionRequest['operation'],
-): AdmissionRequest {
-  const { kind, resource, userInfo, options } = request;
-  const fieldManager = text(field(options, 'fieldManager'));
+/** Reads missing and mistyped fields as empty. The result is valid only if `faultOf` accepts it. */
+function readRequest(request: JsonObject): AdmissionRequest {
+  const { kind, resource, userInfo, object = null, oldObject = null } = request;
+  const uid = textAt(request, 'uid');
+  const extra = Object.entries(objectAt(userInfo, 'extra'));
   return {
-    uid,
-    kind: { ...groupVersion(kind), kind: text(field(kind, 'kind')) },
-    resource: { ...groupVersion(resource), resource: text(field(resource, 'resource')) },
-    subResource: text(request['subResource']),
-    namespace: text(request['namespace']),
-    name: text(request['name']),
-    operation,
+    // LIMIT: the API server sends a UUID (36 characters). The uid is echoed in the answer, so its length is limited anyway.
+    uid: uid.length <= 128 ? uid : '',
+    kind: { ...groupVersion(kind), kind: textAt(kind, 'kind') },
+    resource: { ...groupVersion(resource), resource: textAt(resource, 'resource') },
+    subResource: textAt(request, 'subResource'),
+    namespace: textAt(request, 'namespace'),
+    name: textAt(request, 'name'),
+    operation: request['operation'] as AdmissionRequest['operation'],
     userInfo: {
-      username: text(field(userInfo, 'username')),
-      groups: texts(field(userInfo, 'groups')),
-      extra: readExtra(field(userInfo, 'extra')),
+      username: textAt(userInfo, 'username'),
+      groups: stringsIn(at(userInfo, 'groups')),
+      // fromEntries defines properties, so that a key such as `__proto__` is only a key.
+      extra: Object.fromEntries(extra.map(([key, list]) => [key, stringsIn(list)])),
     },
-    object: request['object'] ?? null,
-    oldObject: request['oldObject'] ?? null,
+    object,
+    oldObject,
     dryRun: request['dryRun'] === true,
-    fieldManager: fieldManager === '' ? null : fieldManager,
+    fieldManager: textAt(request, 'options', 'fieldManager') || null,
   };
 }
 
-const operations: readonly AdmissionRequest['operation'][] = ['CREATE', 'UPDATE', 'DELETE', 'CONNECT'];
+const requiredObjects = new Map<string, readonly ('object' | 'oldObject')[]>([
+  ['CREATE', ['object']],
+  ['UPDATE', ['object', 'oldObject']],
+  ['DELETE', ['oldObject']],
+  ['CONNECT', []],
+]);
 
-function operationOf(value: unknown): AdmissionRequest['operation'] | null {
-  return operations.find((operation) => operation === value) ?? null;
-}
-
-function missingObject(
-  operation: AdmissionRequest['operation'],
-  request: Record<string, unknown>,
-): 'object' | 'oldObject' | null {
-  const needsNew = operation === 'CREATE' || operation === 'UPDATE';
-  const needsOld = operation === 'UPDATE' || operation === 'DELETE';
-  if (needsNew && !isObject(request['object'])) return 'object';
-  return needsOld && !isObject(request['oldObject']) ? 'oldObject' : null;
+function faultOf(review: unknown, request: AdmissionRequest): string | null {
+  if (at(review, 'apiVersion') !== 'admission.k8s.io/v1' || at(review, 'kind') !== 'AdmissionReview')
+    return 'the body is not an AdmissionReview of admission.k8s.io/v1';
+  if (!isObject(at(review, 'request'))) return 'the review has no request';
+  if (request.uid === '') return 'the request has no uid';
+  const required = requiredObjects.get(request.operation);
+  if (required === undefined) return 'the operation is not one of CREATE, UPDATE, DELETE, CONNECT';
+  const missing = required.find((key) => !isObject(request[key]));
+  if (missing !== undefined) return `the ${request.operation} carries no ${missing}`;
+  if (request.kind.kind === '' || request.kind.version === '') return 'the kind is missing';
+  return request.resource.resource === '' ? 'the resource is missing' : null;
 }
 
 function groupVersion(value: unknown): GroupVersion {
-  return { group: text(field(value, 'group')), version: text(field(value, 'version')) };
+  return { group: textAt(value, 'group'), version: textAt(value, 'version') };
 }
 
-function readExtra(value: unknown): Record<string, readonly string[]> {
-  // fromEntries defines properties, so that a key such as `__proto__` is only a key.
-  return isObject(value)
-    ? Object.fromEntries(Object.entries(value).map(([key, list]) => [key, texts(list)]))
-    : {};
-}
-
-/** The own property `key` of a JSON object; undefined for anything else. */
-function field(value: unknown, key: string): unknown {
-  return isObject(value) && Object.hasOwn(value, key) ? value[key] : undefined;
-}
-
-function text(value: unknown): string {
-  return typeof value === 'string' ? value : '';
-}
-
-function texts(value: unknown): readonly string[] {
-  return Array.isArray(value) ? value.filter((item) => typeof item === 'string') : [];
+function stringsIn(list: unknown): readonly string[] {
+  return listAt(list).filter((item) => typeof item === 'string');
 }

@@ -1,69 +1,60 @@
-/** Who is let in: every way not to be, what the API server is asked, and what is remembered. */
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { base64url, generateSecret, SignJWT, UnsecuredJWT } from 'jose';
-import { monotonicMs } from '../../src/core/time.ts';
-import { Authorizer, type AuthenticationOutcome } from '../../src/read-api/authorizer.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { Authorizer, type Caller } from '../../src/read-api/authorizer.ts';
 import { readLimits } from '../../src/read-api/limits.ts';
-import { audience, issuer, signingKey, startFakeCluster, type FakeCluster } from './support/fake-cluster.ts';
+import { unauthorized, type Refusal } from '../../src/read-api/refusal.ts';
+import { countsOf } from '../webhook/edge.ts';
+import { audience, issuer, signingKey, type FakeCluster } from './support/fake-cluster.ts';
+import { createContext, t0, type TestContext } from './support/serving.ts';
 
-const t0 = Date.parse('2026-03-01T03:12:00Z');
-let passedMs: number;
+let context: TestContext;
 let cluster: FakeCluster;
 let authorizer: Authorizer;
-let outcomes: AuthenticationOutcome[];
-let failures: string[];
+let token: string;
 
 beforeEach(async () => {
-  passedMs = 0;
-  outcomes = [];
-  failures = [];
-  cluster = await startFakeCluster(() => t0 + passedMs);
-  authorizer = new Authorizer({
-    client: cluster.client,
-    limits: readLimits,
-    monotonicNow: () => monotonicMs(passedMs),
-    nowMs: () => t0 + passedMs,
-    onAuthenticated: (outcome) => outcomes.push(outcome),
-    onFailure: (reason) => failures.push(reason),
-  });
+  context = await createContext();
+  cluster = context.cluster;
+  authorizer = new Authorizer(context);
+  token = await cluster.mint('team:reader');
 });
 
-afterEach(() => cluster.close());
+const codeOf = (check: Promise<unknown>) =>
+  check.then(() => 200).catch((error: unknown) => (error as Refusal).code);
+const login = (bearer = token) => codeOf(authorizer.authenticate(`Bearer ${bearer}`));
+const access = (caller: Caller, change = {}) => codeOf(authorizer.authorize(caller, { ...list, ...change }));
+const outcomes = () => countsOf(context.metrics.authentications);
 
-const keysAsked = ['GET /.well-known/openid-configuration', 'GET /openid/v1/jwks'];
+const keyRequests = ['GET /.well-known/openid-configuration', 'GET /openid/v1/jwks'];
 const tokenReview = 'POST /apis/authentication.k8s.io/v1/tokenreviews';
 const accessReview = 'POST /apis/authorization.k8s.io/v1/subjectaccessreviews';
 const seconds = t0 / 1_000;
 
-/** Has the keys fetched, so that what follows asks for nothing but itself. */
+/** Loads the keys into the cache, so that they cause no later requests. */
 async function warm(): Promise<void> {
-  await authorizer.authenticate(`Bearer ${await cluster.mint('warm:up')}`);
+  await login(await cluster.mint('warm:up'));
   cluster.asked.length = 0;
-  outcomes.length = 0;
+  context.metrics.authentications.reset();
 }
 
 const list = { resource: 'rejections', verb: 'list', namespace: 'team' } as const;
 
 describe('a token', () => {
   it('that the cluster has signed for lockwarden, and still knows, opens; the API server is asked by it and by the audience', async () => {
-    const token = await cluster.mint('team:reader');
-    const who = await authorizer.authenticate(`Bearer ${token}`);
-    expect(who).toMatchObject({
-      ok: true,
-      caller: {
-        user: {
-          username: 'system:serviceaccount:team:reader',
-          uid: 'u',
-          groups: ['g'],
-          extra: { 'a/b': ['c'] },
-        },
-        expiresMs: t0 + 3_600_000,
+    const caller = await authorizer.authenticate(`Bearer ${token}`);
+    expect(caller).toMatchObject({
+      user: {
+        username: 'system:serviceaccount:team:reader',
+        uid: 'u',
+        groups: ['g'],
+        extra: { 'a/b': ['c'] },
       },
+      expiresMs: t0 + 3_600_000,
     });
-    expect(cluster.asked.toSorted()).toEqual([...keysAsked, tokenReview].toSorted());
+    expect(cluster.asked.toSorted()).toEqual([...keyRequests, tokenReview].toSorted());
     expect(cluster.reviews).toMatchObject([{ spec: { token, audiences: [audience] } }]);
-    expect(outcomes).toEqual(['accepted']);
-    expect(JSON.stringify(who)).not.toContain(token);
+    expect(await outcomes()).toEqual({ accepted: 1 });
+    expect(JSON.stringify(caller)).not.toContain(token);
   });
 
   it.each([
@@ -73,12 +64,12 @@ describe('a token', () => {
     ['no token', 'Bearer '],
   ])('cannot be %s', async (_what, header) => {
     await warm();
-    expect(await authorizer.authenticate(header)).toMatchObject({ ok: false, refusal: { code: 401 } });
-    expect(outcomes).toEqual(['missing']);
+    await expect(authorizer.authenticate(header)).rejects.toBe(unauthorized);
+    expect(await outcomes()).toEqual({ missing: 1 });
     expect(cluster.asked).toEqual([]);
   });
 
-  const bad: readonly (readonly [string, AuthenticationOutcome, () => Promise<string> | string])[] = [
+  const bad: readonly (readonly [string, string, () => Promise<string> | string])[] = [
     ['is garbage', 'malformed', () => 'garbage'],
     ['is three parts of garbage', 'malformed', () => 'a.b.c'],
     ['is longer than any', 'malformed', () => `${'a'.repeat(9_000)}.b.c`],
@@ -128,12 +119,8 @@ describe('a token', () => {
     async (_what, outcome, make) => {
       const token = await make();
       await warm();
-      const who = await authorizer.authenticate(`Bearer ${token}`);
-      expect(who).toEqual({
-        ok: false,
-        refusal: expect.objectContaining({ code: 401, reason: 'Unauthorized' }) as unknown,
-      });
-      expect(outcomes).toEqual([outcome]);
+      await expect(authorizer.authenticate(`Bearer ${token}`)).rejects.toBe(unauthorized);
+      expect(await outcomes()).toEqual({ [outcome]: 1 });
       expect(cluster.asked).toEqual([]);
     },
   );
@@ -145,12 +132,11 @@ describe('a token', () => {
       Array.from({ length: 300 }, (_, index) => cluster.mint(`x:${String(index)}`, {}, evil)),
     );
     const garbage = Array.from({ length: 3_000 }, (_, index) => `garbage.${String(index)}.x`);
-    await Promise.all([...forgeries, ...garbage].map((token) => authorizer.authenticate(`Bearer ${token}`)));
-    expect(outcomes).toHaveLength(3_300);
-    expect(outcomes.every((each) => each === 'malformed' || each === 'signature')).toBe(true);
+    await Promise.all([...forgeries, ...garbage].map((token) => login(token)));
+    expect(await outcomes()).toEqual({ malformed: 3_000, signature: 300 });
     expect(cluster.asked).toEqual([]);
-    // Nor does it push out who is known.
-    await authorizer.authenticate(`Bearer ${await cluster.mint('team:reader')}`);
+    // Valid tokens still work.
+    await login();
     expect(cluster.asked).toEqual([tokenReview]);
   });
 
@@ -161,93 +147,75 @@ describe('a token', () => {
       const tokens = await Promise.all(
         Array.from({ length: 50 }, () => cluster.mint('x:y', change, stranger)),
       );
-      for (const token of tokens) await authorizer.authenticate(`Bearer ${token}`);
+      for (const token of tokens) await login(token);
     };
     await flood({ aud: ['another'] });
     expect(cluster.asked).toEqual([]);
     await flood({});
-    expect(cluster.asked.toSorted()).toEqual(keysAsked);
-    passedMs += readLimits.keysCooldownMs;
+    expect(cluster.asked.toSorted()).toEqual(keyRequests);
+    context.time.advance(readLimits.keysCooldownMs);
     await flood({});
     expect(cluster.asked).toHaveLength(4);
   });
 
   it('that is signed by a new key opens as soon as it is asked with, and by an old one no longer than keys count', async () => {
-    const [old, next] = [await cluster.mint('team:reader'), await signingKey('key-2')];
+    const next = await signingKey('key-2');
     await warm();
     cluster.published = [next];
-    expect(
-      await authorizer.authenticate(`Bearer ${await cluster.mint('team:reader', {}, next)}`),
-    ).toMatchObject({
-      ok: true,
-    });
-    expect(await authorizer.authenticate(`Bearer ${old}`)).toMatchObject({ ok: false });
+    expect(await login(await cluster.mint('team:reader', {}, next))).toBe(200);
+    expect(await login(token)).toBe(401);
   });
 
   it('that was revoked is refused, and asked about again only after a while', async () => {
-    const token = await cluster.mint('team:reader');
     await warm();
     cluster.users.delete(token);
-    for (let times = 0; times < 5; times += 1)
-      expect(await authorizer.authenticate(`Bearer ${token}`)).toMatchObject({
-        ok: false,
-        refusal: { code: 401 },
-      });
-    expect(outcomes).toEqual(Array(5).fill('rejected'));
+    for (let times = 0; times < 5; times += 1) expect(await login(token)).toBe(401);
+    expect(await outcomes()).toEqual({ rejected: 5 });
     expect(cluster.asked).toEqual([tokenReview]);
-    passedMs += readLimits.noMs;
-    await authorizer.authenticate(`Bearer ${token}`);
+    context.time.advance(readLimits.deniedTtlMs);
+    await login(token);
     expect(cluster.asked).toHaveLength(2);
   });
 
   it.each([[null], [[]], [['https://kubernetes.default.svc']]])(
     'that the API server says is for %j is refused',
     async (audiences) => {
-      const token = await cluster.mint('team:reader');
       cluster.reviewedAudiences = audiences;
-      expect(await authorizer.authenticate(`Bearer ${token}`)).toMatchObject({
-        ok: false,
-        refusal: { code: 401 },
-      });
+      expect(await login(token)).toBe(401);
     },
   );
 
   it.each([[{}], [{ username: '' }], [{ username: 'system:anonymous' }]])(
     'that is of the user %j is refused',
     async (user) => {
-      const token = await cluster.mint('team:reader');
       cluster.users.set(token, user);
-      expect(await authorizer.authenticate(`Bearer ${token}`)).toMatchObject({
-        ok: false,
-        refusal: { code: 401 },
-      });
+      expect(await login(token)).toBe(401);
     },
   );
 
   it('is asked about once by all who show it at once, and again when its answer is old', async () => {
-    const token = await cluster.mint('team:reader');
     await warm();
-    await Promise.all(Array.from({ length: 20 }, () => authorizer.authenticate(`Bearer ${token}`)));
+    await Promise.all(Array.from({ length: 20 }, () => login(token)));
     expect(cluster.asked).toEqual([tokenReview]);
-    passedMs += readLimits.yesMs - 1;
-    await authorizer.authenticate(`Bearer ${token}`);
+    context.time.advance(readLimits.allowedTtlMs - 1);
+    await login(token);
     expect(cluster.asked).toHaveLength(1);
-    passedMs += 1;
+    context.time.advance(1);
     cluster.users.delete(token);
-    expect(await authorizer.authenticate(`Bearer ${token}`)).toMatchObject({ ok: false });
+    expect(await login(token)).toBe(401);
     expect(cluster.asked).toHaveLength(2);
   });
 
   it('that ends meanwhile is refused from then on, whatever is remembered', async () => {
     const token = await cluster.mint('team:reader', { exp: seconds + 2 });
-    expect(await authorizer.authenticate(`Bearer ${token}`)).toMatchObject({ ok: true });
+    expect(await login(token)).toBe(200);
     // The tolerance for clocks, which the API server has the last word on: nothing is remembered over the end.
-    passedMs += 3_000;
+    context.time.advance(3_000);
     cluster.users.delete(token);
-    expect(await authorizer.authenticate(`Bearer ${token}`)).toMatchObject({ ok: false });
-    passedMs += 5_000;
-    await authorizer.authenticate(`Bearer ${token}`);
-    expect(outcomes.at(-1)).toBe('expired');
+    expect(await login(token)).toBe(401);
+    context.time.advance(5_000);
+    await login(token);
+    expect(await outcomes()).toEqual({ accepted: 1, rejected: 1, expired: 1 });
   });
 });
 
@@ -258,47 +226,38 @@ describe('where the API server cannot be asked', () => {
     ['whose token it is', '/apis/authentication.k8s.io/v1/tokenreviews'],
   ])('for %s, nobody is let in', async (_what, path) => {
     cluster.broken.add(path);
-    const who = await authorizer.authenticate(`Bearer ${await cluster.mint('team:reader')}`);
-    expect(who).toMatchObject({ ok: false, refusal: { code: 503, retryAfterSeconds: 1 } });
-    expect(outcomes).toEqual(['unavailable']);
-    expect(failures).toHaveLength(1);
+    expect([await login(), await login()]).toEqual([503, 503]);
+    await expect(authorizer.authenticate(`Bearer ${token}`)).rejects.toMatchObject({ retryAfterSeconds: 1 });
+    expect(await outcomes()).toEqual({ unavailable: 3 });
+    expect(context.logged.lines).toEqual(['warn read API cannot let anybody in']);
+    expect(JSON.stringify(context.logged.fields)).not.toContain(token);
   });
 
   it('nobody is let in by keys that are old, nor may see anything', async () => {
-    const token = await cluster.mint('team:reader');
-    const who = await authorizer.authenticate(`Bearer ${token}`);
-    if (!who.ok) throw new Error('not let in');
+    const caller = await authorizer.authenticate(`Bearer ${token}`);
     for (const path of ['/openid/v1/jwks', '/apis/authorization.k8s.io/v1/subjectaccessreviews'])
       cluster.broken.add(path);
-    expect(await authorizer.authorize(who.caller, list)).toMatchObject({ ok: false, refusal: { code: 503 } });
-    passedMs += readLimits.keysMs;
-    expect(await authorizer.authenticate(`Bearer ${token}`)).toMatchObject({
-      ok: false,
-      refusal: { code: 503 },
-    });
+    expect(await access(caller)).toBe(503);
+    context.time.advance(readLimits.keysTtlMs);
+    expect(await login(token)).toBe(503);
   });
 
   it('its failure is not asked after by everybody', async () => {
     cluster.broken.add('/openid/v1/jwks');
-    const token = await cluster.mint('team:reader');
-    for (let times = 0; times < 20; times += 1) await authorizer.authenticate(`Bearer ${token}`);
+    for (let times = 0; times < 20; times += 1) await login(token);
     expect(cluster.asked.length).toBeLessThanOrEqual(2);
     cluster.broken.clear();
-    passedMs += 1_000;
-    expect(await authorizer.authenticate(`Bearer ${token}`)).toMatchObject({ ok: true });
+    context.time.advance(1_000);
+    expect(await login(token)).toBe(200);
   });
 
   it('keys of no use, and answers of any size, let nobody in', async () => {
     cluster.published = [];
-    expect(await authorizer.authenticate(`Bearer ${await cluster.mint('team:reader')}`)).toMatchObject({
-      refusal: { code: 503 },
-    });
-    passedMs += 2_000;
+    expect(await login()).toBe(503);
+    context.time.advance(2_000);
     const key = await signingKey('big');
     cluster.published = [{ ...key, publicJwk: { ...key.publicJwk, x: 'x'.repeat(100_000) } }];
-    expect(await authorizer.authenticate(`Bearer ${await cluster.mint('team:reader')}`)).toMatchObject({
-      refusal: { code: 503 },
-    });
+    expect(await login()).toBe(503);
   });
 
   it('more questions than may be under way are not put', async () => {
@@ -306,36 +265,39 @@ describe('where the API server cannot be asked', () => {
     const held = Promise.withResolvers<undefined>();
     cluster.holding = held.promise;
     const tokens = await Promise.all(Array.from({ length: 20 }, () => cluster.mint('team:reader')));
-    const asking = tokens.map((token) => authorizer.authenticate(`Bearer ${token}`));
+    const pending = tokens.map((token) => login(token));
     await expect.poll(() => cluster.asked.length).toBe(readLimits.reviewsInFlightMax);
     held.resolve(undefined);
-    const refused = (await Promise.all(asking)).filter(({ ok }) => !ok);
-    expect(refused).toHaveLength(20 - readLimits.reviewsInFlightMax);
-    expect(refused[0]).toMatchObject({ refusal: { code: 503 } });
-    expect(outcomes.filter((each) => each === 'overload')).toHaveLength(refused.length);
+    expect((await Promise.all(pending)).filter((code) => code !== 200)).toEqual([503, 503, 503, 503]);
+    expect(await outcomes()).toEqual({ accepted: 16, overload: 4 });
   });
 });
 
 describe('a right', () => {
-  async function caller() {
-    const who = await authorizer.authenticate(`Bearer ${await cluster.mint('team:reader')}`);
-    if (!who.ok) throw new Error('not let in');
+  async function newCaller() {
+    const caller = await authorizer.authenticate(`Bearer ${await cluster.mint('team:reader')}`);
     cluster.asked.length = 0;
     cluster.reviews.length = 0;
-    return who.caller;
+    return caller;
   }
 
   it('is asked for as a verb on a virtual resource of one namespace, for the whole user', async () => {
     cluster.rights.add('reader list rejections team');
-    expect(await authorizer.authorize(await caller(), list)).toEqual({ ok: true });
+    expect(await access(await newCaller())).toBe(200);
     expect(cluster.reviews).toEqual([
       {
         apiVersion: 'authorization.k8s.io/v1',
         kind: 'SubjectAccessReview',
         spec: {
-          ...{ user: 'system:serviceaccount:team:reader', uid: 'u', groups: ['g'], extra: { 'a/b': ['c'] } },
+          user: 'system:serviceaccount:team:reader',
+          uid: 'u',
+          groups: ['g'],
+          extra: { 'a/b': ['c'] },
           resourceAttributes: {
-            ...{ group: 'review.lockwarden.dev', version: 'v1', resource: 'rejections', verb: 'list' },
+            group: 'review.lockwarden.dev',
+            version: 'v1',
+            resource: 'rejections',
+            verb: 'list',
             namespace: 'team',
           },
         },
@@ -345,55 +307,48 @@ describe('a right', () => {
 
   it('in one namespace is none in another, nor in all, nor to another verb or resource', async () => {
     cluster.rights.add('reader list rejections team');
-    const who = await caller();
-    const others = [
-      { ...list, namespace: 'other' },
-      { ...list, namespace: null },
-      { ...list, verb: 'watch' as const },
-      { ...list, resource: 'locks' as const },
-    ];
-    for (const access of others)
-      expect(await authorizer.authorize(who, access)).toMatchObject({ ok: false, refusal: { code: 403 } });
-    expect(await authorizer.authorize(who, list)).toEqual({ ok: true });
+    const caller = await newCaller();
+    const others = [{ namespace: 'other' }, { namespace: null }, { verb: 'watch' }, { resource: 'locks' }];
+    for (const change of others) expect(await access(caller, change)).toBe(403);
+    expect(await access(caller)).toBe(200);
   });
 
   it('of one user is not another’s', async () => {
     cluster.rights.add('reader list rejections team');
-    expect(await authorizer.authorize(await caller(), list)).toEqual({ ok: true });
+    expect(await access(await newCaller())).toBe(200);
     const other = await authorizer.authenticate(`Bearer ${await cluster.mint('team:other')}`);
-    if (!other.ok) throw new Error('not let in');
-    expect(await authorizer.authorize(other.caller, list)).toMatchObject({ ok: false });
+    expect(await access(other)).toBe(403);
   });
 
   it('is remembered for a while, and a refusal for less', async () => {
-    const who = await caller();
-    await authorizer.authorize(who, list);
+    const caller = await newCaller();
+    await access(caller);
     cluster.rights.add('reader list rejections team');
-    expect(await authorizer.authorize(who, list)).toMatchObject({ ok: false });
-    passedMs += readLimits.noMs;
-    expect(await authorizer.authorize(who, list)).toEqual({ ok: true });
+    expect(await access(caller)).toBe(403);
+    context.time.advance(readLimits.deniedTtlMs);
+    expect(await access(caller)).toBe(200);
     cluster.rights.clear();
-    passedMs += readLimits.yesMs - 1;
-    expect(await authorizer.authorize(who, list)).toEqual({ ok: true });
-    passedMs += 1;
-    expect(await authorizer.authorize(who, list)).toMatchObject({ ok: false });
+    context.time.advance(readLimits.allowedTtlMs - 1);
+    expect(await access(caller)).toBe(200);
+    context.time.advance(1);
+    expect(await access(caller)).toBe(403);
     expect(cluster.asked).toEqual([accessReview, accessReview, accessReview]);
   });
 
   it('counts no longer than a minute, from the answers to its last use', () => {
-    const { yesMs, reauthoriseMs, reviewTimeoutMs } = readLimits;
-    expect(yesMs + reauthoriseMs + 1_000 + 2 * reviewTimeoutMs).toBeLessThanOrEqual(60_000);
+    const { allowedTtlMs, reauthorizeMs, reviewTimeoutMs } = readLimits;
+    expect(allowedTtlMs + reauthorizeMs + 1_000 + 2 * reviewTimeoutMs).toBeLessThanOrEqual(60_000);
   });
 
   it('takes bounded room', async () => {
-    const who = await caller();
-    const { rememberedMax } = readLimits;
-    for (let index = 0; index <= rememberedMax; index += 1)
-      await authorizer.authorize(who, { ...list, namespace: `n${String(index)}` });
+    const caller = await newCaller();
+    const { cacheEntriesMax } = readLimits;
+    for (let index = 0; index <= cacheEntriesMax; index += 1)
+      await access(caller, { namespace: `n${String(index)}` });
     cluster.asked.length = 0;
-    await authorizer.authorize(who, { ...list, namespace: `n${String(rememberedMax)}` });
+    await access(caller, { namespace: `n${String(cacheEntriesMax)}` });
     expect(cluster.asked).toEqual([]);
-    await authorizer.authorize(who, { ...list, namespace: 'n0' });
+    await access(caller, { namespace: 'n0' });
     expect(cluster.asked).toEqual([accessReview]);
   });
 });

@@ -6,7 +6,6 @@ import { monotonicMs, serverMs } from '../../src/core/time.ts';
 import { readRecordedTime } from '../../src/locks/recorded-time.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 import { lockViewOf, type LockView } from '../../src/history/lock-view.ts';
-import { locksAfter } from '../../src/read-api/lock-order.ts';
 
 const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
 
@@ -16,7 +15,11 @@ function stateOf(holder: string | null): LockState {
   const renewTime = holder === null ? null : renewed;
   const record = { holder, leaseDurationMs: 15_000, renewTime, acquireTime: null, transitions: 3 };
   return {
-    ...{ uid: 'u', version: null, createdAt: null, terminating: false, stamps: { entries: [], count: 0 } },
+    uid: 'u',
+    version: null,
+    createdAt: null,
+    terminating: false,
+    stamps: { entries: [], count: 0 },
     reading: { kind: 'record', record },
   };
 }
@@ -35,8 +38,15 @@ describe('a lock', () => {
     memories.stored(lock, stateOf('a-0'), monotonicMs(1_000), false);
     memories.stored(lock, stateOf(`b-0\u001b`), monotonicMs(2_000), true);
     expect(viewAt(memories, lock, 5_000)).toMatchObject({
-      ...{ kind: 'Lease', namespace: 'team', name: 'orders', holder: 'b-0\\u{1b}', transitions: 3 },
-      ...{ leaseDurationMs: 15_000, guarded: true, policies: [], enforcement: 'Deny' },
+      kind: 'Lease',
+      namespace: 'team',
+      name: 'orders',
+      holder: 'b-0\\u{1b}',
+      transitions: 3,
+      leaseDurationMs: 15_000,
+      guarded: true,
+      policies: [],
+      enforcement: 'Deny',
       renewedAgoMs: { min: 3_000 },
     });
     expect(viewAt(memories, lock, 100_000)).toMatchObject({
@@ -56,13 +66,3 @@ describe('a lock', () => {
     expect(viewAt(memories, lock, 2)).toBeNull();
   });
 });
-
-describe('the locks after a place', () =>
-  it('are the first in order, as many as were asked for', () => {
-    const names = ['d', 'a', 'c', 'b', 'e'];
-    const all = names.map((name) => ({ ...lock, name }));
-    const after = (place: string, count: number) => locksAfter(all, place, count).map(({ name }) => name);
-    expect(after('', 3)).toEqual(['a', 'b', 'c']);
-    expect(after('team/c/Lease', 9)).toEqual(['d', 'e']);
-    expect(after('team/e/Lease', 9)).toEqual([]);
-  }));

@@ -1,124 +1,365 @@
-/** The listener of the read API: its certificate, what is no HTTP, and its end. */
-import { once } from 'node:events';
-import { connect, type TLSSocket } from 'node:tls';
-import { afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import { systemClock } from '../../src/clock.ts';
-import { ReadApi } from '../../src/read-api/read-api.ts';
-import { RecentRejections } from '../../src/records/recent-rejections.ts';
-import { createMetrics, type Metrics } from '../../src/metrics/metrics.ts';
-import { issueServingCertificate, type ServingCertificate } from '../support/serving-certificate.ts';
-import { startFakeCluster, type FakeCluster } from './support/fake-cluster.ts';
+import { Agent } from 'node:https';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { LockRef } from '../../src/core/lock.ts';
+import { readLimits } from '../../src/read-api/limits.ts';
+import { countsOf, valueOf } from '../webhook/edge.ts';
+import { recordOf, report } from './support/records.ts';
+import { startServing, type Reply, type Serving } from './support/serving.ts';
 
-let certificate: ServingCertificate;
-let cluster: FakeCluster;
-let metrics: Metrics;
-let api: ReadApi;
-let port: number;
-let warned: object[];
+const rejections = '/apis/review/v1/rejections';
+const ours = `${rejections}?namespace=team`;
+const locks = '/apis/review/v1/locks';
+const generous = { perSecond: 1_000, burst: 1_000 };
 
-beforeAll(async () => {
-  certificate = await issueServingCertificate({
-    ...{ hosts: ['127.0.0.1'], nowMs: Date.now(), validityMs: 3_600_000, backdateMs: 60_000 },
-  });
-});
+let serving: Serving;
+let token: string;
 
 beforeEach(async () => {
-  const clock = systemClock();
-  warned = [];
-  cluster = await startFakeCluster(() => Date.now());
-  metrics = createMetrics(clock, { processMetrics: false });
-  const none = () => undefined;
-  api = new ReadApi({
-    ...{ client: cluster.client, recent: new RecentRejections(), clock, nowMs: () => Date.now() },
-    sources: { replica: 'replica-0', locks: () => [], viewOf: () => null },
-    metrics: metrics.readApi,
-    edge: metrics.edge,
-    log: {
-      error: none,
-      warn: (fields: object) => void warned.push(fields),
-      info: none,
-      debug: none,
-    } as never,
+  serving = await startServing({ allCallers: generous, perConnection: generous });
+  token = await serving.cluster.mint('team:reader');
+  for (const resource of ['rejections', 'locks']) serving.cluster.rights.add(`reader list ${resource} team`);
+  report(serving.recent, 'team', 'ours-1');
+  report(serving.recent, 'secret', 'theirs-1', { name: 'hidden', holder: 'hidden-0' });
+  report(serving.recent, 'team', 'ours-2');
+});
+
+function uids({ body }: Reply): readonly string[] {
+  return (body['items'] as { readonly reviewUid: string }[]).map(({ reviewUid }) => reviewUid);
+}
+
+function continued({ body }: Reply): string {
+  return (body['metadata'] as { readonly continue: string }).continue;
+}
+
+describe('a list of rejections', () => {
+  it('is in the form of Kubernetes, has the very records, and names the replica whose they are', async () => {
+    const reply = await serving.get(ours, token);
+    expect(reply.status).toBe(200);
+    expect(reply.body).toEqual({
+      kind: 'RejectionList',
+      apiVersion: 'review.lockwarden.dev/v1',
+      metadata: { continue: '' },
+      replica: 'replica-0',
+      items: [recordOf('team', 'ours-2'), recordOf('team', 'ours-1')],
+    });
+    expect(reply.headers).toMatchObject({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
+    expect(Object.keys(reply.headers).filter((each) => each.startsWith('access-control'))).toEqual([]);
+    expect(await countsOf(serving.metrics.requests)).toEqual({ 'rejections 200': 1 });
   });
-  port = await api.listen(0, '127.0.0.1');
+
+  it('of all namespaces needs the right to all of them', async () => {
+    const refused = await serving.get(rejections, token);
+    expect(refused).toMatchObject({ status: 403, body: { kind: 'Status', reason: 'Forbidden', code: 403 } });
+    expect(await serving.get(`${rejections}?namespace=`, token)).toMatchObject({ status: 403 });
+    serving.cluster.rights.add('reader list rejections ');
+    serving.time.advance(readLimits.deniedTtlMs);
+    expect(uids(await serving.get(rejections, token))).toEqual(['ours-2', 'theirs-1', 'ours-1']);
+  });
+
+  it('comes in pages that stay as they are while there is more', async () => {
+    for (let index = 0; index < 5; index += 1) report(serving.recent, 'team', `more-${String(index)}`);
+    const first = await serving.get(`${ours}&limit=3`, token);
+    expect(uids(first)).toEqual(['more-4', 'more-3', 'more-2']);
+    report(serving.recent, 'team', 'newest');
+    const second = await serving.get(`${ours}&limit=3&continue=${continued(first)}`, token);
+    expect(uids(second)).toEqual(['more-1', 'more-0', 'ours-2']);
+    const last = await serving.get(`${ours}&limit=3&continue=${continued(second)}`, token);
+    expect(uids(last)).toEqual(['ours-1']);
+    expect(continued(last)).toBe('');
+  });
+
+  it('has what happened since a time', async () => {
+    const late = '2026-03-01T04:00:00.000Z';
+    report(serving.recent, 'team', 'late', { firstSeen: late, lastSeen: late });
+    const reply = await serving.get(`${ours}&since=2026-03-01T03:30:00Z`, token);
+    expect(uids(reply)).toEqual(['late']);
+  });
 });
 
-afterEach(async () => {
-  await api.close();
-  await cluster.close();
+describe('a list of locks', () => {
+  const refOf = (namespace: string, name: string, kind: LockRef['kind'] = 'Lease'): LockRef => ({
+    kind,
+    namespace,
+    name,
+  });
+
+  it('is of the namespace that was asked for, in order and in pages', async () => {
+    serving.locks.push(
+      refOf('team', 'c'),
+      refOf('secret', 'b'),
+      refOf('team', 'a'),
+      refOf('team-2', 'a'),
+      refOf('team', 'a', 'ConfigMap'),
+    );
+    const first = await serving.get(`${locks}?namespace=team&limit=2`, token);
+    expect(first.body).toMatchObject({
+      kind: 'LockList',
+      items: [
+        { kind: 'ConfigMap', namespace: 'team', name: 'a', holder: 'a-0' },
+        { kind: 'Lease', namespace: 'team', name: 'a', leaseDurationMs: 15_000 },
+      ],
+    });
+    const second = await serving.get(`${locks}?namespace=team&limit=2&continue=${continued(first)}`, token);
+    expect(second.body).toMatchObject({ items: [{ name: 'c' }], metadata: { continue: '' } });
+    expect((await serving.get(`${locks}?namespace=secret`, token)).status).toBe(403);
+  });
+
+  it('of a large cluster takes as long as one look at each', async () => {
+    for (let index = 0; index < 100_000; index += 1)
+      serving.locks.push(refOf('team', `lock-${(index * 7_919) % 100_000}`));
+    const begun = performance.now();
+    const reply = await serving.get(`${locks}?namespace=team&limit=500`, token);
+    expect(performance.now() - begun).toBeLessThan(2_000);
+    const names = serving.locks.map(({ name }) => name).sort();
+    expect(reply.body['items']).toMatchObject(names.slice(0, 500).map((name) => ({ name })));
+    expect((await serving.get(`${locks}?namespace=team`, token)).body['items']).toHaveLength(100);
+  });
 });
 
-async function dial(): Promise<TLSSocket> {
-  const socket = connect({ port, host: '127.0.0.1', ca: certificate.caPem });
-  socket.on('error', () => undefined);
-  await once(socket, 'secureConnect');
-  return socket;
-}
+describe('nothing of another namespace', () => {
+  it('is in any answer, whether it exists or not', async () => {
+    const [there, nowhere] = [
+      await serving.get(`${rejections}?namespace=secret`, token),
+      await serving.get(`${rejections}?namespace=nowhere`, token),
+    ];
+    expect(there.text.replaceAll('secret', 'X')).toBe(nowhere.text.replaceAll('nowhere', 'X'));
+    const own = await serving.get(`${ours}&limit=1`, token);
+    for (const { text, headers } of [there, nowhere, own]) {
+      expect(text + JSON.stringify(headers)).not.toMatch(/hidden|theirs/);
+    }
+  });
 
-async function said(bytes: string): Promise<string> {
-  const socket = await dial();
-  let text = '';
-  socket.setEncoding('utf8').on('data', (chunk: string) => (text += chunk));
-  socket.write(bytes);
-  await once(socket, 'close');
-  return text;
-}
+  it('is in a continue token: it is sealed, as long whatever there is, and opens no other question', async () => {
+    for (let index = 0; index < 900; index += 1) report(serving.recent, 'secret', `t-${String(index)}`);
+    report(serving.recent, 'team', 'ours-3');
+    const first = await serving.get(`${ours}&limit=1`, token);
+    const sealed = continued(first);
+    expect(Buffer.from(sealed, 'base64url').toString('latin1')).not.toMatch(/\d{3}/);
+    serving.cluster.rights.add('reader list rejections other').add('reader list rejections ');
+    for (const query of [
+      `namespace=other&continue=${sealed}`,
+      `continue=${sealed}`,
+      `namespace=team&since=2026-01-01T00:00:00Z&continue=${sealed}`,
+      `namespace=team&continue=${sealed.slice(0, -2)}AA`,
+      `namespace=team&continue=${'A'.repeat(60)}`,
+      `namespace=team&continue=x`,
+    ]) {
+      const reply = await serving.get(`${rejections}?${query}`, token);
+      expect(reply, query).toMatchObject({ status: 410, body: { reason: 'Expired' } });
+    }
+    expect(await serving.get(`${locks}?namespace=team&continue=${sealed}`, token)).toMatchObject({
+      status: 410,
+    });
+  });
 
-const path = '/apis/review/v1/rejections?namespace=team';
-
-it('serves nobody before there is a certificate, nor when it is withheld', async () => {
-  await expect(dial()).rejects.toThrow();
-  api.reload(certificate);
-  (await dial()).destroy();
-  api.withhold();
-  await expect(dial()).rejects.toThrow();
+  it('comes by more than one `namespace`, by its encoding, or by a second Authorization', async () => {
+    const other = await serving.cluster.mint('team:nobody');
+    const headers = { authorization: [`Bearer ${token}`, `Bearer ${other}`] };
+    expect((await serving.get(ours, undefined, { headers })).status).toBe(401);
+  });
 });
 
-it('answers what is no HTTP with a Status, and counts it', async () => {
-  api.reload(certificate);
-  expect(await said('what is this\r\n\r\n')).toMatch(
-    /^HTTP\/1.1 400 [\s\S]*"kind":"Status"[\s\S]*"code":400/,
+describe('a request', () => {
+  it('without a token is refused before anything is looked at', async () => {
+    const reply = await serving.get(`${rejections}?nonsense`);
+    expect(reply).toMatchObject({ status: 401, body: { kind: 'Status', reason: 'Unauthorized', code: 401 } });
+    expect(reply.headers['www-authenticate']).toBe('Bearer realm="lockwarden"');
+    expect(serving.cluster.asked).toEqual([]);
+  });
+
+  it.each([
+    ['/apis/review/v1', 404],
+    ['/apis/review/v1/rejections/x', 404],
+    [`${rejections}?${'a'.repeat(3_000)}`, 414],
+    ['/apis/review/v1/rejections/', 404],
+    ['/apis/review/v1/constructor', 404],
+    ['*', 404],
+    [`${locks}?watch=true`, 400],
+    [`${locks}?since=2026-03-01T03:12:00Z`, 400],
+  ])('for %.40s is answered %i', async (path, status) =>
+    expect(await serving.get(path, token)).toMatchObject({ status, body: { kind: 'Status', code: status } }),
   );
-  expect(await said('CONNECT x:1 HTTP/1.1\r\nHost: x\r\n\r\n')).toMatch(
-    /^HTTP\/1.1 405 [\s\S]*only GET is served/,
-  );
-  const long = `GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${'a'.repeat(20_000)}\r\n\r\n`;
-  expect(await said(long)).toMatch(/^HTTP\/1.1 431 /);
-  const { values } = await metrics.readApi.requests.get();
-  expect(values.map(({ labels }) => `${String(labels.resource)} ${String(labels.code)}`)).toEqual([
-    'other 400',
-    'other 405',
-    'other 431',
-  ]);
+
+  it.each([
+    ['namespace', ['Team', 'a/b', 'a'.repeat(64), 'team&namespace=secret', 'team%00secret', 'team,secret']],
+    ['limit', ['501', '-1', '1e2']],
+    ['since', ['yesterday', '2026-03-01']],
+    ['watch', ['1', 'true&continue=x']],
+    ['labelSelector', ['a']],
+    ['__proto__', ['a']],
+  ])('with an invalid `%s` gets 400', async (key, values) => {
+    for (const value of values) {
+      const reply = await serving.get(`${rejections}?${key}=${value}`, token);
+      expect(reply, value).toMatchObject({ status: 400, body: { code: 400, reason: 'BadRequest' } });
+    }
+  });
+
+  it.each(['HEAD', 'POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])('by %s is none', async (method) => {
+    const reply = await serving.get(rejections, token, { method });
+    expect(reply.status).toBe(405);
+    expect(reply.headers).toMatchObject({ allow: 'GET' });
+    expect(serving.cluster.asked).toEqual([]);
+  });
+
+  it.each([
+    ['that is not HTTP', 400, 'other', 'what is this\r\n\r\n', 'not an HTTP request'],
+    ['with CONNECT', 405, 'other', 'CONNECT x:1 HTTP/1.1\r\nHost: x\r\n\r\n', 'only GET is served'],
+    ['with oversized headers', 431, 'other', `GET / HTTP/1.1\r\nX: ${'a'.repeat(20_000)}\r\n\r\n`, ''],
+    ['with a body', 413, 'locks', `GET ${locks} HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx`, ''],
+  ])('%s gets a Status with %i, and is disconnected', async (_, code, resource, bytes, message) => {
+    const expected = new RegExp(`^HTTP/1.1 ${code} .*"kind":"Status".*${message}.*"code":${code}`, 's');
+    expect(await serving.raw(bytes)).toMatch(expected);
+    expect(await countsOf(serving.metrics.requests)).toEqual({ [`${resource} ${code}`]: 1 });
+    expect(serving.cluster.asked).toEqual([]);
+  });
+
+  it('that meets a defect is answered, logged without the token, and ends nothing', async () => {
+    serving.recent.list = () => {
+      throw new Error('a defect');
+    };
+    const reply = await serving.get(ours, token);
+    expect(reply).toMatchObject({ status: 500, body: { message: 'internal error' } });
+    expect(serving.logged.lines).toEqual(['error read request failed']);
+    expect(JSON.stringify(serving.logged.fields)).not.toContain(token);
+  });
 });
 
-it('counts who comes, and says seldom why nobody can be let in', async () => {
-  api.reload(certificate);
-  const get = async (token: string): Promise<string> =>
-    said(`GET ${path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer ${token}\r\n\r\n`);
-  expect(await get('garbage')).toMatch(/^HTTP\/1.1 401 /);
-  cluster.rights.add('reader list rejections team');
-  const token = await cluster.mint('team:reader');
-  expect(await get(token)).toMatch(/^HTTP\/1.1 200 /);
-  cluster.broken.add('/apis/authentication.k8s.io/v1/tokenreviews');
-  for (let times = 0; times < 3; times += 1)
-    expect(await get(await cluster.mint('team:reader'))).toMatch(/^HTTP\/1.1 503 /);
-  expect(warned).toHaveLength(1);
-  expect(JSON.stringify(warned)).not.toContain('eyJ');
-  const { values } = await metrics.readApi.authentications.get();
-  const counted = values.map(({ labels, value }) => `${String(labels.outcome)} ${String(value)}`);
-  expect(counted.toSorted()).toEqual(['accepted 1', 'malformed 1', 'unavailable 3']);
+describe('requests in quick succession', () => {
+  const status = async (of?: string, options: object = {}): Promise<number> =>
+    (await serving.get(ours, of, options)).status;
+
+  beforeEach(async () => {
+    serving = await startServing({
+      perConnection: { perSecond: 1, burst: 3 },
+      allCallers: { perSecond: 1, burst: 4 },
+    });
+    token = await serving.cluster.mint('team:reader');
+    serving.cluster.rights.add('reader list rejections team');
+  });
+
+  it('are too many for one connection', async () => {
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    const own = [];
+    for (let index = 0; index < 4; index += 1) own.push(await status(undefined, { agent }));
+    expect(own).toEqual([401, 401, 401, 429]);
+    agent.destroy();
+  });
+
+  it('are too many for all whom the cluster knows, and strangers do not count', async () => {
+    const forged = `${token.slice(0, -8)}AAAAAAAA`;
+    for (const stranger of [undefined, 'garbage', forged])
+      for (let index = 0; index < 5; index += 1) expect(await status(stranger)).toBe(401);
+    const known = [];
+    for (let index = 0; index < 5; index += 1) known.push(await status(token));
+    expect(known).toEqual([200, 200, 200, 200, 429]);
+    serving.time.advance(2_000);
+    expect(await status(token)).toBe(200);
+  });
 });
 
-it('ends its streams when it ends', async () => {
-  api.reload(certificate);
-  cluster.rights.add('reader watch rejections team');
-  const token = await cluster.mint('team:reader');
-  const stream = said(`GET ${path}&watch=true HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${token}\r\n\r\n`);
-  const streams = async (): Promise<number | undefined> =>
-    (await metrics.readApi.streams.get()).values[0]?.value;
-  await expect.poll(streams).toBe(1);
-  await api.close();
-  expect(await stream).toContain('"type":"ERROR"');
-  expect(await streams()).toBe(0);
+describe('a watch', () => {
+  const path = `${ours}&watch=true`;
+  const streams = () => valueOf(serving.metrics.streams);
+
+  beforeEach(() => void serving.cluster.rights.add('reader watch rejections team'));
+
+  const summary = (lines: readonly Record<string, unknown>[]) =>
+    lines.map(({ type, object }) =>
+      `${String(type)} ${(object as { reviewUid?: string }).reviewUid ?? ''}`.trim(),
+    );
+
+  it('tell of the namespace that was asked for and of no other', async () => {
+    const { response, lines } = await serving.follow(path, token);
+    expect(response.headers).toMatchObject({
+      'content-type': 'application/jsonl',
+      'cache-control': 'no-store',
+    });
+    report(serving.recent, 'secret', 'hidden-2');
+    report(serving.recent, 'team', 'after');
+    await expect
+      .poll(() => summary(lines))
+      .toEqual(['ADDED ours-1', 'ADDED ours-2', 'BOOKMARK', 'ADDED after']);
+    expect(JSON.stringify(lines)).not.toContain('hidden');
+    response.destroy();
+    await expect.poll(streams).toBe(0);
+  });
+
+  it('need a right of their own', async () => {
+    serving.cluster.rights.clear();
+    serving.cluster.rights.add('reader list rejections team');
+    expect(await serving.get(path, token)).toMatchObject({
+      status: 403,
+    });
+  });
+
+  it('are few for one user, and for all', async () => {
+    const { streamsPerUserMax, streamsMax } = readLimits;
+    const follow = (own: string) => serving.follow(path, own);
+    for (let index = 0; index < streamsPerUserMax; index += 1) await follow(token);
+    expect(await serving.get(path, token)).toMatchObject({
+      status: 429,
+      body: { reason: 'TooManyRequests' },
+    });
+    // Another token of the same user is no other user.
+    expect(await serving.get(path, await serving.cluster.mint('team:reader'))).toMatchObject({ status: 429 });
+    for (let index = streamsPerUserMax; index < streamsMax; index += 1) {
+      serving.cluster.rights.add(`reader-${String(index)} watch rejections team`);
+      await follow(await serving.cluster.mint(`team:reader-${String(index)}`));
+    }
+    expect(await streams()).toBe(streamsMax);
+    serving.cluster.rights.add('late watch rejections team');
+    expect(await serving.get(path, await serving.cluster.mint('team:late'))).toMatchObject({ status: 429 });
+  });
+
+  it('end when the token was revoked, the right taken away, or the API server cannot be asked', async () => {
+    const { users, rights, broken } = serving.cluster;
+    const endings: [string, () => unknown, number][] = [
+      ['revoked', users.clear.bind(users), 401],
+      ['taken away', rights.clear.bind(rights), 403],
+      ['away', () => broken.add('/apis/authentication.k8s.io/v1/tokenreviews'), 503],
+    ];
+    for (const [name, end, code] of endings) {
+      const own = await serving.cluster.mint('team:reader');
+      serving.cluster.rights.add('reader watch rejections team');
+      const { lines, ended } = await serving.follow(path, own);
+      await expect.poll(() => lines.length).toBe(3);
+      end();
+      serving.time.advance(readLimits.reauthorizeMs);
+      await ended;
+      expect(lines.at(-1), name).toMatchObject({ type: 'ERROR', object: { kind: 'Status', code } });
+    }
+  });
+
+  it('end before their token does', async () => {
+    const own = await serving.cluster.mint('team:reader', {
+      exp: Date.parse('2026-03-01T03:12:10Z') / 1_000,
+    });
+    const { ended } = await serving.follow(path, own);
+    serving.time.advance(10_000);
+    await ended;
+    expect(await streams()).toBe(0);
+  });
+
+  it('ends when the API closes, and no new one starts', async () => {
+    const { lines, ended } = await serving.follow(path, token);
+    const agent = new Agent({ keepAlive: true });
+    await serving.get(ours, token, { agent });
+    const closed = serving.api.close();
+    await ended;
+    expect(lines.at(-1)).toMatchObject({ type: 'ERROR', object: { code: 503 } });
+    expect(await serving.get(path, token, { agent })).toMatchObject({ status: 503 });
+    await closed;
+    expect(await streams()).toBe(0);
+  });
+
+  it('to a reader that reads nothing hold neither memory nor anybody up', async () => {
+    const { response } = await serving.follow(path, token);
+    response.pause();
+    const detail = 'x'.repeat(1_000);
+    for (let index = 0; index < 20_000; index += 1) {
+      report(serving.recent, 'team', `flood-${String(index)}`, { detail });
+      if (index % 100 === 0) await new Promise((resolve) => setImmediate(resolve));
+    }
+    await expect.poll(streams, { timeout: 5_000 }).toBe(0);
+  });
 });

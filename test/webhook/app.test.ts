@@ -1,29 +1,40 @@
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
+import { text } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
-import { afterEach, describe, expect, it } from 'vitest';
+import { connect } from 'node:tls';
+import { describe, expect, it } from 'vitest';
+import { judgeTimeoutMs } from '../../src/webhook/app.ts';
+import type { ReviewHandler } from '../../src/webhook/handler.ts';
 import { allowed, denied, type AdmissionReviewResponse } from '../../src/webhook/response.ts';
 import type { AdmissionRequest } from '../../src/webhook/review.ts';
-import { LockwardenError } from '../../src/errors.ts';
-import type { ReviewHandler } from '../../src/webhook/deadline.ts';
-import { leaseReview, leaseReviewBody, parsedLeaseRequest, reviewUid } from '../support/admission-review.ts';
-import { parseAnswers, startEdge, type Edge } from './edge.ts';
+import { leaseReviewBody, parsedLeaseRequest, reviewUid } from '../support/admission-review.ts';
+import { certificate, converse, head, parseAnswers, soon, startWebhook, valueOf } from './edge.ts';
 
-let edge: Edge | null = null;
+const json = { 'content-type': 'application/json' };
+const chunked = { headers: { ...json, 'transfer-encoding': 'chunked' } };
 
-async function start(...args: Parameters<typeof startEdge>): Promise<Edge> {
-  edge = await startEdge(...args);
-  return edge;
+function defect(): never {
+  throw new TypeError('a defect');
 }
 
-afterEach(async () => {
-  await edge?.close();
-  edge = null;
-});
-
-/** LIMIT: two busy cores have been seen to take a second for what takes milliseconds. */
-const soon = { timeout: 15_000, interval: 1 };
-
-const head = (length: number, path = '/validate'): string =>
-  `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: ${String(length)}\r\n\r\n`;
+async function start(...args: Parameters<typeof startWebhook>) {
+  const { port, metrics, log } = await startWebhook(...args);
+  const address = { host: '127.0.0.1', port, ca: certificate.caPem };
+  /** Also rejects if the answer arrived, but the connection was reset while the body was being sent. */
+  async function post(sent: string | Buffer, options = {}) {
+    const defaults = { ...address, method: 'POST', path: '/validate', headers: json, agent: false };
+    const request = httpsRequest({ ...defaults, ...options }).end(sent);
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    const [body] = await Promise.all([text(response), once(request, 'close')]);
+    const review = JSON.parse(body) as AdmissionReviewResponse;
+    return { status: response.statusCode, headers: response.headers, body, review };
+  }
+  const raw = (bytes: string) => converse(connect(address), bytes);
+  const malformed = (cause: string) => valueOf(metrics.malformed, cause);
+  return { post, raw, malformed, inFlight: () => valueOf(metrics.inFlight), log };
+}
 
 describe('a review', () => {
   it('reaches the judge and comes back with its answer, byte for byte', async () => {
@@ -42,30 +53,18 @@ describe('a review', () => {
     );
   });
 
-  it.each(['application/json', 'application/json; charset=utf-8', 'Application/JSON;charset=UTF-8'])(
-    'is taken as %s',
-    async (contentType) => {
-      const { post } = await start();
-      const reply = await post(leaseReviewBody(), { headers: { 'content-type': contentType } });
-      expect(reply.review).toEqual(allowed(reviewUid));
-    },
-  );
-
-  it('is taken at /validate whatever the query', async () => {
+  it.each([
+    { headers: { 'content-type': 'application/json; charset=utf-8' } },
+    { headers: { 'content-type': 'Application/JSON;charset=UTF-8' } },
+    { path: '/validate?timeout=2s' },
+    chunked,
+  ])('is accepted with %j', async (options) => {
     const { post } = await start();
-    expect((await post(leaseReviewBody(), { path: '/validate?timeout=2s' })).review).toEqual(
-      allowed(reviewUid),
-    );
-  });
-
-  it('may come in pieces, without a length', async () => {
-    const { post } = await start();
-    const headers = { 'content-type': 'application/json', 'transfer-encoding': 'chunked' };
-    expect((await post(leaseReviewBody(), { headers })).review).toEqual(allowed(reviewUid));
+    expect((await post(leaseReviewBody(), options)).review).toEqual(allowed(reviewUid));
   });
 
   it('is the last on its connection where the caller is to connect anew', async () => {
-    const { raw } = await start(undefined, {}, { closesAfter: ({ name }) => name === 'last' });
+    const { raw } = await start(undefined, {}, ({ name }) => name === 'last');
     const [one, two] = [leaseReviewBody({ name: 'first' }), leaseReviewBody({ name: 'last' })];
     const { socket, until, ended } = raw(head(one.length) + one);
     expect(await until((received) => parseAnswers(received).length === 1)).not.toContain('Connection: close');
@@ -76,16 +75,13 @@ describe('a review', () => {
   it.each(['/validate', '/validate?timeout=2s', '/validate/'])(
     'that a defect keeps from being answered gets a 500, and the process serves on (%s)',
     async (path) => {
-      const closesAfter = (): boolean => {
-        throw new TypeError('a defect');
-      };
-      const { post, lines } = await start(undefined, {}, { closesAfter });
+      const { post, log } = await start(undefined, {}, defect);
       const replies = [await post(leaseReviewBody(), { path }), await post(leaseReviewBody(), { path })];
       for (const { status, review } of replies) {
         expect(status).toBe(500);
         expect(review.response).toMatchObject({ uid: '', allowed: false, status: { code: 500 } });
       }
-      expect(lines.map(({ message }) => message)).toEqual(['request failed', 'request failed']);
+      expect(log.lines).toEqual(['error request failed', 'error request failed']);
     },
   );
 
@@ -119,15 +115,7 @@ describe('what is no review', () => {
   it.each([
     ['an empty body', '', 400, ''],
     ['text', 'hello', 400, ''],
-    ['null', 'null', 400, ''],
     ['a truncated review', leaseReviewBody().slice(0, -9), 200, reviewUid],
-    [
-      'another version',
-      JSON.stringify({ ...leaseReview(), apiVersion: 'admission.k8s.io/v2' }),
-      200,
-      reviewUid,
-    ],
-    ['another kind', JSON.stringify({ ...leaseReview(), kind: 'TokenReview' }), 200, reviewUid],
     ['an update without object', leaseReviewBody({ object: null }), 200, reviewUid],
   ])(
     'such as %s is refused in a review, with HTTP 200 only if its uid is known',
@@ -162,8 +150,8 @@ describe('what is no review', () => {
   it.each(['GET', 'PUT', 'PATCH', 'DELETE', 'OPTIONS', 'REPORT'])(
     'because of %s is refused with 405',
     async (method) => {
-      const { send, malformed } = await start();
-      const reply = await send(method, '/validate');
+      const { post, malformed } = await start();
+      const reply = await post('', { method });
       expect(reply.status).toBe(405);
       expect(reply.headers.allow).toBe('POST');
       expect(reply.review.response).toMatchObject({ uid: '', allowed: false, status: { code: 405 } });
@@ -200,10 +188,9 @@ describe('a body out of bounds', () => {
 
   it('that turns out too large is refused, and its sender sees the answer although it is still sending', async () => {
     const { post } = await start(undefined, { bodyBytesMax: 4096, lingerMs: 5_000 });
-    const headers = { 'content-type': 'application/json', 'transfer-encoding': 'chunked' };
-    const reply = await post(leaseReviewBody({ padding: 'x'.repeat(8_000_000) }), { headers });
+    const reply = await post(leaseReviewBody({ padding: 'x'.repeat(8_000_000) }), chunked);
     expect(reply.review.response).toMatchObject({ uid: reviewUid, allowed: false, status: { code: 413 } });
-    const anonymous = await post('x'.repeat(8_000_000), { headers });
+    const anonymous = await post('x'.repeat(8_000_000), chunked);
     expect(anonymous.status).toBe(413);
   });
 
@@ -232,12 +219,12 @@ describe('a body out of bounds', () => {
   });
 
   it('whose sender goes away is forgotten', async () => {
-    const { raw, malformed, metrics } = await start();
+    const { raw, malformed, inFlight } = await start();
     const { socket } = raw(head(5_000) + leaseReviewBody().slice(0, 200));
-    await expect.poll(async () => (await metrics.edge.inFlight.get()).values[0]?.value, soon).toBe(1);
+    await expect.poll(inFlight, soon).toBe(1);
     socket.destroy();
     await expect.poll(() => malformed('gone'), soon).toBe(1);
-    expect((await metrics.edge.inFlight.get()).values[0]?.value).toBe(0);
+    expect(await inFlight()).toBe(0);
   });
 
   it('with nesting as deep as the limit allows is answered', async () => {
@@ -249,17 +236,11 @@ describe('a body out of bounds', () => {
 
 describe('more reviews than there is room for', () => {
   it('are answered 503 at once, to be tried again, and room is given back', async () => {
-    let release = (): void => undefined;
-    const held = new Promise<void>((resolve) => (release = resolve));
-    const { post, malformed } = await start(
-      async (request) => {
-        await held;
-        return allowed(request.uid);
-      },
-      { bytesInFlightMax: 2 * 16 * 1024 },
-    );
+    const held = Promise.withResolvers<undefined>();
+    const judge: ReviewHandler = ({ uid }) => held.promise.then(() => allowed(uid));
+    const { post, malformed, inFlight } = await start(judge, { bytesInFlightMax: 2 * 16 * 1024 });
     const judged = [post(leaseReviewBody({ uid: 'a' })), post(leaseReviewBody({ uid: 'b' }))];
-    await expect.poll(async () => (await edge?.metrics.edge.inFlight.get())?.values[0]?.value, soon).toBe(2);
+    await expect.poll(inFlight, soon).toBe(2);
 
     const refused = await post(leaseReviewBody());
     expect(refused.status).toBe(503);
@@ -267,59 +248,45 @@ describe('more reviews than there is room for', () => {
     expect(refused.review.response).toMatchObject({ uid: '', allowed: false, status: { code: 503 } });
     expect(await malformed('overload')).toBe(1);
 
-    release();
+    held.resolve(undefined);
     expect((await Promise.all(judged)).map(({ review }) => review.response.allowed)).toEqual([true, true]);
     expect((await post(leaseReviewBody())).review).toEqual(allowed(reviewUid));
   });
 
   it('are recognised by their bytes, also when no length was announced', async () => {
     const { post } = await start(undefined, { bytesInFlightMax: 100_000, lingerMs: 5_000 });
-    const headers = { 'content-type': 'application/json', 'transfer-encoding': 'chunked' };
-    expect((await post(leaseReviewBody({ padding: 'x'.repeat(200_000) }), { headers })).status).toBe(503);
-    expect((await post(leaseReviewBody(), { headers })).status).toBe(200);
+    expect((await post(leaseReviewBody({ padding: 'x'.repeat(200_000) }), chunked)).status).toBe(503);
+    expect((await post(leaseReviewBody(), chunked)).status).toBe(200);
   });
 });
 
 describe('a judge', () => {
-  const unjudged = async (name: string, judge: ReviewHandler, why: string): Promise<void> => {
-    const { post, lines } = await start(judge, { judgeTimeoutMs: 20 });
-    const reply = await post(leaseReviewBody());
-    expect(reply.status, name).toBe(200);
-    expect(reply.review.response).toMatchObject({ uid: reviewUid, allowed: true });
-    expect(reply.review.response.warnings).toEqual([expect.stringContaining(why)]);
-    expect(lines).toHaveLength(1);
-    expect(lines[0]?.fields).toMatchObject({ reviewUid });
-  };
+  const late = Promise.withResolvers<AdmissionReviewResponse>();
+  const lateFailure = Promise.withResolvers<AdmissionReviewResponse>();
 
-  it('that throws lets the write pass with a warning', () =>
-    unjudged(
-      'throws',
-      () => {
-        throw new TypeError('a defect');
-      },
-      'internal error [CouldNotJudge]',
-    ));
-
-  it('that rejects lets the write pass with a warning', () =>
-    unjudged(
-      'rejects',
-      () => Promise.reject(new LockwardenError('ClusterUnreachable', 'no answer')),
-      'internal error [CouldNotJudge]',
-    ));
-
-  it('that takes too long lets the write pass with a warning, and its answer is ignored', async () => {
-    const judgement = Promise.withResolvers<AdmissionReviewResponse>();
-    await unjudged('late', () => judgement.promise, 'it took too long [CouldNotJudge]');
-    judgement.resolve(denied('late', { message: 'late' }));
-    await judgement.promise;
-  });
-
-  it('that fails only after its time leaves no rejection unhandled', async () => {
-    const judgement = Promise.withResolvers<AdmissionReviewResponse>();
-    await unjudged('late failure', () => judgement.promise, 'it took too long [CouldNotJudge]');
-    judgement.reject(new Error('after all'));
+  it.each<[string, ReviewHandler, string, (() => void)?]>([
+    ['throws', defect, 'internal error'],
+    ['rejects', () => Promise.reject(new Error('no answer')), 'internal error'],
+    ['answers late', () => late.promise, 'it took too long', () => late.resolve(allowed('late'))],
+    ['fails late', () => lateFailure.promise, 'it took too long', () => lateFailure.reject(new Error())],
+  ])('that %s lets the write pass with a warning', async (_, judge, why, afterwards) => {
+    const { post, log } = await start(judge, { judgeTimeoutMs: 20 });
+    const response = { uid: reviewUid, allowed: true, warnings: [expect.stringContaining(why)] };
+    expect(await post(leaseReviewBody())).toMatchObject({ status: 200, review: { response } });
+    afterwards?.();
     await setImmediate();
+    expect(log.fields).toMatchObject([{ reviewUid }]);
   });
+
+  it.each([
+    ['?timeout=1s', 800],
+    ['?a=b&timeout=10s&c=d', 8_000],
+    ['?timeout=1m30s', 72_000],
+  ])('gets four fifths of %s', (query, ms) => expect(judgeTimeoutMs(query, 100_000)).toBe(ms));
+
+  it.each(['2s', '1m0s', '0s', '1.5s', '1h', '-1s', '', '&xtimeout=1s'])('keeps its limit at `%s`', (value) =>
+    expect(judgeTimeoutMs(`/validate?timeout=${value}`, 1_000)).toBe(1_000),
+  );
 
   it('has no more time than the caller gives', async () => {
     const { post } = await start(() => new Promise(() => undefined), { judgeTimeoutMs: 60_000 });
@@ -328,12 +295,14 @@ describe('a judge', () => {
   });
 
   it('whose caller goes away is waited for no longer', async () => {
-    const { raw, malformed } = await start(() => new Promise(() => undefined), { judgeTimeoutMs: 60_000 });
+    const { raw, malformed, inFlight } = await start(() => new Promise(() => undefined), {
+      judgeTimeoutMs: 60_000,
+    });
     const body = leaseReviewBody();
     const { socket } = raw(head(body.length) + body);
-    await expect.poll(async () => (await edge?.metrics.edge.inFlight.get())?.values[0]?.value, soon).toBe(1);
+    await expect.poll(inFlight, soon).toBe(1);
     socket.destroy();
     await expect.poll(() => malformed('gone'), soon).toBe(1);
-    await expect.poll(async () => (await edge?.metrics.edge.inFlight.get())?.values[0]?.value, soon).toBe(0);
+    await expect.poll(inFlight, soon).toBe(0);
   });
 });

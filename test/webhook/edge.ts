@@ -1,52 +1,31 @@
-/**
- * An edge to test against: the real application and listener on a free port of this machine, with a judge, limits and
- * certificate of the test's choice; and a client that speaks bytes, because the worst callers do.
- */
-import { createServer, request as httpRequest, type IncomingHttpHeaders, type Server } from 'node:http';
-import { connect, type AddressInfo, type Socket } from 'node:net';
+/** The real webhook application and listener on a free port, and a client that sends raw bytes. */
 import { once } from 'node:events';
-import { allowed, type AdmissionReviewResponse } from '../../src/webhook/response.ts';
+import type { Socket } from 'node:net';
+import type { Counter, Gauge } from 'prom-client';
+import { onTestFinished } from 'vitest';
 import { systemClock } from '../../src/clock.ts';
+import { createMetrics, type WebhookMetrics } from '../../src/metrics/metrics.ts';
 import { createApp, type AppOptions } from '../../src/webhook/app.ts';
-import type { ReviewHandler } from '../../src/webhook/deadline.ts';
-import { requestLimits, type RequestLimits } from '../../src/webhook/limits.ts';
-import { createMetrics, type Metrics } from '../../src/metrics/metrics.ts';
+import type { ReviewHandler } from '../../src/webhook/handler.ts';
+import { HttpsListener } from '../../src/webhook/https.ts';
+import {
+  connectionLimits,
+  requestLimits,
+  type ConnectionLimits,
+  type RequestLimits,
+} from '../../src/webhook/limits.ts';
+import { Readiness } from '../../src/webhook/readiness.ts';
+import { allowed, couldNotJudge, type AdmissionReviewResponse } from '../../src/webhook/response.ts';
+import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { issueServingCertificate, type ServingCertificate } from '../support/serving-certificate.ts';
 
-export const allowAll: ReviewHandler = (request) => Promise.resolve(allowed(request.uid));
+export type Limits = Partial<RequestLimits & ConnectionLimits>;
 
-export interface LogLine {
-  readonly level: string;
-  readonly fields: object;
-  readonly message: string;
-}
-
-export interface Reply {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: string;
-  /** The body as the AdmissionReview it has to be. */
-  readonly review: AdmissionReviewResponse;
-}
-
-export interface Edge {
-  readonly port: number;
-  readonly server: Server;
-  readonly metrics: Metrics;
-  readonly lines: readonly LogLine[];
-  readonly post: (
-    body: string | Buffer,
-    options?: { readonly headers?: Record<string, string>; readonly path?: string },
-  ) => Promise<Reply>;
-  readonly send: (
-    method: string,
-    path: string,
-    headers?: Record<string, string>,
-    body?: string | Buffer,
-  ) => Promise<Reply>;
-  /** Opens a connection, writes `bytes`, and collects what comes back. */
-  readonly raw: (bytes: string) => Conversation;
-  readonly malformed: (cause: string) => Promise<number>;
-  readonly close: () => Promise<void>;
+export interface Webhook {
+  readonly listener: HttpsListener;
+  readonly metrics: WebhookMetrics;
+  readonly readiness: Readiness;
+  readonly log: RecordingLogger;
 }
 
 export interface Conversation {
@@ -57,47 +36,52 @@ export interface Conversation {
   readonly until: (isEnough: (received: string) => boolean) => Promise<string>;
 }
 
-/** Starts the application on plain HTTP: TLS is no part of what it answers. */
-export async function startEdge(
-  judge: ReviewHandler = allowAll,
-  limits: Partial<RequestLimits> = {},
-  options: Pick<AppOptions, 'closesAfter'> = {},
-): Promise<Edge> {
-  const metrics = createMetrics(systemClock(), { processMetrics: false });
-  const lines: LogLine[] = [];
-  const app = createApp({
-    judge,
-    limits: { ...requestLimits, lingerMs: 20, ...limits },
-    clock: systemClock(),
-    log: collectingLog(lines),
-    metrics: metrics.edge,
-    ...options,
-  });
-  const server = createServer(app);
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  const send: Edge['send'] = (method, path, headers = {}, body) =>
-    exchange(port, { method, path, headers }, body);
-  return {
-    port,
-    server,
-    metrics,
-    lines,
-    send,
-    post: (body, { headers = { 'content-type': 'application/json' }, path = '/validate' } = {}) =>
-      send('POST', path, headers, body),
-    raw: (bytes) => converse(connect(port, '127.0.0.1'), bytes),
-    malformed: async (cause) => {
-      const { values } = await metrics.edge.malformed.get();
-      return values.find(({ labels }) => labels.cause === cause)?.value ?? 0;
-    },
-    close: async () => {
-      server.closeAllConnections();
-      server.close();
-      await once(server, 'close');
-    },
-  };
+/** LIMIT: two busy cores have been seen to take a second for what takes milliseconds. */
+export const soon = { timeout: 15_000, interval: 1 };
+
+export function issueCertificate(): Promise<ServingCertificate> {
+  const validity = { nowMs: Date.now(), validityMs: 3_600_000, backdateMs: 60_000 };
+  return issueServingCertificate({ hosts: ['127.0.0.1'], ...validity });
+}
+
+export const certificate = await issueCertificate();
+
+/** A webhook that has no certificate and does not listen yet. It is closed at the end of the test. */
+export function createWebhook(
+  judge: ReviewHandler = ({ uid }) => Promise.resolve(allowed(uid)),
+  overrides: Limits = {},
+  closesAfter: AppOptions['closesAfter'] = () => false,
+): Webhook {
+  const [clock, log, readiness] = [systemClock(), new RecordingLogger(), new Readiness(['serving'])];
+  const metrics = createMetrics(clock, { processMetrics: false }).edge;
+  const limits = { ...requestLimits, ...connectionLimits, lingerMs: 20, ...overrides };
+  const unjudged: AppOptions['unjudged'] = ({ uid }, why) => couldNotJudge(uid, why);
+  const handler = createApp({ judge, unjudged, closesAfter, limits, clock, metrics, log: log as never });
+  const listener = new HttpsListener({ handler, limits, metrics, readiness });
+  onTestFinished(() => listener.drain({ settleMs: 0, graceMs: 0 }));
+  return { listener, metrics, readiness, log };
+}
+
+export async function startWebhook(
+  ...args: Parameters<typeof createWebhook>
+): Promise<Webhook & { port: number }> {
+  const webhook = createWebhook(...args);
+  webhook.listener.reload(certificate);
+  return { ...webhook, port: await webhook.listener.listen(0, '127.0.0.1') };
+}
+
+/** The values of a metric, by their space-separated label values. */
+export async function countsOf(metric: Pick<Counter | Gauge, 'get'>): Promise<Record<string, number>> {
+  const { values } = await metric.get();
+  return Object.fromEntries(values.map(({ labels, value }) => [Object.values(labels).join(' '), value]));
+}
+
+export async function valueOf(metric: Pick<Counter | Gauge, 'get'>, labels = ''): Promise<number> {
+  return (await countsOf(metric))[labels] ?? 0;
+}
+
+export function head(length: number): string {
+  return `POST /validate HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: ${length}\r\n\r\n`;
 }
 
 /** Writes `bytes` to `socket` and collects what comes back. */
@@ -134,33 +118,4 @@ export function parseAnswers(
     rest = rest.slice(head.length + 4 + length);
   }
   return answers;
-}
-
-/** One request. Rejects also when the answer came, but the connection was reset under what was still being sent. */
-function exchange(
-  port: number,
-  options: { method: string; path: string; headers: Record<string, string> },
-  body: string | Buffer = '',
-): Promise<Reply> {
-  return new Promise((resolve, reject) => {
-    const outgoing = httpRequest({ ...options, port, host: '127.0.0.1', agent: false }, (response) => {
-      const chunks: Buffer[] = [];
-      response.on('data', (chunk: Buffer) => chunks.push(chunk));
-      outgoing.on('close', () => {
-        const text = Buffer.concat(chunks).toString();
-        const review = (text === '' ? {} : JSON.parse(text)) as AdmissionReviewResponse;
-        resolve({ status: response.statusCode ?? 0, headers: response.headers, body: text, review });
-      });
-    });
-    outgoing.on('error', reject).end(body);
-  });
-}
-
-function collectingLog(lines: LogLine[]): Parameters<typeof createApp>[0]['log'] {
-  const at =
-    (level: string) =>
-    (fields: object, message = ''): void => {
-      lines.push({ level, fields, message });
-    };
-  return { error: at('error'), warn: at('warn'), info: at('info'), debug: at('debug') } as never;
 }

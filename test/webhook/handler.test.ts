@@ -104,14 +104,18 @@ describe('an admission request', () => {
     expect(counted).toEqual(['Lease Deny PrematureTakeover']);
   });
 
-  it('to write a policy gets a warning if lockwarden cannot use it', async () => {
-    const kind = { group: 'lockwarden.dev', version: 'v1alpha1', kind: 'LockPolicy' };
-    const object = { spec: { conditions: [{ name: 'c', expression: ')' }] } };
-    const { response } = await handler().handle({ ...takeover, kind, object });
-    expect(response).toMatchObject({
-      allowed: true,
-      warnings: [expect.stringContaining('spec.conditions[0]') as string],
-    });
+  const conditions = [{ name: 'c', expression: 'after.nobody == "x"' }];
+  const candidates = { serviceAccounts: ['orders'] };
+  const unusable = 'lockwarden cannot use this policy: spec.conditions[0].expression: No such key: nobody';
+
+  it.each([
+    ['LockPolicy', { conditions }, [unusable]],
+    ['LockPolicy', { candidates }, undefined],
+    ['ClusterLockPolicy', { candidates }, [expect.stringContaining('needs `namespace/name`')]],
+  ])('for a %s with %j is allowed, with a warning for each fault', async (name, spec, warnings) => {
+    const kind = { group: 'lockwarden.dev', version: 'v1alpha1', kind: name };
+    const { response } = await handler().handle({ ...takeover, kind, object: { spec } });
+    expect(response).toEqual({ uid: 'review-1', allowed: true, warnings });
   });
 
   it('that renews is allowed, and has nothing in it to object to', async () => {

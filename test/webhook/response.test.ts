@@ -40,7 +40,7 @@ describe('an answer', () => {
     [500, 'InternalError'],
     [503, 'ServiceUnavailable'],
   ])('to what is no review names %i %s', (code, reason) =>
-    expect(errored('', { code, message: 'm' }).response).toEqual({
+    expect(errored('', code, 'm').response).toEqual({
       uid: '',
       allowed: false,
       status: { status: 'Failure', message: 'm', reason, code },
