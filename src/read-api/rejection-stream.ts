@@ -32,7 +32,7 @@ export class RejectionStream {
   readonly #queue = new Map<number, Line>();
   readonly #ended = Promise.withResolvers<undefined>();
   readonly #endsAt: number;
-  /** Whether the initial rejections have all been written. A bookmark follows them. */
+  /** Whether the bookmark after the initial rejections has been written. */
   #caughtUp = false;
   #state: 'flowing' | 'blocked' | 'ended' = 'flowing';
   #wroteAt: number;
@@ -118,8 +118,8 @@ export class RejectionStream {
 
   /** Says that the reader has everything up to now. */
   #bookmark(): void {
-    this.#caughtUp = true;
     if (this.#state !== 'flowing') return;
+    this.#caughtUp = true;
     const { replica } = this.#context.sources;
     this.#write({ type: 'BOOKMARK', object: { kind: 'Rejection', apiVersion: reviewVersion, replica } });
   }

@@ -130,3 +130,11 @@ it.each([
   await pass(1);
   expect(reader.state).toBe('ended');
 });
+
+it('sends the first bookmark without delay if the last existing rejection fills the buffer', async () => {
+  await add('a');
+  reader.isReading = false;
+  start();
+  reader.resume();
+  expect(reader.summary).toEqual(['ADDED a 1', 'BOOKMARK']);
+});
