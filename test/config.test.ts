@@ -59,7 +59,7 @@ describe('what serve is told', () => {
       lifetimes: { caValidityMs: 120_000, leafValidityMs: 30_000, publishDwellMs: 1_000, retireAfterMs: 0 },
     });
     expect(() => serveConfigOf({ ...given, caValidity: '1h' })).toThrow(
-      /^these lifetimes cannot work: the validity/,
+      /^these lifetimes cannot work: .*-validity/,
     );
   });
 

@@ -2,142 +2,95 @@
  * What the Secret stores: every key and certificate of a rotation. So each step is one write, and a leader that dies between two steps
  * leaves nothing half done.
  */
-import type { Certificate } from './certificate.ts';
+import { distinct } from './bundle.ts';
+import { chainOf, pemOf, type Certificate, type KeyPair, type Leaf } from './certificate.ts';
+import { noOffer, type Offer } from './source.ts';
 
-export interface KeyedAuthority {
-  readonly certificate: Certificate;
-  /** PKCS #8, in PEM. */
-  readonly keyPem: string;
-}
-
-export interface NextAuthority extends KeyedAuthority {
-  /** A cross-signature: the same key, signed by the current authority. Null if that one had expired or did not exist. */
+export interface NextAuthority extends KeyPair {
+  /** The same key, signed by the current CA. Null if that one had expired or did not exist. */
   readonly cross: Certificate | null;
   readonly preparedAtMs: number;
 }
 
-/** An earlier authority. Its key is deleted, and API servers still trust it for a while. */
-export interface RetiredAuthority {
-  readonly certificate: Certificate;
-  readonly retiredAtMs: number;
-}
-
-/** The certificate that replicas serve, with its key, and with the cross-signatures of its authority. */
-export interface StoredLeaf {
-  readonly certificate: Certificate;
-  readonly crosses: readonly Certificate[];
-  readonly keyPem: string;
-}
-
-/**
- * The content of the Secret. Times are the API server's, in Unix milliseconds.
- *
- * INVARIANT: `current` and `leaf` are both null or both not. If they are null, `next` is not.
- */
+/** INVARIANT: `current` and `leaf` are both null or both not. If they are null, `next` is not. Times are the API server's. */
 export interface AuthorityState {
   readonly createdAtMs: number;
-  /** The cluster that it was made for; null when that was not known. */
+  /** The cluster that the CA was created for; null if that was unknown. */
   readonly cluster: string | null;
-  readonly current: KeyedAuthority | null;
+  readonly current: KeyPair | null;
   readonly next: NextAuthority | null;
-  /** Latest first. */
-  readonly retired: readonly RetiredAuthority[];
-  readonly leaf: StoredLeaf | null;
-  /** When `current` took over, or null when none has yet. */
+  /** Earlier CAs, latest first. Their keys are deleted, and API servers still trust them for a while. */
+  readonly retired: readonly { readonly certificate: Certificate; readonly retiredAtMs: number }[];
+  readonly leaf: Leaf | null;
+  /** When `current` took over. */
   readonly switchedAtMs: number | null;
-  /** When every live replica was seen serving under `current`, or null when that was not yet so. */
+  /** When every live replica was seen serving a leaf of `current`. */
   readonly confirmedAtMs: number | null;
-  /** The token of the last request that was honoured. */
+  /** The token of the last rotation request that was handled. */
   readonly rotatedFor: string | null;
 }
 
-/** What was read from a Secret. An authority that has expired is a `state` like any other. */
+/** What was read from a Secret. An expired CA is a `state` like any other. */
 export type AuthorityReading =
   | { readonly kind: 'missing' }
   | { readonly kind: 'broken'; readonly why: string }
   | { readonly kind: 'state'; readonly state: AuthorityState };
 
-/**
- * The type of the Secret.
- * Not `kubernetes.io/tls`, which demands a certificate from the start. The type of a Secret cannot be changed, so one that somebody else
- * created with another type would have to be deleted.
- */
-export const secretType = 'Opaque';
-
-/** The keys in the Secret, with conventional names. */
-export const secretKeys = {
-  caCertificate: 'ca.crt',
-  caKey: 'ca.key',
-  chain: 'tls.crt',
-  leafKey: 'tls.key',
-  nextCertificate: 'next-ca.crt',
-  nextKey: 'next-ca.key',
-  nextCross: 'next-ca-cross.crt',
-  retired: 'retired-ca.crt',
-  instants: 'state.json',
-} as const;
-
-/** LIMIT: at this many retired authorities, a requested rotation waits. By a scheduled rotation, earlier ones have long expired. */
+/** LIMIT: at this many retired CAs, a requested rotation waits. Before a scheduled rotation, earlier ones have long expired. */
 export const retiredMax = 8;
-/** LIMIT: as long as a Kubernetes name, so that an annotation, a uid or an instant can be a token. */
-export const tokenMax = 253;
-/** The version of `state.json`. */
-export const stateVersion = 1;
 
-/** The chain to serve: the certificate, and the cross-signatures. */
-export function chainOf({ certificate, crosses }: StoredLeaf): string {
-  return [certificate, ...crosses].map(({ pem }) => pem).join('');
+/** The text of each key of the Secret. A key without text is left out. */
+const encoders = {
+  'ca.crt': ({ current }) => current?.certificate.pem,
+  'ca.key': ({ current }) => current?.keyPem,
+  'tls.crt': ({ leaf }) => leaf && chainOf(leaf),
+  'tls.key': ({ leaf }) => leaf?.keyPem,
+  'next-ca.crt': ({ next }) => next?.certificate.pem,
+  'next-ca.key': ({ next }) => next?.keyPem,
+  'next-ca-cross.crt': ({ next }) => next?.cross?.pem,
+  'retired-ca.crt': ({ retired }) => pemOf(retired.map(({ certificate }) => certificate)),
+  'state.json': (state) => `${JSON.stringify(stateJson(state), null, 2)}\n`,
+} satisfies Record<string, (state: AuthorityState) => string | null | undefined>;
+
+export type SecretKey = keyof typeof encoders;
+export const secretKeys = Object.keys(encoders) as readonly SecretKey[];
+
+/** The `data` of a Secret that stores `state`. Keys of other writers are copied from `before`. */
+export function secretData(state: AuthorityState, before: object = {}): Record<string, string> {
+  const data = new Map<string, string>(Object.entries(before));
+  for (const key of secretKeys) {
+    const text = encoders[key](state);
+    if (text) data.set(key, Buffer.from(text).toString('base64'));
+    else data.delete(key);
+  }
+  return Object.fromEntries(data);
 }
 
-/** `data` of the Secret that stores `state`, in base64. Any other key in `secretKeys` has to be removed. */
-export function secretData(state: AuthorityState): Record<string, string> {
-  const { current, next, retired, leaf } = state;
-  const texts: Record<string, string> = {
-    [secretKeys.instants]: `${JSON.stringify(instantsOf(state), null, 2)}\n`,
-  };
-  if (current !== null && leaf !== null) {
-    texts[secretKeys.caCertificate] = current.certificate.pem;
-    texts[secretKeys.caKey] = current.keyPem;
-    texts[secretKeys.chain] = chainOf(leaf);
-    texts[secretKeys.leafKey] = leaf.keyPem;
-  }
-  if (next !== null) {
-    texts[secretKeys.nextCertificate] = next.certificate.pem;
-    texts[secretKeys.nextKey] = next.keyPem;
-    if (next.cross !== null) texts[secretKeys.nextCross] = next.cross.pem;
-  }
-  if (retired.length > 0) {
-    texts[secretKeys.retired] = retired.map(({ certificate }) => certificate.pem).join('');
-  }
-  return Object.fromEntries(
-    Object.entries(texts).map(([key, text]) => [key, Buffer.from(text, 'utf8').toString('base64')]),
-  );
-}
-
-/** The content of `state.json`: times that no certificate holds, in readable form. */
-export interface Instants {
-  readonly version: number;
-  readonly cluster: string | null;
-  readonly created: string;
-  readonly prepared: string | null;
-  readonly switched: string | null;
-  readonly confirmed: string | null;
-  /** One for each certificate in `retired-ca.crt`. */
-  readonly retired: readonly string[];
-  readonly rotatedFor: string | null;
-}
-
-function instantsOf(state: AuthorityState): Instants {
-  const text = (ms: number | null | undefined): string | null =>
-    ms == null ? null : new Date(ms).toISOString();
+function stateJson(state: AuthorityState): object {
+  const date = (ms?: number | null): Date | null => (ms == null ? null : new Date(ms));
   return {
-    version: stateVersion,
+    version: 1,
     cluster: state.cluster,
-    created: new Date(state.createdAtMs).toISOString(),
-    prepared: text(state.next?.preparedAtMs),
-    switched: text(state.switchedAtMs),
-    confirmed: text(state.confirmedAtMs),
-    retired: state.retired.map(({ retiredAtMs }) => new Date(retiredAtMs).toISOString()),
+    created: date(state.createdAtMs),
+    prepared: date(state.next?.preparedAtMs),
+    switched: date(state.switchedAtMs),
+    confirmed: date(state.confirmedAtMs),
+    retired: state.retired.map(({ retiredAtMs }) => date(retiredAtMs)),
     rotatedFor: state.rotatedFor,
   };
+}
+
+/** The CAs that API servers must trust, in PEM. Empty if all have expired. */
+export function bundleFor({ current, next, retired }: AuthorityState, nowMs: number): string {
+  const all = [current, next, ...retired].flatMap((each) => each?.certificate ?? []);
+  return pemOf(distinct(all).filter((each) => !each.isExpiredAt(nowMs)));
+}
+
+export function offerOf(reading: AuthorityReading, nowMs: number): Offer {
+  if (reading.kind === 'missing') return noOffer('the Secret is missing');
+  if (reading.kind === 'broken') return noOffer(`the Secret cannot be used: ${reading.why}`);
+  const { leaf, current, confirmedAtMs } = reading.state;
+  const caPem = bundleFor(reading.state, nowMs);
+  if (current === null) return { leaf: null, problem: 'the authority has no leaf yet', caPem };
+  return { leaf, caPem, issuer: current, isUnconfirmed: confirmedAtMs === null };
 }

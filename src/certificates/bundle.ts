@@ -1,85 +1,65 @@
-/**
- * The bundle: which authorities API servers are told to trust (`caBundle`).
- *
- * INVARIANT: there is one function that computes it. If two writers computed different bundles, one would erase the authority that the
- * other has just published.
- */
-import { isExpiredAt, readCertificate, certificateBlocks, type Certificate } from './certificate.ts';
-import type { AuthorityState } from './authority-state.ts';
+/** The CA bundle (`caBundle`): the CAs that API servers trust, in PEM. */
+import { parseBlocks, pemOf, type Certificate, type Leaf } from './certificate.ts';
+import type { ClusterFacts } from './observed-bundle.ts';
+import type { Offer } from './source.ts';
 
-/** LIMIT: other authorities in a webhook entry are kept while they may be needed. A rotation leaves one or two behind. */
+type Published = Pick<ClusterFacts, 'bundles' | 'nowMs'>;
+
+/** LIMIT: other CAs in a webhook entry are kept while they may be needed. A rotation leaves one or two behind. */
 const extraAuthoritiesMax = 16;
 /** LIMIT: the API server takes objects up to some 1.5 MB; a bundle of more than a thousand certificates is not plausible. */
 const blocksMax = 1024;
 
 /**
- * The authorities that must be trusted for `state`: current, next and retired, always in this order. Duplicates and expired ones are left
- * out, so the result may be empty.
- */
-export function bundleFor(state: AuthorityState, nowMs: number): string {
-  return joined(
-    [
-      ...[state.current, state.next].flatMap((each) => (each === null ? [] : [each.certificate])),
-      ...state.retired.map(({ certificate }) => certificate),
-    ].filter((each) => !isExpiredAt(each, nowMs)),
-  );
-}
-
-/**
- * The bundle that every webhook entry should have.
+ * The bundle that every webhook entry should have; null if the source has no valid CA. Other CAs are kept until all replicas serve the
+ * offered leaf. After that, they are old CAs or manual edits.
  *
- * While a replica may serve a certificate of another authority (`isServedByAll` is false), other authorities are kept. Once `needed` covers
- * all replicas, anything else is an old authority or a manual edit, and is removed.
+ * INVARIANT: only this function computes it. Two writers with different bundles would erase each other's CAs.
  */
-export function bundleToPublish(
-  needed: string,
-  observed: readonly string[],
-  nowMs: number,
-  isServedByAll: boolean,
-): string {
-  if (isServedByAll) return needed;
-  const wide = widened(needed, observed, nowMs);
-  const count = splitBundle(wide).length;
+export function bundleToPublish({ leaf, caPem, isUnconfirmed }: Offer, facts: ClusterFacts): string | null {
+  if (caPem === '') return null;
+  const { replicas, bundles } = facts;
+  if (!isUnconfirmed && replicas.length > 0 && notServing(leaf, replicas).length === 0) return caPem;
+  const wide = widened(caPem, facts);
   // An existing order is kept. It has no meaning, and changing it would restart the wait for API servers.
-  return observed.find((each) => trustsAll(each, wide) && splitBundle(each).length === count) ?? wide;
+  return bundles.find((each) => trustsAll(each, wide) && trustsAll(wide, each)) ?? wide;
 }
 
-/** `needed` plus the unexpired authorities in `observed`. This only adds trust, so any replica may write it at any time. */
-export function widened(needed: string, observed: readonly string[], nowMs: number): string {
-  const own = splitBundle(needed);
-  return joined([...own, ...extraAuthorities(needed, observed, nowMs).slice(0, extraAuthoritiesMax)]);
+/** The names of the replicas that do not serve `leaf`. */
+export function notServing(leaf: Leaf | null, replicas: ClusterFacts['replicas']): readonly string[] {
+  return replicas.filter((each) => each.servesLeaf !== leaf?.certificate.fingerprint).map(({ name }) => name);
 }
 
-/** The unexpired authorities in `observed` that are not in `needed`. */
-export function extraAuthorities(
-  needed: string,
-  observed: readonly string[],
-  nowMs: number,
-): readonly Certificate[] {
-  const own = new Set(splitBundle(needed).map(({ fingerprint }) => fingerprint));
-  return distinct(observed.flatMap(splitBundle)).filter(
-    (each) => !own.has(each.fingerprint) && !isExpiredAt(each, nowMs),
-  );
+/** `caPem` plus the published CAs. This only adds trust, so any replica may write it at any time. */
+export function widened(caPem: string, published: Published): string {
+  return caPem + pemOf(extraAuthorities(caPem, published).slice(0, extraAuthoritiesMax));
 }
 
-/** The distinct certificates in a bundle. Unreadable ones are skipped, as API servers skip them. */
+/** The published CAs that have not expired and are not in `caPem`. */
+export function extraAuthorities(caPem: string, { bundles, nowMs }: Published): readonly Certificate[] {
+  const extra = distinct(bundles.flatMap((bundle) => missingFrom(caPem, bundle)));
+  return extra.filter((each) => !each.isExpiredAt(nowMs));
+}
+
+export function isPublished(bundles: readonly string[], caPem: string): boolean {
+  return bundles.every((bundle) => trustsAll(bundle, caPem));
+}
+
+export function trustsAll(bundle: string, caPem: string): boolean {
+  return missingFrom(bundle, caPem).length === 0;
+}
+
+/** The CAs in `caPem` that `bundle` does not have. */
+export function missingFrom(bundle: string, caPem: string): readonly Certificate[] {
+  const trusted = new Set(splitBundle(bundle).map(({ fingerprint }) => fingerprint));
+  return splitBundle(caPem).filter(({ fingerprint }) => !trusted.has(fingerprint));
+}
+
+/** The distinct certificates in a bundle. Invalid ones are skipped, as API servers skip them. */
 export function splitBundle(pem: string): readonly Certificate[] {
-  const blocks = certificateBlocks(pem).slice(0, blocksMax);
-  return distinct(blocks.map(readCertificate).filter((each) => each !== null));
+  return distinct(parseBlocks(pem, blocksMax).filter((each) => each !== null));
 }
 
-/** Whether `observedPem` trusts every authority in `neededPem`, whatever else it trusts. */
-export function trustsAll(observedPem: string, neededPem: string): boolean {
-  const trusted = new Set(splitBundle(observedPem).map(({ fingerprint }) => fingerprint));
-  return splitBundle(neededPem).every(({ fingerprint }) => trusted.has(fingerprint));
-}
-
-function joined(certificates: readonly Certificate[]): string {
-  return distinct(certificates)
-    .map(({ pem }) => pem)
-    .join('');
-}
-
-function distinct(certificates: readonly Certificate[]): readonly Certificate[] {
+export function distinct(certificates: readonly Certificate[]): readonly Certificate[] {
   return [...new Map(certificates.map((each) => [each.fingerprint, each])).values()];
 }

@@ -1,29 +1,18 @@
-/**
- * The rotation of lockwarden's certificates: one step after another, each derived from what is known now and written to the Secret.
- *
- * Nothing is remembered between steps. So a leader may end after any of them, and the next one goes on from there.
- */
-import { secretData } from './authority-state.ts';
-import { carryOut } from './carry-out.ts';
-import type { AuthorityFacts } from './facts.ts';
-import type { Lifetimes } from './lifetimes.ts';
-import { plan, type Plan, type SecretAction } from './plan.ts';
-import { NotLeading, type Term } from '../election/term.ts';
-import { messageOf } from '../errors.ts';
+/** The leader's loop that plans the next step of a rotation, and writes it to the Secret. A leader may stop after any step. */
 import { isKind, KubeError } from '../api-server/errors.ts';
 import { Loop } from '../api-server/loop.ts';
 import type { Logger, Sleep } from '../api-server/ports.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
-import type { OwnAuthority } from './own-authority.ts';
-import type { AuthorityStore } from './secret-store.ts';
+import { NotLeading, type Term } from '../election/term.ts';
+import { messageOf } from '../errors.ts';
+import { carryOut } from './carry-out.ts';
+import type { ClusterView } from './observed-bundle.ts';
+import { plan, type Plan, type SecretAction } from './plan.ts';
+import { requestIn, type SecretStore } from './secret-store.ts';
 
-export interface CertificateRotatorOptions {
-  readonly authority: Pick<OwnAuthority, 'facts'>;
-  readonly store: AuthorityStore;
-  readonly lifetimes: Lifetimes;
-  /** Which cluster this is; null: not known. */
-  readonly cluster: () => string | null;
-  /** Called with the plan of each check, and with each step that was written. */
+interface CertificateRotatorOptions {
+  readonly store: SecretStore;
+  readonly view: ClusterView;
   readonly onPlan: (plan: Plan) => void;
   readonly onStep: (step: SecretAction['kind'], why: string) => void;
   readonly onFailure: () => void;
@@ -51,50 +40,43 @@ export class CertificateRotator implements LeaderTask {
   }
 
   async run(term: Term): Promise<void> {
-    const { sleep } = this.#options;
     this.#mustRead = true;
     this.#loop = new Loop({
+      ...this.#options,
       check: () => this.#check(term),
       onError: (error, retryInMs) => this.#failed(error, retryInMs),
       backoff: { baseMs: 200, capMs: retryCapMs },
-      ...(sleep !== undefined && { sleep }),
     });
     await this.#loop.run(term.signal);
-    this.#loop = null;
   }
 
   async #check(term: Term): Promise<number> {
-    const { authority, store, lifetimes, onPlan } = this.#options;
+    const { store, view, onPlan, onStep, logger } = this.#options;
     if (this.#mustRead) await store.refresh();
     this.#mustRead = false;
-    const facts = authority.facts();
-    if (facts === null) return tickMs;
-    const planned = plan(facts, lifetimes);
+
+    // INVARIANT: no `await` between here and the plan, so the write replaces the version that it was planned from.
+    const { secret, cluster } = store;
+    const facts = view.facts();
+    if (secret === undefined || facts === null) return tickMs;
+    const authority = store.authority(facts.nowMs);
+    const planned = plan({ ...facts, authority, request: requestIn(secret) });
     onPlan(planned);
     const action = planned.actions.find((each) => each.writes === 'secret');
     if (action === undefined) return tickMs;
+
     try {
-      await this.#write(action, facts, term);
+      const before = authority.kind === 'state' ? authority.state : null;
+      await store.write(await carryOut(action, before, { ...facts, cluster }), secret, term);
     } catch (error) {
       this.#mustRead = true;
-      if (!isKind(error, 'conflict') && !isKind(error, 'already-exists')) throw error;
-      // Somebody else has written meanwhile, such as a request for a rotation. The watch shows it, and the step is planned again.
-      return tickMs;
+      // A concurrent write, such as a rotation request, is not a failure. The step is planned again.
+      if (isKind(error, 'conflict') || isKind(error, 'already-exists')) return tickMs;
+      throw error;
     }
-    return 0;
-  }
-
-  async #write(action: SecretAction, facts: AuthorityFacts, term: Term): Promise<void> {
-    const { store, lifetimes, cluster, onStep, logger } = this.#options;
-    // INVARIANT: no `await` since the facts were read, so this is the version that the step was planned from.
-    const before = store.secret ?? null;
-    const { authority, nowMs, hosts } = facts;
-    const state = authority.kind === 'state' ? authority.state : null;
-    const next = await carryOut(action, state, { nowMs, hosts, lifetimes, cluster: cluster() });
-    term.guard();
-    await store.write(secretData(next), before, { fence: term.fence, timeoutMs: term.remainingMs() });
     logger.info({ step: action.kind, reason: action.why, fence: term.fence }, 'authority step');
     onStep(action.kind, action.why);
+    return 0;
   }
 
   #failed(error: unknown, retryInMs: number): void {

@@ -1,148 +1,122 @@
 /** Parses certificates and verifies signatures. Results are cached, because replicas check the same few every second. */
-// Must be imported before @peculiar/x509; see authority.ts.
+// @peculiar/x509 fails on import without the metadata of decorators. Keep this line first.
 import 'reflect-metadata';
 import { createPrivateKey, hash, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { BasicConstraintsExtension, X509Certificate as ParsedCertificate } from '@peculiar/x509';
+import { messageOf } from '../errors.ts';
 import { namesOf, type CertificateNames } from './name-constraints.ts';
-
-/** A certificate that could be read. Times in Unix milliseconds. */
-export interface Certificate {
-  /** One normalised PEM block with a final line feed, so equal certificates have equal text. */
-  readonly pem: string;
-  /** SHA-256 of its DER, as 64 lower-case hexadecimal digits. */
-  readonly fingerprint: string;
-  readonly notBeforeMs: number;
-  readonly notAfterMs: number;
-  /** How many intermediates may come below it, or null when that is not limited. */
-  readonly pathLength: number | null;
-  readonly names: CertificateNames;
-  readonly x509: X509Certificate;
-}
 
 /** LIMIT: a certificate with an RSA key of 8192 bits takes 3 KB; anything much larger is not a certificate. */
 const pemMax = 16 * 1024;
-/** LIMIT: a few authorities and leaves are alive at any time; 512 entries per cache stay below a few megabytes. */
-const rememberedMax = 512;
+/** LIMIT: a few CAs and leaves are in use at any time; this many results stay below a few megabytes. */
+const cacheMax = 1024;
 const blockPattern = /-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]*-----END CERTIFICATE-----/g;
 
-const parsed = new Map<string, Certificate | null>();
-const signatures = new Map<string, boolean>();
-const keys = new Map<string, boolean>();
-const refusals = new Map<string, string | null>();
+export class Certificate {
+  readonly x509: X509Certificate;
+  /** One normalised PEM block with a final line feed, so equal certificates have equal text. */
+  readonly pem: string;
+  readonly fingerprint: string;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+  /** How many intermediates may come below it. */
+  readonly pathLength: number;
+  readonly names: CertificateNames;
 
-/** The one certificate in `pem`, or null when there is none, more than one, or one that cannot be read. */
-export function readCertificate(pem: string): Certificate | null {
-  const blocks = certificateBlocks(pem);
-  return blocks.length === 1 && blocks[0] !== undefined ? parse(blocks[0]) : null;
-}
+  /** @throws if `pem` cannot be parsed */
+  constructor(pem: string) {
+    this.x509 = new X509Certificate(pem);
+    this.pem = this.x509.toString();
+    this.fingerprint = fingerprintOf(this.x509);
+    this.notBeforeMs = Date.parse(this.x509.validFrom);
+    this.notAfterMs = Date.parse(this.x509.validTo);
+    if (Number.isNaN(this.notAfterMs - this.notBeforeMs)) throw new Error('invalid validity period');
+    // node:crypto exposes neither the path length nor the name constraints.
+    const parsed = new ParsedCertificate(this.x509.raw);
+    this.pathLength = parsed.getExtension(BasicConstraintsExtension)?.pathLength ?? Infinity;
+    this.names = namesOf(parsed);
+  }
 
-/** The PEM block of each certificate in `pem`, without parsing it. */
-export function certificateBlocks(pem: string): readonly string[] {
-  return pem.match(blockPattern) ?? [];
-}
+  isValidAt(nowMs: number): boolean {
+    return this.notBeforeMs <= nowMs && nowMs < this.notAfterMs;
+  }
 
-/** The certificates in `pem` in their order, or null when there is none or one of them cannot be read. */
-export function readChain(pem: string): readonly [Certificate, ...Certificate[]] | null {
-  const [first, ...rest] = certificateBlocks(pem).map(parse);
-  if (first == null || rest.includes(null)) return null;
-  return [first, ...rest.filter((each) => each !== null)];
-}
+  isExpiredAt(nowMs: number): boolean {
+    return this.notAfterMs <= nowMs;
+  }
 
-/** Whether `issuer` signed `certificate`: by names, key identifiers, the right to sign certificates, and the signature. */
-export function isSignedBy(certificate: Certificate, issuer: Certificate): boolean {
-  return remember(signatures, `${certificate.fingerprint}:${issuer.fingerprint}`, () => {
-    try {
-      return certificate.x509.checkIssued(issuer.x509) && certificate.x509.verify(issuer.x509.publicKey);
-    } catch {
-      // OpenSSL does not support this key type, so a handshake would fail too.
-      return false;
-    }
-  });
-}
+  /** Checks names, key identifiers, key usage and the signature. False if OpenSSL does not support the key type. */
+  isSignedBy({ x509: issuer, fingerprint }: Certificate): boolean {
+    const verify = (): boolean => this.x509.checkIssued(issuer) && this.x509.verify(issuer.publicKey);
+    return cached(`signature ${this.fingerprint} ${fingerprint}`, verify) === true;
+  }
 
-/** Whether `keyPem` is the private key of `certificate`; false for one that cannot be read. */
-export function keyMatches(certificate: Certificate, keyPem: string): boolean {
-  // The cache key uses a digest, so that the cache holds no private key.
-  return remember(keys, `${certificate.fingerprint}:${hash('sha256', keyPem)}`, () => {
-    try {
-      return certificate.x509.checkPrivateKey(createPrivateKey(keyPem));
-    } catch {
-      return false;
-    }
-  });
-}
-
-/**
- * Why OpenSSL refuses to serve a chain with its key, or null. Only OpenSSL knows, for example whether the key is too short.
- */
-export function whyNotLoadable(chainPem: string, keyPem: string): string | null {
-  return remember(refusals, hash('sha256', `${chainPem}\0${keyPem}`), () => {
-    try {
-      createSecureContext({ cert: chainPem, key: keyPem });
-      return null;
-    } catch (error) {
-      return error instanceof Error ? error.message : 'it cannot be used';
-    }
-  });
-}
-
-/**
- * Whether certificates can be issued with `keyPem`: an elliptic-curve key on P-256 in PKCS #8, which is what `loadAuthority`
- * takes. OpenSSL, and so a handshake, takes others too.
- */
-export function isSigningKey(keyPem: string): boolean {
-  if (!keyPem.includes('-----BEGIN PRIVATE KEY-----')) return false;
-  try {
-    return createPrivateKey(keyPem).asymmetricKeyDetails?.namedCurve === 'prime256v1';
-  } catch {
-    return false;
+  hasKey(keyPem: string): boolean {
+    const check = (): boolean => this.x509.checkPrivateKey(createPrivateKey(keyPem));
+    return cached(`key ${this.fingerprint} ${keyPem}`, check) === true;
   }
 }
 
-/** The validity period includes `notBeforeMs` and excludes `notAfterMs`. */
-export function isValidAt(certificate: Certificate, nowMs: number): boolean {
-  return certificate.notBeforeMs <= nowMs && !isExpiredAt(certificate, nowMs);
+export interface KeyPair {
+  readonly certificate: Certificate;
+  readonly keyPem: string;
 }
 
-export function isExpiredAt(certificate: Certificate, nowMs: number): boolean {
-  return certificate.notAfterMs <= nowMs;
+/** A serving certificate. With lockwarden's own CA, the intermediates are cross-signatures by earlier CAs. */
+export interface Leaf extends KeyPair {
+  readonly intermediates: readonly Certificate[];
 }
 
-/** The fingerprint in the format of `Certificate`, for example of a certificate from a handshake. */
+export function chainOf({ certificate, intermediates }: Leaf): string {
+  return pemOf([certificate, ...intermediates]);
+}
+
+export function pemOf(certificates: readonly Certificate[]): string {
+  return certificates.map(({ pem }) => pem).join('');
+}
+
+/** Parses the first `max` certificate blocks in `pem`. An invalid block gives null. */
+export function parseBlocks(pem: string, max = Infinity): readonly (Certificate | null)[] {
+  return (pem.match(blockPattern) ?? []).slice(0, max).map((block) => {
+    const parsed = block.length > pemMax ? null : cached(block, () => new Certificate(block));
+    return parsed instanceof Certificate ? parsed : null;
+  });
+}
+
+/** The certificates in `pem`; null if there is none, or if one is invalid. */
+export function readChain(pem: string): readonly [Certificate, ...Certificate[]] | null {
+  const [first, ...rest] = parseBlocks(pem);
+  return first != null && rest.every((each) => each !== null) ? [first, ...rest] : null;
+}
+
+/** Why OpenSSL refuses to serve a leaf, for example because its key is too short; null if it does not. */
+export function whyNotLoadable(leaf: Leaf): string | null {
+  const cert = chainOf(leaf);
+  const error = cached(`context ${cert} ${leaf.keyPem}`, () => {
+    createSecureContext({ cert, key: leaf.keyPem });
+    return null;
+  });
+  return error?.message ?? null;
+}
+
+/** SHA-256, as 64 lower-case hexadecimal digits. */
 export function fingerprintOf(x509: X509Certificate): string {
   return x509.fingerprint256.replaceAll(':', '').toLowerCase();
 }
 
-function parse(block: string): Certificate | null {
-  if (block.length > pemMax) return null;
-  return remember(parsed, block, () => {
-    try {
-      const x509 = new X509Certificate(block);
-      const [notBeforeMs, notAfterMs] = [Date.parse(x509.validFrom), Date.parse(x509.validTo)];
-      if (Number.isNaN(notBeforeMs) || Number.isNaN(notAfterMs)) return null;
-      // node:crypto exposes neither the path length nor the name constraints.
-      const extensions = new ParsedCertificate(x509.raw);
-      return {
-        pem: x509.toString(),
-        fingerprint: fingerprintOf(x509),
-        notBeforeMs,
-        notAfterMs,
-        pathLength: extensions.getExtension(BasicConstraintsExtension)?.pathLength ?? null,
-        names: namesOf(extensions),
-        x509,
-      };
-    } catch {
-      return null;
-    }
-  });
-}
+const cache = new Map<string, unknown>();
 
-function remember<T>(memory: Map<string, T>, key: string, make: () => T): T {
-  const known = memory.get(key);
-  if (known !== undefined) return known;
-  const made = make();
-  if (memory.size >= rememberedMax) memory.clear();
-  memory.set(key, made);
-  return made;
+/** The result of `compute`, or its error. `input` is hashed, so that the cache holds no private key. */
+function cached<T>(input: string, compute: () => T): T | { readonly message: string } {
+  const key = hash('sha256', input);
+  if (!cache.has(key)) {
+    if (cache.size >= cacheMax) cache.clear();
+    try {
+      cache.set(key, compute());
+    } catch (error) {
+      cache.set(key, { message: messageOf(error) });
+    }
+  }
+  return cache.get(key) as T;
 }

@@ -1,59 +1,17 @@
-/** Reads a certificate that somebody else issues, from a Secret in lockwarden's namespace or from a folder. */
+/**
+ * A certificate that somebody else issues and renews, in a Secret or a folder. Leaf and CA may change together, in one write, so the rule
+ * for lockwarden's own CA applies: replicas serve the old leaf until API servers have had time to load the new CA.
+ */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  externalKeys,
-  readExternal,
-  readExternalSecret,
-  type ExternalFiles,
-  type ExternalReading,
-} from './read-external.ts';
-import { messageOf, systemCodeOf } from '../errors.ts';
-import type { KubeClient } from '../api-server/client.ts';
-import { objectAt } from '../api-server/json.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { objectAt, stringAt } from '../api-server/json.ts';
 import { Loop } from '../api-server/loop.ts';
-import type { Logger, MonotonicClock, Sleep } from '../api-server/ports.ts';
-import { ObservedObject } from '../api-server/observed-object.ts';
-import { pemOf } from './pem.ts';
-import { secretsOf } from './secret-store.ts';
-
-export interface ExternalSource {
-  start(): void;
-  stop(): Promise<void>;
-  /** The last content that was read, validated for `hosts` at the API server's time; null: nothing was read yet. */
-  read(hosts: readonly string[], nowMs: number): ExternalReading | null;
-}
-
-export interface ExternalSourceOptions {
-  readonly onChange: () => void;
-  readonly clock: MonotonicClock;
-  readonly logger: Logger;
-  readonly sleep?: Sleep;
-}
-
-/** A Secret, watched through the API: a mounted one would come up to two minutes later. */
-export function secretSource(
-  client: KubeClient,
-  { namespace, name }: { readonly namespace: string; readonly name: string },
-  surroundings: ExternalSourceOptions,
-): ExternalSource {
-  const secret = new ObservedObject(
-    { collection: secretsOf(namespace), name },
-    { client, what: `secret/${name}`, ...surroundings },
-  );
-  return {
-    start: () => secret.start(),
-    stop: () => secret.stop(),
-    read: (hosts, nowMs) => {
-      if (!secret.known) return null;
-      return readExternalSecret(
-        secret.object === null ? null : objectAt(secret.object, 'data'),
-        hosts,
-        nowMs,
-      );
-    },
-  };
-}
+import type { Logger } from '../api-server/ports.ts';
+import { messageOf, systemCodeOf } from '../errors.ts';
+import { externalNames, readExternal, textMax, type ExternalFiles } from './read-external.ts';
+import { observeSecret, type SourceOptions } from './secret-store.ts';
+import { noOffer, type Source } from './source.ts';
 
 /**
  * LIMIT: a kubelet takes a minute or two to update a mounted Secret, so a few more seconds do not matter. Reading three small files takes a
@@ -61,20 +19,31 @@ export function secretSource(
  */
 const pollMs = 2_000;
 
-/** A folder, polled every two seconds. */
-export function folderSource(path: string, surroundings: ExternalSourceOptions): ExternalSource {
-  const { onChange, logger, sleep } = surroundings;
+/** Watches a Secret through the API. A mounted one would change up to two minutes later. */
+export function secretSource(name: string, options: SourceOptions): Source {
+  const secret = observeSecret(name, options);
+  return externalSource(secret, options.logger, (facts) => {
+    if (!secret.known) return null;
+    if (secret.object === null) return noOffer('the Secret does not exist');
+    const files: ExternalFiles = {};
+    for (const key of externalNames) {
+      const value = stringAt(objectAt(secret.object, 'data'), key);
+      // cert-manager leaves a value empty if its issuer does not provide that part.
+      if (value !== '' && value.length <= textMax) files[key] = Buffer.from(value, 'base64');
+    }
+    return readExternal(files, facts);
+  });
+}
+
+export function folderSource(path: string, { onChange, logger }: SourceOptions): Source {
   let files: ExternalFiles | null = null;
-  /** The last failure that was logged, so that it is not repeated. */
   let lastFailure = '';
   const loop = new Loop({
     check: async () => {
-      const found = await readFolder(path);
+      const before = files;
+      files = await readFolder(path);
       lastFailure = '';
-      if (JSON.stringify(found) !== JSON.stringify(files)) {
-        files = found;
-        onChange();
-      }
+      if (!isDeepStrictEqual(files, before)) onChange();
       return pollMs;
     },
     // After a read error, the previous files stay in use.
@@ -84,28 +53,37 @@ export function folderSource(path: string, surroundings: ExternalSourceOptions):
       lastFailure = reason;
     },
     retryMs: pollMs,
-    ...(sleep !== undefined && { sleep }),
   });
-  return {
-    start: () => loop.start(),
-    stop: () => loop.stop(),
-    read: (hosts, nowMs) => (files === null ? null : readExternal(files, hosts, nowMs)),
-  };
+  return externalSource(loop, logger, (facts) => files && readExternal(files, facts));
 }
 
 async function readFolder(path: string): Promise<ExternalFiles> {
-  const read = async (name: string): Promise<string | null> => {
+  const files: ExternalFiles = {};
+  const reads = externalNames.map(async (name) => {
     try {
-      return pemOf(await readFile(join(path, name)));
+      files[name] = await readFile(join(path, name));
     } catch (error) {
-      if (systemCodeOf(error) === 'ENOENT') return null;
-      throw error;
+      if (systemCodeOf(error) !== 'ENOENT') throw error;
     }
+  });
+  await Promise.all(reads);
+  return files;
+}
+
+/** Logs each problem once. Nothing else would report it while the old leaf still works. */
+function externalSource(watch: Pick<Source, 'start' | 'stop'>, logger: Logger, read: Source['read']): Source {
+  let lastProblem: string | undefined;
+  return {
+    isExternal: true,
+    start: () => watch.start(),
+    stop: () => watch.stop(),
+    read: (facts) => {
+      const offer = read(facts);
+      const reason = offer?.problem;
+      if (reason !== undefined && reason !== lastProblem)
+        logger.warn({ reason }, 'certificate that was brought cannot be used');
+      lastProblem = reason;
+      return offer;
+    },
   };
-  const [chain, key, ca] = await Promise.all([
-    read(externalKeys.chain),
-    read(externalKeys.key),
-    read(externalKeys.ca),
-  ]);
-  return { chain, key, ca };
 }

@@ -1,75 +1,43 @@
 /** Issues the certificate that the webhook serves. */
 import 'reflect-metadata';
-import { webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
-import {
-  AuthorityKeyIdentifierExtension,
-  BasicConstraintsExtension,
-  ExtendedKeyUsage,
-  ExtendedKeyUsageExtension,
-  KeyUsageFlags,
-  KeyUsagesExtension,
-  SubjectAlternativeNameExtension,
-  SubjectKeyIdentifierExtension,
-  X509CertificateGenerator,
-} from '@peculiar/x509';
+import * as x509 from '@peculiar/x509';
 import { LockwardenError } from '../errors.ts';
-import { algorithm, exportKey, randomSerial, type Authority, type Validity } from './authority.ts';
+import { generateIdentity, loadAuthority, overlap, sign, type Identity, type Validity } from './authority.ts';
+import { Certificate, type KeyPair, type Leaf } from './certificate.ts';
+import { validityFrom } from './lifetimes.ts';
+import type { ClusterFacts } from './observed-bundle.ts';
 
-/** A leaf and its key, in PEM. The chain starts with the leaf; the root is left out, since whoever trusts it has it. */
-export interface Leaf {
-  readonly certPem: string;
-  readonly keyPem: string;
-  readonly notAfterMs: number;
-}
+export type IssueOptions = Pick<ClusterFacts, 'nowMs' | 'hosts' | 'lifetimes'>;
 
-/**
- * Issues a leaf for `hosts` (DNS names and IP addresses), valid as long as its authority unless `validity` says less.
- *
- * @throws LockwardenError `CertificateInvalid` when there is no host
- */
-export async function issueLeaf(
-  authority: Authority,
-  hosts: readonly string[],
-  validity: Validity = authority.validity,
+/** A leaf of `authority` with the configured lifetime, and with those `intermediates` that have not expired. */
+export async function newLeaf(
+  authority: KeyPair,
+  intermediates: readonly Certificate[],
+  { nowMs, hosts, lifetimes }: IssueOptions,
 ): Promise<Leaf> {
-  if (hosts.length === 0) {
-    throw new LockwardenError(
-      'CertificateInvalid',
-      'a certificate needs a host; name the one that API servers call',
-    );
-  }
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
-  const { notBeforeMs, notAfterMs } = validity;
-  const certificate = await X509CertificateGenerator.create({
-    serialNumber: randomSerial(),
-    // Names are matched against the alternative names only; a common name over 64 characters would be invalid.
-    subject: 'CN=lockwarden-webhook',
-    issuer: authority.certificate.subjectName,
-    notBefore: new Date(notBeforeMs),
-    notAfter: new Date(notAfterMs),
-    publicKey: keys.publicKey,
-    signingKey: authority.signingKey,
-    signingAlgorithm: algorithm,
-    extensions: [
-      new BasicConstraintsExtension(false, undefined, true),
-      new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
-      new ExtendedKeyUsageExtension([ExtendedKeyUsage.serverAuth]),
-      new SubjectAlternativeNameExtension(
-        hosts.map((host) => ({ type: isIP(host) === 0 ? ('dns' as const) : ('ip' as const), value: host })),
-      ),
-      await SubjectKeyIdentifierExtension.create(keys.publicKey),
-      await AuthorityKeyIdentifierExtension.create(authority.certificate),
-    ],
-  });
-  return {
-    certPem: `${certificate.toString('pem')}\n`,
-    keyPem: await exportKey(keys.privateKey),
-    notAfterMs,
-  };
+  const issuer = await loadAuthority(authority.certificate.pem, authority.keyPem);
+  const validity = overlap(validityFrom(nowMs, lifetimes.leafValidityMs), authority.certificate);
+  const { certPem, keyPem } = await issueLeaf(issuer, hosts, validity);
+  const unexpired = intermediates.filter((each) => !each.isExpiredAt(nowMs));
+  return { certificate: new Certificate(certPem), keyPem, intermediates: unexpired };
 }
 
-/** Rounds down, because certificates store whole seconds. */
-export function wholeSeconds(ms: number): number {
-  return Math.floor(ms / 1000) * 1000;
+/** @throws LockwardenError `CertificateInvalid` if there is no host */
+export async function issueLeaf(
+  issuer: Identity,
+  hosts: readonly string[],
+  validity: Validity,
+): Promise<{ readonly certPem: string; readonly keyPem: string }> {
+  if (hosts.length === 0) throw new LockwardenError('CertificateInvalid', 'a certificate needs a host name');
+  // Hosts are matched against the alternative names only, and a common name over 64 characters would be invalid.
+  const subject = await generateIdentity('CN=lockwarden-webhook');
+  const names = hosts.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const);
+  const { pem } = await sign(subject, issuer, validity, [
+    new x509.BasicConstraintsExtension(false, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+    new x509.SubjectAlternativeNameExtension(names),
+  ]);
+  return { certPem: pem, keyPem: subject.keyPem };
 }

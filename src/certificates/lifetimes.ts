@@ -1,93 +1,66 @@
-/**
- * How long certificates are valid, and how long a rotation waits. A few seconds are allowed, so that a test can see many rotations.
- */
+/** How long certificates are valid, and how long a rotation waits. Seconds are allowed, so that a test can see many rotations. */
+import { span } from '../core/span.ts';
+import type { Validity } from './authority.ts';
 
-/** Durations in milliseconds. */
 export interface Lifetimes {
   readonly caValidityMs: number;
   readonly leafValidityMs: number;
-  /** Authority and leaf are renewed when less than this part of their life is left; between 0 and 1. */
-  readonly renewFraction: number;
-  /** How far before its issue a certificate is valid already, for API servers whose clocks are behind. See `backdateFor`. */
-  readonly backdateMs: number;
-  /** How long every webhook entry must have carried a bundle before a leaf may need it. */
+  /** How long every webhook entry must have had a CA bundle before a leaf may depend on it. */
   readonly publishDwellMs: number;
-  /** How long an old authority stays trusted after every replica was seen serving under the new one. */
+  /** How long an old CA stays trusted after every replica was seen serving a leaf of the new one. */
   readonly retireAfterMs: number;
-  /** When a certificate has less than this left and no leader has renewed it, each replica issues one for itself. */
+  /** If a leaf has less than this left because no leader has renewed it, each replica issues one for itself. */
   readonly breakGlassMs: number;
 }
 
-const secondMs = 1000;
-const hourMs = 3600 * secondMs;
+const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
 export const defaultLifetimes: Lifetimes = {
   // LIMIT: a year, renewed in its ninth month: four months in which a cluster may be unable to write its configuration.
   caValidityMs: 365 * dayMs,
-  // LIMIT: a month, renewed in its last ten days: longer than a holiday, shorter than what a stolen key is good for.
+  // LIMIT: a month, renewed in its last ten days. That outlasts a holiday, and limits the use of a stolen key.
   leafValidityMs: 30 * dayMs,
-  renewFraction: 1 / 3,
-  // LIMIT: only broken clocks have been seen hours off in a cluster. Comparable projects use 2 minutes to an hour.
-  backdateMs: hourMs,
   // LIMIT: API servers get a changed configuration through a watch, within a second unless the watch is reconnecting.
-  publishDwellMs: 30 * secondMs,
+  publishDwellMs: 30_000,
   retireAfterMs: dayMs,
-  // LIMIT: nine days without a leader that could write have passed by then, and a working day is left to look into it.
+  // LIMIT: by then no leader has been able to write for nine days, and a working day is left to investigate.
   breakGlassMs: dayMs,
 };
 
-/** LIMIT: certificates count in whole seconds; below ten of them rounding would decide. */
-const validityMinMs = 10 * secondMs;
-/** LIMIT: fifty years, which still leaves every date within the four digits of a certificate's year. */
-const durationMaxMs = 50 * 365 * dayMs;
+/** Certificates are renewed when this part of their lifetime is left. */
+const renewFraction = 1 / 3;
+/** LIMIT: only broken clocks have been seen hours off in a cluster. Comparable projects use 2 minutes to an hour. */
+const backdateMs = hourMs;
 
-const names: Readonly<Record<keyof Lifetimes, string>> = {
-  caValidityMs: 'the validity of the authority',
-  leafValidityMs: 'the validity of the leaf',
-  renewFraction: 'the part of a life at which to renew',
-  backdateMs: 'the back-dating',
-  publishDwellMs: 'the wait after publishing',
-  retireAfterMs: 'the wait before retiring',
-  breakGlassMs: 'the break-glass time',
-};
+/** lockwarden cannot replace an external certificate, so there is no break-glass period. */
+export function externalLifetimes(publishDwellMs: number): Lifetimes {
+  return { ...defaultLifetimes, publishDwellMs, breakGlassMs: 0 };
+}
 
 /** An error message if `lifetimes` is invalid; otherwise null. */
 export function lifetimesProblem(lifetimes: Lifetimes): string | null {
-  const { caValidityMs, leafValidityMs, renewFraction, publishDwellMs, breakGlassMs } = lifetimes;
-  for (const key of Object.keys(names) as (keyof Lifetimes)[]) {
-    const value = lifetimes[key];
-    if (!Number.isFinite(value) || value < 0) return `${names[key]} must be a number that is not negative`;
-    if (value > durationMaxMs) return `${names[key]} must be 50 years at most`;
-  }
-  if (renewFraction <= 0 || renewFraction >= 1) {
-    return `${names.renewFraction} must lie between 0 and 1, and not be either`;
-  }
-  if (leafValidityMs < validityMinMs) return `${names.leafValidityMs} must be 10 seconds at least`;
-  if (caValidityMs < leafValidityMs) {
-    return `${names.caValidityMs} must not be shorter than that of the leaf, which cannot outlive it`;
-  }
-  if (caValidityMs * renewFraction <= 2 * publishDwellMs) {
-    return (
-      `${names.caValidityMs} leaves ${seconds(caValidityMs * renewFraction)} between its renewal and its end, ` +
-      `which must be more than twice ${names.publishDwellMs} (${seconds(publishDwellMs)})`
-    );
-  }
+  const { caValidityMs, leafValidityMs, publishDwellMs, retireAfterMs, breakGlassMs } = lifetimes;
+  // LIMIT: fifty years keep every date within the four digits of a certificate's year.
+  if (Math.max(caValidityMs, retireAfterMs) > 50 * 365 * dayMs)
+    return '--ca-validity and --retire-after must be at most 50 years';
+  // LIMIT: certificates count in whole seconds, so rounding would dominate a shorter lifetime.
+  if (leafValidityMs < 10_000) return '--certificate-validity must be at least 10 seconds';
+  if (caValidityMs < leafValidityMs) return '--ca-validity must not be shorter than --certificate-validity';
+  if (caValidityMs * renewFraction <= 2 * publishDwellMs)
+    return `the last third of --ca-validity must be longer than twice --publish-dwell (${span(publishDwellMs)})`;
   // INVARIANT: the leader's renewal and the wait for API servers both end before replicas issue their own certificates.
-  if (leafValidityMs * renewFraction <= publishDwellMs + breakGlassMs) {
-    return (
-      `${names.leafValidityMs} leaves ${seconds(leafValidityMs * renewFraction)} between its renewal and its end, which ` +
-      `must be more than ${names.publishDwellMs} and ${names.breakGlassMs} together (${seconds(publishDwellMs + breakGlassMs)})`
-    );
-  }
+  if (leafValidityMs * renewFraction <= publishDwellMs + breakGlassMs)
+    return `the last third of --certificate-validity must be longer than --publish-dwell (${span(publishDwellMs)}) plus a reserve of ${span(breakGlassMs)}`;
   return null;
 }
 
-/** How far to backdate a certificate: `backdateMs`, but at most half of its lifetime. */
-export function backdateFor(validityMs: number, { backdateMs }: Lifetimes): number {
-  return Math.min(backdateMs, validityMs / 2);
+/** The validity of a new certificate. It is backdated for API servers whose clocks are behind. */
+export function validityFrom(nowMs: number, lifetimeMs: number): Validity {
+  return { notBeforeMs: nowMs - Math.min(backdateMs, lifetimeMs / 2), notAfterMs: nowMs + lifetimeMs };
 }
 
-function seconds(ms: number): string {
-  return `${Math.round(ms / secondMs)} s`;
+/** When a certificate is due for renewal. Its lifetime is capped at the configured one, because it is backdated. */
+export function renewalMs({ notBeforeMs, notAfterMs }: Validity, lifetimeMs: number): number {
+  return notAfterMs - Math.min(lifetimeMs, notAfterMs - notBeforeMs) * renewFraction;
 }

@@ -1,7 +1,7 @@
 /**
- * The names that an authority may vouch for (name constraints). Many companies limit their authorities to their own domains.
+ * Name constraints: the names that a CA may certify. Many companies limit their CAs to their own domains.
  *
- * The rules are those of Go's verifier: the constraints hold for every name in every certificate below the authority, not only for the name
+ * The rules are those of Go's verifier: the constraints hold for every name in every certificate below the CA, not only for the name
  * that is called. SOURCE: https://github.com/golang/go/blob/master/src/crypto/x509/constraints.go
  */
 import { BlockList, isIPv6 } from 'node:net';
@@ -15,34 +15,26 @@ interface Name {
   readonly value: string;
 }
 
-interface Constraints {
-  readonly permitted: readonly Name[];
-  readonly excluded: readonly Name[];
-}
+/** A certificate's own names, and its constraints on the certificates below it. */
+export type CertificateNames = Readonly<Record<'own' | 'permitted' | 'excluded', readonly Name[]>>;
 
-export interface CertificateNames {
-  readonly own: readonly Name[];
-  /** Which names the certificates below it may have; null: any. */
-  readonly constraints: Constraints | null;
-}
-
-/** @throws when the constraints cannot be read */
+/** @throws if the constraints cannot be parsed */
 export function namesOf(certificate: X509Certificate): CertificateNames {
   const items = certificate.getExtension(SubjectAlternativeNameExtension)?.names.items ?? [];
-  const own = items.flatMap(({ type, value }) => (type === 'dns' || type === 'ip' ? [{ type, value }] : []));
   const extension = certificate.getExtension(id_ce_nameConstraints);
-  if (extension === null) return { own, constraints: null };
-  const { permittedSubtrees, excludedSubtrees } = AsnConvert.parse(extension.value, NameConstraints);
+  const constraints = extension && AsnConvert.parse(extension.value, NameConstraints);
   return {
-    own,
-    constraints: { permitted: subtrees(permittedSubtrees), excluded: subtrees(excludedSubtrees) },
+    own: items.flatMap(({ type, value }) => (type === 'dns' || type === 'ip' ? [{ type, value }] : [])),
+    permitted: subtrees(constraints?.permittedSubtrees),
+    excluded: subtrees(constraints?.excludedSubtrees),
   };
 }
 
-/** The first of `names` that the constraints forbid, or null. */
-export function forbiddenName(constraints: Constraints | null, names: readonly Name[]): string | null {
-  if (constraints === null) return null;
-  const { permitted, excluded } = constraints;
+/** The first of `names` that an issuer's constraints forbid, or null. */
+export function forbiddenName(
+  { permitted, excluded }: CertificateNames,
+  names: readonly Name[],
+): string | null {
   const isForbidden = (name: Name): boolean => {
     const ofType = permitted.filter(({ type }) => type === name.type);
     return (

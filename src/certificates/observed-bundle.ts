@@ -1,44 +1,69 @@
 /**
- * The CA bundles in the webhook configuration, and for how long they have been there. No API server reports which configuration it uses, so
- * a rotation waits for some time after each change.
+ * What a replica knows of the cluster, above all the published CA bundles and their age. No API server reports which webhook configuration
+ * it uses, so a rotation waits for some time after each change.
  */
-import type { MonotonicMs } from '../core/time.ts';
+import { isDeepStrictEqual } from 'node:util';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
 import type { MonotonicClock } from '../api-server/ports.ts';
+import type { Lifetimes } from './lifetimes.ts';
 
-export interface ObservedBundles {
-  /** PEM text of each entry of the configuration; null: no entry exists, so no call can come. */
-  readonly bundles: readonly string[] | null;
-  /** For how long exactly these have been seen, in milliseconds. */
-  readonly ageMs: number;
+/** The input of every decision about certificates, besides the certificates themselves. */
+export interface ClusterFacts {
+  /** The API server's time, in Unix milliseconds. */
+  readonly nowMs: number;
+  /** The `caBundle` of each webhook entry, in PEM. Without entries, no call can come. */
+  readonly bundles: readonly string[];
+  /** Since when this replica has seen exactly these bundles. */
+  readonly bundleSinceMs: number;
+  /** The live replicas, each with the fingerprint of the leaf that it serves. */
+  readonly replicas: readonly { readonly name: string; readonly servesLeaf: string | null }[];
+  /** The DNS names and IP addresses that API servers call. */
+  readonly hosts: readonly string[];
+  readonly lifetimes: Lifetimes;
 }
 
-export class BundleObserver {
-  readonly #clock: MonotonicClock;
-  #seen: { readonly bundles: readonly string[] | null; readonly at: MonotonicMs } | null = null;
+interface ClusterViewOptions extends Pick<ClusterFacts, 'hosts' | 'lifetimes'> {
+  readonly clock: MonotonicClock;
+  readonly nowMs: () => number | null;
+  readonly replicas: () => ClusterFacts['replicas'];
+}
 
-  constructor(clock: MonotonicClock) {
-    this.#clock = clock;
+export class ClusterView {
+  readonly #options: ClusterViewOptions;
+  #observed: { readonly bundles: readonly string[]; readonly at: number } | null = null;
+
+  constructor(options: ClusterViewOptions) {
+    this.#options = options;
+  }
+
+  get bundles(): readonly string[] {
+    return this.#observed?.bundles ?? [];
   }
 
   /** Records the current webhook configuration; null: it does not exist. */
   observe(configuration: JsonObject | null): void {
-    const bundles = bundlesIn(configuration);
-    if (this.#seen !== null && JSON.stringify(bundles) === JSON.stringify(this.#seen.bundles)) return;
-    this.#seen = { bundles, at: this.#clock.monotonicMs() };
+    const bundles = bundlesIn(configuration) ?? [];
+    if (isDeepStrictEqual(bundles, this.#observed?.bundles)) return;
+    this.#observed = { bundles, at: this.#options.clock.monotonicMs() };
   }
 
-  /** The last observed bundles; null before the first observation. */
-  get observed(): ObservedBundles | null {
-    if (this.#seen === null) return null;
-    return { bundles: this.#seen.bundles, ageMs: this.#clock.monotonicMs() - this.#seen.at };
+  /** Null until the webhook configuration and the API server's time are known. */
+  facts(): ClusterFacts | null {
+    const { clock, replicas, hosts, lifetimes } = this.#options;
+    const nowMs = this.#options.nowMs();
+    if (nowMs === null || this.#observed === null) return null;
+    // The age is monotonic, so that a clock that is set back does not extend the wait.
+    const bundleSinceMs = nowMs - (clock.monotonicMs() - this.#observed.at);
+    return { nowMs, bundles: this.bundles, bundleSinceMs, replicas: replicas(), hosts, lifetimes };
   }
 }
 
 /** The bundles of a configuration's entries; null if it has none. */
 export function bundlesIn(configuration: JsonObject | null): readonly string[] | null {
-  const bundles = arrayAt(configuration, 'webhooks').map((entry) =>
-    Buffer.from(stringAt(objectAt(entry, 'clientConfig'), 'caBundle'), 'base64').toString('utf8'),
-  );
+  const bundles = arrayAt(configuration, 'webhooks').map(bundleOf);
   return bundles.length === 0 ? null : bundles;
+}
+
+export function bundleOf(entry: unknown): string {
+  return Buffer.from(stringAt(objectAt(entry, 'clientConfig'), 'caBundle'), 'base64').toString();
 }

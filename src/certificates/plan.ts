@@ -1,57 +1,61 @@
 /**
- * The next step of a rotation, derived from what is stored and seen now. Nothing is remembered, so a new leader comes to the same result.
+ * The next step of a rotation, derived from what is stored and observed now. Nothing is remembered, so a new leader gets the same result.
  *
- * The steps are: `prepare` the next authority in the Secret; `publish` it in every webhook entry, and wait; `switch` to it, with a new
- * serving certificate; `confirm` that every live replica serves that; `retire` the old authority from the Secret; `narrow` the entries to
- * the rest.
- *
- * `publish` and `narrow` are carried out by `WebhookWriter`. The plan includes them only to report the next step.
+ * The steps are: `prepare` the next CA in the Secret; `publish` it in every webhook entry, and wait; `switch` to it, with a new leaf;
+ * `confirm` that every live replica serves that leaf; `retire` the old CA from the Secret; `narrow` the entries to the remaining CAs.
  */
-import { retiredMax, tokenMax, type AuthorityReading, type RetiredAuthority } from './authority-state.ts';
-import { bundleFor, extraAuthorities, trustsAll } from './bundle.ts';
-import { isExpiredAt, isValidAt, type Certificate } from './certificate.ts';
 import {
-  caBundleFor,
-  isPublished,
-  renewalMs,
-  unconfirmed,
-  waitEndsMs,
-  type AuthorityFacts,
-  type Next,
-  type Phase,
-  type RotationRequest,
-  type StateFacts,
-} from './facts.ts';
-import type { Lifetimes } from './lifetimes.ts';
+  bundleFor,
+  offerOf,
+  retiredMax,
+  type AuthorityReading,
+  type AuthorityState,
+} from './authority-state.ts';
+import { bundleToPublish, extraAuthorities, isPublished, notServing, trustsAll } from './bundle.ts';
+import { renewalMs } from './lifetimes.ts';
+import type { ClusterFacts } from './observed-bundle.ts';
 import { uncoveredHosts } from './verify.ts';
 
-/** A write of the Secret. `carryOut` turns it into the state to write. */
-export type SecretAction =
-  | {
-      readonly writes: 'secret';
-      readonly kind: 'create' | 'replaceBroken';
-      readonly why: string;
-      /** Whether to use the new authority at once. False while replicas still serve under an earlier one that API servers trust. */
-      readonly serveAtOnce: boolean;
-      readonly token: string | null;
-    }
-  | {
-      readonly writes: 'secret';
-      readonly kind: 'prepare' | 'switch' | 'renewLeaf';
-      readonly why: string;
-      /** The token of the request that this step fulfils. It is stored in the same write. */
-      readonly token: string | null;
-    }
-  | { readonly writes: 'secret'; readonly kind: 'confirm'; readonly why: string }
-  | {
-      readonly writes: 'secret';
-      readonly kind: 'retire';
-      readonly why: string;
-      /** Fingerprints of the retired authorities to remove. */
-      readonly authorities: readonly string[];
-    };
+/** The phases of a rotation, and what each means. */
+export const phases = {
+  Missing: 'there is no authority',
+  Broken: 'the Secret cannot be used',
+  Unpublished: 'not every entry trusts the authority in use',
+  Prepared: 'not every entry trusts the next authority yet',
+  Published: 'every entry trusts the next authority, and API servers are given time to hear of it',
+  Switched: 'not every replica was seen with the new leaf yet',
+  Confirmed: 'every replica serves under the new authority, and the old one is still trusted',
+  Stable: 'none is under way',
+} as const;
 
-export interface BundleAction {
+export type Phase = keyof typeof phases;
+
+/** A rotation that a user has requested. Each token is handled once. */
+export interface RotationRequest {
+  readonly what: 'leaf' | 'authority';
+  readonly token: string;
+}
+
+export interface AuthorityFacts extends ClusterFacts {
+  readonly authority: AuthorityReading;
+  readonly request: RotationRequest | null;
+}
+
+/** A write of the Secret. `carryOut` turns it into the state to write. */
+export interface SecretAction {
+  readonly writes: 'secret';
+  readonly kind: 'create' | 'replaceBroken' | 'prepare' | 'switch' | 'renewLeaf' | 'confirm' | 'retire';
+  readonly why: string;
+  /** The request that this step fulfils. It is stored in the same write. */
+  readonly token?: string | null;
+  /** For `create` and `replaceBroken`: whether to use the new CA without publishing it first. */
+  readonly serveAtOnce?: boolean;
+  /** For `retire`: the retired CAs that stay. Default: none. */
+  readonly keep?: AuthorityState['retired'];
+}
+
+/** A write of the webhook configuration. The plan only reports it; `WebhookWriter` carries it out. */
+interface BundleAction {
   readonly writes: 'bundle';
   readonly kind: 'publish' | 'narrow';
   readonly why: string;
@@ -60,229 +64,187 @@ export interface BundleAction {
 
 export type Action = SecretAction | BundleAction;
 
+export interface Next {
+  readonly what: string;
+  /** When the step is due; null if it waits for a condition. */
+  readonly atMs: number | null;
+  readonly why: string;
+}
+
 export interface Plan {
   readonly phase: Phase;
-  /**
-   * What is due now: at most one change of the webhook configuration and one of the Secret. Neither has to wait for the other.
-   */
+  /** What is due now: at most one write of each object. Neither has to wait for the other. */
   readonly actions: readonly Action[];
   readonly next: Next;
 }
 
-export function plan(facts: AuthorityFacts, lifetimes: Lifetimes): Plan {
-  const { authority } = facts;
-  const request = pendingRequest(facts);
-  if (authority.kind === 'state') return planState({ ...facts, lifetimes, request, state: authority.state });
-  const action = newAuthorityAction(facts, authority, request);
-  return {
-    phase: authority.kind === 'missing' ? 'Missing' : 'Broken',
-    actions: [action],
-    next: { what: action.kind, atMs: facts.nowMs, why: action.why },
-  };
-}
-
-/** An action that is due now, or when it will be due and why. Null: this step does not apply. */
+/** An action that is due now, or when it will be due. Null if the step does not apply. */
 type Step = SecretAction | Next | null;
 
-function planState(facts: StateFacts): Plan {
-  // In order of priority: steps that protect callers now come before those that prepare for later.
-  const steps = [switchStep, renewStep, prepareStep, confirmStep, retireStep].map((step) => step(facts));
-  const actions = [bundleAction(facts), steps.find(isDue) ?? null].filter((each) => each !== null);
-  const waits = [...steps, narrowStep(facts)].filter((each) => each !== null && !isDue(each)) as Next[];
-  const [first] = actions;
+/** In order of priority: steps that protect callers now come before those that prepare for later. */
+const allSteps = [switchStep, renewStep, prepareStep, confirmStep, retireStep, narrowStep];
+
+export function plan(facts: AuthorityFacts): Plan {
+  const { authority, nowMs } = facts;
+  const steps =
+    authority.kind === 'state'
+      ? allSteps.flatMap((step) => step(authority.state, facts) ?? [])
+      : [createStep(facts)];
+  const actions = [bundleAction(facts), steps.find((step) => 'writes' in step)].filter(
+    (each) => each != null,
+  );
   const next =
-    first === undefined
-      ? firstOf(waits)
-      : { what: first.kind, atMs: facts.nowMs, why: actions.map(({ why }) => why).join('; ') };
+    actions[0] === undefined
+      ? waitToReport(steps.filter((step) => 'what' in step))
+      : waiting(actions[0].kind, nowMs, actions.map(({ why }) => why).join('; '));
   return { phase: phaseOf(facts), actions, next };
 }
 
-/** The wait to report: a running rotation, else a step that waits for a condition (an operator can help), else the earliest. */
-function firstOf(waits: readonly Next[]): Next {
-  const underWay = waits.find(({ what }) => what === 'switch' || what === 'confirm');
+export function phaseOf(facts: Pick<AuthorityFacts, 'authority' | 'bundles' | 'nowMs'>): Phase {
+  const { authority, bundles, nowMs } = facts;
+  if (authority.kind !== 'state') return authority.kind === 'missing' ? 'Missing' : 'Broken';
+  const { next, retired, confirmedAtMs } = authority.state;
+  if (next !== null) return isPublished(bundles, next.certificate.pem) ? 'Published' : 'Prepared';
+  const caPem = bundleFor(authority.state, nowMs);
+  if (!isPublished(bundles, caPem)) return 'Unpublished';
+  if (confirmedAtMs === null) return 'Switched';
+  return retired.length > 0 || extraAuthorities(caPem, facts).length > 0 ? 'Confirmed' : 'Stable';
+}
+
+/** Prefers a running rotation, then a step that waits for a condition (an operator can help), then the earliest. */
+function waitToReport(waits: readonly Next[]): Next {
+  const running = waits.find(({ what }) => what === 'switch' || what === 'confirm');
   const [earliest] = waits.toSorted((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0));
-  return underWay ?? earliest ?? { what: 'prepare', atMs: null, why: 'nothing can be renewed' };
+  return running ?? earliest ?? waiting('prepare', null, 'nothing can be renewed');
 }
 
-function isDue(step: Step): step is SecretAction {
-  return step !== null && 'writes' in step;
-}
-
-function newAuthorityAction(
-  { replicas, bundles, nowMs }: AuthorityFacts,
-  authority: Exclude<AuthorityReading, { kind: 'state' }>,
-  request: RotationRequest | null,
-): SecretAction {
-  const served = replicas.some(({ servesLeaf }) => servesLeaf !== null);
-  // INVARIANT: replicas that still serve a leaf of the lost authority go on until API servers trust the new one.
-  const serveAtOnce = !served || extraAuthorities('', bundles ?? [], nowMs).length === 0;
-  const token = request?.token ?? null;
-  return authority.kind === 'missing'
-    ? { writes: 'secret', kind: 'create', why: 'there is no authority yet', serveAtOnce, token }
-    : {
-        writes: 'secret',
-        kind: 'replaceBroken',
-        why: `the authority cannot be used: ${authority.why}`,
-        serveAtOnce,
-        token,
-      };
-}
-
-/** The request, unless it was honoured already or its token is empty or too long. */
-function pendingRequest({ request, authority }: AuthorityFacts): RotationRequest | null {
-  if (request === null || request.token === '' || request.token.length > tokenMax) return null;
-  return authority.kind === 'state' && authority.state.rotatedFor === request.token ? null : request;
-}
-
-function bundleAction(facts: StateFacts): BundleAction | null {
-  const { state, bundles, nowMs } = facts;
-  const bundle = caBundleFor(facts);
-  if (bundle === null || bundles === null || bundles.length === 0) return null;
-  const needed = bundleFor(state, nowMs);
-  const lacking = bundles.filter((each) => !trustsAll(each, needed)).length;
+function bundleAction(facts: AuthorityFacts): BundleAction | null {
+  const offer = offerOf(facts.authority, facts.nowMs);
+  const bundle = bundleToPublish(offer, facts);
+  if (bundle === null) return null;
+  const lacking = facts.bundles.filter((each) => !trustsAll(each, offer.caPem)).length;
   if (lacking > 0) {
-    const why = `${lacking} of ${bundles.length} webhook entries do not trust every authority in use`;
+    const why = `${lacking} of ${facts.bundles.length} webhook entries do not trust every authority in use`;
     return { writes: 'bundle', kind: 'publish', why, bundle };
   }
-  const left = extraAuthorities(bundle, bundles, nowMs).length;
-  if (left === 0) return null;
-  const why = `webhook entries trust ${left === 1 ? 'an authority that nobody needs' : `${left} authorities that nobody needs`}`;
-  return { writes: 'bundle', kind: 'narrow', why, bundle };
+  const extra = extraAuthorities(bundle, facts).length;
+  const why = `webhook entries trust ${extra === 1 ? 'an authority' : `${extra} authorities`} that nobody needs`;
+  return extra === 0 ? null : { writes: 'bundle', kind: 'narrow', why, bundle };
 }
 
-function switchStep(facts: StateFacts): Step {
-  const { state, bundles, nowMs, request } = facts;
-  const { next } = state;
-  if (next === null) return null;
-  const waitsUntil = (atMs: number, why: string): Next => ({ what: 'switch', atMs: finite(atMs), why });
-  const { notBeforeMs } = next.certificate;
-  if (notBeforeMs > nowMs) return waitsUntil(notBeforeMs, 'the next authority is not valid yet');
-  const isReady = isValidAt(next.certificate, nowMs) && isPublished(bundles, next.certificate.pem);
-  const idle = reasonToSkipWait(facts);
-  if (!isReady || (idle === null && waitEndsMs(facts) > nowMs)) {
-    return waitsUntil(waitEndsMs(facts), 'API servers are given time to hear of the next authority');
-  }
-  const why = idle ?? 'every webhook entry has trusted the next authority for long enough';
-  // A switch brings a new serving certificate too, so it honours a request for one.
-  return { writes: 'secret', kind: 'switch', why, token: request?.what === 'leaf' ? request.token : null };
+function createStep(facts: AuthorityFacts): SecretAction {
+  const { authority, replicas, request } = facts;
+  const action =
+    authority.kind === 'broken'
+      ? due('replaceBroken', `the authority cannot be used: ${authority.why}`, request?.token)
+      : due('create', 'there is no authority yet', request?.token);
+  // INVARIANT: replicas that still serve a leaf of the lost CA continue until API servers trust the new one.
+  const isServing = replicas.some(({ servesLeaf }) => servesLeaf !== null);
+  return { ...action, serveAtOnce: !isServing || extraAuthorities('', facts).length === 0 };
 }
 
-/** Why the next authority can be used without waiting, since no call could fail by it; null: it has to wait. */
-function reasonToSkipWait({ state, bundles, replicas, nowMs }: StateFacts): string | null {
-  if (bundles === null || bundles.length === 0)
-    return 'no webhook entry exists, so nobody has to be told first';
-  if (state.current !== null && isExpiredAt(state.current.certificate, nowMs)) {
+function switchStep(state: AuthorityState, facts: AuthorityFacts): Step {
+  const { bundles, bundleSinceMs, nowMs, lifetimes } = facts;
+  const next = state.next?.certificate;
+  if (next === undefined) return null;
+  if (next.notBeforeMs > nowMs)
+    return waiting('switch', next.notBeforeMs, 'the next authority is not valid yet');
+  const atMs = bundleSinceMs + lifetimes.publishDwellMs;
+  const skipReason = reasonToSkipWait(state, facts);
+  if (next.isExpiredAt(nowMs) || !isPublished(bundles, next.pem) || (skipReason === null && nowMs < atMs))
+    return waiting('switch', atMs, 'API servers are given time to hear of the next authority');
+  const why = skipReason ?? 'every webhook entry has trusted the next authority for long enough';
+  // A switch issues a new leaf too, so it fulfils a request for one.
+  return due('switch', why, pendingToken('leaf', state, facts));
+}
+
+function reasonToSkipWait(state: AuthorityState, { bundles, replicas, nowMs }: ClusterFacts): string | null {
+  if (bundles.length === 0) return 'no webhook entry exists, so nobody has to be told first';
+  if (state.current?.certificate.isExpiredAt(nowMs))
     return 'the authority in use has expired, so no call can fail that would not have failed';
-  }
-  if (replicas.length > 0 && replicas.every(({ servesLeaf }) => servesLeaf === null)) {
+  if (replicas.length > 0 && replicas.every(({ servesLeaf }) => servesLeaf === null))
     return 'no replica serves anything, so no call can fail that would not have failed';
-  }
   return null;
 }
 
-function renewStep(facts: StateFacts): Step {
-  const { state, hosts, nowMs, lifetimes, request } = facts;
-  const { current, leaf } = state;
-  if (current === null || leaf === null || !isValidAt(current.certificate, nowMs)) return null;
-  const token = request?.what === 'leaf' ? request.token : null;
-  const renew = (why: string): SecretAction => ({ writes: 'secret', kind: 'renewLeaf', why, token });
-  if (token !== null) return renew('a new leaf was asked for');
-  const missing = uncoveredHosts(leaf.certificate, hosts);
-  if (missing.length > 0) return renew(`the leaf does not name ${missing.join(', ')}`);
-  const atMs = renewalMs(leaf.certificate, lifetimes.leafValidityMs, lifetimes);
-  if (nowMs < atMs) {
-    return { what: 'renewLeaf', atMs, why: 'the leaf is renewed before it comes near its end' };
-  }
-  // INVARIANT: a leaf that ends with its authority gains nothing by renewal, and would be renewed for ever.
-  const untilMs = Math.min(nowMs + lifetimes.leafValidityMs, current.certificate.notAfterMs);
-  if (untilMs < leaf.certificate.notAfterMs + 1000) return null;
-  return renew(isExpiredAt(leaf.certificate, nowMs) ? 'the leaf has expired' : 'the leaf is near its end');
+function renewStep(state: AuthorityState, facts: AuthorityFacts): Step {
+  const { hosts, nowMs, lifetimes } = facts;
+  const current = state.current?.certificate;
+  const leaf = state.leaf?.certificate;
+  if (leaf === undefined || !current?.isValidAt(nowMs)) return null;
+  const token = pendingToken('leaf', state, facts);
+  if (token !== null) return due('renewLeaf', 'a new leaf was asked for', token);
+  const missing = uncoveredHosts(leaf, hosts);
+  if (missing.length > 0) return due('renewLeaf', `the leaf does not name ${missing.join(', ')}`);
+  const atMs = renewalMs(leaf, lifetimes.leafValidityMs);
+  if (nowMs < atMs) return waiting('renewLeaf', atMs, 'the leaf is renewed before it comes near its end');
+  // INVARIANT: a leaf that expires with its CA gains nothing by renewal, and would be renewed for ever.
+  if (Math.min(nowMs + lifetimes.leafValidityMs, current.notAfterMs) < leaf.notAfterMs + 1000) return null;
+  return due('renewLeaf', leaf.isExpiredAt(nowMs) ? 'the leaf has expired' : 'the leaf is near its end');
 }
 
-function prepareStep(facts: StateFacts): Step {
-  const { state, nowMs, lifetimes, request } = facts;
+function prepareStep(state: AuthorityState, facts: AuthorityFacts): Step {
+  const { nowMs, lifetimes } = facts;
   const { current, next, retired } = state;
-  const dueMs = (certificate: Certificate): number =>
-    renewalMs(certificate, lifetimes.caValidityMs, lifetimes);
-  const token = request?.what === 'authority' ? request.token : null;
-  const prepare = (why: string): SecretAction => ({ writes: 'secret', kind: 'prepare', why, token });
-  if (next !== null) {
-    return nowMs < dueMs(next.certificate) ? null : prepare('the next authority grew old before it was used');
-  }
-  if (current === null) return prepare('there is no authority in use');
-  if (isExpiredAt(current.certificate, nowMs)) return prepare('the authority has expired');
-  const atMs = dueMs(current.certificate);
+  const token = pendingToken('authority', state, facts);
+  const prepare = (why: string): Step => due('prepare', why, token);
+  const newest = (next ?? current)?.certificate;
+  if (newest === undefined) return prepare('there is no authority in use');
+  const atMs = renewalMs(newest, lifetimes.caValidityMs);
+  if (next !== null) return nowMs < atMs ? null : prepare('the next authority grew old before it was used');
+  if (newest.isExpiredAt(nowMs)) return prepare('the authority has expired');
   if (nowMs >= atMs) return prepare('the authority is near its end');
   if (token !== null && retired.length < retiredMax) return prepare('a new authority was asked for');
-  return { what: 'prepare', atMs, why: 'the authority is renewed before it comes near its end' };
+  return waiting('prepare', atMs, 'the authority is renewed before it comes near its end');
 }
 
-function confirmStep(facts: StateFacts): Step {
-  const { leaf, confirmedAtMs } = facts.state;
-  if (leaf === null || confirmedAtMs !== null) return null;
-  const why = unseen(facts);
-  if (why !== null) return { what: 'confirm', atMs: null, why };
-  return {
-    writes: 'secret',
-    kind: 'confirm',
-    why: 'every live replica serves a leaf of the authority in use',
-  };
+function confirmStep(state: AuthorityState, facts: AuthorityFacts): Step {
+  if (state.leaf === null || state.confirmedAtMs !== null) return null;
+  const wait = waitForReplicas('confirm', state, facts);
+  return wait ?? due('confirm', 'every live replica serves a leaf of the authority in use');
 }
 
-function retireStep(facts: StateFacts): Step {
-  const { state, nowMs, lifetimes, request } = facts;
+function retireStep(state: AuthorityState, facts: AuthorityFacts): Step {
+  const { nowMs, lifetimes } = facts;
   const { retired, confirmedAtMs } = state;
   if (retired.length === 0) return null;
-  const retire = (going: readonly RetiredAuthority[], why: string): SecretAction => {
-    const authorities = going.map(({ certificate }) => certificate.fingerprint);
-    return { writes: 'secret', kind: 'retire', why, authorities };
-  };
-  const dueMs = confirmedAtMs === null ? Infinity : confirmedAtMs + lifetimes.retireAfterMs;
-  const waitsFor = unseen(facts);
-  if (nowMs >= dueMs && waitsFor === null) {
-    return retire(retired, 'every replica has served under the new authority for long enough');
-  }
-  const expired = retired.filter(({ certificate }) => isExpiredAt(certificate, nowMs));
-  if (expired.length > 0) return retire(expired, 'an old authority has expired');
-  if (nowMs >= dueMs) return { what: 'retire', atMs: null, why: waitsFor ?? '' };
-  const expiryMs = Math.min(...retired.map(({ certificate }) => certificate.notAfterMs));
+  const atMs = (confirmedAtMs ?? Infinity) + lifetimes.retireAfterMs;
+  const wait = waitForReplicas('retire', state, facts);
+  if (nowMs >= atMs && wait === null)
+    return due('retire', 'every replica has served under the new authority for long enough');
+  const keep = retired.filter(({ certificate }) => !certificate.isExpiredAt(nowMs));
+  if (keep.length < retired.length) return { ...due('retire', 'an old authority has expired'), keep };
+  if (nowMs >= atMs) return wait;
   const why =
-    request?.what === 'authority' && retired.length >= retiredMax
+    pendingToken('authority', state, facts) !== null && retired.length >= retiredMax
       ? 'the new authority that was asked for waits until earlier ones have retired'
       : 'the old authority stays trusted for a while, should an API server not have heard of the new one';
-  return { what: 'retire', atMs: Math.min(dueMs, expiryMs), why };
+  return waiting('retire', Math.min(atMs, ...retired.map(({ certificate }) => certificate.notAfterMs)), why);
 }
 
-/** The wait while entries trust extra authorities that a replica may still need. Afterwards `bundleAction` removes them. */
-function narrowStep(facts: StateFacts): Next | null {
-  const { state, bundles, nowMs } = facts;
-  const why = unseen(facts);
-  if (why === null || extraAuthorities(bundleFor(state, nowMs), bundles ?? [], nowMs).length === 0)
-    return null;
-  return { what: 'narrow', atMs: null, why };
+/** Waits while entries trust extra CAs that a replica may still need. Afterwards `bundleAction` removes them. */
+function narrowStep(state: AuthorityState, facts: AuthorityFacts): Step {
+  const extra = extraAuthorities(bundleFor(state, facts.nowMs), facts);
+  return extra.length === 0 ? null : waitForReplicas('narrow', state, facts);
 }
 
-/** Which live replicas were not seen serving the leaf in the Secret; null: all were. */
-function unseen(facts: StateFacts): string | null {
+/** Null once every live replica serves the leaf in the Secret. */
+function waitForReplicas(what: Action['kind'], state: AuthorityState, facts: ClusterFacts): Next | null {
   // INVARIANT: an empty list of replicas does not count as confirmation by all.
-  if (facts.replicas.length === 0) return 'no live replica was seen yet';
-  const names = unconfirmed(facts);
-  return names.length === 0
-    ? null
-    : `waits for ${names.join(', ')} to be seen serving the leaf in the Secret`;
+  if (facts.replicas.length === 0) return waiting(what, null, 'no live replica was seen yet');
+  const names = notServing(state.leaf, facts.replicas);
+  if (names.length === 0) return null;
+  return waiting(what, null, `waits for ${names.join(', ')} to be seen serving the leaf in the Secret`);
 }
 
-function finite(ms: number): number | null {
-  return Number.isFinite(ms) ? ms : null;
+function pendingToken(what: RotationRequest['what'], state: AuthorityState, { request }: AuthorityFacts) {
+  return request?.what === what && request.token !== state.rotatedFor ? request.token : null;
 }
 
-export function phaseOf({ state, bundles, nowMs }: Pick<StateFacts, 'state' | 'bundles' | 'nowMs'>): Phase {
-  const { next, retired } = state;
-  if (next !== null) return isPublished(bundles, next.certificate.pem) ? 'Published' : 'Prepared';
-  const needed = bundleFor(state, nowMs);
-  if (!isPublished(bundles, needed)) return 'Unpublished';
-  if (state.confirmedAtMs === null) return 'Switched';
-  return retired.length > 0 || extraAuthorities(needed, bundles ?? [], nowMs).length > 0
-    ? 'Confirmed'
-    : 'Stable';
+function due(kind: SecretAction['kind'], why: string, token: string | null = null): SecretAction {
+  return { writes: 'secret', kind, why, token };
+}
+
+function waiting(what: Action['kind'], atMs: number | null, why: string): Next {
+  return { what, atMs, why };
 }

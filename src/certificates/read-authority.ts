@@ -1,219 +1,187 @@
 /**
- * Reads the authority from a Secret, and checks everything: people edit Secrets, restore them from backups and copy them between clusters.
- * Whatever is wrong, lockwarden creates a new authority. The reason is reported for people.
+ * Parses the Secret, and checks everything: people edit Secrets, restore them from backups and copy them between clusters. Whatever is
+ * wrong, the leader reports it and creates a new CA.
  */
-import { isObject, type JsonObject } from '../api-server/json.ts';
+import { createPrivateKey } from 'node:crypto';
+import { isObject, stringAt, type JsonObject } from '../api-server/json.ts';
 import {
   retiredMax,
   secretKeys,
-  stateVersion,
-  tokenMax,
   type AuthorityReading,
   type AuthorityState,
-  type KeyedAuthority,
-  type NextAuthority,
-  type RetiredAuthority,
-  type StoredLeaf,
+  type SecretKey,
 } from './authority-state.ts';
-import {
-  isSignedBy,
-  isSigningKey,
-  keyMatches,
-  readCertificate,
-  readChain,
-  type Certificate,
-} from './certificate.ts';
-import { isAuthority } from './verify.ts';
+import { readChain, type Certificate, type KeyPair, type Leaf } from './certificate.ts';
 
-/** LIMIT: a chain with a cross-signature for each retired authority takes 8 KB. */
+/** LIMIT: a chain with a cross-signature for each retired CA takes 8 KB. */
 const valueMax = 64 * 1024;
+/** LIMIT: as long as a Kubernetes name. */
+const nameMax = 253;
 /** LIMIT: API servers that share an etcd are within seconds of each other; a time further ahead cannot come from them. */
 const aheadMaxMs = 5 * 60_000;
 /** The limit for requested rotations, plus two scheduled ones. */
-const retiredReadMax = retiredMax + 2;
-
-/** Thrown, and caught here, when the Secret cannot be used. */
-class Broken extends Error {}
+const listMax = retiredMax + 2;
+const keyPattern = /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]+-----END [A-Z ]*PRIVATE KEY-----/;
 
 /**
- * Reads `data` of the Secret (base64 values; null or undefined when there is no Secret) at the API server's time.
- * A Secret in which none of the keys is present counts as missing: somebody created it for us to fill. Never throws.
+ * Reads the `data` of the Secret. Without any of lockwarden's keys it counts as missing: somebody created it for us to fill. Never throws.
  *
- * @param cluster the present cluster, or null if unknown. A Secret of another cluster is broken: whoever has its keys there must not be
- *   trusted here
+ * @param cluster this cluster, if known. Another cluster's Secret is broken, because whoever has its keys there must not be trusted here
  */
-export function readAuthority(data: unknown, nowMs: number, cluster: string | null = null): AuthorityReading {
+export function readAuthority(
+  data: JsonObject,
+  nowMs: number,
+  cluster: string | null = null,
+): AuthorityReading {
+  if (!secretKeys.some((key) => key in data)) return { kind: 'missing' };
   try {
-    const texts = textsOf(data);
-    if (texts.size === 0) return { kind: 'missing' };
-    const state = new SecretReader(texts, nowMs).state();
-    if (state.cluster !== null && cluster !== null && state.cluster !== cluster)
-      throw new Broken(`\`${secretKeys.instants}\` says that it was made for another cluster`);
+    const state = new SecretReader(data, nowMs).state();
+    const isOurs = cluster === null || state.cluster === null || state.cluster === cluster;
+    check(isOurs, 'state.json', 'says that it was made for another cluster');
     return { kind: 'state', state };
   } catch (error) {
-    return { kind: 'broken', why: error instanceof Broken ? error.message : 'it cannot be read' };
+    return { kind: 'broken', why: error instanceof BrokenSecret ? error.message : 'it cannot be read' };
   }
 }
 
-/** Decodes the values of lockwarden's keys in `data`. */
-function textsOf(data: unknown): ReadonlyMap<string, string> {
-  if (data === null || data === undefined) return new Map();
-  if (!isObject(data)) throw new Broken('its data is not an object');
-  const own = Object.values(secretKeys).filter((key) => Object.hasOwn(data, key));
-  return new Map(
-    own.map((key) => {
-      const value = data[key];
-      if (typeof value !== 'string' || !/^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(value))
-        throw new Broken(`\`${key}\` is not base64`);
-      if (value.length > valueMax) throw new Broken(`\`${key}\` is longer than ${valueMax} bytes`);
-      return [key, Buffer.from(value, 'base64').toString('utf8')];
-    }),
-  );
+class BrokenSecret extends Error {}
+
+function check(condition: boolean, key: SecretKey, problem: string): asserts condition {
+  if (!condition) throw new BrokenSecret(`\`${key}\` ${problem}`);
 }
 
 class SecretReader {
-  readonly #texts: ReadonlyMap<string, string>;
-  readonly #nowMs: number;
+  readonly #data: JsonObject;
+  readonly #latestMs: number;
 
-  constructor(texts: ReadonlyMap<string, string>, nowMs: number) {
-    this.#texts = texts;
-    this.#nowMs = nowMs;
+  constructor(data: JsonObject, nowMs: number) {
+    this.#data = data;
+    this.#latestMs = nowMs + aheadMaxMs;
+    for (const key of secretKeys) {
+      const { [key]: value = '' } = data;
+      check(typeof value === 'string' && /^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(value), key, 'is not base64');
+      check(value.length <= valueMax, key, `is longer than ${valueMax} bytes`);
+    }
   }
 
   state(): AuthorityState {
-    const { preparedAtMs, retiredAtMs, ...instants } = this.#instants();
-    const current = this.#authority(secretKeys.caCertificate, secretKeys.caKey);
-    const leaf = this.#leaf(current);
+    const { preparedAtMs, retiredAtMs, ...rest } = parseStateJson(this.#text('state.json'), this.#latestMs);
+    const current = this.#authority('ca');
+    check(current !== null || !('tls.crt' in this.#data), 'ca.crt', 'is missing');
+    const leaf = current && this.#leaf(current);
     const next = this.#next(current, preparedAtMs);
-    if (current === null && next === null) throw new Broken(`\`${secretKeys.caCertificate}\` is missing`);
-    return { ...instants, current, next, retired: this.#retired(retiredAtMs), leaf };
+    check(current !== null || next !== null, 'ca.crt', 'is missing');
+    return { ...rest, current, next, leaf, retired: this.#retired(retiredAtMs) };
   }
 
-  /** The authority under the two keys; null when both are absent. */
-  #authority(certificateKey: string, keyKey: string): KeyedAuthority | null {
-    if (!this.#texts.has(certificateKey) && !this.#texts.has(keyKey)) return null;
-    const certificate = this.#certificate(certificateKey);
-    if (!isAuthority(certificate)) throw new Broken(`\`${certificateKey}\` is not an authority`);
-    const keyPem = this.#key(keyKey, certificate, certificateKey);
-    if (!isSigningKey(keyPem)) throw new Broken(`\`${keyKey}\` is not a P-256 key in PKCS #8`);
+  #authority(name: 'ca' | 'next-ca'): KeyPair | null {
+    if (!(`${name}.crt` in this.#data || `${name}.key` in this.#data)) return null;
+    const certificate = this.#certificate(`${name}.crt`);
+    check(certificate.x509.ca, `${name}.crt`, 'is not an authority');
+    const keyPem = this.#key(name, certificate);
+    // OpenSSL accepts other keys too, but `loadAuthority` does not.
+    const isP256 = createPrivateKey(keyPem).asymmetricKeyDetails?.namedCurve === 'prime256v1';
+    const isPkcs8 = keyPem.includes('-----BEGIN PRIVATE KEY-----');
+    check(isP256 && isPkcs8, `${name}.key`, 'is not a P-256 key in PKCS #8');
     return { certificate, keyPem };
   }
 
-  #leaf(current: KeyedAuthority | null): StoredLeaf | null {
-    const { chain: chainKey, leafKey, caCertificate } = secretKeys;
-    if (current === null) {
-      if (this.#texts.has(chainKey)) throw new Broken(`\`${caCertificate}\` is missing`);
-      return null;
-    }
-    const chain = readChain(this.#text(chainKey));
-    if (chain === null) throw new Broken(`\`${chainKey}\` is cut short or is not a certificate chain`);
-    const [certificate, ...crosses] = chain;
-    if (crosses.length > retiredReadMax) throw new Broken(`\`${chainKey}\` holds too many certificates`);
-    this.#requirePast(certificate, chainKey);
-    const keyPem = this.#key(leafKey, certificate, chainKey);
-    if (!isSignedBy(certificate, current.certificate))
-      throw new Broken(`\`${chainKey}\` was not signed by \`${caCertificate}\``);
-    return { certificate, crosses, keyPem };
+  #leaf(current: KeyPair): Leaf {
+    const chain = readChain(this.#text('tls.crt'));
+    check(chain !== null, 'tls.crt', 'is cut short or is not a certificate chain');
+    const [certificate, ...intermediates] = chain;
+    check(intermediates.length <= listMax, 'tls.crt', 'holds too many certificates');
+    this.#checkNotBefore(certificate, 'tls.crt');
+    const keyPem = this.#key('tls', certificate);
+    check(certificate.isSignedBy(current.certificate), 'tls.crt', 'was not signed by `ca.crt`');
+    return { certificate, intermediates, keyPem };
   }
 
-  #next(current: KeyedAuthority | null, preparedAtMs: number | null): NextAuthority | null {
-    const { nextCertificate, nextKey, nextCross, caCertificate, instants } = secretKeys;
-    const next = this.#authority(nextCertificate, nextKey);
+  #next(current: KeyPair | null, preparedAtMs: number | null): AuthorityState['next'] {
+    const next = this.#authority('next-ca');
     if (next === null) return null;
-    if (preparedAtMs === null)
-      throw new Broken(`\`${instants}\` does not say when \`${nextCertificate}\` was made`);
-    if (!this.#texts.has(nextCross)) return { ...next, cross: null, preparedAtMs };
-    const cross = this.#certificate(nextCross);
-    if (!keyMatches(cross, next.keyPem))
-      throw new Broken(`\`${nextCross}\` is not about \`${nextCertificate}\``);
-    if (current === null || !isSignedBy(cross, current.certificate))
-      throw new Broken(`\`${nextCross}\` was not signed by \`${caCertificate}\``);
+    check(preparedAtMs !== null, 'state.json', 'does not say when `next-ca.crt` was made');
+    const key = 'next-ca-cross.crt';
+    if (!(key in this.#data)) return { ...next, cross: null, preparedAtMs };
+    const cross = this.#certificate(key);
+    check(cross.hasKey(next.keyPem), key, 'is not about `next-ca.crt`');
+    check(current !== null && cross.isSignedBy(current.certificate), key, 'was not signed by `ca.crt`');
     return { ...next, cross, preparedAtMs };
   }
 
-  #retired(instants: readonly number[]): readonly RetiredAuthority[] {
-    const { retired: key } = secretKeys;
-    if (!this.#texts.has(key)) return [];
-    const certificates = readChain(this.#text(key));
-    if (certificates === null) throw new Broken(`\`${key}\` is cut short or holds no certificates`);
-    if (certificates.length > retiredReadMax) throw new Broken(`\`${key}\` holds too many certificates`);
+  #retired(times: readonly number[]): AuthorityState['retired'] {
+    const key = 'retired-ca.crt';
+    const certificates = key in this.#data ? readChain(this.#text(key)) : [];
+    check(certificates !== null, key, 'is cut short or holds no certificates');
+    check(certificates.length <= listMax, key, 'holds too many certificates');
     return certificates.map((certificate, index) => {
-      const retiredAtMs = instants[index];
-      if (retiredAtMs === undefined)
-        throw new Broken(`\`${secretKeys.instants}\` does not say when each of \`${key}\` retired`);
+      const retiredAtMs = times[index];
+      check(retiredAtMs !== undefined, 'state.json', `does not say when each of \`${key}\` retired`);
       return { certificate, retiredAtMs };
     });
   }
 
-  #certificate(key: string): Certificate {
-    const certificate = readCertificate(this.#text(key));
-    if (certificate === null) throw new Broken(`\`${key}\` is cut short or is not one certificate`);
-    this.#requirePast(certificate, key);
-    return certificate;
+  #certificate(key: SecretKey): Certificate {
+    const chain = readChain(this.#text(key));
+    check(chain?.length === 1, key, 'is cut short or is not one certificate');
+    this.#checkNotBefore(chain[0], key);
+    return chain[0];
   }
 
-  #key(key: string, certificate: Certificate, certificateKey: string): string {
-    const keyPem = this.#text(key);
-    if (!/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]+-----END [A-Z ]*PRIVATE KEY-----/.test(keyPem))
-      throw new Broken(`\`${key}\` is cut short or is not a private key`);
-    if (!keyMatches(certificate, keyPem))
-      throw new Broken(`\`${key}\` is not the key of \`${certificateKey}\``);
+  #key(name: 'ca' | 'next-ca' | 'tls', certificate: Certificate): string {
+    const keyPem = this.#text(`${name}.key`);
+    check(keyPattern.test(keyPem), `${name}.key`, 'is cut short or is not a private key');
+    check(certificate.hasKey(keyPem), `${name}.key`, `is not the key of \`${name}.crt\``);
     return keyPem;
   }
 
-  #text(key: string): string {
-    const text = this.#texts.get(key);
-    if (text === undefined) throw new Broken(`\`${key}\` is missing`);
-    return text;
+  #text(key: SecretKey): string {
+    check(key in this.#data, key, 'is missing');
+    return Buffer.from(stringAt(this.#data, key), 'base64').toString();
   }
 
-  #requirePast({ notBeforeMs }: Certificate, key: string): void {
-    if (notBeforeMs <= this.#nowMs + aheadMaxMs) return;
-    const from = new Date(notBeforeMs).toISOString();
-    throw new Broken(`\`${key}\` is valid only from ${from}, which is in the future`);
+  #checkNotBefore({ notBeforeMs }: Certificate, key: SecretKey): void {
+    check(notBeforeMs <= this.#latestMs, key, `is valid only from ${inFuture(notBeforeMs)}`);
   }
+}
 
-  /** Parses and validates `state.json`. */
-  #instants() {
-    const file = `\`${secretKeys.instants}\``;
-    const json = this.#json();
-    if (json['version'] !== stateVersion)
-      throw new Broken(`${file} is of another version than ${stateVersion}`);
-    const instant = (field: string, value = json[field]): number => {
-      const ms = typeof value === 'string' && value.length <= 32 ? Date.parse(value) : Number.NaN;
-      if (Number.isNaN(ms)) throw new Broken(`${file} has no instant in \`${field}\``);
-      if (ms <= this.#nowMs + aheadMaxMs) return ms;
-      throw new Broken(`${file} says \`${field}\` of ${new Date(ms).toISOString()}, which is in the future`);
-    };
-    const optional = (field: string): number | null => (json[field] == null ? null : instant(field));
-    const text = (field: string, what: string): string | null => {
-      const value = json[field] ?? null;
-      if (value === null || (typeof value === 'string' && value.length <= tokenMax)) return value;
-      throw new Broken(`${file} has no ${what} in \`${field}\``);
-    };
-    const { retired = [] } = json;
-    if (!Array.isArray(retired) || retired.length > retiredReadMax)
-      throw new Broken(`${file} has no list of instants in \`retired\``);
-    return {
-      rotatedFor: text('rotatedFor', 'token'),
-      cluster: text('cluster', 'name'),
-      createdAtMs: instant('created'),
-      preparedAtMs: optional('prepared'),
-      switchedAtMs: optional('switched'),
-      confirmedAtMs: optional('confirmed'),
-      retiredAtMs: retired.map((each: unknown) => instant('retired', each)),
-    };
+function parseStateJson(text: string, latestMs: number) {
+  const key = 'state.json';
+  let json: unknown;
+  try {
+    json = JSON.parse(text);
+  } catch {
+    check(false, key, 'is cut short or is not JSON');
   }
+  check(isObject(json), key, 'is not a JSON object');
+  const { version, retired = [] } = json;
+  check(version === 1, key, 'is of another version than 1');
+  check(Array.isArray(retired) && retired.length <= listMax, key, 'has no list of instants in `retired`');
 
-  #json(): JsonObject {
-    const text = this.#text(secretKeys.instants);
-    let value: unknown;
-    try {
-      value = JSON.parse(text);
-    } catch {
-      throw new Broken(`\`${secretKeys.instants}\` is cut short or is not JSON`);
-    }
-    if (isObject(value)) return value;
-    throw new Broken(`\`${secretKeys.instants}\` is not a JSON object`);
-  }
+  const time = (field: string, value = json[field]): number => {
+    const ms = typeof value === 'string' && value.length <= 32 ? Date.parse(value) : Number.NaN;
+    check(!Number.isNaN(ms), key, `has no instant in \`${field}\``);
+    check(ms <= latestMs, key, `says \`${field}\` of ${inFuture(ms)}`);
+    return ms;
+  };
+  const optionalTime = (field: string): number | null => (json[field] == null ? null : time(field));
+  const optionalName = (field: string, what: string): string | null => {
+    const value = json[field];
+    if (value == null) return null;
+    check(typeof value === 'string' && value.length <= nameMax, key, `has no ${what} in \`${field}\``);
+    return value;
+  };
+  return {
+    rotatedFor: optionalName('rotatedFor', 'token'),
+    cluster: optionalName('cluster', 'name'),
+    createdAtMs: time('created'),
+    preparedAtMs: optionalTime('prepared'),
+    switchedAtMs: optionalTime('switched'),
+    confirmedAtMs: optionalTime('confirmed'),
+    retiredAtMs: retired.map((each: unknown) => time('retired', each)),
+  };
+}
+
+function inFuture(ms: number): string {
+  return `${new Date(ms).toISOString()}, which is in the future`;
 }

@@ -1,96 +1,88 @@
-/**
- * Certificates that somebody else issues and renews: cert-manager in a Secret, or mounted files.
- *
- * Certificate and authority may change together, in one write. So the webhook configuration is made to trust the new authority first, and
- * until API servers have had time to notice, replicas serve the old certificate (`chooseExternal`).
- */
+/** Parses and validates the files of an externally issued certificate, and explains what is wrong with them. */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { systemCodeOf } from '../errors.ts';
+import { textOf } from '../input/decode.ts';
 import { splitBundle } from './bundle.ts';
-import { certificateBlocks, keyMatches, readChain } from './certificate.ts';
-import type { Offer } from './choose-leaf.ts';
-import { insteadOf, keyProblem, pemOf } from './pem.ts';
-import { isAuthority, whyNotServable, type ServableLeaf } from './verify.ts';
+import { pemOf, readChain } from './certificate.ts';
+import { noOffer, type Offer } from './source.ts';
+import { untrusted, whyNotServable, type Handshake } from './verify.ts';
 
-export const externalKeys = { chain: 'tls.crt', key: 'tls.key', ca: 'ca.crt' } as const;
+export const externalNames = ['tls.crt', 'tls.key', 'ca.crt'] as const;
 
-/** The three files as text; null for one that is not there. */
-export type ExternalFiles = Readonly<Record<keyof typeof externalKeys, string | null>>;
+/** The files that exist, in PEM or DER. */
+export type ExternalFiles = Partial<Record<(typeof externalNames)[number], Buffer>>;
 
-export interface ExternalLeaf {
-  readonly leaf: ServableLeaf;
-  /** Fingerprint of the leaf, as in `Certificate`. */
-  readonly fingerprint: string;
-  /** The certificates in `ca.crt`, without duplicates. */
-  readonly caPem: string;
-}
+/** LIMIT: chains and bundles take a few kilobytes, those of public CAs included. */
+export const textMax = 256 * 1024;
 
-export type ExternalReading =
-  | { readonly kind: 'missing'; readonly why: string }
-  | { readonly kind: 'broken'; readonly why: string }
-  | { readonly kind: 'brought'; readonly brought: ExternalLeaf };
-
-/** LIMIT: chains and bundles take a few kilobytes, those of public authorities included. */
-const textMax = 256 * 1024;
-
-/** Reads `data` of a Secret (base64 values; null or undefined when there is none). Never throws. */
-export function readExternalSecret(data: unknown, hosts: readonly string[], nowMs: number): ExternalReading {
-  if (data === null || data === undefined) return { kind: 'missing', why: 'the Secret does not exist' };
-  const value = (key: string): string | null => {
-    const text =
-      typeof data === 'object' && Object.hasOwn(data, key) ? (data as Record<string, unknown>)[key] : null;
-    // cert-manager leaves a value empty if its issuer does not provide that part.
-    if (typeof text !== 'string' || text === '' || text.length > textMax) return null;
-    return pemOf(Buffer.from(text, 'base64'));
-  };
-  const { chain, key, ca } = externalKeys;
-  return readExternal({ chain: value(chain), key: value(key), ca: value(ca) }, hosts, nowMs);
-}
-
-/** Reads the files and checks that they belong together, name `hosts`, and are valid now. */
-export function readExternal(files: ExternalFiles, hosts: readonly string[], nowMs: number): ExternalReading {
-  const { chain: chainPem, key: keyPem, ca } = files;
-  const absent = (Object.keys(externalKeys) as (keyof ExternalFiles)[]).filter(
-    (each) => files[each] === null,
-  );
-  if (absent.length === 3) return { kind: 'missing', why: `there is none of ${listed(absent)}` };
-  const broken = (why: string): ExternalReading => ({ kind: 'broken', why });
-  if (ca === null && absent.length === 1) {
-    return broken('`ca.crt` is missing: API servers have to be told which authority to trust');
-  }
-  if (chainPem === null || keyPem === null || ca === null) return broken(`${listed(absent)} missing`);
+/** Checks that the files belong together, name the hosts, and are valid now. */
+export function readExternal(files: ExternalFiles, handshake: Handshake): Offer {
+  const [chainPem, keyPem, ca] = externalNames.map((name) => files[name] && toPem(files[name]));
+  if (chainPem === undefined || keyPem === undefined || ca === undefined) return noOffer(missingFiles(files));
   if ([chainPem, keyPem, ca].some((each) => each.length > textMax))
-    return broken('a file is longer than 256 KB');
-  const found = readChain(chainPem);
-  if (found === null)
-    return broken(
-      `\`tls.crt\` is cut short or is not a certificate chain${insteadOf('CERTIFICATE', chainPem)}`,
-    );
+    return noOffer('a file is longer than 256 KB');
+
+  const chain = readChain(chainPem);
+  if (chain === null)
+    return noOffer(`\`tls.crt\` is cut short or is not a certificate chain${hint('CERTIFICATE', chainPem)}`);
   const problemOfKey = keyProblem(keyPem);
-  if (problemOfKey !== null) return broken(`\`tls.key\` ${problemOfKey}`);
-  // People put the certificates of a chain in any order. The key says which of them is served.
-  const served = found.find((each) => keyMatches(each, keyPem));
-  if (served === undefined) return broken('`tls.key` is not the key of `tls.crt`');
-  const chain = [served, ...found.filter((each) => each !== served)];
+  if (problemOfKey !== null) return noOffer(`\`tls.key\` ${problemOfKey}`);
+  // People put the certificates of a chain in any order. The key identifies the leaf.
+  const certificate = chain.find((each) => each.hasKey(keyPem));
+  if (certificate === undefined) return noOffer('`tls.key` is not the key of `tls.crt`');
+  const leaf = { certificate, keyPem, intermediates: chain.filter((each) => each !== certificate) };
+
+  if (readChain(ca) === null)
+    return noOffer(`\`ca.crt\` is cut short or is not a certificate${hint('CERTIFICATE', ca)}`);
   const authorities = splitBundle(ca);
-  if (authorities.length === 0 || certificateBlocks(ca).some((each) => splitBundle(each).length === 0)) {
-    return broken(`\`ca.crt\` is cut short or is not a certificate${insteadOf('CERTIFICATE', ca)}`);
+  if (authorities.some(({ pem, x509 }) => !x509.ca && pem !== certificate.pem))
+    return noOffer('`ca.crt` holds a certificate that is not an authority');
+
+  const problem = whyNotServable(leaf, ca, handshake);
+  if (problem === null) return { leaf, caPem: pemOf(authorities) };
+  return noOffer(problem === untrusted ? '`tls.crt` was not signed by what is in `ca.crt`' : problem);
+}
+
+function missingFiles(files: ExternalFiles): string {
+  const missing = externalNames.filter((name) => files[name] === undefined);
+  const list = missing.map((name) => `\`${name}\``).join(', ');
+  if (list === '`ca.crt`') return `${list} is missing: API servers have to be told which authority to trust`;
+  return missing.length === externalNames.length ? `there is none of ${list}` : `${list} missing`;
+}
+
+/** Converts PEM or DER to PEM text. Other content is returned unchanged, and is rejected when it is parsed. */
+function toPem(bytes: Buffer): string {
+  // DER begins with a sequence, which is a `0` in text.
+  const types = bytes[0] === 0x30 ? (['x509', 'pkcs8', 'pkcs1', 'sec1'] as const) : (['text'] as const);
+  for (const type of types) {
+    try {
+      if (type === 'text') return textOf(bytes);
+      if (type === 'x509') return new X509Certificate(bytes).toString();
+      return createPrivateKey({ key: bytes, format: 'der', type }).export({ type: 'pkcs8', format: 'pem' });
+    } catch (error) {
+      if (systemCodeOf(error) === 'ERR_MISSING_PASSPHRASE') return '-----BEGIN ENCRYPTED PRIVATE KEY-----\n';
+    }
   }
-  const { fingerprint } = served;
-  const stranger = authorities.some((each) => each.fingerprint !== fingerprint && !isAuthority(each));
-  if (stranger) return broken('`ca.crt` holds a certificate that is not an authority');
-  const caPem = authorities.map(({ pem }) => pem).join('');
-  const leaf = { chainPem: chain.map(({ pem }) => pem).join(''), keyPem };
-  const problem = whyNotServable({ ...leaf, bundlePem: caPem, hosts, nowMs });
-  if (problem === null) return { kind: 'brought', brought: { leaf, fingerprint, caPem } };
-  return broken(
-    problem.startsWith('no authority') ? '`tls.crt` was not signed by what is in `ca.crt`' : problem,
-  );
+  return bytes.toString('latin1');
 }
 
-/** Converts a reading to the input of `chooseExternal`. */
-export function offerOf(reading: ExternalReading): Offer {
-  return reading.kind === 'brought' ? { leaf: reading.brought.leaf } : { whyNone: reading.why };
+function keyProblem(keyPem: string): string | null {
+  if (keyPem.trim() === '') return 'is empty';
+  // Older tools write `Proc-Type: 4,ENCRYPTED` below the label.
+  if (/^(-----BEGIN ENCRYPTED|Proc-Type:.*ENCRYPTED)/m.test(keyPem))
+    return 'is encrypted, and lockwarden has no passphrase: decrypt it, for example with `openssl pkey`';
+  try {
+    createPrivateKey(keyPem);
+    return null;
+  } catch {
+    return `is cut short or is not a private key${hint('PRIVATE KEY', keyPem)}`;
+  }
 }
 
-function listed(keys: readonly (keyof ExternalFiles)[]): string {
-  return keys.map((each) => `\`${externalKeys[each]}\``).join(', ');
+/** A hint in parentheses about what a file holds instead of `wanted`; empty if unknown. */
+function hint(wanted: string, text: string): string {
+  const labels = [...text.matchAll(/^-----BEGIN ([A-Z0-9 ]{1,40})-----/gm)].map(([, label]) => label ?? '');
+  if (labels.some((label) => label.endsWith(wanted))) return '';
+  if (labels.length > 0) return ` (it holds: ${[...new Set(labels)].join(', ')})`;
+  return text.startsWith('0') ? ' (a PKCS #12 file has to be taken apart first, with `openssl pkcs12`)' : '';
 }

@@ -1,31 +1,28 @@
 /**
- * The certificate that this replica serves. It is chosen again whenever the Secret, the webhook configuration or the time may have changed
- * the answer, and replaced without dropping a connection.
+ * The certificate that this replica serves. It is chosen again whenever the source, the webhook configuration or the time may have changed
+ * the result, and replaced without dropping a connection.
  */
-import { readChain } from './certificate.ts';
-import type { LeafChoice, ExistingLeafChoice, LeafStatus } from './choose-leaf.ts';
-import type { ServableLeaf } from './verify.ts';
-import { messageOf } from '../errors.ts';
 import { Loop } from '../api-server/loop.ts';
 import type { Logger, Sleep } from '../api-server/ports.ts';
-import type { Certificates } from './certificates.ts';
-
-export interface ServedLeaf extends ServableLeaf {
-  readonly fingerprint: string;
-  readonly notAfterMs: number;
-}
+import { messageOf } from '../errors.ts';
+import { bundleToPublish } from './bundle.ts';
+import { chainOf, type Certificate, type Leaf } from './certificate.ts';
+import { chooseLeaf, type LeafStatus } from './choose-leaf.ts';
+import { newLeaf } from './leaf.ts';
+import type { ClusterView } from './observed-bundle.ts';
+import type { Offer, Source } from './source.ts';
 
 export interface CertificateServer {
-  /** Serves this one from the next handshake on. @throws when it cannot be served */
+  /** Serves this certificate from the next handshake on. @throws if it cannot be served */
   reload(certificate: { readonly certPem: string; readonly keyPem: string }): void;
   withhold(): void;
 }
 
-export interface ServingCertificateOptions {
-  readonly certificates: Pick<Certificates, 'choose' | 'mint'>;
+interface ServingCertificateOptions {
+  readonly source: Source;
+  readonly view: ClusterView;
   readonly servers: readonly CertificateServer[];
-  /** Called after each check with the served leaf, and whether API servers accept it or why none is served. */
-  readonly onChecked: (served: ServedLeaf | null, standing: LeafStatus) => void;
+  readonly onChecked: (served: Certificate | null, status: LeafStatus, offer: Offer) => void;
   readonly onReload: () => void;
   readonly onFailure: () => void;
   readonly logger: Logger;
@@ -35,101 +32,92 @@ export interface ServingCertificateOptions {
 /** LIMIT: a certificate is withdrawn three seconds before it expires, so checks must be more frequent than that. */
 const tickMs = 1_000;
 
-export class ServingCertificate {
+/** After `stop`, the last certificate stays in use. */
+export class ServingCertificate extends Loop {
   readonly #options: ServingCertificateOptions;
-  readonly #loop: Loop;
-  #served: ServedLeaf | null = null;
-  /** The last problem that was logged, so that it is not repeated each second. */
-  #lastProblem: string | null = null;
+  #served: Leaf | null = null;
   #hasServed = false;
+  #lastProblem = '';
 
   constructor(options: ServingCertificateOptions) {
-    this.#options = options;
-    this.#loop = new Loop({
+    super({
+      ...options,
       check: (signal) => this.#check(signal),
       onError: (error) => {
         this.#logProblem(messageOf(error));
         options.onFailure();
       },
       retryMs: tickMs,
-      ...(options.sleep !== undefined && { sleep: options.sleep }),
     });
+    this.#options = options;
   }
 
-  get served(): ServedLeaf | null {
-    return this.#served;
+  get served(): Certificate | null {
+    return this.#served?.certificate ?? null;
   }
 
-  start(): void {
-    this.#loop.start();
-  }
-
-  wake(): void {
-    this.#loop.wake();
-  }
-
-  /** Stops checking. The current certificate stays in use. */
-  stop(): Promise<void> {
-    return this.#loop.stop();
+  /** The bundle that every webhook entry should have; null if that is unknown. */
+  caBundle(): string | null {
+    const { source, view } = this.#options;
+    const facts = view.facts();
+    const offer = facts && source.read(facts);
+    if (facts !== null && offer !== null) return bundleToPublish(offer, facts);
+    // A leader that cannot read its Secret still applies policies. But if the entries differ, any of them could be a manual edit.
+    const [published = null, ...others] = new Set(view.bundles);
+    return source.isExternal || others.length > 0 ? null : published;
   }
 
   async #check(signal: AbortSignal): Promise<number> {
-    const { certificates, onChecked } = this.#options;
-    const choice = certificates.choose(this.#served);
-    if (choice === null) return tickMs;
-    const { atHand, failure } =
-      choice.kind === 'mint' ? await this.#issue(choice) : { atHand: choice, failure: null };
+    const { source, view, onChecked, onFailure } = this.#options;
+    const facts = view.facts();
+    const offer = facts && source.read(facts);
+    if (facts === null || offer === null) return tickMs;
+
+    let choice = chooseLeaf(offer, this.#served, facts);
+    let failure: string | null = null;
+    if (choice.issuer !== null) {
+      try {
+        const leaf = await newLeaf(choice.issuer, offer.leaf?.intermediates ?? [], facts);
+        const why = `${choice.why}, and no leader has renewed it`;
+        choice = { leaf, why, problem: null, works: true, issuer: null };
+      } catch (error) {
+        failure = `no certificate could be issued: ${messageOf(error)}`;
+        onFailure();
+      }
+    }
     if (signal.aborted) return tickMs;
-    const standing = this.#take(atHand);
-    this.#logProblem([standing.problem, failure].filter((each) => each !== null).join('; ') || null);
-    onChecked(this.#served, standing);
+
+    this.#serve(choice.leaf, choice.why);
+    this.#logProblem([choice.problem, failure].filter((each) => each !== null).join('; '));
+    onChecked(this.served, choice, offer);
     return tickMs;
   }
 
-  /** Issues the certificate, and falls back to `otherwise` if that fails. */
-  async #issue({ issuer, why, otherwise }: Extract<LeafChoice, { readonly kind: 'mint' }>): Promise<{
-    readonly atHand: ExistingLeafChoice;
-    readonly failure: string | null;
-  }> {
-    const { certificates, onFailure } = this.#options;
-    try {
-      const leaf = await certificates.mint(issuer);
-      return { atHand: { kind: 'serve', leaf, why, problem: null, works: true }, failure: null };
-    } catch (error) {
-      onFailure();
-      return { atHand: otherwise, failure: `no certificate could be issued: ${messageOf(error)}` };
-    }
-  }
-
-  #take(choice: ExistingLeafChoice): LeafStatus {
-    if (choice.kind === 'nothing') {
-      this.#served = null;
-      for (const server of this.#options.servers) server.withhold();
-      return { problem: choice.why, works: false };
-    }
-    if (choice.kind === 'serve') this.#serve(choice.leaf, choice.why);
-    return choice;
-  }
-
-  #serve({ chainPem, keyPem }: ServableLeaf, reason: string): void {
+  #serve(leaf: Leaf | null, reason: string): void {
     const { servers, onReload, logger } = this.#options;
-    const [certificate] = readChain(chainPem) ?? [];
-    if (certificate === undefined) return;
-    for (const server of servers) server.reload({ certPem: chainPem, keyPem });
-    const { fingerprint, notAfterMs } = certificate;
+    if (leaf === null) {
+      this.#served = null;
+      for (const server of servers) server.withhold();
+      return;
+    }
+    const certPem = chainOf(leaf);
+    if (leaf.keyPem === this.#served?.keyPem && certPem === chainOf(this.#served)) return;
+    for (const server of servers) server.reload({ certPem, keyPem: leaf.keyPem });
+    const { fingerprint, notAfterMs } = leaf.certificate;
     const message = this.#hasServed ? 'serving certificate replaced' : 'serving certificate loaded';
     this.#hasServed = true;
-    this.#served = { chainPem, keyPem, fingerprint, notAfterMs };
+    this.#served = leaf;
     logger.info({ fingerprint, notAfter: new Date(notAfterMs).toISOString(), reason }, message);
     onReload();
   }
 
-  #logProblem(reason: string | null): void {
-    if (reason === this.#lastProblem) return;
-    this.#lastProblem = reason;
+  /** Logs a problem when it appears, and not each second. */
+  #logProblem(reason: string): void {
     const { logger } = this.#options;
-    if (reason === null) return;
-    if (this.#hasServed) logger.error({ reason }, 'serving certificate not in order');
-    else logger.info({ reason }, 'no serving certificate yet');
+    if (reason !== '' && reason !== this.#lastProblem) {
+      if (this.#hasServed) logger.error({ reason }, 'serving certificate not in order');
+      else logger.info({ reason }, 'no serving certificate yet');
+    }
+    this.#lastProblem = reason;
   }
 }

@@ -4,13 +4,14 @@
  */
 import 'reflect-metadata';
 
-import { generateKeyPairSync, webcrypto } from 'node:crypto';
+import { generateKeyPairSync } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import * as x509 from '@peculiar/x509';
 
-import { algorithm, createAuthority, exportKey, type Authority } from '../certificates/authority.ts';
+import { createAuthority, generateIdentity, loadAuthority, sign } from '../certificates/authority.ts';
+import type { KeyPair } from '../certificates/certificate.ts';
 import { systemClock } from '../clock.ts';
 import { loopback } from './free-port.ts';
 
@@ -32,7 +33,7 @@ export async function createCredentials(folder: string): Promise<Credentials> {
   const nowMs = systemClock().wallMs();
   // LIMIT: no sandbox runs for a month; a day of backdating covers a clock that steps back.
   const validity = { notBeforeMs: nowMs - dayMs, notAfterMs: nowMs + 30 * dayMs };
-  const authority = await createAuthority(validity, { name: 'lockwarden-sandbox-ca' });
+  const authority = await createAuthority('lockwarden-sandbox-ca', validity);
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
   const serving = await issue(authority, 'CN=lockwarden-sandbox', [
     new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
@@ -48,7 +49,7 @@ export async function createCredentials(folder: string): Promise<Credentials> {
   const tokenKeys = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 
   const files = {
-    'ca.crt': authority.certificate.toString('pem'),
+    'ca.crt': authority.certificate.pem,
     'server.crt': serving.certificate,
     'server.key': serving.key,
     'service-account.key': tokenKeys.privateKey.export({ type: 'pkcs8', format: 'pem' }),
@@ -58,17 +59,10 @@ export async function createCredentials(folder: string): Promise<Credentials> {
   return { authority: files['ca.crt'], admin };
 }
 
-async function issue(authority: Authority, subject: string, extensions: x509.Extension[]): Promise<PemPair> {
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
-  const certificate = await x509.X509CertificateGenerator.create({
-    subject,
-    issuer: authority.certificate.subjectName,
-    notBefore: authority.certificate.notBefore,
-    notAfter: authority.certificate.notAfter,
-    publicKey: keys.publicKey,
-    signingKey: authority.signingKey,
-    signingAlgorithm: algorithm,
-    extensions: [new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true), ...extensions],
-  });
-  return { certificate: certificate.toString('pem'), key: await exportKey(keys.privateKey) };
+async function issue(authority: KeyPair, name: string, extensions: x509.Extension[]): Promise<PemPair> {
+  const subject = await generateIdentity(name);
+  const issuer = await loadAuthority(authority.certificate.pem, authority.keyPem);
+  const usage = new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true);
+  const { pem } = await sign(subject, issuer, authority.certificate, [usage, ...extensions]);
+  return { certificate: pem, key: subject.keyPem };
 }

@@ -3,19 +3,15 @@ import type { EventRecorder } from '../api-server/event-recorder.ts';
 import type { JsonObject } from '../api-server/json.ts';
 import { CaBundleRepair } from '../certificates/ca-bundle-repair.ts';
 import { CertificateRotator } from '../certificates/certificate-rotator.ts';
-import type { Certificates, ClusterView } from '../certificates/certificates.ts';
+import type { Certificate } from '../certificates/certificate.ts';
 import type { LeafStatus } from '../certificates/choose-leaf.ts';
-import { ExternalCertificate } from '../certificates/external-certificate.ts';
+import { externalLifetimes } from '../certificates/lifetimes.ts';
 import { folderSource, secretSource } from '../certificates/external-source.ts';
-import { BundleObserver } from '../certificates/observed-bundle.ts';
-import { OwnAuthority } from '../certificates/own-authority.ts';
+import { ClusterView } from '../certificates/observed-bundle.ts';
+import type { Offer, Source } from '../certificates/source.ts';
 import type { Plan } from '../certificates/plan.ts';
-import { authoritySecretName, MemoryStore, SecretStore } from '../certificates/secret-store.ts';
-import {
-  ServingCertificate,
-  type CertificateServer,
-  type ServedLeaf,
-} from '../certificates/serving-certificate.ts';
+import { authoritySecretName, SecretStore } from '../certificates/secret-store.ts';
+import { ServingCertificate, type CertificateServer } from '../certificates/serving-certificate.ts';
 import type { CertificateSource } from '../config.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
 import type { Term } from '../election/term.ts';
@@ -35,14 +31,14 @@ interface Dependencies {
 }
 
 export class ReplicaCertificates implements LeaderTask {
-  readonly source: Certificates;
+  readonly serving: ServingCertificate;
   readonly #context: Context;
   readonly #dependencies: Dependencies;
   readonly #version = version();
-  readonly #bundles: BundleObserver;
+  readonly #view: ClusterView;
   /** Null: the certificate is external. */
   readonly #rotator: LeaderTask | null;
-  readonly #serving: ServingCertificate;
+  readonly #source: Source;
   readonly #repair: CaBundleRepair;
   /** The result of the last check of the serving certificate. */
   #state: ReplicaState | null = null;
@@ -50,20 +46,24 @@ export class ReplicaCertificates implements LeaderTask {
   #plan: ReportedPlan | null = null;
 
   constructor(context: Context, dependencies: Dependencies) {
-    const { metrics, serverTime, clock, logger } = context;
+    const { config, metrics, serverTime, clock, logger } = context;
+    const source = config.certificates;
     this.#context = context;
     this.#dependencies = dependencies;
-    this.#bundles = new BundleObserver(clock);
     this.#repair = new CaBundleRepair(context);
-    [this.source, this.#rotator] = this.#createSource({
+    this.#view = new ClusterView({
+      clock,
+      hosts: webhookHosts(config),
+      lifetimes: source.kind === 'own' ? source.lifetimes : externalLifetimes(source.publishDwellMs),
       nowMs: () => serverTime.atLeastMs,
-      bundles: () => this.#bundles.observed,
       replicas: () => dependencies.roster.living(),
     });
-    this.#serving = new ServingCertificate({
-      certificates: this.source,
+    [this.#source, this.#rotator] = this.#createSource();
+    this.serving = new ServingCertificate({
+      source: this.#source,
+      view: this.#view,
       servers: dependencies.servers,
-      onChecked: (served, status) => this.#checked(served, status),
+      onChecked: (served, status, offer) => this.#checked(served, status, offer),
       onReload: () => metrics.certificates.reloads.inc(),
       onFailure: () => metrics.certificates.failures.inc(),
       logger,
@@ -71,17 +71,17 @@ export class ReplicaCertificates implements LeaderTask {
   }
 
   get isServing(): boolean {
-    return this.#serving.served !== null;
+    return this.serving.served !== null;
   }
 
   start(): void {
-    this.source.start();
-    this.#serving.start();
+    this.#source.start();
+    this.serving.start();
   }
 
   async stop(): Promise<void> {
-    await this.#serving.stop();
-    await Promise.all([this.#repair.stop(), this.source.stop()]);
+    await this.serving.stop();
+    await Promise.all([this.#repair.stop(), this.#source.stop()]);
   }
 
   async run(term: Term): Promise<void> {
@@ -95,50 +95,41 @@ export class ReplicaCertificates implements LeaderTask {
 
   /** Reads from the stored webhook configuration which CAs the API servers trust. */
   observe(configuration: JsonObject | null): void {
-    this.#bundles.observe(configuration);
+    this.#view.observe(configuration);
     this.#changed();
   }
 
-  #createSource(view: ClusterView): readonly [Certificates, LeaderTask | null] {
+  #createSource(): readonly [Source, LeaderTask | null] {
     const { config, isStandalone, identity, client, metrics, clock, logger } = this.#context;
     const { namespace, certificates: source } = config;
-    const hosts = webhookHosts(config);
-    const options = { client, clock, logger, onChange: () => this.#changed() };
-    if (source.kind !== 'own') {
-      const place =
-        source.kind === 'folder'
-          ? folderSource(source.path, options)
-          : secretSource(client, { namespace, name: source.name }, options);
-      const { publishDwellMs } = source;
-      return [new ExternalCertificate({ place, view, hosts, publishDwellMs, logger }), null];
-    }
-    const store = isStandalone ? new MemoryStore(options) : new SecretStore(namespace, options);
-    const shared = { store, lifetimes: source.lifetimes, cluster: () => identity.cluster };
-    const authority = new OwnAuthority({ ...shared, view, hosts });
+    const options = { client, namespace, clock, logger, onChange: () => this.#changed() };
+    if (source.kind === 'folder') return [folderSource(source.path, options), null];
+    if (source.kind === 'secret') return [secretSource(source.name, options), null];
+    const store = new SecretStore({ ...options, isStandalone, identity });
     const rotator = new CertificateRotator({
-      ...shared,
-      authority,
+      store,
+      view: this.#view,
       onPlan: (plan) => this.#planned(plan),
       onStep: (step, why) => this.#recordStep(step, why),
       onFailure: () => metrics.certificates.failures.inc(),
       logger,
     });
-    return [authority, rotator];
+    return [store, rotator];
   }
 
   #changed(): void {
-    this.#serving.wake();
+    this.serving.wake();
     this.#dependencies.leadership.wakeTasks();
   }
 
-  #checked(served: ServedLeaf | null, { problem, works }: LeafStatus): void {
+  #checked(served: Certificate | null, { problem, works }: LeafStatus, offer: Offer): void {
     const { config, readiness, metrics, serverTime } = this.#context;
     const { leadership, roster } = this.#dependencies;
     const { expiry } = metrics.certificates;
     // The replica is ready if any webhook entry trusts it. One entry with a wrong CA must not stop the calls of the others.
     readiness.set('certificate', served !== null && works, problem ?? 'ok');
     if (served !== null) expiry.set({ certificate: 'leaf' }, served.notAfterMs / 1000);
-    const authorityEndsMs = this.source.authorityEndsMs();
+    const authorityEndsMs = offer.issuer?.certificate.notAfterMs ?? null;
     if (authorityEndsMs !== null) expiry.set({ certificate: 'authority' }, authorityEndsMs / 1000);
     this.#state = {
       servesLeaf: served?.fingerprint ?? null,
@@ -151,7 +142,7 @@ export class ReplicaCertificates implements LeaderTask {
     if (leadership.leads) void roster.removeDead();
     // Only followers repair the CA bundle. The leader writes the whole configuration.
     const needsRepair = problem !== null && !leadership.leads;
-    this.#repair.look(needsRepair ? this.source.needed() : null, serverTime.atLeastMs ?? 0);
+    this.#repair.check(needsRepair ? offer.caPem : null, serverTime.atLeastMs ?? 0);
   }
 
   #planned(plan: Plan | null): void {

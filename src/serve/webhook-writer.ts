@@ -18,7 +18,7 @@ import type { Context } from './context.ts';
 
 interface Certificates {
   readonly isServing: boolean;
-  readonly source: { caBundle(): string | null };
+  readonly serving: { caBundle(): string | null };
   observe(configuration: JsonObject | null): void;
 }
 
@@ -138,7 +138,7 @@ export class WebhookWriter implements LeaderTask {
 
   async #check(term: Term): Promise<number> {
     const { config, sync } = this.#context;
-    const caBundle = this.#certificates.source.caBundle();
+    const caBundle = this.#certificates.serving.caBundle();
     if (caBundle === null || !sync.isDone) return tickMs;
     // The first registration waits for a certificate. An existing one is updated without waiting, because calls already arrive.
     if (!this.#certificates.isServing && !this.#hasEntries) return tickMs;

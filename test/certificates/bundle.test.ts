@@ -1,54 +1,47 @@
-import { beforeAll, describe, expect, it } from 'vitest';
-import type { AuthorityState } from '../../src/certificates/authority-state.ts';
-import { bundleFor, bundleToPublish, splitBundle } from '../../src/certificates/bundle.ts';
-import { hour, stable, step, t0 } from './support/rotation.ts';
+import { describe, expect, it } from 'vitest';
+import { bundleFor } from '../../src/certificates/authority-state.ts';
+import { bundleToPublish, splitBundle, trustsAll } from '../../src/certificates/bundle.ts';
+import { readChain } from '../../src/certificates/certificate.ts';
+import { bundle, day, factsOf, hour, offer, stable, step, t0 } from './support/rotation.ts';
 
-let prepared: AuthorityState;
-let switched: AuthorityState;
+const prepared = await step(await stable(), 'prepare', t0 + hour);
+const switched = await step(prepared, 'switch', t0 + hour);
+const [before, after, other] = [bundle(prepared), bundle(switched), bundle(await stable())];
+const [oldCa, newCa] = [prepared.current!.certificate.pem, switched.current!.certificate.pem];
 
-beforeAll(async () => {
-  prepared = await step(await stable(), 'prepare', t0);
-  switched = await step(prepared, 'switch', t0 + hour);
-});
+describe('the bundle to publish', () =>
+  it.each([
+    ['has only the required CAs once all replicas use them', prepared, t0, [before + other, other], before],
+    ['keeps its order', switched, t0, [before, before], oldCa + newCa],
+    ['takes the order of the first entry', switched, t0, [before, after], before],
+    ['gains the required CAs, and keeps others', switched, t0, [other, ''], newCa + oldCa + other],
+    ['loses expired CAs', switched, t0 + 365 * day, [after], newCa],
+  ])('%s', (_, state, nowMs, bundles, expected) =>
+    expect(bundleToPublish(offer(state, nowMs), factsOf(state, nowMs, { bundles }))).toBe(expected),
+  ));
 
-const fingerprints = (bundle: string): readonly string[] =>
-  splitBundle(bundle).map(({ fingerprint }) => fingerprint);
-
-/** While replicas may serve by another authority. */
-const kept = (needed: string, observed: readonly string[], nowMs: number): string =>
-  bundleToPublish(needed, observed, nowMs, false);
-
-describe('the bundle to publish', () => {
-  it('is what is needed and nothing else, once all replicas serve by it', async () => {
-    const [needed, stranger] = [bundleFor(prepared, t0), bundleFor(await stable(), t0)];
-    expect(bundleToPublish(needed, [needed + stranger, stranger], t0, true)).toBe(needed);
+describe('a bundle', () => {
+  it('has the current, next and retired CAs once each, until they expire', async () => {
+    const state = await step(switched, 'prepare', t0 + 2 * day);
+    const next = state.next!.certificate.pem;
+    expect(bundle({ ...state, retired: [...state.retired, ...state.retired] })).toBe(newCa + next + oldCa);
+    expect(bundleFor(state, t0 + 365 * day)).toBe(newCa + next);
+    expect(bundleFor(state, t0 + 999 * day)).toBe('');
   });
 
-  it('stands as it is when only its order is another', () => {
-    const before = bundleFor(prepared, t0);
-    const needed = bundleFor(switched, t0 + hour);
-    expect(needed).not.toBe(before);
-    expect(kept(needed, [before, before], t0 + hour)).toBe(before);
-  });
-
-  it('becomes that of one entry where entries differ in their order', () => {
-    const [one, other] = [bundleFor(prepared, t0), bundleFor(switched, t0 + hour)];
-    expect(kept(other, [one, other], t0 + hour)).toBe(one);
-  });
-
-  it('gets what is needed and lacking, and keeps what else is trusted', async () => {
-    const stranger = bundleFor(await stable(), t0);
-    const needed = bundleFor(switched, t0 + hour);
-    expect(fingerprints(kept(needed, [stranger, ''], t0 + hour))).toEqual([
-      ...fingerprints(needed),
-      ...fingerprints(stranger),
+  it('is compared by its certificates, not by its text', () => {
+    const shuffled = `# comment\r\n${oldCa.replaceAll('\n', '\r\n')}\n\n${newCa}${newCa}trailing`;
+    expect(splitBundle(shuffled).map(({ pem }) => pem)).toEqual([oldCa, newCa]);
+    expect([trustsAll(shuffled, after), trustsAll(newCa, after), trustsAll('', '')]).toEqual([
+      true,
+      false,
+      true,
     ]);
   });
 
-  it('loses what has expired', () => {
-    const needed = bundleFor(switched, t0 + hour);
-    const later = t0 + 365 * 24 * hour + 1;
-    const left = bundleFor(switched, later);
-    expect(fingerprints(kept(left, [needed], later))).toEqual(fingerprints(left));
+  it('may contain invalid certificates, unlike a chain', () => {
+    const junk = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
+    expect(splitBundle(junk + oldCa)).toHaveLength(1);
+    expect([junk, oldCa + junk, ''].map(readChain)).toEqual([null, null, null]);
   });
 });

@@ -1,34 +1,34 @@
-import type { X509Certificate } from 'node:crypto';
-import { beforeAll, describe, expect, it } from 'vitest';
-import type { AuthorityState } from '../../src/certificates/authority-state.ts';
-import { bundleFor, splitBundle, trustsAll } from '../../src/certificates/bundle.ts';
-import { isSignedBy, readCertificate, readChain } from '../../src/certificates/certificate.ts';
+import { describe, expect, it } from 'vitest';
 import { day, hour, lifetimes, second, stable, step, t0 } from './support/rotation.ts';
 
-let first: AuthorityState;
-let prepared: AuthorityState;
-let switched: AuthorityState;
-beforeAll(async () => {
-  first = await stable();
-  prepared = await step(first, 'prepare', t0 + day, { token: 'asked' });
-  switched = await step(prepared, 'switch', t0 + day + 30 * second);
-});
+const first = await stable();
+const prepared = await step(first, 'prepare', t0 + day, { token: 'asked' });
+const switched = await step(prepared, 'switch', t0 + day + 30 * second);
 
-describe('carrying out', () => {
-  it('creates an authority for a year and a leaf for a month, both valid an hour ago', () => {
-    const { current, leaf } = first;
-    expect([current?.certificate.notBeforeMs, current?.certificate.notAfterMs]).toEqual([
-      t0 - hour,
-      t0 + 365 * day,
-    ]);
-    expect([leaf?.certificate.notBeforeMs, leaf?.certificate.notAfterMs]).toEqual([t0 - hour, t0 + 30 * day]);
-    expect(first).toMatchObject({
-      createdAtMs: t0,
-      switchedAtMs: t0,
-      confirmedAtMs: t0,
-      next: null,
-      retired: [],
-    });
+describe('a rotation step', () => {
+  it('creates a CA for a year and a leaf for a month, backdated by an hour and rounded down', async () => {
+    const { current, leaf } = await stable(t0 + 678);
+    expect(current!.certificate).toMatchObject({ notBeforeMs: t0 - hour, notAfterMs: t0 + 365 * day });
+    expect(leaf!.certificate).toMatchObject({ notBeforeMs: t0 - hour, notAfterMs: t0 + 30 * day });
+    expect(first).toMatchObject({ createdAtMs: t0, switchedAtMs: t0, confirmedAtMs: t0, next: null });
+    expect([first.retired, current!.certificate.pathLength]).toEqual([[], Infinity]);
+  });
+
+  it('issues a leaf for its hosts, and for servers only', async () => {
+    const { leaf } = await step(first, 'renewLeaf', t0, { hosts: ['a.svc', '127.0.0.1', '::1'] });
+    const { subjectAltName, keyUsage, ca, publicKey } = leaf!.certificate.x509;
+    expect(subjectAltName).toBe('DNS:a.svc, IP Address:127.0.0.1, IP Address:0:0:0:0:0:0:0:1');
+    expect([keyUsage, ca]).toEqual([['1.3.6.1.5.5.7.3.1'], false]);
+    expect(publicKey.asymmetricKeyDetails).toEqual({ namedCurve: 'prime256v1' });
+    expect(leaf!.keyPem).toMatch(/^-----BEGIN PRIVATE KEY-----\n/);
+  });
+
+  it('never repeats a key or a serial, and no serial is negative', async () => {
+    const states = await Promise.all(Array.from({ length: 8 }, () => stable()));
+    const pairs = states.flatMap(({ current, leaf }) => [current!, leaf!]);
+    const serials = pairs.map(({ certificate }) => certificate.x509.serialNumber);
+    expect(new Set([...serials, ...pairs.map(({ keyPem }) => keyPem)]).size).toBe(32);
+    expect(serials.join('')).toMatch(/^[0-9A-F]+$/);
   });
 
   it('gives each authority a name of its own, and every certificate key identifiers', () => {
@@ -44,15 +44,14 @@ describe('carrying out', () => {
   it('prepares with a cross-signature of the same key, valid while both are', () => {
     const { next, current } = prepared;
     const { cross, certificate } = next!;
-    expect(isSignedBy(cross!, current!.certificate)).toBe(true);
-    const key = (x509: X509Certificate): string => x509.publicKey.export({ format: 'pem', type: 'spki' });
-    expect(key(cross!.x509)).toBe(key(certificate.x509));
+    expect(cross!.isSignedBy(current!.certificate)).toBe(true);
+    expect(cross!.hasKey(next!.keyPem)).toBe(true);
     expect(cross!.notAfterMs).toBe(current!.certificate.notAfterMs);
     expect(cross!.notBeforeMs).toBe(certificate.notBeforeMs);
     expect([prepared.rotatedFor, prepared.leaf]).toEqual(['asked', first.leaf]);
   });
 
-  it('switches, and keeps of the old authority only what is public', () => {
+  it('switches, and deletes the key of the old CA', () => {
     expect(switched.current).toEqual({
       certificate: prepared.next!.certificate,
       keyPem: prepared.next!.keyPem,
@@ -67,14 +66,12 @@ describe('carrying out', () => {
   it('keeps the cross-signature when the leaf is renewed, until its signer retires or it expires', async () => {
     const { cross } = prepared.next!;
     const renewed = await step(switched, 'renewLeaf', t0 + 10 * day);
-    expect(renewed.leaf!.crosses).toEqual([cross]);
-    const retired = await step(renewed, 'retire', t0 + 11 * day, {
-      authorities: [first.current!.certificate.fingerprint],
-    });
-    expect([retired.retired, retired.leaf!.crosses]).toEqual([[], []]);
+    expect(renewed.leaf!.intermediates).toEqual([cross]);
+    const retired = await step(renewed, 'retire', t0 + 11 * day);
+    expect([retired.retired, retired.leaf!.intermediates]).toEqual([[], []]);
     expect(retired.leaf!.certificate).toBe(renewed.leaf!.certificate);
     const late = await step(switched, 'renewLeaf', t0 + 365 * day);
-    expect(late.leaf!.crosses).toEqual([]);
+    expect(late.leaf!.intermediates).toEqual([]);
   });
 
   it('never lets a leaf outlive its authority, nor be valid before it', async () => {
@@ -95,35 +92,5 @@ describe('carrying out', () => {
     ]) {
       await expect(attempt).rejects.toMatchObject({ code: 'CertificateInvalid' });
     }
-  });
-});
-
-describe('the bundle', () => {
-  it('holds what is in use, what is next and what is retired, each once, and nothing that has expired', async () => {
-    const again = await step(switched, 'prepare', t0 + 2 * day);
-    const pems = [again.current!, again.next!, again.retired[0]!].map(({ certificate }) => certificate.pem);
-    expect(bundleFor(again, t0 + 2 * day)).toBe(pems.join(''));
-    expect(bundleFor(again, t0 + 365 * day)).toBe(pems.slice(0, 2).join(''));
-    expect(bundleFor(again, t0 + 999 * day)).toBe('');
-    expect(bundleFor({ ...again, retired: [...again.retired, ...again.retired] }, t0)).toBe(pems.join(''));
-  });
-
-  it('is compared by what it trusts, not by how it is written', () => {
-    const bundle = bundleFor(switched, t0);
-    const [one, two] = splitBundle(bundle);
-    const shuffled = `# comment\r\n${two!.pem.replaceAll('\n', '\r\n')}\n\n${one!.pem}${one!.pem}trailing`;
-    expect(splitBundle(shuffled).map(({ pem }) => pem)).toEqual([two!.pem, one!.pem]);
-    expect(trustsAll(shuffled, bundle)).toBe(true);
-    expect(trustsAll(one!.pem, bundle)).toBe(false);
-    expect(trustsAll('', '')).toBe(true);
-  });
-
-  it('does not trip over what is not a certificate', () => {
-    const junk = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
-    const { pem } = first.current!.certificate;
-    expect(splitBundle(junk + pem)).toHaveLength(1);
-    expect([readCertificate(junk), readCertificate(pem + pem), readChain(pem + junk), readChain('')]).toEqual(
-      [null, null, null, null],
-    );
   });
 });

@@ -1,257 +1,140 @@
-import { X509Certificate } from 'node:crypto';
-import { beforeAll, describe, expect, it } from 'vitest';
-import { chainOf, type AuthorityState } from '../../src/certificates/authority-state.ts';
-import { bundleFor } from '../../src/certificates/bundle.ts';
-import { mintLeaf } from '../../src/certificates/carry-out.ts';
+import { describe, expect, it } from 'vitest';
+import { offerOf, type AuthorityState } from '../../src/certificates/authority-state.ts';
+import { chooseLeaf } from '../../src/certificates/choose-leaf.ts';
+import type { AuthorityFacts } from '../../src/certificates/plan.ts';
+import { untrusted } from '../../src/certificates/verify.ts';
 import {
-  chooseExternal,
-  chooseLeaf,
-  type ChoiceFacts,
-  type LeafChoice,
-} from '../../src/certificates/choose-leaf.ts';
-import { whyNotServable, type ServableLeaf } from '../../src/certificates/verify.ts';
-import { day, hosts, hour, lifetimes, second, stable, step, t0 } from './support/rotation.ts';
+  bundle,
+  day,
+  factsOf,
+  hour,
+  lifetimes,
+  rotated,
+  second,
+  stable,
+  step,
+  t0,
+} from './support/rotation.ts';
 
-let first: AuthorityState;
-let prepared: AuthorityState;
-let switched: AuthorityState;
-/** Another authority, unknown to the first. */
-let other: AuthorityState;
+const first = await stable();
+const other = await stable();
+const switched = await rotated(first);
+const nearExpiry = t0 + 29 * day;
+const renewed = await step(first, 'renewLeaf', nearExpiry);
+const lost = { authority: { kind: 'missing' } } as const;
 
-beforeAll(async () => {
-  first = await stable();
-  prepared = await step(first, 'prepare', t0);
-  switched = await step(prepared, 'switch', t0 + 30 * second);
-  other = await stable();
-});
-
-const leafOf = (state: AuthorityState): ServableLeaf => ({
-  chainPem: chainOf(state.leaf!),
-  keyPem: state.leaf!.keyPem,
-});
-const bundle = (...states: readonly AuthorityState[]): string =>
-  states.map((each) => bundleFor(each, t0)).join('');
-
-/** The choice of a replica that has seen the bundle of `state` for an hour and serves nothing, unless changed. */
-function choose(state: AuthorityState | null, changed: Partial<ChoiceFacts> = {}): LeafChoice {
-  const nowMs = changed.nowMs ?? t0 + hour;
-  return chooseLeaf({
-    authority: state === null ? { kind: 'missing' } : { kind: 'state', state },
-    bundles: state === null ? [bundle(first)] : [bundle(state)],
-    bundleSinceMs: nowMs - hour,
-    hosts,
-    nowMs,
-    served: null,
-    lifetimes,
-    ...changed,
-  });
+/** The choice of a replica that serves the leaf of `served`, while the Secret has `stored`. */
+function choose(
+  stored: AuthorityState,
+  served: AuthorityState | null,
+  changed: Partial<AuthorityFacts> = {},
+) {
+  const facts = factsOf(stored, changed.nowMs ?? t0, changed);
+  const choice = chooseLeaf(offerOf(facts.authority, facts.nowMs), served?.leaf ?? null, facts);
+  return { leaf: choice.leaf, problem: choice.problem, works: choice.works, issuer: choice.issuer };
 }
+
+function serves({ leaf }: AuthorityState, problem: string | null = null, works = true) {
+  return { leaf, problem, works, issuer: null };
+}
+
+const nothing = (problem: string) => ({ leaf: null, problem, works: false, issuer: null });
+const expired = nothing('the certificate expired at 2026-02-01T03:04:05Z');
 
 describe('a replica', () => {
-  it('serves the leaf in the Secret, and goes on with it', () => {
-    const choice = choose(first);
-    expect(choice).toMatchObject({ kind: 'serve', leaf: leafOf(first) });
-    expect(choose(first, { served: leafOf(first) })).toMatchObject({ kind: 'keep', problem: null });
+  it('serves the leaf in the Secret, even before there is a configuration', () => {
+    expect(choose(first, null)).toEqual(serves(first));
+    expect(choose(first, first)).toEqual(serves(first));
+    expect(choose(first, null, { bundles: [] })).toEqual(serves(first));
   });
 
-  it('serves it before there is a configuration: no call can come', () => {
-    for (const bundles of [null, []])
-      expect(choose(first, { bundles, bundleSinceMs: null }).kind).toBe('serve');
+  it('serves a renewed or cross-signed leaf at once', async () => {
+    const early = await step(first, 'renewLeaf', t0);
+    expect(choose(early, first, { bundleSinceMs: t0 })).toEqual(serves(early));
+    for (const bundles of [[bundle(first)], [bundle(switched)], [bundle(first), bundle(switched)]])
+      expect(choose(switched, first, { bundleSinceMs: t0, bundles })).toEqual(serves(switched));
   });
 
-  it('takes up a renewed leaf, and a switched one that is cross-signed, at once, whatever the bundle', async () => {
-    const renewed = await step(first, 'renewLeaf', t0 + hour);
-    const at = { served: leafOf(first), bundleSinceMs: t0 + hour };
-    expect(choose(renewed, at)).toMatchObject({ kind: 'serve', leaf: leafOf(renewed) });
-    for (const bundles of [[bundle(first)], [bundle(switched)], [bundle(first), bundle(switched)]]) {
-      expect(choose(switched, { ...at, bundles })).toMatchObject({ kind: 'serve', leaf: leafOf(switched) });
-    }
+  it('does not switch to a leaf that an entry rejects', () => {
+    expect(choose(other, first, { bundles: [bundle(first, other), bundle(first)] })).toEqual(serves(first));
+    expect(choose(other, null, { bundles: [bundle(first)] })).toEqual(nothing(untrusted));
   });
 
-  it('does not take up a leaf that one of the entries does not verify', () => {
-    const choice = choose(other, { served: leafOf(first), bundles: [bundle(first, other), bundle(first)] });
-    expect(choice).toEqual({
-      kind: 'keep',
-      why: 'no authority that the webhook configuration trusts vouches for the certificate',
-      problem: null,
-      works: true,
-    });
-    expect(choose(other, { bundles: [bundle(first)] }).kind).toBe('nothing');
-  });
-
-  it('is of use to the entries that verify its leaf, when somebody has overwritten another', () => {
+  it('serves the remaining entries if one was overwritten', async () => {
     const bundles = [bundle(first), bundle(other)];
-    const refused = 'no authority that the webhook configuration trusts vouches for the certificate';
-    const standing = { problem: refused, works: true };
-    expect(choose(first, { served: leafOf(first), bundles })).toMatchObject({ kind: 'keep', ...standing });
-    expect(choose(first, { bundles })).toMatchObject({ kind: 'serve', leaf: leafOf(first), ...standing });
-    const cut = { served: leafOf(first), bundles: ['', bundle(first)] };
-    expect(choose(first, cut)).toMatchObject({ kind: 'keep', works: true });
+    for (const served of [first, null, await stable()])
+      expect(choose(first, served, { bundles })).toEqual(serves(first, untrusted));
+    expect(choose(first, first, { bundles: ['', bundle(first)] }).works).toBe(true);
   });
 
-  it('leaves a leaf that nobody verifies for one that somebody does', async () => {
-    const served = leafOf(await stable());
-    const bundles = [bundle(first), bundle(other)];
-    expect(choose(first, { served, bundles })).toMatchObject({ kind: 'serve', leaf: leafOf(first) });
-    expect(choose(null, { served, bundles })).toMatchObject({ kind: 'keep', works: false });
+  it('keeps its leaf and reports the problem if all entries reject it', () => {
+    const empty = 'the webhook configuration trusts no authority';
+    expect(choose(first, first, { bundles: [''] })).toEqual(serves(first, empty, false));
+    expect(choose(first, first, { bundles: [bundle(other)] })).toEqual(serves(first, untrusted, false));
+    expect(choose(other, first, lost)).toEqual(serves(first, untrusted, false));
   });
 
-  it('gives API servers time to hear of an authority that nobody vouches for', () => {
-    const nowMs = t0 + hour;
-    const changed = { served: leafOf(first), bundles: [bundle(first, other)], nowMs };
-    expect(choose(other, { ...changed, bundleSinceMs: null }).kind).toBe('keep');
-    expect(choose(other, { ...changed, bundleSinceMs: nowMs - 30 * second + 1 }).kind).toBe('keep');
-    expect(choose(other, { ...changed, bundleSinceMs: nowMs - 30 * second }).kind).toBe('serve');
-  });
-
-  it('does not wait when what it serves is refused anyway', () => {
-    const changed = { served: leafOf(first), bundles: [bundle(other)], bundleSinceMs: t0 + hour };
-    expect(choose(other, changed)).toMatchObject({ kind: 'serve', leaf: leafOf(other) });
-  });
-
-  it('keeps what it has, and says that it is refused, when the entries were overwritten', () => {
-    for (const bundles of [[''], [bundle(other)]]) {
-      expect(choose(first, { served: leafOf(first), bundles })).toMatchObject({
-        kind: 'keep',
-        problem: expect.stringMatching(/^(the webhook configuration trusts no|no) authority/) as string,
-      });
-    }
-  });
-
-  it('goes on with what it serves when the Secret is lost, almost to its end and never beyond', () => {
-    const { notAfterMs } = first.leaf!.certificate;
-    const at = (nowMs: number): LeafChoice => choose(null, { served: leafOf(first), nowMs });
-    expect(at(t0 + day)).toEqual({
-      kind: 'keep',
-      why: 'the Secret is missing',
-      problem: null,
-      works: true,
-    });
-    expect(at(notAfterMs - 3_001)).toMatchObject({ kind: 'keep', problem: null });
-    expect(at(notAfterMs)).toEqual({
-      kind: 'nothing',
-      why: 'the certificate expired at 2026-02-01T03:04:05Z',
-    });
-    const authority = { kind: 'broken', why: '`ca.key` is missing' } as const;
-    expect(chooseLeaf({ ...factsWithout(), authority })).toEqual({
-      kind: 'nothing',
-      why: 'the Secret cannot be used: `ca.key` is missing',
-    });
-  });
-
-  it('waits for a leaf while the authority has none', async () => {
-    const anew = await step(null, 'create', t0, { serveAtOnce: false });
-    const changed = { bundles: [bundle(first, anew)], bundleSinceMs: t0 + hour };
-    expect(choose(anew, { ...changed, served: leafOf(first) })).toMatchObject({
-      kind: 'keep',
-      problem: null,
-    });
-    expect(choose(anew, changed)).toEqual({ kind: 'nothing', why: 'the authority has no leaf yet' });
-  });
-});
-
-function factsWithout(): ChoiceFacts {
-  return { bundles: null, bundleSinceMs: null, hosts, nowMs: t0, served: null, lifetimes };
-}
-
-describe('breaking the glass', () => {
-  const nearMs = t0 + 29 * day;
-
-  it('is not for a leaf that has more than a day left', () =>
-    expect(choose(first, { served: leafOf(first), nowMs: nearMs - 1000 }).kind).toBe('keep'));
-
-  it('makes a replica mint its own leaf, which is served until the leader has a better one', async () => {
-    const choice = choose(first, { served: leafOf(first), nowMs: nearMs });
-    expect(choice).toMatchObject({
-      kind: 'mint',
-      why: 'the leaf in the Secret is near its end, and no leader has renewed it',
-      otherwise: { kind: 'keep', problem: null },
-    });
-    if (choice.kind !== 'mint') return;
-    const minted = await mintLeaf(choice.issuer, { nowMs: nearMs, hosts, lifetimes });
-    const question = { ...minted, bundlePem: bundle(first), hosts, nowMs: nearMs + 28 * day };
-    expect(whyNotServable(question)).toBeNull();
-    expect(choose(first, { served: minted, nowMs: nearMs + day }).kind).toBe('keep');
-    // The leaf in the Secret has expired meanwhile, which changes nothing.
-    expect(choose(first, { served: minted, nowMs: nearMs + 2 * day })).toMatchObject({
-      kind: 'keep',
-      problem: null,
-    });
-    expect(choose(first, { served: minted, nowMs: nearMs + 29 * day }).kind).toBe('mint');
-    const renewed = await step(first, 'renewLeaf', nearMs + day);
-    expect(choose(renewed, { served: minted, nowMs: nearMs + day })).toMatchObject({ leaf: leafOf(renewed) });
-  });
-
-  it('helps a replica that starts after an outage', () =>
-    expect(choose(first, { nowMs: t0 + 100 * day })).toMatchObject({
-      kind: 'mint',
-      issuer: { authority: first.current },
-    }));
-
-  it('keeps the cross-signature, so that it helps API servers that have heard of nothing', async () => {
-    const nowMs = t0 + 40 * day;
-    const choice = choose(switched, { nowMs, bundles: [bundle(first)] });
-    if (choice.kind !== 'mint') throw new Error(choice.kind);
-    const minted = await mintLeaf(choice.issuer, { nowMs, hosts, lifetimes });
-    expect(whyNotServable({ ...minted, bundlePem: bundle(first), hosts, nowMs })).toBeNull();
-  });
-
-  it('gains nothing under an authority that ends as soon, and is not tried over and over', async () => {
-    const nowMs = t0 + 364 * day + 12 * hour;
-    const choice = choose(first, { nowMs });
-    if (choice.kind !== 'mint') throw new Error(choice.kind);
-    const minted = await mintLeaf(choice.issuer, { nowMs, hosts, lifetimes });
-    expect(Date.parse(new X509Certificate(minted.chainPem).validTo)).toBe(
-      first.current!.certificate.notAfterMs,
-    );
-    expect(choose(first, { nowMs: nowMs + second, served: minted })).toMatchObject({
-      kind: 'keep',
-      problem: null,
-    });
-  });
-
-  it('is impossible with authorities that the entries do not trust, or that have expired', () => {
-    expect(choose(first, { nowMs: t0 + 100 * day, bundles: [bundle(other)] }).kind).toBe('nothing');
-    expect(choose(first, { nowMs: t0 + 366 * day }).kind).toBe('nothing');
-  });
-
-  it('leaves the leaf in the Secret as the last resort', () => {
-    const bare = { ...first, current: { ...first.current!, certificate: other.current!.certificate } };
-    const nowMs = nearMs + hour;
-    expect(choose(bare, { nowMs, bundles: [bundle(first)] })).toMatchObject({
-      kind: 'serve',
-      leaf: leafOf(first),
-    });
-    expect(choose(bare, { nowMs, bundles: [bundle(first)], served: leafOf(first) })).toMatchObject({
-      kind: 'keep',
-    });
-  });
-});
-
-describe('a leaf that others brought', () => {
-  const nowMs = t0 + hour;
-  const facts = (changed: Partial<ChoiceFacts>): ChoiceFacts => ({ ...factsWithout(), nowMs, ...changed });
-
-  it('waits for API servers when its authority changed with it', () => {
-    const offer = { leaf: leafOf(other) };
+  it('gives API servers time to load an unrelated CA, unless they reject the old leaf anyway', () => {
     const bundles = [bundle(first, other)];
-    const served = leafOf(first);
-    expect(chooseExternal({ ...facts({ served, bundles: [bundle(first)] }), offer }).kind).toBe('keep');
-    expect(chooseExternal({ ...facts({ served, bundles, bundleSinceMs: nowMs }), offer }).kind).toBe('keep');
-    const settled = { served, bundles, bundleSinceMs: nowMs - 30 * second };
-    expect(chooseExternal({ ...facts(settled), offer }).kind).toBe('serve');
+    expect(choose(other, first, { bundles, bundleSinceMs: t0 - 29_999 })).toEqual(serves(first));
+    expect(choose(other, first, { bundles, bundleSinceMs: t0 - 30_000 })).toEqual(serves(other));
+    expect(choose(other, first, { bundleSinceMs: t0 })).toEqual(serves(other));
   });
 
-  it('is never minted in its place', () => {
-    const served = leafOf(first);
-    const late = facts({ served, bundles: [bundle(first)], nowMs: t0 + 29 * day });
-    expect(chooseExternal({ ...late, offer: { leaf: served } })).toMatchObject({
-      kind: 'keep',
-      problem: null,
-    });
-    expect(chooseExternal({ ...facts({}), offer: { whyNone: 'the Secret does not exist' } })).toEqual({
-      kind: 'nothing',
-      why: 'the Secret does not exist',
-    });
+  it.each([
+    [29 * day, serves(first)],
+    [3_001, serves(first)],
+    [3_000, nothing('the certificate expires within seconds')],
+    [0, expired],
+  ])('keeps its leaf without a Secret, until shortly before it expires: %i ms left', (leftMs, expected) =>
+    expect(choose(first, first, { ...lost, nowMs: t0 + 30 * day - leftMs })).toEqual(expected),
+  );
+
+  it('waits while the Secret has no usable leaf', async () => {
+    const created = await step(null, 'create', t0, { serveAtOnce: false });
+    expect(choose(created, first, { bundles: [bundle(first, created)] })).toEqual(serves(first));
+    expect(choose(created, null)).toEqual(nothing('the authority has no leaf yet'));
+    expect(choose(first, null, lost)).toEqual(nothing('the Secret is missing'));
+    const authority = { kind: 'broken', why: 'junk' } as const;
+    expect(choose(first, null, { authority })).toEqual(nothing('the Secret cannot be used: junk'));
+  });
+});
+
+describe('a replica issues its own leaf', () => {
+  const issuer = first.current;
+
+  it('on the last day of the stored one, or after an outage', () => {
+    expect(choose(first, first, { nowMs: nearExpiry - second })).toEqual(serves(first));
+    expect(choose(first, first, { nowMs: nearExpiry })).toEqual({ ...serves(first), issuer });
+    expect(choose(first, null, { nowMs: t0 + 100 * day })).toEqual({ ...expired, issuer });
+  });
+
+  it('in the last seconds, if the break-glass time is shorter than those', () => {
+    const changed = { nowMs: t0 + 30 * day - 2 * second, lifetimes: { ...lifetimes, breakGlassMs: second } };
+    expect(choose(first, null, changed).issuer).toBe(issuer);
+  });
+
+  it('and serves it until it nears expiry too, or a leader has renewed the stored one', async () => {
+    expect(choose(first, renewed, { nowMs: nearExpiry + 2 * day })).toEqual(serves(renewed));
+    expect(choose(first, renewed, { nowMs: nearExpiry + 29 * day }).issuer).toBe(issuer);
+    const stored = await step(first, 'renewLeaf', nearExpiry);
+    expect(choose(stored, renewed, { nowMs: nearExpiry })).toEqual(serves(stored));
+  });
+
+  it('only once if the CA expires as soon', async () => {
+    const endMs = t0 + 365 * day;
+    const last = await step(first, 'renewLeaf', endMs - hour);
+    expect(choose(first, null, { nowMs: endMs - hour }).issuer).toBe(issuer);
+    expect(choose(first, last, { nowMs: endMs - hour })).toEqual(serves(last));
+    expect(choose(last, null, { nowMs: endMs - 3_500 })).toEqual(serves(last));
+    expect(choose(last, null, { nowMs: endMs - 2_000 })).toMatchObject({ leaf: null, issuer: null });
+  });
+
+  it('only with a CA of its own that is valid and trusted', () => {
+    expect(choose(first, null, { nowMs: t0 + 100 * day, bundles: [bundle(other)] })).toEqual(expired);
+    expect(choose(first, null, { nowMs: t0 + 366 * day })).toEqual(expired);
+    const external = { leaf: first.leaf, caPem: bundle(first) };
+    for (const served of [null, first.leaf])
+      expect(chooseLeaf(external, served, factsOf(first, nearExpiry))).toMatchObject(serves(first));
   });
 });

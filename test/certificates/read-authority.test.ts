@@ -1,24 +1,16 @@
 import { createPrivateKey } from 'node:crypto';
 import fc from 'fast-check';
-import { beforeAll, describe, expect, it } from 'vitest';
-import { secretData, secretKeys, type AuthorityState } from '../../src/certificates/authority-state.ts';
+import { describe, expect, it } from 'vitest';
+import { secretData, secretKeys } from '../../src/certificates/authority-state.ts';
 import { readAuthority } from '../../src/certificates/read-authority.ts';
-import { day, hour, stable, step, t0 } from './support/rotation.ts';
+import { day, hour, rotated, stable, step, t0 } from './support/rotation.ts';
 
 type Data = Record<string, string>;
 
-let data: Data;
-let other: Data;
-/** With everything that a state can have. */
-let full: AuthorityState;
-
-beforeAll(async () => {
-  const first = await stable();
-  const second = await step(await step(first, 'prepare', t0), 'switch', t0);
-  full = await step(await step(second, 'confirm', t0), 'prepare', t0, { token: 'asked' });
-  data = secretData(full);
-  other = secretData(await step(await stable(), 'prepare', t0));
-});
+const confirmed = await step(await rotated(await stable()), 'confirm', t0);
+const full = await step(confirmed, 'prepare', t0, { token: 'asked' });
+const data = secretData(full);
+const other = secretData(await step(await stable(), 'prepare', t0));
 
 const encode = (text: string): string => Buffer.from(text).toString('base64');
 const decode = (key: string): string => Buffer.from(data[key] ?? '', 'base64').toString();
@@ -31,144 +23,89 @@ const cut = (key: string): Data => {
   const text = decode(key);
   return { ...data, [key]: encode(text.slice(0, text.length / 2)) };
 };
-const instants = (changed: object): Data => ({
+const withState = (changed: object): Data => ({
   ...data,
   'state.json': encode(JSON.stringify({ ...(JSON.parse(decode('state.json')) as object), ...changed })),
+});
+const fromOther = (...keys: string[]) => ({
+  ...data,
+  ...Object.fromEntries(keys.map((key) => [key, other[key]])),
 });
 const inAnHour = new Date(t0 + hour).toISOString();
 
 describe('a Secret', () => {
-  it('keeps everything there is, under names that people know', () => {
-    expect(Object.keys(data).sort()).toEqual(Object.values(secretKeys).sort());
+  it('stores every part of a state', () => {
+    expect(Object.keys(data).sort()).toEqual(secretKeys.toSorted());
     expect(full.rotatedFor).toBe('asked');
     expect(readAuthority(data, t0)).toEqual({ kind: 'state', state: full });
   });
 
-  it.each([null, undefined, {}, { 'somebody-elses': 'eA==' }])(
-    '%j is missing: there is nothing of ours in it',
-    (each) => expect(readAuthority(each, t0)).toEqual({ kind: 'missing' }),
+  it.each([{}, { 'somebody-elses': 'eA==' }])('%j is missing: there is nothing of ours in it', (each) =>
+    expect(readAuthority(each, t0)).toEqual({ kind: 'missing' }),
   );
 
-  it('that has expired is a state all the same: the plan knows what to do', () =>
+  it('is readable after it has expired', () =>
     expect(readAuthority(data, t0 + 3000 * day)).toEqual({ kind: 'state', state: full }));
 
-  it('that another API server wrote, whose clock is a little ahead, is a state', () =>
+  it('is readable if the clock of its writer was slightly ahead', () =>
     expect(readAuthority(data, t0 - 60_000)).toEqual({ kind: 'state', state: full }));
 
-  const broken: readonly (readonly [string, () => unknown, string | RegExp])[] = [
-    ['is no object', () => 'data', 'its data is not an object'],
-    ['is not base64', () => ({ ...data, 'tls.key': '***' }), '`tls.key` is not base64'],
-    ['holds something else than text', () => ({ ...data, 'tls.key': 7 }), '`tls.key` is not base64'],
-    [
-      'is bloated',
-      () => ({ ...data, 'tls.crt': 'A'.repeat(70_000) }),
-      '`tls.crt` is longer than 65536 bytes',
-    ],
-    [
-      'has lost its authority',
-      () => without('ca.crt', 'ca.key', 'next-ca.crt', 'next-ca.key', 'tls.crt', 'tls.key'),
-      '`ca.crt` is missing',
-    ],
-    ['has lost its authority but not its leaf', () => without('ca.crt', 'ca.key'), '`ca.crt` is missing'],
-    ...['ca.crt', 'ca.key', 'tls.crt', 'tls.key', 'next-ca.crt', 'next-ca.key', 'state.json'].map(
-      (key) => [`has lost ${key}`, () => without(key), `\`${key}\` is missing`] as const,
-    ),
-    ...Object.values(secretKeys).map(
-      (key) => [`has ${key} cut short`, () => cut(key), new RegExp(`^\`${key}\` is cut short or `)] as const,
-    ),
-    [
-      'has the key of another authority',
-      () => ({ ...data, 'ca.key': other['ca.key'] }),
-      '`ca.key` is not the key of `ca.crt`',
-    ],
-    ...['ca.key', 'next-ca.key'].map(
-      (key) =>
-        [
-          `has ${key} in a form that signs nothing`,
-          () => ({ ...data, [key]: encode(asSec1(decode(key))) }),
-          `\`${key}\` is not a P-256 key in PKCS #8`,
-        ] as const,
-    ),
-    [
-      'has the key of another leaf',
-      () => ({ ...data, 'tls.key': other['tls.key'] }),
-      '`tls.key` is not the key of `tls.crt`',
-    ],
-    [
-      'has the leaf of another authority',
-      () => ({ ...data, 'tls.key': other['tls.key'], 'tls.crt': other['tls.crt'] }),
-      '`tls.crt` was not signed by `ca.crt`',
-    ],
-    [
-      'has another authority',
-      () => ({ ...data, 'ca.key': other['ca.key'], 'ca.crt': other['ca.crt'] }),
-      '`tls.crt` was not signed by `ca.crt`',
-    ],
-    [
-      'has a leaf for an authority',
-      () => ({ ...data, 'next-ca.crt': encode(full.leaf?.certificate.pem ?? '') }),
-      '`next-ca.crt` is not an authority',
-    ],
-    [
-      'has the cross-signature of another',
-      () => ({ ...data, 'next-ca-cross.crt': other['next-ca-cross.crt'] }),
-      '`next-ca-cross.crt` is not about `next-ca.crt`',
-    ],
-    [
-      'has a next authority that another one vouches for',
-      () => ({ ...data, 'next-ca-cross.crt': data['next-ca.crt'] }),
-      '`next-ca-cross.crt` was not signed by `ca.crt`',
-    ],
-    ['is of another version', () => instants({ version: 2 }), '`state.json` is of another version than 1'],
-    [
-      'is no JSON object',
-      () => ({ ...data, 'state.json': encode('[]') }),
-      '`state.json` is not a JSON object',
-    ],
-    [
-      'has no instant of creation',
-      () => instants({ created: 'yesterday' }),
-      '`state.json` has no instant in `created`',
-    ],
-    [
-      'does not say when it was prepared',
-      () => instants({ prepared: null }),
-      '`state.json` does not say when `next-ca.crt` was made',
-    ],
-    [
-      'does not say when authorities retired',
-      () => instants({ retired: [] }),
-      '`state.json` does not say when each of `retired-ca.crt` retired',
-    ],
-    [
-      'has a list of nothing',
-      () => instants({ retired: 'x' }),
-      '`state.json` has no list of instants in `retired`',
-    ],
-    [
-      'has a token that is none',
-      () => instants({ rotatedFor: 'x'.repeat(254) }),
-      '`state.json` has no token in `rotatedFor`',
-    ],
-    ...['created', 'prepared', 'switched', 'confirmed'].map(
-      (field) =>
-        [
-          `was ${field} in the future`,
-          () => instants({ [field]: inAnHour }),
-          `\`state.json\` says \`${field}\` of ${inAnHour}, which is in the future`,
-        ] as const,
-    ),
-  ];
+  it.each([
+    ['here', 'here'],
+    [null, 'here'],
+    ['there', null],
+  ])('of the cluster %s is accepted in the cluster %s', (cluster, own) =>
+    expect(readAuthority(withState({ cluster }), t0, own)).toMatchObject({ state: { cluster } }),
+  );
 
-  it.each(broken)('that %s is broken, and says how', (_, make, why) => {
-    const reading = readAuthority(make(), t0);
-    expect(reading.kind).toBe('broken');
-    expect(reading.kind === 'broken' ? reading.why : '').toMatch(
-      why instanceof RegExp ? why : new RegExp(`^${why.replaceAll('.', '\\.')}$`),
-    );
-  });
+  const required = ['ca.crt', 'ca.key', 'tls.crt', 'tls.key', 'next-ca.crt', 'next-ca.key'];
+  type Row = [why: string, data: Record<string, unknown>];
 
-  it('with certificates from the future is broken: the clock was set back, or it is not from here', async () => {
+  it.each<Row>([
+    ['`tls.key` is not base64', { ...data, 'tls.key': '***' }],
+    ['`tls.key` is not base64', { ...data, 'tls.key': 7 }],
+    ['`tls.crt` is longer than 65536 bytes', { ...data, 'tls.crt': 'A'.repeat(70_000) }],
+    ['`ca.crt` is missing', without(...required)],
+    ['`ca.crt` is missing', without('ca.crt', 'ca.key')],
+    ...[...required, 'state.json'].map((key): Row => [`\`${key}\` is missing`, without(key)]),
+    ['`ca.crt` is cut short or is not one certificate', { ...data, 'ca.crt': data['tls.crt'] }],
+    ['`ca.key` is not the key of `ca.crt`', fromOther('ca.key')],
+    ['`tls.key` is not the key of `tls.crt`', fromOther('tls.key')],
+    ...['ca.key', 'next-ca.key'].map((key): Row => [
+      `\`${key}\` is not a P-256 key in PKCS #8`,
+      { ...data, [key]: encode(asSec1(decode(key))) },
+    ]),
+    ['`tls.crt` was not signed by `ca.crt`', fromOther('tls.key', 'tls.crt')],
+    ['`tls.crt` was not signed by `ca.crt`', fromOther('ca.key', 'ca.crt')],
+    ['`next-ca.crt` is not an authority', { ...data, 'next-ca.crt': other['tls.crt'] }],
+    ['`next-ca-cross.crt` is not about `next-ca.crt`', fromOther('next-ca-cross.crt')],
+    ['`next-ca-cross.crt` was not signed by `ca.crt`', { ...data, 'next-ca-cross.crt': data['next-ca.crt'] }],
+    ['`state.json` is not a JSON object', { ...data, 'state.json': encode('[]') }],
+    ['`state.json` is of another version than 1', withState({ version: 2 })],
+    ['`state.json` has no instant in `created`', withState({ created: 'yesterday' })],
+    ['`state.json` does not say when `next-ca.crt` was made', withState({ prepared: null })],
+    ['`state.json` does not say when each of `retired-ca.crt` retired', withState({ retired: [] })],
+    ['`state.json` has no list of instants in `retired`', withState({ retired: 'x' })],
+    ['`state.json` has no token in `rotatedFor`', withState({ rotatedFor: 'x'.repeat(254) })],
+    ['`state.json` has no name in `cluster`', withState({ cluster: 7 })],
+    ['`state.json` says that it was made for another cluster', withState({ cluster: 'there' })],
+    ['`state.json` says that it was made for another cluster', withState({ cluster: '' })],
+    ...['created', 'prepared', 'switched', 'confirmed'].map((field): Row => [
+      `\`state.json\` says \`${field}\` of ${inAnHour}, which is in the future`,
+      withState({ [field]: inAnHour }),
+    ]),
+  ])('is broken if %s', (why, broken) =>
+    expect(readAuthority(broken, t0, 'here')).toEqual({ kind: 'broken', why }),
+  );
+
+  it.each(secretKeys)('is broken if %s is truncated', (key) =>
+    expect(readAuthority(cut(key), t0)).toHaveProperty(
+      'why',
+      expect.stringMatching(`^\`${key}\` is cut short`),
+    ),
+  );
+
+  it('is broken if its certificates are from the future', async () => {
     const ahead = secretData(await stable(t0 + 30 * day));
     const moved = {
       ...ahead,
@@ -188,13 +125,10 @@ describe('a Secret', () => {
       fc.json().map(encode),
     );
     const any = fc.oneof(
-      fc.anything(),
-      fc.record(Object.fromEntries(Object.values(secretKeys).map((key) => [key, value])), {
+      fc.record(Object.fromEntries(secretKeys.map((key) => [key, value])), {
         requiredKeys: [],
       }),
-      fc
-        .tuple(fc.constantFrom(...Object.values(secretKeys)), value)
-        .map(([key, each]) => ({ ...data, [key]: each })),
+      fc.tuple(fc.constantFrom(...secretKeys), value).map(([key, each]) => ({ ...data, [key]: each })),
     );
     fc.assert(
       fc.property(any, (each) => {

@@ -1,199 +1,135 @@
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { LeafChoice, ExistingLeafChoice } from '../../src/certificates/choose-leaf.ts';
-import { issueServingCertificate } from '../support/serving-certificate.ts';
-import type { ServableLeaf } from '../../src/certificates/verify.ts';
-import {
-  ServingCertificate,
-  type CertificateServer,
-  type ServingCertificateOptions,
-} from '../../src/certificates/serving-certificate.ts';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { chainOf } from '../../src/certificates/certificate.ts';
+import { ClusterView } from '../../src/certificates/observed-bundle.ts';
+import { ServingCertificate, type CertificateServer } from '../../src/certificates/serving-certificate.ts';
+import type { Offer } from '../../src/certificates/source.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
+import {
+  bundle,
+  configuration,
+  day,
+  hosts,
+  lifetimes,
+  offer,
+  rotated,
+  stable,
+  t0,
+} from './support/rotation.ts';
 
-let one: ServableLeaf;
-let two: ServableLeaf;
+const first = await stable();
+const switched = await rotated(first);
+const problemLine = 'error serving certificate not in order';
+const reload = vi.fn<CertificateServer['reload']>();
+const source = { isExternal: false, start: vi.fn(), stop: vi.fn(), read: vi.fn<() => Offer | null>() };
+const time = new ManualTime();
 
-async function issue(): Promise<ServableLeaf> {
-  const times = { nowMs: Date.UTC(2026, 0, 2), validityMs: 3_600_000, backdateMs: 0 };
-  const { certPem, keyPem } = await issueServingCertificate({ hosts: ['127.0.0.1'], ...times });
-  return { chainPem: certPem, keyPem };
-}
-
-beforeAll(async () => {
-  [one, two] = await Promise.all([issue(), issue()]);
-});
-
-/** What happened, in order. */
-let done: string[];
-let choice: LeafChoice | null;
-let mint: () => Promise<ServableLeaf>;
-let reload: CertificateServer['reload'];
+let events: string[];
+let nowMs: number;
 let logger: RecordingLogger;
-let time: ManualTime;
+let view: ClusterView;
 let serving: ServingCertificate;
 
-const nameOf = (chainPem: string | undefined): string =>
-  chainPem === undefined ? 'nothing' : chainPem === one.chainPem ? 'one' : 'two';
-
-function options(): ServingCertificateOptions {
-  return {
-    certificates: { choose: () => choice, mint: () => mint() },
-    servers: [
-      {
-        reload: (certificate) => {
-          reload(certificate);
-          done.push(`serve ${nameOf(certificate.certPem)}`);
-        },
-        withhold: () => {
-          done.push('withhold');
-        },
-      },
-    ],
-    onChecked: (served, { problem, works }) => {
-      const worksAllTheSame = works && problem !== null ? ', works' : '';
-      done.push(`checked ${nameOf(served?.chainPem)}: ${problem ?? 'ok'}${worksAllTheSame}`);
-    },
-    onReload: () => {
-      done.push('reload');
-    },
-    onFailure: () => {
-      done.push('failure');
-    },
+beforeEach(async () => {
+  events = [];
+  nowMs = t0;
+  logger = new RecordingLogger();
+  view = new ClusterView({ clock: time, hosts, lifetimes, nowMs: () => nowMs, replicas: () => [] });
+  serving = new ServingCertificate({
+    source,
+    view,
+    servers: [{ reload, withhold: () => events.push('withhold') }],
+    onChecked: (_, { problem, works }) => events.push(problem === null ? 'ok' : works ? 'partly' : 'down'),
+    onReload: () => events.push('reload'),
+    onFailure: () => events.push('failure'),
     logger,
     sleep: time.sleep,
-  };
-}
-
-/** What the next check does. */
-async function check(): Promise<readonly string[]> {
-  serving.wake();
-  await time.asleep(500, 1_000);
-  return done.splice(0);
-}
-
-const inOrder = { problem: null, works: true };
-
-const serve = (leaf: ServableLeaf): ExistingLeafChoice => ({
-  kind: 'serve',
-  leaf,
-  why: 'a test says so',
-  ...inOrder,
-});
-
-const issued = (otherwise: ExistingLeafChoice = { kind: 'nothing', why: 'nothing is left' }): LeafChoice => ({
-  kind: 'mint',
-  issuer: null as never,
-  why: 'nobody renews it',
-  otherwise,
-});
-
-beforeEach(async () => {
-  done = [];
-  choice = null;
-  mint = () => Promise.resolve(two);
-  reload = () => undefined;
-  logger = new RecordingLogger();
-  time = new ManualTime();
-  serving = new ServingCertificate(options());
+  });
   serving.start();
   await time.asleep(1_000, 1_000);
 });
 
 afterEach(() => serving.stop());
 
-describe('the serving certificate', () => {
-  it('is left alone while too little is known', () => {
-    expect(done).toEqual([]);
-    expect(logger.lines).toEqual([]);
-  });
+async function check(offered: Offer | null, bundles = [bundle(first)]): Promise<readonly string[]> {
+  source.read.mockReturnValue(offered);
+  view.observe(configuration(...bundles));
+  serving.wake();
+  await time.asleep(1_000, 1_000);
+  return events.splice(0);
+}
 
-  it('is what is chosen, and the log says which it is', async () => {
-    choice = serve(one);
-    expect(await check()).toEqual(['serve one', 'reload', 'checked one: ok']);
-    expect(serving.served).toMatchObject({ ...one, notAfterMs: Date.UTC(2026, 0, 2, 1) });
-    choice = serve(two);
-    expect(await check()).toEqual(['serve two', 'reload', 'checked two: ok']);
+describe('the serving certificate', () => {
+  it('is loaded once the source is known, and again only if it changes', async () => {
+    expect(await check(null)).toEqual([]);
+    expect(await check(offer(first))).toEqual(['reload', 'ok']);
+    expect(await check(offer(first))).toEqual(['ok']);
+    expect(await check(offer(switched))).toEqual(['reload', 'ok']);
+    expect(reload).toHaveBeenLastCalledWith({
+      certPem: chainOf(switched.leaf!),
+      keyPem: switched.leaf!.keyPem,
+    });
     expect(logger.lines).toEqual(['info serving certificate loaded', 'info serving certificate replaced']);
   });
 
-  it('is issued here where that is chosen', async () => {
-    choice = issued();
-    expect(await check()).toEqual(['serve two', 'reload', 'checked two: ok']);
+  it('is issued by the replica if no leader renews it, and keeps the cross-signature', async () => {
+    nowMs = t0 + 29 * day;
+    expect(await check(offer(switched))).toEqual(['reload', 'ok']);
+    const reason = 'the leaf in the Secret is near its end, and no leader has renewed it';
+    expect(logger.fields).toMatchObject([{ reason }]);
+    nowMs += 28 * day;
+    expect(await check(offer(switched))).toEqual(['ok']);
   });
 
-  it('is what is left where none can be issued', async () => {
-    mint = () => Promise.reject(new Error('the key is of no use'));
-    choice = issued(serve(one));
-    expect(await check()).toEqual(['failure', 'serve one', 'reload', 'checked one: ok']);
-    expect(logger.lines.at(-1)).toBe('error serving certificate not in order');
-    expect(logger.fields.at(-1)).toEqual({
-      reason: 'no certificate could be issued: the key is of no use',
-    });
-    choice = issued({ kind: 'nothing', why: 'it has expired' });
-    expect(await check()).toEqual(['failure', 'withhold', 'checked nothing: it has expired']);
+  it('falls back to the stored leaf if issuing fails, and is withheld once that has expired', async () => {
+    const broken = { ...offer(first), issuer: { ...first.current!, keyPem: '' } };
+    nowMs = t0 + 29 * day;
+    expect(await check(broken)).toEqual(['failure', 'reload', 'ok']);
+    expect(logger.lines.at(-1)).toBe(problemLine);
+    nowMs += day;
+    expect(await check(broken)).toEqual(['failure', 'withhold', 'down']);
     expect(serving.served).toBeNull();
-    expect(logger.fields.at(-1)).toEqual({
-      reason: 'it has expired; no certificate could be issued: the key is of no use',
+    expect(JSON.stringify(logger.fields.at(-1))).toMatch(/expired at .*; no certificate could be issued: /);
+    expect(await check(offer(first))).toEqual(['reload', 'ok']);
+  });
+
+  it('logs a problem once, and again if it returns', async () => {
+    const [good, bad] = [[bundle(first)], [bundle(first), '']];
+    expect(await check(offer(first), bad)).toEqual(['reload', 'partly']);
+    for (const bundles of [bad, good, bad]) await check(offer(first), bundles);
+    expect(logger.lines.slice(1)).toEqual([problemLine, problemLine]);
+  });
+
+  it('stays if the new one cannot be loaded', async () => {
+    await check(offer(first));
+    reload.mockImplementationOnce(() => {
+      throw new Error('unusable');
     });
+    expect(await check(offer(switched))).toEqual(['failure']);
+    expect(serving.served).toBe(first.leaf!.certificate);
+    expect([logger.lines.at(-1), logger.fields.at(-1)]).toEqual([problemLine, { reason: 'unusable' }]);
   });
 
-  it('may work for some entries only, which is reported', async () => {
-    choice = { kind: 'serve', leaf: one, why: '', problem: 'one does not trust it', works: true };
-    expect((await check()).at(-1)).toBe('checked one: one does not trust it, works');
-    expect(logger.lines).toContain('error serving certificate not in order');
+  it('stays if the replica stops while it issues another', async () => {
+    await check(offer(first));
+    nowMs = t0 + 29 * day;
+    await new Promise((resolve) => {
+      source.read.mockImplementationOnce(() => {
+        resolve(serving.stop());
+        return offer(first);
+      });
+      serving.wake();
+    });
+    expect(events).toEqual([]);
   });
+});
 
-  it('is withheld when it must not be served any more, until there is another', async () => {
-    choice = serve(one);
-    await check();
-    choice = { kind: 'nothing', why: 'it has expired' };
-    expect(await check()).toEqual(['withhold', 'checked nothing: it has expired']);
-    expect(serving.served).toBeNull();
-    choice = serve(two);
-    expect(await check()).toEqual(['serve two', 'reload', 'checked two: ok']);
-  });
-
-  it('has each problem logged once, and again when it is back', async () => {
-    choice = serve(one);
-    await check();
-    logger.take();
-    const wrong = { kind: 'keep', why: '', problem: 'nobody trusts it', works: false } as const;
-    for (const each of [wrong, wrong, { ...wrong, ...inOrder }, wrong]) {
-      choice = each;
-      await check();
-    }
-    expect(logger.take()).toEqual([
-      'error serving certificate not in order',
-      'error serving certificate not in order',
-    ]);
-  });
-
-  it('stays when the new one cannot be served', async () => {
-    choice = serve(one);
-    await check();
-    reload = () => {
-      throw new Error('it cannot be used');
-    };
-    choice = serve(two);
-    expect(await check()).toEqual(['failure']);
-    expect(serving.served).toMatchObject(one);
-    expect(logger.lines).toContain('error serving certificate not in order');
-    expect(logger.fields.at(-1)).toEqual({ reason: 'it cannot be used' });
-  });
-
-  it('stays when it is stopped while another is issued', async () => {
-    const underWay = Promise.withResolvers<undefined>();
-    const minted = Promise.withResolvers<ServableLeaf>();
-    mint = () => {
-      underWay.resolve(undefined);
-      return minted.promise;
-    };
-    choice = issued();
-    serving.wake();
-    await underWay.promise;
-    const stopped = serving.stop();
-    minted.resolve(two);
-    await stopped;
-    expect(done).toEqual([]);
-  });
+it.each([
+  ['comes from the source', offer(first), [''], bundle(first)],
+  ['stays while the Secret cannot be read', null, ['published', 'published'], 'published'],
+  ['is unknown if the entries differ too', null, ['published', 'edited'], null],
+  ['is unknown without Secret and entries', null, [], null],
+])('the CA bundle %s', async (_, offered, bundles, expected) => {
+  await check(offered, bundles);
+  expect(serving.caBundle()).toBe(expected);
 });

@@ -2,10 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { carryOut } from '../../src/certificates/carry-out.ts';
-import { chainOf } from '../../src/certificates/authority-state.ts';
-import { bundleFor } from '../../src/certificates/bundle.ts';
+import { bundleFor, type AuthorityState } from '../../src/certificates/authority-state.ts';
 import type { chooseLeaf } from '../../src/certificates/choose-leaf.ts';
-import type { StateFacts } from '../../src/certificates/facts.ts';
 import { lifetimesProblem } from '../../src/certificates/lifetimes.ts';
 import { plan, type Plan } from '../../src/certificates/plan.ts';
 import { ClusterModel, quick, type Event, type Parts } from './support/cluster-model.ts';
@@ -53,15 +51,15 @@ const schedule = (...rare: fc.Arbitrary<Event>[]): fc.Arbitrary<readonly Event[]
 
 const calm: Event = { kind: 'tick', ms: second, stale: false };
 
-/** Lets the schedule happen, then calm; says how many meetings were checked. */
+/** Lets the schedule happen, then calm; says how many handshakes were checked. */
 async function run(events: readonly Event[], parts: Partial<Parts> = {}, strict = true): Promise<number> {
   const cluster = new ClusterModel(parts, strict);
-  for (let index = 0; index < 3; index += 1) await cluster.happen(calm);
-  for (const event of events) await cluster.happen(event);
+  for (let index = 0; index < 3; index += 1) await cluster.apply(calm);
+  for (const event of events) await cluster.apply(event);
   // LIMIT: a whole rotation, and the longest absence before it: 20 s down or deaf, 4 s of wait twice, 12 s to retire.
   for (let index = 0; index < 90; index += 1) {
-    await cluster.happen(calm);
-    if (index > 25 && cluster.isWell()) return cluster.meetings;
+    await cluster.apply(calm);
+    if (index > 25 && cluster.isStable()) return cluster.handshakes;
   }
   throw new Error(`not well after a while: ${JSON.stringify(cluster.lastPlan?.next)}`);
 }
@@ -83,14 +81,14 @@ describe('a rotation', () => {
     'never fails a call, serves nothing expired and comes to rest when %s',
     { timeout: 120_000 },
     async (_, events) => {
-      let meetings = 0;
+      let handshakes = 0;
       await fc.assert(
         fc.asyncProperty(events, async (happened) => {
-          meetings += await run(happened);
+          handshakes += await run(happened);
         }),
         options,
       );
-      expect(meetings).toBeGreaterThan(5000);
+      expect(handshakes).toBeGreaterThan(5000);
     },
   );
 
@@ -108,29 +106,23 @@ describe('a rotation', () => {
   );
 });
 
-/** What a plan would be like that took a short cut in the actions it gives. */
-function shortCut(
-  change: (planned: Plan, facts: StateFacts['state'] | null) => Plan['actions'],
-): typeof plan {
-  return (facts, lifetimes) => {
-    const planned = plan(facts, lifetimes);
+/** A faulty planner. */
+function shortCut(change: (planned: Plan, facts: AuthorityState | null) => Plan['actions']): typeof plan {
+  return (facts) => {
+    const planned = plan(facts);
     const state = facts.authority.kind === 'state' ? facts.authority.state : null;
     return { ...planned, actions: change(planned, state) };
   };
 }
 
 /** A replica that serves what is in the Secret and looks at nothing else. */
-const credulous: typeof chooseLeaf = (facts) => {
-  const leaf = facts.authority.kind === 'state' ? facts.authority.state.leaf : null;
-  if (leaf === null) return { kind: 'keep', why: 'there is none', problem: null, works: true };
-  return {
-    kind: 'serve',
-    leaf: { chainPem: chainOf(leaf), keyPem: leaf.keyPem },
-    why: 'it is in the Secret',
-    problem: null,
-    works: true,
-  };
-};
+const withoutChecks: typeof chooseLeaf = ({ leaf }, served) => ({
+  leaf: leaf ?? served,
+  why: '',
+  problem: null,
+  works: true,
+  issuer: null,
+});
 
 const doSwitch = { writes: 'secret', kind: 'switch', why: 'a short cut', token: null } as const;
 
@@ -139,14 +131,14 @@ describe('the simulation', () => {
     string,
     { readonly parts: Partial<Parts>; readonly events: fc.Arbitrary<readonly Event[]> }
   > = {
-    'switches without publishing, and signs nothing across': {
+    'switches without publishing, or cross-signing': {
       parts: {
         plan: shortCut((planned, state) => (state?.next == null ? planned.actions : [doSwitch])),
         carryOut: async (action, state, terms) => {
           const after = await carryOut(action, state, terms);
           return after.next === null ? after : { ...after, next: { ...after.next, cross: null } };
         },
-        chooseLeaf: credulous,
+        chooseLeaf: withoutChecks,
       },
       events: schedule(),
     },
@@ -162,9 +154,8 @@ describe('the simulation', () => {
       parts: {
         plan: shortCut((planned, state) => {
           if (state === null || state.retired.length === 0) return planned.actions;
-          const authorities = state.retired.map(({ certificate }) => certificate.fingerprint);
           return [
-            { writes: 'secret', kind: 'retire', why: 'a short cut', authorities },
+            { writes: 'secret', kind: 'retire', why: 'a short cut' },
             {
               writes: 'bundle',
               kind: 'narrow',
@@ -178,8 +169,8 @@ describe('the simulation', () => {
     },
     'publishes only what the Secret says': {
       parts: {
-        plan: (facts, lifetimes) => {
-          const planned = plan(facts, lifetimes);
+        plan: (facts) => {
+          const planned = plan(facts);
           const { authority, nowMs } = facts;
           if (authority.kind !== 'state') return planned;
           const bundle = bundleFor(authority.state, nowMs);
@@ -192,7 +183,7 @@ describe('the simulation', () => {
       events: schedule(loss),
     },
     'has replicas that look at nothing but the Secret': {
-      parts: { chooseLeaf: credulous },
+      parts: { chooseLeaf: withoutChecks },
       events: schedule(jump),
     },
   };

@@ -15,7 +15,7 @@ let term: AbortController;
 let running: Promise<void>;
 let writer: WebhookWriter;
 let caBundle: string | null;
-const certificates = { isServing: true, source: { caBundle: () => caBundle }, observe: () => undefined };
+const certificates = { isServing: true, serving: { caBundle: () => caBundle }, observe: () => undefined };
 
 beforeEach(async () => {
   store = new Store();

@@ -1,9 +1,12 @@
 /** A certificate to serve, under an authority made for it alone, whose key is forgotten at once. */
-import { createAuthority } from '../../src/certificates/authority.ts';
-import { issueLeaf, wholeSeconds, type Leaf } from '../../src/certificates/leaf.ts';
+import { createAuthority, loadAuthority } from '../../src/certificates/authority.ts';
+import { issueLeaf } from '../../src/certificates/leaf.ts';
 
 /** A leaf with the root to trust (`caBundle`). */
-export interface ServingCertificate extends Leaf {
+export interface ServingCertificate {
+  readonly certPem: string;
+  readonly keyPem: string;
+  readonly notAfterMs: number;
   readonly caPem: string;
 }
 
@@ -20,11 +23,8 @@ export async function issueServingCertificate(
   request: ServingCertificateRequest,
 ): Promise<ServingCertificate> {
   const { nowMs, validityMs, backdateMs } = request;
-  const validity = {
-    notBeforeMs: wholeSeconds(nowMs - backdateMs),
-    notAfterMs: wholeSeconds(nowMs + validityMs),
-  };
-  const authority = await createAuthority(validity);
-  const leaf = await issueLeaf(authority, request.hosts);
-  return { caPem: `${authority.certificate.toString('pem')}\n`, ...leaf };
+  const validity = { notBeforeMs: nowMs - backdateMs, notAfterMs: nowMs + validityMs };
+  const { certificate, keyPem } = await createAuthority('lockwarden', validity);
+  const leaf = await issueLeaf(await loadAuthority(certificate.pem, keyPem), request.hosts, validity);
+  return { ...leaf, caPem: certificate.pem, notAfterMs: certificate.notAfterMs };
 }

@@ -3,8 +3,8 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readInstallation, type Installation } from '../cluster/installation.ts';
 import { factsOf, type CertsFacts } from './facts.ts';
-import { initialProgress, progressOf } from './rotation.ts';
-import type { RotationRequest } from '../../certificates/facts.ts';
+import { rotationFailed, RotationTracker } from './rotation.ts';
+import type { RotationRequest } from '../../certificates/plan.ts';
 import { systemClock, type Clock } from '../../clock.ts';
 import { namespaceOf } from '../../config.ts';
 import { LockwardenError } from '../../errors.ts';
@@ -29,23 +29,17 @@ export interface CertsRotateIo {
   readonly stdout: ProgressStream;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly sleep: (ms: number) => Promise<unknown>;
-  /** Returns a unique token for each request. */
-  readonly token: () => string;
 }
 
 /** LIMIT: names and reasons are one line each. */
 const lineMax = 400;
 
-/**
- * Asks for a rotation. Resolves to the exit code, 0.
- *
- * @throws LockwardenError `RotationFailed` if there is nothing to rotate, or it is not confirmed in time; KubeError
- */
+/** @throws LockwardenError `RotationFailed` if there is nothing to rotate, or it is not confirmed in time; KubeError */
 export async function certsRotate(
   options: CertsRotateOptions,
-  io: CertsRotateIo = processIo(),
+  io: CertsRotateIo = { stdout: process.stdout, clock: systemClock(), sleep: delay },
 ): Promise<number> {
-  const { what, timeout } = options;
+  const { what, timeout, wait } = options;
   const timeoutMs = timeoutOf(timeout);
   const namespace = namespaceOf(options.namespace);
   const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
@@ -53,30 +47,31 @@ export async function certsRotate(
     const installation = await readInstallation(client, namespace);
     const facts = factsOf(installation);
     requireAuthority(installation, facts);
-    if (options.wait) requireReadAccess(installation);
-    const request: RotationRequest = { what, token: io.token() };
-    await ask(client, namespace, request);
+    if (wait) requireReadAccess(installation);
+    const request: RotationRequest = { what, token: randomUUID() };
+    await requestRotation(client, namespace, request);
     io.stdout.write(`asked for a new ${what}: ${describeRotator(facts)}\n`);
-    if (options.wait) await untilConfirmed(request, { client, namespace, timeout, timeoutMs }, io);
-    else io.stdout.write('`lockwarden certs status` says how it goes\n');
-    return 0;
+    if (!wait) {
+      io.stdout.write('`lockwarden certs status` shows the progress\n');
+      return 0;
+    }
+    const missing = await follow(request, () => readInstallation(client, namespace), timeoutMs, io);
+    if (missing === null) return 0;
+    throw rotationFailed(
+      `the new ${what} is not confirmed within ${timeout}: it waits for ${missing}; the request remains, and \`lockwarden certs status\` shows the progress`,
+    );
   } finally {
     client.close();
   }
 }
 
-function processIo(): CertsRotateIo {
-  return { stdout: process.stdout, clock: systemClock(), sleep: (ms) => delay(ms), token: randomUUID };
-}
-
-function requireAuthority(
-  { secret, namespaceExists, namespace }: Installation,
-  { brought }: CertsFacts,
-): void {
-  if (!namespaceExists)
-    throw failed(`the namespace \`${namespace}\` does not exist: give lockwarden’s own with --namespace`);
-  if (brought !== null)
-    throw failed(`the certificate is brought from ${brought}: whoever brings it renews it, there`);
+function requireAuthority({ secret, namespace }: Installation, facts: CertsFacts): void {
+  if (!facts.namespaceExists)
+    throw rotationFailed(
+      `the namespace \`${namespace}\` does not exist: give lockwarden’s own with --namespace`,
+    );
+  if (facts.external !== null)
+    throw rotationFailed(`the certificate comes from ${facts.external}: renew it there`);
   if (secret.kind === 'missing') throw noAuthority(namespace);
 }
 
@@ -88,7 +83,11 @@ function requireReadAccess({ secret, configuration, replicas, lease }: Installat
   }
 }
 
-async function ask(client: KubeClient, namespace: string, { what, token }: RotationRequest): Promise<void> {
+async function requestRotation(
+  client: KubeClient,
+  namespace: string,
+  { what, token }: RotationRequest,
+): Promise<void> {
   try {
     await client.request({
       method: 'PATCH',
@@ -98,8 +97,7 @@ async function ask(client: KubeClient, namespace: string, { what, token }: Rotat
       body: { metadata: { annotations: { [rotateAnnotation]: `${what}:${token}` } } },
     });
   } catch (error) {
-    if (isKind(error, 'not-found')) throw noAuthority(namespace);
-    throw error;
+    throw isKind(error, 'not-found') ? noAuthority(namespace) : error;
   }
 }
 
@@ -108,48 +106,29 @@ function describeRotator({ leader }: CertsFacts): string {
   return leader === null ? 'the leader makes it' : 'nobody leads now, and it is made once a replica does';
 }
 
-interface Confirmation {
-  readonly client: KubeClient;
-  readonly namespace: string;
-  readonly timeout: string;
-  readonly timeoutMs: number;
-}
-
-async function untilConfirmed(
+/** Prints each step once. Resolves to null, or to what was still missing at the timeout. */
+function follow(
   request: RotationRequest,
-  { client, namespace, timeout, timeoutMs }: Confirmation,
-  { stdout, clock, sleep }: CertsRotateIo,
-): Promise<void> {
-  const shown = showProgress(stdout);
-  let progress = initialProgress;
-  const look = async (): Promise<string | null> => {
-    const installation = await readInstallation(client, namespace);
+  read: () => Promise<Installation>,
+  timeoutMs: number,
+  io: CertsRotateIo,
+) {
+  const shown = showProgress(io.stdout);
+  const tracker = new RotationTracker(request);
+  let printed = 0;
+  const poll = async (): Promise<string | null> => {
+    const installation = await read();
     requireReadAccess(installation);
-    const before = progress.done.length;
-    progress = progressOf(request, factsOf(installation), progress);
-    for (const { kind, why } of progress.done.slice(before))
-      shown.progress(`${kind}: ${printable(why, lineMax)}`);
-    if (progress.outcome === 'replaced')
-      throw failed('somebody has asked for another rotation before this one was taken up; ask again');
-    return progress.outcome === 'confirmed' ? null : progress.waitsFor;
+    const { done, waitsFor } = tracker.update(factsOf(installation));
+    for (const line of done.slice(printed)) shown.progress(printable(line, lineMax));
+    if (done.length > 0) printed = done.length;
+    return waitsFor;
   };
-  try {
-    const missing = await waitUntil(look, { clock, sleep, shown, timeoutMs });
-    if (missing !== null)
-      throw failed(
-        `the new ${request.what} is not confirmed within ${timeout}: it waits for ${missing}; the request stands, and \`lockwarden certs status\` says how it goes`,
-      );
-  } finally {
-    shown.done();
-  }
+  return waitUntil(poll, { ...io, shown, timeoutMs }).finally(() => shown.done());
 }
 
 function noAuthority(namespace: string): LockwardenError {
-  return failed(
-    `there is no authority to rotate: \`secret/${authoritySecretName}\` in \`${namespace}\` does not exist; a replica that leads makes it, one that runs alone or is given --tls-secret or --tls-dir has none`,
+  return rotationFailed(
+    `there is no authority to rotate: \`secret/${authoritySecretName}\` in \`${namespace}\` does not exist; the leader creates it, unless it runs with --tls-secret or --tls-dir, or without --leader-elect`,
   );
-}
-
-function failed(message: string): LockwardenError {
-  return new LockwardenError('RotationFailed', message);
 }

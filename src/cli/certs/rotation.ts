@@ -1,155 +1,93 @@
-/**
- * Tracks a requested rotation. The current state is combined with earlier polls, because a poll may miss a step and another rotation must
- * not be mistaken for this one. Pure.
- */
-import { isPublished, type RotationRequest } from '../../certificates/facts.ts';
+/** Follows a requested rotation. It remembers earlier polls, so that a later rotation is not mistaken for this one. */
 import type { AuthorityState } from '../../certificates/authority-state.ts';
+import { notServing, trustsAll } from '../../certificates/bundle.ts';
 import type { Certificate } from '../../certificates/certificate.ts';
-import { stateIn, type CertsFacts } from './facts.ts';
-import { nameOf, short } from './words.ts';
-import { instant, listed } from '../../print/words.ts';
+import type { RotationRequest } from '../../certificates/plan.ts';
+import { LockwardenError } from '../../errors.ts';
+import { instant } from '../../print/words.ts';
+import type { CertsFacts } from './facts.ts';
+import { nameOf, quotedList, short } from './words.ts';
 
-/** A completed step. `why` describes its result. */
-export interface DoneStep {
-  readonly kind: 'prepared' | 'published' | 'switched' | 'renewed' | 'confirmed';
-  readonly why: string;
+export interface Progress {
+  /** One line for each step that is complete, even if no poll saw it happen. */
+  readonly done: readonly string[];
+  /** The text to print after "waiting for"; null once the rotation is confirmed. */
+  readonly waitsFor: string | null;
 }
 
-export interface RotationProgress {
-  /** The completed steps in order, including those from earlier polls. */
-  readonly done: readonly DoneStep[];
-  /** The text to print after "waiting for". */
-  readonly waitsFor: string;
-  /** `replaced`: another request overwrote this one before the leader handled it. */
-  readonly outcome: 'waiting' | 'confirmed' | 'replaced';
-  /** The new CA of this rotation, once it is known. */
-  readonly target: Certificate | null;
-  readonly honoured: boolean;
+export class RotationTracker {
+  readonly #request: RotationRequest;
+  #isHandled = false;
+  #newAuthority: Certificate | undefined;
+
+  constructor(request: RotationRequest) {
+    this.#request = request;
+  }
+
+  /** @throws LockwardenError if another request has replaced this one */
+  update(facts: CertsFacts): Progress {
+    const { state, request, leader, leading } = facts;
+    const { what, token } = this.#request;
+    if (state === null) return { done: [], waitsFor: 'an authority that can be used' };
+    this.#isHandled ||= state.rotatedFor === token;
+    if (this.#isHandled) return what === 'leaf' ? leafProgress(facts, state) : this.#caProgress(facts, state);
+    if (request !== null && request.token !== token)
+      throw rotationFailed('another request replaced this one before the leader handled it; try again');
+    if (state.next !== null && leading?.plan !== undefined)
+      return waitForLeader(facts, [], `the rotation that is under way (${leading.plan.next.why})`);
+    return waitForLeader(facts, [], `\`${leader?.replica ?? ''}\`, which leads, to take it up`);
+  }
+
+  #caProgress(facts: CertsFacts, state: AuthorityState): Progress {
+    const { current, next, retired, confirmedAtMs } = state;
+    const isInUse = (ca?: Certificate): boolean =>
+      [current, ...retired].some((each) => each !== null && each.certificate.pem === ca?.pem);
+    // Once the new CA is in use, a CA that is prepared after it belongs to another rotation.
+    if (!isInUse(this.#newAuthority)) this.#newAuthority = (next ?? current)?.certificate;
+    const ca = this.#newAuthority;
+    if (ca === undefined) return { done: [], waitsFor: 'an authority that can be used' };
+
+    const done = [`prepared: \`${nameOf(ca)}\` is made, and is the next authority`];
+    if (!isInUse(ca) && facts.entries?.some(({ bundle }) => !trustsAll(bundle, ca.pem)))
+      return waitForLeader(facts, done, 'every webhook entry to trust it');
+
+    done.push('published: every webhook entry trusts it');
+    if (!isInUse(ca)) {
+      const step = facts.leading?.plan?.next;
+      const until = step?.what === 'switch' && step.atMs !== null ? `, until ${instant(step.atMs)}` : '';
+      return waitForLeader(facts, done, `API servers to hear of it${until}`);
+    }
+
+    done.push('switched: the leaf in the Secret is one of it');
+    if (ca.pem === current?.certificate.pem && confirmedAtMs === null) {
+      const pending = pendingReplicas(facts, state);
+      return waitForLeader(facts, done, pending ?? 'the leader to see that every replica serves it');
+    }
+
+    done.push('confirmed: every replica serves that leaf; the old authority stays trusted for a while');
+    return { done, waitsFor: null };
+  }
 }
 
-/** The initial progress. */
-export const initialProgress: RotationProgress = {
-  done: [],
-  waitsFor: 'the leader to take it up',
-  outcome: 'waiting',
-  target: null,
-  honoured: false,
-};
-
-/** Updates the progress `before` with the current facts. */
-export function progressOf(
-  request: RotationRequest,
-  facts: CertsFacts,
-  before: RotationProgress,
-): RotationProgress {
-  const state = stateIn(facts);
-  if (state === null) return { ...before, waitsFor: 'an authority that can be used' };
-  if (!before.honoured && state.rotatedFor !== request.token) return notHonoured(request, facts, before);
-  const honoured = { ...before, honoured: true };
-  return request.what === 'leaf'
-    ? leafProgress(facts, state, honoured)
-    : authorityProgress(facts, state, honoured);
-}
-
-function notHonoured(
-  request: RotationRequest,
-  facts: CertsFacts,
-  before: RotationProgress,
-): RotationProgress {
-  if (facts.asked !== null && facts.asked.token !== request.token) return { ...before, outcome: 'replaced' };
-  const { leader, plan } = facts;
-  const busy = (stateIn(facts)?.next ?? null) !== null && plan !== null;
-  const turn = busy ? `the rotation that is under way (${plan.told.next.why})` : null;
-  return {
-    ...before,
-    waitsFor: missingLeader(facts) ?? turn ?? `\`${leader?.replica ?? ''}\`, which leads, to take it up`,
-  };
-}
-
-function leafProgress(facts: CertsFacts, state: AuthorityState, before: RotationProgress): RotationProgress {
-  const { leaf } = state;
-  if (leaf === null) return { ...before, waitsFor: missingLeader(facts) ?? 'a leaf to be issued' };
-  const { fingerprint, notAfterMs } = leaf.certificate;
-  const why = `the leaf ${short(fingerprint)} is in the Secret, valid until ${instant(notAfterMs)}`;
-  const done: readonly DoneStep[] = [{ kind: 'renewed', why }];
+function leafProgress(facts: CertsFacts, state: AuthorityState): Progress {
+  if (state.leaf === null) return waitForLeader(facts, [], 'a leaf to be issued');
+  const { fingerprint, notAfterMs } = state.leaf.certificate;
+  const renewed = `renewed: the leaf ${short(fingerprint)} is in the Secret, valid until ${instant(notAfterMs)}`;
   const waitsFor = pendingReplicas(facts, state);
-  if (waitsFor !== null) return { ...before, done, waitsFor };
-  return {
-    ...before,
-    done: [...done, confirmed('every replica serves it')],
-    waitsFor: '',
-    outcome: 'confirmed',
-  };
+  return { done: waitsFor === null ? [renewed, 'confirmed: every replica serves it'] : [renewed], waitsFor };
 }
 
-function authorityProgress(
-  facts: CertsFacts,
-  state: AuthorityState,
-  before: RotationProgress,
-): RotationProgress {
-  const target = targetOf(state, before.target);
-  if (target === null) return before;
-  const current = state.current?.certificate.fingerprint === target.fingerprint;
-  const isRetired = retiredAlready(state, target);
-  const isSwitched = current || isRetired;
-  const bundles = facts.entries?.map(({ bundle }) => bundle) ?? null;
-  const isTrusted = isSwitched || isPublished(bundles, target.pem);
-  const isConfirmed = isRetired || (current && state.confirmedAtMs !== null);
-  const name = `\`${nameOf(target)}\``;
-  const done: readonly (DoneStep | null)[] = [
-    { kind: 'prepared', why: `${name} is made, and is the next authority` },
-    isTrusted ? { kind: 'published', why: 'every webhook entry trusts it' } : null,
-    isSwitched ? { kind: 'switched', why: 'the leaf in the Secret is one of it' } : null,
-    isConfirmed
-      ? confirmed('every replica serves that leaf; the old authority stays trusted for a while')
-      : null,
-  ];
-  return {
-    honoured: true,
-    target,
-    done: done.filter((each) => each !== null),
-    waitsFor: isConfirmed ? '' : (missingLeader(facts) ?? waitOf(facts, state, { isTrusted, isSwitched })),
-    outcome: isConfirmed ? 'confirmed' : 'waiting',
-  };
-}
-
-/** The new CA of this rotation. Once it is in use it stays the target, even if another CA is prepared. */
-function targetOf(state: AuthorityState, before: Certificate | null): Certificate | null {
-  const { current, next } = state;
-  const used =
-    before !== null &&
-    (current?.certificate.fingerprint === before.fingerprint || retiredAlready(state, before));
-  return used ? before : (next?.certificate ?? current?.certificate ?? null);
-}
-
-function retiredAlready({ retired }: AuthorityState, { fingerprint }: Certificate): boolean {
-  return retired.some(({ certificate }) => certificate.fingerprint === fingerprint);
-}
-
-function waitOf(
-  facts: CertsFacts,
-  state: AuthorityState,
-  { isTrusted, isSwitched }: { readonly isTrusted: boolean; readonly isSwitched: boolean },
-): string {
-  if (isSwitched) return pendingReplicas(facts, state) ?? 'the leader to see that every replica serves it';
-  if (!isTrusted) return 'every webhook entry to trust it';
-  const next = facts.plan?.told.next;
-  const until = next?.what === 'switch' && next.atMs !== null ? `, until ${instant(next.atMs)}` : '';
-  return `API servers to hear of it${until}`;
-}
-
-/** Describes which replicas have yet to serve the leaf in the Secret. Null if all serve it. */
 function pendingReplicas({ alive }: CertsFacts, { leaf }: AuthorityState): string | null {
-  const others = alive.filter(({ servesLeaf }) => servesLeaf !== leaf?.certificate.fingerprint);
   if (alive.length === 0) return 'a replica to say that it serves the new leaf';
-  if (others.length === 0) return null;
-  return `${listed(others.map(({ name }) => `\`${name}\``))} to serve the new leaf`;
+  const names = notServing(leaf, alive);
+  return names.length === 0 ? null : `${quotedList(names)} to serve the new leaf`;
 }
 
-function missingLeader({ leader }: CertsFacts): string | null {
-  return leader?.leads === false ? 'a replica to lead: nobody leads' : null;
+/** A wait for a step that only a leader can take. */
+function waitForLeader({ leader }: CertsFacts, done: readonly string[], step: string): Progress {
+  return { done, waitsFor: leader?.leads === false ? 'a replica to lead: nobody leads' : step };
 }
 
-function confirmed(why: string): DoneStep {
-  return { kind: 'confirmed', why };
+export function rotationFailed(message: string): LockwardenError {
+  return new LockwardenError('RotationFailed', message);
 }

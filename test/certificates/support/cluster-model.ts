@@ -1,29 +1,37 @@
 /**
- * A cluster as far as certificates are concerned: a Secret with compare-and-swap, a configuration of two entries, API
- * servers that hear of it late, replicas that choose what to serve, and a leader that may die after any write.
+ * A model of a cluster: a Secret with compare-and-swap, two webhook entries, API servers that load them late, replicas, and a leader that
+ * may die after any write.
  *
- * What is checked at every moment: no API server meets a replica whose leaf it does not verify, and nobody serves a leaf
- * that has expired. Excused is only what nothing could have prevented: entries that somebody else has overwritten, and
- * entries from before a recovery in which nobody was served anyway.
+ * At every moment, each API server must verify each replica's leaf, and no leaf may have expired. The exceptions are entries that somebody
+ * else has overwritten, and entries from before a recovery in which no call could succeed anyway.
  */
-import { secretData, type AuthorityState } from '../../../src/certificates/authority-state.ts';
-import { bundleFor, splitBundle } from '../../../src/certificates/bundle.ts';
-import { carryOut, mintLeaf } from '../../../src/certificates/carry-out.ts';
-import { isExpiredAt, readChain } from '../../../src/certificates/certificate.ts';
+import {
+  bundleFor,
+  offerOf,
+  secretData,
+  type AuthorityState,
+} from '../../../src/certificates/authority-state.ts';
+import { isPublished, splitBundle } from '../../../src/certificates/bundle.ts';
+import { carryOut } from '../../../src/certificates/carry-out.ts';
+import type { Leaf } from '../../../src/certificates/certificate.ts';
 import { chooseLeaf } from '../../../src/certificates/choose-leaf.ts';
-import { isPublished, type AuthorityFacts, type RotationRequest } from '../../../src/certificates/facts.ts';
+import { newLeaf } from '../../../src/certificates/leaf.ts';
 import type { Lifetimes } from '../../../src/certificates/lifetimes.ts';
-import { plan, type Action, type Plan } from '../../../src/certificates/plan.ts';
+import {
+  plan,
+  type Action,
+  type AuthorityFacts,
+  type Plan,
+  type RotationRequest,
+} from '../../../src/certificates/plan.ts';
 import { readAuthority } from '../../../src/certificates/read-authority.ts';
-import { whyNotServable, type ServableLeaf } from '../../../src/certificates/verify.ts';
+import { whyNotServable } from '../../../src/certificates/verify.ts';
 import { hosts, second, t0 } from './rotation.ts';
 
 /** A year in four minutes. */
 export const quick: Lifetimes = {
   caValidityMs: 240 * second,
   leafValidityMs: 60 * second,
-  renewFraction: 1 / 3,
-  backdateMs: 3600 * second,
   publishDwellMs: 4 * second,
   retireAfterMs: 12 * second,
   breakGlassMs: 10 * second,
@@ -36,7 +44,7 @@ export type Event =
   /** The leader dies after that many more writes, and another one takes over. */
   | { readonly kind: 'crash'; readonly writes: number }
   | { readonly kind: 'restart'; readonly replica: number; readonly downMs: number }
-  /** A replica hears nothing of Secret and entries for a while. */
+  /** A replica sees no changes of Secret and entries for a while. */
   | { readonly kind: 'lag'; readonly replica: number; readonly ms: number }
   | { readonly kind: 'request'; readonly what: RotationRequest['what'] }
   /** Everything stands still while time passes. */
@@ -61,9 +69,9 @@ interface Version {
 
 interface Replica {
   readonly name: string;
-  served: ServableLeaf | null;
+  served: Leaf | null;
   downUntilMs: number;
-  deafUntilMs: number;
+  lagUntilMs: number;
   secret: Secret | null;
   bundles: readonly string[] | null;
   bundleSinceMs: number;
@@ -93,11 +101,11 @@ export class ClusterModel {
   #request: RotationRequest | null = null;
   /** Versions before this one are excused. */
   #floor = 0;
-  /** How many meetings of an API server and a replica were checked and not excused. */
-  meetings = 0;
+  /** How many handshakes of an API server and a replica were checked and not excused. */
+  handshakes = 0;
   lastPlan: Plan | null = null;
 
-  /** `strict`: whether meetings are checked; expired leaves are looked for in any case. */
+  /** `strict`: whether handshakes are checked; expired leaves are looked for in any case. */
   constructor(parts: Partial<Parts> = {}, strict = true) {
     this.#strict = strict;
     this.#parts = { plan, carryOut, chooseLeaf, ...parts };
@@ -105,7 +113,7 @@ export class ClusterModel {
       name,
       served: null,
       downUntilMs: t0,
-      deafUntilMs: t0,
+      lagUntilMs: t0,
       secret: null,
       bundles: null,
       bundleSinceMs: t0,
@@ -113,11 +121,11 @@ export class ClusterModel {
   }
 
   /** @throws Error that says what went wrong, when something did */
-  async happen(event: Event): Promise<void> {
+  async apply(event: Event): Promise<void> {
     switch (event.kind) {
       case 'tick':
         this.nowMs += event.ms;
-        await this.#everybody(event.stale);
+        await this.#runAll(event.stale);
         return;
       case 'crash':
         this.#dieAfter = event.writes;
@@ -128,18 +136,18 @@ export class ClusterModel {
         replica.bundles = null;
         replica.secret = null;
         replica.downUntilMs = this.nowMs + event.downMs;
-        if (this.#leader === event.replica) this.#passOn();
+        if (this.#leader === event.replica) this.#changeLeader();
         return;
       }
       case 'lag':
-        this.#replica(event.replica).deafUntilMs = this.nowMs + event.ms;
+        this.#replica(event.replica).lagUntilMs = this.nowMs + event.ms;
         return;
       case 'request':
         this.#request = { token: `${event.what}-${this.nowMs}`, what: event.what };
         return;
       case 'jump':
         this.nowMs += event.ms;
-        await this.#everybody(false);
+        await this.#runAll(false);
         return;
       case 'loseSecret':
         this.#loseSecret(event.how);
@@ -156,7 +164,7 @@ export class ClusterModel {
   }
 
   /** Whether the rotation is at rest and every replica serves what every observer verifies. */
-  isWell(): boolean {
+  isStable(): boolean {
     const bundles = this.#versions.at(-1)?.bundles ?? [];
     return (
       this.lastPlan?.phase === 'Stable' &&
@@ -172,7 +180,7 @@ export class ClusterModel {
     return replica;
   }
 
-  async #everybody(stale: boolean): Promise<void> {
+  async #runAll(stale: boolean): Promise<void> {
     for (const replica of this.#replicas) await this.#choose(replica);
     this.#check();
     await this.#lead(stale);
@@ -184,7 +192,7 @@ export class ClusterModel {
   async #choose(replica: Replica): Promise<void> {
     const { nowMs } = this;
     if (replica.downUntilMs > nowMs) return;
-    if (replica.deafUntilMs <= nowMs || (replica.bundles === null && replica.secret === null)) {
+    if (replica.lagUntilMs <= nowMs || (replica.bundles === null && replica.secret === null)) {
       replica.secret = this.#secret;
       const bundles = this.#versions.at(-1)?.bundles ?? null;
       if (replica.bundles === null || JSON.stringify(replica.bundles) !== JSON.stringify(bundles)) {
@@ -193,34 +201,25 @@ export class ClusterModel {
       }
     }
     const { bundles, bundleSinceMs, served, secret } = replica;
-    const choice = this.#parts.chooseLeaf({
-      authority: readAuthority(secret?.data, nowMs),
-      bundles,
-      bundleSinceMs,
-      hosts,
-      nowMs,
-      served,
-      lifetimes: quick,
-    });
-    if (choice.kind === 'serve') replica.served = choice.leaf;
-    if (choice.kind === 'nothing') replica.served = null;
-    if (choice.kind === 'mint')
-      replica.served = await mintLeaf(choice.issuer, { nowMs, hosts, lifetimes: quick });
+    const facts = { bundles: bundles ?? [], bundleSinceMs, hosts, nowMs, replicas: [], lifetimes: quick };
+    const offer = offerOf(readAuthority(secret?.data ?? {}, nowMs), nowMs);
+    const { leaf, issuer } = this.#parts.chooseLeaf(offer, served, facts);
+    replica.served = issuer === null ? leaf : await newLeaf(issuer, offer.leaf?.intermediates ?? [], facts);
   }
 
   async #lead(stale: boolean): Promise<void> {
     const leader = this.#replica(this.#leader);
-    if (leader.downUntilMs > this.nowMs) this.#passOn();
+    if (leader.downUntilMs > this.nowMs) this.#changeLeader();
     if (this.#leaderFrom > this.nowMs) return;
     for (let round = 0; round < 6; round += 1) {
       const fresh = { facts: this.#facts(), version: this.#secret?.version ?? null };
       const { facts, version } = stale ? (this.#lastFacts ?? fresh) : fresh;
       this.#lastFacts = fresh;
-      const planned = this.#parts.plan(facts, quick);
+      const planned = this.#parts.plan(facts);
       this.lastPlan = planned;
       for (const action of planned.actions) {
         if (this.#dieAfter === 0) {
-          this.#passOn();
+          this.#changeLeader();
           return;
         }
         await this.#write(action, facts, version);
@@ -238,21 +237,19 @@ export class ClusterModel {
 
   #facts(): AuthorityFacts {
     const { nowMs } = this;
-    const bundles = this.#versions.at(-1)?.bundles ?? null;
+    const bundles = this.#versions.at(-1)?.bundles ?? [];
     const text = JSON.stringify(bundles);
     if (this.#seen?.bundles !== text) this.#seen = { bundles: text, sinceMs: nowMs };
     return {
       nowMs,
-      authority: readAuthority(this.#secret?.data, nowMs),
+      authority: readAuthority(this.#secret?.data ?? {}, nowMs),
       bundles,
       bundleSinceMs: this.#seen.sinceMs,
       replicas: this.#replicas
         .filter(({ downUntilMs }) => downUntilMs <= nowMs)
-        .map(({ name, served }) => ({
-          name,
-          servesLeaf: served === null ? null : (readChain(served.chainPem)?.[0].fingerprint ?? null),
-        })),
+        .map(({ name, served }) => ({ name, servesLeaf: served?.certificate.fingerprint ?? null })),
       hosts,
+      lifetimes: quick,
       request: this.#request,
     };
   }
@@ -274,7 +271,7 @@ export class ClusterModel {
     const after = await this.#parts.carryOut(action, state, terms);
     if ((this.#secret?.version ?? null) !== version) return;
     const recovery =
-      ((action.kind === 'create' || action.kind === 'replaceBroken') && action.serveAtOnce) ||
+      action.serveAtOnce === true ||
       (action.kind === 'switch' && / would not have failed|no call can fail/.test(action.why));
     if (recovery) this.#floor = Number.POSITIVE_INFINITY;
     this.#writes += 1;
@@ -285,7 +282,7 @@ export class ClusterModel {
 
   #configure(bundles: readonly string[], ours: readonly boolean[]): void {
     this.#versions.push({ bundles, atMs: this.nowMs, ours });
-    const reading = readAuthority(this.#secret?.data, this.nowMs);
+    const reading = readAuthority(this.#secret?.data ?? {}, this.nowMs);
     if (reading.kind === 'state') this.#settleFloor(reading.state);
   }
 
@@ -295,7 +292,7 @@ export class ClusterModel {
     if (isPublished(bundles, bundleFor(state, this.nowMs))) this.#floor = this.#versions.length - 1;
   }
 
-  #passOn(): void {
+  #changeLeader(): void {
     this.#dieAfter = null;
     this.#leader = (this.#leader + 1) % this.#replicas.length;
     this.#leaderFrom = this.nowMs + 2 * second;
@@ -324,7 +321,7 @@ export class ClusterModel {
   #check(): void {
     for (const { name, served, downUntilMs } of this.#replicas) {
       if (served === null || downUntilMs > this.nowMs) continue;
-      const late = whyNotServable({ ...served, bundlePem: null, hosts, nowMs: this.nowMs });
+      const late = whyNotServable(served, null, { hosts, nowMs: this.nowMs });
       if (late !== null) throw new Error(`${name} serves at ${this.#age()}: ${late}`);
       for (const server of this.#strict ? apiServers : []) {
         const index = this.#view(server);
@@ -332,10 +329,10 @@ export class ClusterModel {
         if (view === undefined || index < this.#floor) continue;
         view.bundles.forEach((bundle, entry) => {
           if (view.ours[entry] !== true) return;
-          // Whom it trusts has expired while nobody looked after it: whatever was served, no call could succeed.
+          // All trusted CAs have expired, so no call could succeed.
           const trusted = splitBundle(bundle);
-          if (trusted.length > 0 && trusted.every((each) => isExpiredAt(each, this.nowMs))) return;
-          this.meetings += 1;
+          if (trusted.length > 0 && trusted.every((each) => each.isExpiredAt(this.nowMs))) return;
+          this.handshakes += 1;
           const problem = this.#problem(served, bundle);
           if (problem === null) return;
           throw new Error(
@@ -346,8 +343,8 @@ export class ClusterModel {
     }
   }
 
-  #problem(served: ServableLeaf, bundlePem: string): string | null {
-    return whyNotServable({ ...served, bundlePem, hosts, nowMs: this.nowMs });
+  #problem(served: Leaf, bundlePem: string): string | null {
+    return whyNotServable(served, bundlePem, { hosts, nowMs: this.nowMs });
   }
 
   #age(): string {

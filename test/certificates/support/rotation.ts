@@ -1,72 +1,72 @@
-/** Facts, states and one step of a rotation after the other, for tests of the plan. */
-import type { AuthorityState } from '../../../src/certificates/authority-state.ts';
-import { bundleFor } from '../../../src/certificates/bundle.ts';
+/** States of a rotation, and facts about them. */
+import type { JsonObject } from '../../../src/api-server/json.ts';
+import { bundleFor, offerOf, type AuthorityState } from '../../../src/certificates/authority-state.ts';
 import { carryOut } from '../../../src/certificates/carry-out.ts';
-import type { AuthorityFacts } from '../../../src/certificates/facts.ts';
-import { defaultLifetimes, type Lifetimes } from '../../../src/certificates/lifetimes.ts';
-import { plan, type Action, type SecretAction } from '../../../src/certificates/plan.ts';
+import { defaultLifetimes } from '../../../src/certificates/lifetimes.ts';
+import type { AuthorityFacts, SecretAction } from '../../../src/certificates/plan.ts';
+import type { Offer } from '../../../src/certificates/source.ts';
 
 export const second = 1000;
 export const hour = 3600 * second;
 export const day = 24 * hour;
 export const t0 = Date.UTC(2026, 0, 2, 3, 4, 5);
 export const hosts = ['lockwarden.lockwarden-system.svc', '127.0.0.1'];
-export const lifetimes: Lifetimes = defaultLifetimes;
-
-/** A secret action of `kind`, with whatever else it needs. */
-export function action(kind: SecretAction['kind'], extra: Partial<SecretAction> = {}): SecretAction {
-  return {
-    writes: 'secret',
-    kind,
-    why: 'a test wants it',
-    token: null,
-    serveAtOnce: true,
-    authorities: [],
-    ...extra,
-  };
-}
+export const lifetimes = defaultLifetimes;
 
 export function step(
   state: AuthorityState | null,
   kind: SecretAction['kind'],
   nowMs: number,
-  extra: Partial<SecretAction> & {
-    readonly lifetimes?: Lifetimes;
-    readonly hosts?: readonly string[];
-    readonly cluster?: string | null;
-  } = {},
+  extra: Partial<SecretAction & Parameters<typeof carryOut>[2]> = {},
 ): Promise<AuthorityState> {
-  const { lifetimes: own = lifetimes, hosts: called = hosts, cluster = null, ...rest } = extra;
-  return carryOut(action(kind, rest), state, { nowMs, hosts: called, lifetimes: own, cluster });
+  const action = { writes: 'secret', kind, why: 'test', serveAtOnce: true, ...extra } as const;
+  return carryOut(action, state, { nowMs, hosts, lifetimes, ...extra });
 }
 
-/** A sound state that was confirmed on the spot. */
+/** A new, confirmed CA. */
 export async function stable(nowMs = t0, own = lifetimes): Promise<AuthorityState> {
-  const created = await step(null, 'create', nowMs, { lifetimes: own });
-  return step(created, 'confirm', nowMs, { lifetimes: own });
+  return step(await step(null, 'create', nowMs, { lifetimes: own }), 'confirm', nowMs);
 }
 
-/** Facts in which `state` is published for ages and served by all of three replicas, unless `changed` says otherwise. */
+export async function rotated(state: AuthorityState, nowMs = t0): Promise<AuthorityState> {
+  return step(await step(state, 'prepare', nowMs), 'switch', nowMs);
+}
+
+export const bundle = (...states: AuthorityState[]): string =>
+  states.map((each) => bundleFor(each, t0)).join('');
+
+export const offer = (state: AuthorityState, nowMs = t0): Offer => offerOf({ kind: 'state', state }, nowMs);
+
+/** Replicas `a`, `b` and `c` that serve the leaves of these states. */
+export function serving(...states: (AuthorityState | null)[]): Pick<AuthorityFacts, 'replicas'> {
+  const leaves = states.map((state) => state?.leaf?.certificate.fingerprint ?? null);
+  return { replicas: leaves.map((servesLeaf, index) => ({ name: 'abc'.charAt(index), servesLeaf })) };
+}
+
+export function configuration(...bundles: readonly string[]): JsonObject {
+  const service = { name: 'lockwarden', namespace: 'lockwarden-system' };
+  const webhooks = bundles.map((pem, index) => ({
+    name: `entry-${index}`,
+    clientConfig: { service, caBundle: btoa(pem) },
+  }));
+  return { metadata: { resourceVersion: '7' }, webhooks };
+}
+
+/** By default, `state` was published an hour ago and three replicas serve its leaf. */
 export function factsOf(
   state: AuthorityState,
   nowMs: number,
   changed: Partial<AuthorityFacts> = {},
 ): AuthorityFacts {
-  const servesLeaf = state.leaf?.certificate.fingerprint ?? null;
-  const bundle = bundleFor(state, nowMs);
   return {
     nowMs,
     authority: { kind: 'state', state },
-    bundles: [bundle, bundle],
+    bundles: [bundleFor(state, nowMs), bundleFor(state, nowMs)],
     bundleSinceMs: nowMs - hour,
-    replicas: ['a', 'b', 'c'].map((name) => ({ name, servesLeaf })),
     hosts,
+    lifetimes,
     request: null,
+    ...serving(state, state, state),
     ...changed,
   };
-}
-
-/** The kinds of action planned, in their order. */
-export function kinds(facts: AuthorityFacts, own = lifetimes): readonly Action['kind'][] {
-  return plan(facts, own).actions.map(({ kind }) => kind);
 }

@@ -1,25 +1,27 @@
-import { beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 
-import { secretData, type AuthorityState } from '../../../src/certificates/authority-state.ts';
-import { bundleFor } from '../../../src/certificates/bundle.ts';
+import { bundleFor, secretData, type AuthorityState } from '../../../src/certificates/authority-state.ts';
 import type { ObjectReadResult, Installation } from '../../../src/cli/cluster/installation.ts';
 import { factsOf } from '../../../src/cli/certs/facts.ts';
-import { initialProgress, progressOf } from '../../../src/cli/certs/rotation.ts';
+import { RotationTracker } from '../../../src/cli/certs/rotation.ts';
 import { statusOf } from '../../../src/cli/certs/report.ts';
 import { renderCerts } from '../../../src/cli/certs/table.ts';
 import type { JsonObject } from '../../../src/api-server/json.ts';
-import { day, hour, hosts, second, stable, step, t0 } from '../../certificates/support/rotation.ts';
+import {
+  configuration,
+  day,
+  hour,
+  hosts,
+  second,
+  stable,
+  step,
+  t0,
+} from '../../certificates/support/rotation.ts';
 
 const nowMs = t0 + hour;
-let state: AuthorityState;
-let prepared: AuthorityState;
-let switched: AuthorityState;
-
-beforeAll(async () => {
-  state = await stable();
-  prepared = await step(state, 'prepare', nowMs - 60 * second, { token: 'T' });
-  switched = await step(prepared, 'switch', nowMs - 30 * second);
-});
+const state = await stable();
+const prepared = await step(state, 'prepare', nowMs - 60 * second, { token: 'T' });
+const switched = await step(prepared, 'switch', nowMs - 30 * second);
 
 const found = (object: JsonObject): ObjectReadResult => ({ kind: 'found', object });
 const missing: ObjectReadResult = { kind: 'missing' };
@@ -31,18 +33,9 @@ function secretOf(held: AuthorityState, rotate?: string): ObjectReadResult {
   return found({ data: secretData(held), metadata: { annotations, managedFields } });
 }
 
-function configurationOf(...bundles: readonly string[]): ObjectReadResult {
-  const webhooks = bundles.map((bundle, index) => ({
-    name: `entry-${String(index)}`,
-    clientConfig: {
-      service: { name: 'lockwarden', namespace: 'lockwarden-system' },
-      caBundle: Buffer.from(bundle).toString('base64'),
-    },
-  }));
-  return found({ webhooks });
-}
+const configurationOf = (...bundles: readonly string[]) => found(configuration(...bundles));
 
-interface Told {
+interface Report {
   readonly servesLeaf?: string | null;
   readonly agoMs?: number;
   readonly hesitates?: string;
@@ -50,8 +43,8 @@ interface Told {
   readonly brought?: string;
 }
 
-function replicasOf(told: Readonly<Record<string, Told>>): ObjectReadResult {
-  const lines = Object.entries(told).map(([name, { servesLeaf = leafOf(state), agoMs = 0, ...rest }]) => {
+function replicasOf(reports: Readonly<Record<string, Report>>): ObjectReadResult {
+  const lines = Object.entries(reports).map(([name, { servesLeaf = leafOf(state), agoMs = 0, ...rest }]) => {
     const line = {
       servesLeaf,
       leafNotAfterMs: t0 + 30 * day,
@@ -70,7 +63,7 @@ function leaseOf(holderIdentity: string, agoMs = second): ObjectReadResult {
 }
 
 /** A cluster in which all is in order, but for what is changed. */
-function answers(changed: Partial<Installation> = {}): Installation {
+function installation(changed: Partial<Installation> = {}): Installation {
   const bundle = bundleFor(state, nowMs);
   return {
     namespace: 'lockwarden-system',
@@ -90,10 +83,10 @@ function answers(changed: Partial<Installation> = {}): Installation {
   };
 }
 
-const status = (changed: Partial<Installation> = {}) => statusOf(factsOf(answers(changed)));
+const status = (changed: Partial<Installation> = {}) => statusOf(factsOf(installation(changed)));
 
 describe('the state of certificates', () => {
-  it('is in order where everybody trusts, serves and leads as they should', () => {
+  it('has no findings in a healthy cluster', () => {
     const { ok, findings, leader, rotation, entries, replicas, leaf } = status();
     expect({ ok, findings }).toEqual({ ok: true, findings: [] });
     expect(leader).toMatchObject({ replica: 'a', leads: true });
@@ -113,67 +106,38 @@ describe('the state of certificates', () => {
     ]);
   });
 
-  it.each<[string, () => Partial<Installation>, RegExp]>([
+  it.each<[RegExp, Partial<Installation>]>([
     [
-      'the namespace',
-      () => ({ namespaceExists: false, secret: missing, replicas: missing, lease: missing }),
       /namespace `lockwarden-system` does not exist/,
+      { namespaceExists: false, secret: missing, replicas: missing, lease: missing },
     ],
+    [/no replica of lockwarden has ever run/, { secret: missing, replicas: missing, lease: missing }],
+    [/does not exist or has no entries, so nothing is guarded/, { configuration: missing }],
     [
-      'any trace',
-      () => ({ secret: missing, replicas: missing, lease: missing }),
-      /no replica of lockwarden has ever run/,
-    ],
-    [
-      'a configuration',
-      () => ({ configuration: missing }),
-      /does not exist or has no entries, so nothing is guarded/,
-    ],
-    [
-      'trust',
-      () => ({ configuration: configurationOf('', bundleFor(state, nowMs)) }),
       /`entry-0` trusts no authority that is valid/,
+      { configuration: configurationOf('', bundleFor(state, nowMs)) },
     ],
+    [/`secret\/lockwarden-certs` in `lockwarden-system` does not exist/, { secret: missing }],
+    [/cannot be used \(/, { secret: found({ data: { 'ca.crt': 'eA==' } }) }],
+    [/^`u` may not get secrets$/, { secret: { kind: 'refused', why: '`u` may not get secrets' } }],
+    [/nobody leads: `a_uid` has not renewed .* for 1m/, { lease: leaseOf('a_uid', 60 * second) }],
+    [/nobody leads: nobody holds/, { lease: missing }],
+    [/no replica has told of itself .* for 2m/, { replicas: replicasOf({ a: { agoMs: 120 * second } }) }],
     [
-      'the Secret',
-      () => ({ secret: missing }),
-      /`secret\/lockwarden-certs` in `lockwarden-system` does not exist/,
-    ],
-    ['a sound Secret', () => ({ secret: found({ data: { 'ca.crt': 'eA==' } }) }), /cannot be used \(/],
-    [
-      'rights on it',
-      () => ({ secret: { kind: 'refused', why: '`u` may not get secrets' } }),
-      /^`u` may not get secrets$/,
-    ],
-    [
-      'a leader',
-      () => ({ lease: leaseOf('a_uid', 60 * second) }),
-      /nobody leads: `a_uid` has not renewed .* for 1m/,
-    ],
-    ['a leader ever', () => ({ lease: missing }), /nobody leads: nobody holds/],
-    [
-      'replicas',
-      () => ({ replicas: replicasOf({ a: { agoMs: 120 * second } }) }),
-      /no replica has told of itself .* for 2m/,
-    ],
-    [
-      'a leaf at one of them',
-      () => ({ replicas: replicasOf({ a: {}, b: { servesLeaf: null, hesitates: 'no way' } }) }),
       /`b` serves nothing: no way/,
+      { replicas: replicasOf({ a: {}, b: { servesLeaf: null, hesitates: 'no way' } }) },
     ],
     [
-      'the right leaf at one of them',
-      () => ({ replicas: replicasOf({ a: {}, b: { servesLeaf: 'ff'.repeat(32) } }) }),
       /`b` serves the leaf ffffffffffffffff and not/,
+      { replicas: replicasOf({ a: {}, b: { servesLeaf: 'ff'.repeat(32) } }) },
     ],
     [
-      'acceptance',
-      () => ({ replicas: replicasOf({ a: { hesitates: 'nobody vouches' }, b: {} }) }),
       /`a` serves a leaf that API servers refuse: nobody vouches/,
+      { replicas: replicasOf({ a: { hesitates: 'nobody vouches' }, b: {} }) },
     ],
     [
-      'a step',
-      () => ({
+      /`prepare` has been due for 2m \(it is due\)/,
+      {
         replicas: replicasOf({
           a: {
             plan: {
@@ -182,21 +146,16 @@ describe('the state of certificates', () => {
             },
           },
         }),
-      }),
-      /`prepare` has been due for 2m \(it is due\)/,
+      },
     ],
-    [
-      'a leaf that is valid',
-      () => ({ nowMs: t0 + 31 * day }),
-      /the leaf in the Secret cannot be served.*: the certificate expired/,
-    ],
-  ])('says what lacks %s, in a sentence with a way out', (_, changed, finding) => {
-    const { ok, findings } = status(changed());
+    [/the leaf in the Secret cannot be served.*: the certificate expired/, { nowMs: t0 + 31 * day }],
+  ])('reports %s', (finding, changed) => {
+    const { ok, findings } = status(changed);
     expect(ok).toBe(false);
     expect(findings).toContainEqual(expect.stringMatching(finding));
   });
 
-  it('makes nothing of a rotation that is under way', () => {
+  it('has no findings during a rotation', () => {
     const bundle = bundleFor(switched, nowMs);
     const midway = status({
       secret: secretOf(switched),
@@ -208,39 +167,31 @@ describe('the state of certificates', () => {
     expect(midway.authorities?.map(({ role }) => role)).toEqual(['current', 'retired']);
   });
 
-  it('knows that a certificate is brought by somebody else', () => {
-    const brought = status({
+  it('recognises an external certificate', () => {
+    const external = status({
       secret: missing,
       replicas: replicasOf({ a: { brought: 'secret/lockwarden-tls' } }),
     });
-    expect(brought).toMatchObject({ source: 'secret/lockwarden-tls', rotation: { phase: null } });
-    expect(brought.findings).toEqual([]);
+    expect(external).toMatchObject({ source: 'secret/lockwarden-tls', rotation: { phase: null } });
+    expect(external.findings).toEqual([]);
   });
 });
 
-describe('how it is printed', () => {
-  it('as a table that fits what is in it, coloured only where it may be', () => {
-    const table = renderCerts(status(), { format: 'table', colour: false });
+describe('the table', () => {
+  it('shows the leader and the next step, in colour only if allowed', () => {
+    const table = renderCerts(status(), false);
     expect(table).toContain('lockwarden-system at 2026-01-02T04:04:05Z: all is in order.');
     expect(table).toContain('Leader: a; renewed 1s ago.');
     expect(table).toMatch(/Next: renewLeaf in 19d 23h .*: it is due then; said by a 0s ago\./);
     expect(table).toMatch(/^WEBHOOK ENTRY +TRUSTS +AS +VALID UNTIL +ALL IT NEEDS$/m);
-    expect(table).not.toContain('\\u001b');
-    expect(renderCerts(status(), { format: 'table', colour: true })).toContain('\u001b[32m');
+    expect(table).not.toContain('\u001b');
+    expect(renderCerts(status(), true)).toContain('\u001b[32m');
   });
 
-  it('as JSON and YAML that say the same', () => {
-    const json = JSON.parse(renderCerts(status(), { format: 'json', colour: true })) as object;
-    expect(json).toEqual(JSON.parse(JSON.stringify(status())));
-    expect(renderCerts(status(), { format: 'yaml', colour: false })).toMatch(
-      /^namespace: lockwarden-system$/m,
-    );
-  });
-
-  it('without what a replica may have smuggled into its line', () => {
+  it('escapes text that replicas report', () => {
     const table = renderCerts(
       status({ replicas: replicasOf({ a: { hesitates: '\u001b[2Jgone\nnext line' } }) }),
-      { format: 'table', colour: false },
+      false,
     );
     expect(table).not.toContain('\u001b');
     expect(table).not.toMatch(/^next line/m);
@@ -251,7 +202,7 @@ describe('a rotation that was asked for', () => {
   const request = { what: 'authority', token: 'T' } as const;
   const facts = (held: AuthorityState, bundles: readonly string[], serves: readonly string[]) =>
     factsOf(
-      answers({
+      installation({
         secret: secretOf(held, 'authority:T'),
         configuration: configurationOf(...bundles),
         replicas: replicasOf(
@@ -260,34 +211,34 @@ describe('a rotation that was asked for', () => {
       }),
     );
 
-  it('is told step by step, whichever of them was seen', async () => {
+  it('reports each step', async () => {
     const old = leafOf(state);
     const wide = bundleFor(prepared, nowMs);
     const confirmed = await step(switched, 'confirm', nowMs);
-    const looks = [
+    const polls = [
       facts(state, [bundleFor(state, nowMs)], [old, old]),
       facts(prepared, [bundleFor(state, nowMs)], [old, old]),
       facts(prepared, [wide], [old, old]),
       facts(switched, [wide], [leafOf(switched), old]),
       facts(confirmed, [wide], [leafOf(confirmed), leafOf(confirmed)]),
     ];
-    let progress = initialProgress;
-    const told = looks.map((each) => {
-      progress = progressOf(request, each, progress);
-      return [progress.done.map(({ kind }) => kind).join(' '), progress.outcome];
+    const tracker = new RotationTracker(request);
+    const progress = polls.map((each) => {
+      const { done, waitsFor } = tracker.update(each);
+      return [done.map((line) => line.split(':')[0]).join(' '), waitsFor === null ? 'confirmed' : 'waiting'];
     });
-    expect(told).toEqual([
+    expect(progress).toEqual([
       ['', 'waiting'],
       ['prepared', 'waiting'],
       ['prepared published', 'waiting'],
       ['prepared published switched', 'waiting'],
       ['prepared published switched confirmed', 'confirmed'],
     ]);
-    expect(progressOf(request, looks[3]!, initialProgress).waitsFor).toMatch(/b/);
+    expect(new RotationTracker(request).update(polls[3]!).waitsFor).toMatch(/b/);
   });
 
   it('is replaced by a later request, and says so', () => {
-    const later = factsOf(answers({ secret: secretOf(state, 'leaf:another') }));
-    expect(progressOf(request, later, initialProgress).outcome).toBe('replaced');
+    const later = factsOf(installation({ secret: secretOf(state, 'leaf:another') }));
+    expect(() => new RotationTracker(request).update(later)).toThrow('another request replaced');
   });
 });

@@ -16,7 +16,7 @@ import { ManualTime } from '../../api-server/support/manual-time.ts';
 
 let server: FakeApiServer;
 let folder: string;
-let said: string;
+let output: string;
 let time: ManualTime;
 /** How the API server answers what is asked once the rotation was asked for. */
 let afterwards: (asked: Asked) => void;
@@ -24,7 +24,7 @@ let afterwards: (asked: Asked) => void;
 beforeEach(async () => {
   server = await startFakeApiServer();
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-test-'));
-  said = '';
+  output = '';
   time = new ManualTime();
   void answer();
 });
@@ -50,7 +50,7 @@ async function rotate(): Promise<number> {
   const stdout = {
     isTTY: false,
     write: (text: string) => {
-      said += text;
+      output += text;
       return true;
     },
   };
@@ -63,26 +63,25 @@ async function rotate(): Promise<number> {
         time.advance(ms);
         return Promise.resolve();
       },
-      token: () => 'token',
     },
   );
 }
 
-test('who waits for a rotation learns at once that a right was taken away meanwhile', async () => {
+test('--wait fails at once if a permission is revoked', async () => {
   afterwards = (asked) =>
     asked.reply(403, failure(403, 'Forbidden', 'secrets "lockwarden-certs" is forbidden'));
   await expect(rotate()).rejects.toMatchObject({
     code: 'PermissionMissing',
     message: expect.stringMatching(/^--wait needs more rights: /) as string,
   });
-  expect(said).toContain('asked for a new leaf');
+  expect(output).toContain('asked for a new leaf');
 });
 
-test('who waits for a rotation goes on while the API server is away, and is told so at the end', async () => {
+test('--wait continues while the API server is down, and reports that at the timeout', async () => {
   afterwards = (asked) => asked.destroy();
   await expect(rotate()).rejects.toMatchObject({
     code: 'RotationFailed',
     message: expect.stringMatching(/not confirmed within 1m: it waits for the API server \(/) as string,
   });
-  expect(said.match(/waiting for the API server/g)?.length).toBeGreaterThan(0);
+  expect(output.match(/waiting for the API server/g)?.length).toBeGreaterThan(0);
 });

@@ -1,0 +1,29 @@
+/** The source of the serving certificate: lockwarden's own CA (`secret-store.ts`), or an external issuer (`external-source.ts`). */
+import type { KeyPair, Leaf } from './certificate.ts';
+import type { ClusterFacts } from './observed-bundle.ts';
+
+export interface Source {
+  readonly isExternal: boolean;
+  /** Starts watching. The API server need not be reachable yet. */
+  start(): void;
+  stop(): Promise<void>;
+  /** Null if nothing has been read yet. */
+  read(facts: ClusterFacts): Offer | null;
+}
+
+/** The current content of a source. */
+export interface Offer {
+  readonly leaf: Leaf | null;
+  /** Why there is no leaf. */
+  readonly problem?: string;
+  /** The CAs that API servers must trust, in PEM; empty if there are none. */
+  readonly caPem: string;
+  /** The CA of the leaf, if lockwarden has its key. */
+  readonly issuer?: KeyPair;
+  /** Whether the leader has yet to confirm that all replicas have switched to this CA. */
+  readonly isUnconfirmed?: boolean;
+}
+
+export function noOffer(problem: string): Offer {
+  return { leaf: null, problem, caPem: '' };
+}
