@@ -1,4 +1,4 @@
-// Prints `N passed, N failed, N skipped` from vitest's JSON reports, and exits as the runs they report on deserve.
+// Prints `N passed, N failed, N skipped` from vitest's JSON reports, and exits with 1 if a run failed or no test passed.
 // Arguments: `NAME=EXIT_CODE` for each run, whose report is reports/NAME.json.
 import { readFileSync } from 'node:fs';
 
@@ -7,7 +7,7 @@ const totals = process.argv.slice(2).map((argument) => {
   try {
     const report = JSON.parse(readFileSync(`reports/${name}.json`, 'utf8'));
     const { numPassedTests: passed, numFailedTests, numPendingTests: skipped } = report;
-    // A file that cannot be loaded, a lint or type error: a failure without a failed test is one all the same.
+    // A run can fail without a failed test, for example on a lint, type or import error.
     const failed = numFailedTests === 0 && code !== '0' ? 1 : numFailedTests;
     return { passed, failed, skipped };
   } catch {

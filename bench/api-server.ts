@@ -1,40 +1,38 @@
 /**
- * What lockwarden adds to a write through the API server, in time and in CPU time of API server and webhook, beside what others add: a
- * policy that an operator would write by hand (ValidatingAdmissionPolicy), and a webhook of controller-runtime that decodes both objects,
- * allows, and is called for every update.
+ * Measures the latency and CPU time that lockwarden adds to writes through the API server, compared with alternatives.
  *
- *   node bench/api-server.ts [--rounds N] [--only TEXT]     10 rounds unless told otherwise: 5 to 6 minutes; `--only renewal`: what has
- *                                                           that in its name
+ *   node bench/api-server.ts [--rounds 10] [--only TEXT]     5 to 6 minutes; `--only` selects operations by name
  *
- * Renewals of a Lease, takeovers of one that has run out, renewals of a lock in a ConfigMap, and writes of ConfigMaps that are no locks, of
- * 1, 100 and 900 KiB of which a small entry changes. One by one, the ways in any order, for the time; and in rows for the CPU time.
+ * The operations are renewals and takeovers of Leases, renewals of a ConfigMap lock, and small changes to ordinary ConfigMaps of 1, 100
+ * and 900 KiB. Each is measured in several ways:
  *
- * lockwarden is `lockwarden serve` in a process of its own on an embedded control plane, registered as in production but by a URL, since
- * there is no Service without a network. All ways but `nothing` are namespaces of this one cluster, because what two API servers take for
- * the same write differs by more than what is looked for. lockwarden keeps its registration as it wants it, so `beside`, `policy` and
- * `controller-runtime` are in the three namespaces that it leaves out by itself (src/policy/built-in.ts): the API server is done with its
- * entries there after looking at the name, and has no object converted for them. What an entry costs is the difference to `beside`.
- * `nothing` is a second control plane without lockwarden, to show what it costs by being there: its watches.
+ *   beside               the baseline: lockwarden runs in the cluster, but skips the namespace
+ *   nothing              a second control plane without lockwarden, which shows the cost of its watches
+ *   policy               a hand-written ValidatingAdmissionPolicy
+ *   controller-runtime   a webhook that is called for every update, decodes both objects and allows it
+ *   conditional          the same webhook behind lockwarden's match conditions, for labelled Leases in the baseline's namespace
+ *   webhook              lockwarden without the dead man's switch, which skips namespaces with an Audit policy
+ *   lockwarden           webhook and switch, as installed
+ *   no locks             the same, in a namespace without ConfigMap locks
  *
- * `conditional` is controller-runtime behind the match conditions of lockwarden's entry: what a webhook costs that spares renewals as lockwarden
- * does. Its Leases have a label, in the namespace of `beside`.
- *
- * `webhook` is lockwarden without the dead man's switch (a policy that only records, which the switch leaves alone; the webhook is called as
- * ever); `lockwarden` is both, as installed. `no locks` is a namespace of which no ConfigMap is a lock.
+ * `lockwarden serve` is a separate process, registered by URL because the embedded control plane has no Services. All ways except
+ * `nothing` share one cluster, because two API servers differ by more than the measured effect. lockwarden reverts changes to its
+ * registration, so the alternatives use the three namespaces that it skips by default (src/policy/built-in.ts). There, the API server
+ * checks only the namespace's name and converts no object for lockwarden.
  */
 import { parseArgs } from 'node:util';
 
 import { objectAt, type JsonObject } from '../src/api-server/json.ts';
 import type { ServeProcess } from '../test/conformance/support/serve-process.ts';
 import { microTime, Namespace, withRecord, type Plural } from '../test/api-server/support/cluster.ts';
-import { askedBetween, askedSoFar, type Asked } from './support/asked.ts';
-import { median, quantile } from './support/figures.ts';
+import { callsBetween, callCounts, type CallCounts } from './support/call-counts.ts';
+import { median, quantile } from './support/statistics.ts';
 import { enforceByHand, untilEnforcedByHand } from './support/hand-written.ts';
 import { operations, type Operation, type WayName } from './support/operations.ts';
 import { startControllerRuntime, type Peer } from './support/peer.ts';
-import { startGuardOf, startPlane, type Plane } from './support/planes.ts';
+import { installLockwarden, startMeteredPlane, type Plane } from './support/planes.ts';
 import { untilRefused } from './support/refusal.ts';
-import { callBehindConditions, callFor } from './support/registration.ts';
+import { registerConditionalPeer, registerPeer } from './support/registration.ts';
 import { writeResult } from './support/result.ts';
 import { takeTurns, type Measured, type Way } from './support/turns.ts';
 import { recordOf } from './support/writes.ts';
@@ -58,8 +56,8 @@ const namespaceOf: Readonly<Record<WayName, string>> = {
 
 const conditionalLabels = { 'bench.lockwarden.dev/conditional': 'true' };
 
-/** A namespace in which everything that is made is labelled so, and named so as well: it is made beside others. */
-class Labelling extends Namespace {
+/** Labels its objects and prefixes their names, because they share a namespace with the baseline. */
+class LabelledNamespace extends Namespace {
   override object(plural: Plural, name: string, rest: JsonObject): JsonObject {
     const metadata = { ...objectAt(rest, 'metadata'), labels: conditionalLabels };
     return super.object(plural, `conditional-${name}`, { ...rest, metadata });
@@ -70,15 +68,13 @@ class Labelling extends Namespace {
   }
 }
 
-/** Where it is measured. */
-interface Ground {
+interface Testbed {
   readonly bare: Plane;
   readonly guarded: Plane;
   readonly lockwarden: ServeProcess;
   readonly peer: Peer;
 }
 
-/** What one way of an operation came to. Milliseconds. */
 interface Row {
   readonly way: WayName;
   readonly medianMs: number;
@@ -88,8 +84,8 @@ interface Row {
   readonly samples: number;
 }
 
-/** Puts everything in place. Each namespace is there before anybody looks at it. */
-async function prepare({ bare, guarded, peer }: Omit<Ground, 'lockwarden'>): Promise<ServeProcess> {
+/** Creates the namespaces before anything watches them, and installs lockwarden and the alternatives. */
+async function prepare({ bare, guarded, peer }: Omit<Testbed, 'lockwarden'>): Promise<ServeProcess> {
   await Namespace.create(bare.client, namespaceOf.nothing);
   const { client } = guarded;
   for (const way of ['beside', 'webhook', 'lockwarden', 'no locks'] as const)
@@ -98,16 +94,16 @@ async function prepare({ bare, guarded, peer }: Omit<Ground, 'lockwarden'>): Pro
     namespace: namespaceOf['controller-runtime'],
     resources: ['leases', 'configmaps'],
   } as const;
-  await callFor(client, peer, called);
+  await registerPeer(client, peer, called);
   await enforceByHand(client, namespaceOf.policy);
   const record = { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime: microTime() };
   const lock = withRecord({}, JSON.stringify(record));
   await new Namespace(client, namespaceOf.lockwarden).post('configmaps', 'a-lock', lock);
-  const lockwarden = await startGuardOf(guarded, namespaceOf.webhook);
+  const lockwarden = await installLockwarden(guarded, namespaceOf.webhook);
   const conditional = { namespace: namespaceOf.conditional, labels: conditionalLabels };
-  await callBehindConditions(client, peer, conditional);
+  await registerConditionalPeer(client, peer, conditional);
   await untilEnforcedByHand(new Namespace(client, namespaceOf.policy));
-  // The switch keeps the evidence whether it sleeps or not, and is asked before webhooks are.
+  // The switch refuses stripped timing fields even while it sleeps, and it runs before webhooks.
   const strip = {
     plural: 'leases',
     held: { spec: recordOf('a', 3_600, 0) },
@@ -117,12 +113,12 @@ async function prepare({ bare, guarded, peer }: Omit<Ground, 'lockwarden'>): Pro
   return lockwarden;
 }
 
-async function waysOf(operation: Operation, ground: Ground): Promise<ReadonlyMap<WayName, Way>> {
-  const { bare, guarded, lockwarden, peer } = ground;
+async function waysOf(operation: Operation, testbed: Testbed): Promise<ReadonlyMap<WayName, Way>> {
+  const { bare, guarded, lockwarden, peer } = testbed;
   const ways = new Map<WayName, Way>();
   for (const way of operation.ways) {
     const plane = way === 'nothing' ? bare : guarded;
-    const Kind = way === 'conditional' ? Labelling : Namespace;
+    const Kind = way === 'conditional' ? LabelledNamespace : Namespace;
     const write = await operation.start(new Kind(plane.client, namespaceOf[way]));
     const processes = {
       'API server': plane.pid,
@@ -134,33 +130,38 @@ async function waysOf(operation: Operation, ground: Ground): Promise<ReadonlyMap
   return ways;
 }
 
-/** What is wrong where somebody was asked who should not have been, or the other way round. */
-function faultsOf(operation: Operation, writes: (way: WayName) => number, asked: Asked): readonly string[] {
-  const expected: Partial<Asked> = { ...operation.asks(writes), failedOpen: 0, notPlain: 0 };
+/** Reports webhooks that were called more or less often than expected. */
+function faultsOf(
+  operation: Operation,
+  writes: (way: WayName) => number,
+  asked: CallCounts,
+): readonly string[] {
+  const expected: Partial<CallCounts> = { ...operation.expectedCalls(writes), failedOpen: 0, notPlain: 0 };
   const counted = new Map<string, number>(Object.entries(asked));
   return Object.entries(expected)
     .filter(([what, count]) => counted.get(what) !== count)
     .map(
       ([what, count]) =>
-        `${operation.name}: \`${what}\` has to be ${String(count)}, and is ${String(counted.get(what))}`,
+        `${operation.name}: \`${what}\` has to be ${count}, and is ${String(counted.get(what))}`,
     );
 }
 
-/** What came of an operation. */
 interface Outcome {
   readonly rows: readonly Row[];
-  readonly asked: Asked;
+  readonly asked: CallCounts;
   readonly faults: readonly string[];
 }
 
-async function measure(operation: Operation, ground: Ground): Promise<Outcome> {
-  const ways = await waysOf(operation, ground);
-  const before = await askedSoFar(ground.guarded, ground.lockwarden);
+async function measure(operation: Operation, testbed: Testbed): Promise<Outcome> {
+  const ways = await waysOf(operation, testbed);
+  const before = await callCounts(testbed.guarded, testbed.lockwarden);
   const measured = await takeTurns(ways, {
     rounds: Math.ceil(rounds * operation.share),
-    ...{ perRound: operation.perRound, warmUp: 1, settleMs: operation.settleMs },
+    perRound: operation.perRound,
+    warmUp: 1,
+    settleMs: operation.settleMs,
   });
-  const asked = askedBetween(before, await askedSoFar(ground.guarded, ground.lockwarden));
+  const asked = callsBetween(before, await callCounts(testbed.guarded, testbed.lockwarden));
   const faults = faultsOf(operation, (way) => measured.get(way)?.writes ?? 0, asked);
   return { rows: [...measured].map(([way, each]) => rowOf(way, each)), asked, faults };
 }
@@ -169,19 +170,18 @@ function rowOf(way: WayName, { tookMs, cpuMs }: Measured): Row {
   return { way, medianMs: median(tookMs), p99Ms: quantile(tookMs, 0.99), cpuMs, samples: tookMs.length };
 }
 
-const allOf = ({ cpuMs }: Row): number => Object.values(cpuMs).reduce((sum, each) => sum + each, 0);
+const totalCpuMs = ({ cpuMs }: Row): number => Object.values(cpuMs).reduce((sum, each) => sum + each, 0);
 
-/** What is said of a row beside others. */
 const measures = {
   time: ({ medianMs }: Row) => medianMs,
   'CPU of the API server': ({ cpuMs }: Row) => cpuMs['API server'] ?? NaN,
-  'CPU of all': allOf,
+  'CPU of all': totalCpuMs,
 };
 
-/** What each way adds to `beside`, by measure, in milliseconds. */
+/** The milliseconds that each way adds to the baseline, by measure. */
 function addedIn(rows: readonly Row[]): Readonly<Record<string, Readonly<Record<string, number>>>> {
   const beside = rows.find(({ way }) => way === 'beside');
-  if (beside === undefined) throw new Error('there is nothing to measure beside');
+  if (beside === undefined) throw new Error('the baseline is missing');
   return Object.fromEntries(
     Object.entries(measures).map(([measure, of]) => [
       measure,
@@ -190,7 +190,7 @@ function addedIn(rows: readonly Row[]): Readonly<Record<string, Readonly<Record<
   );
 }
 
-function print({ name, target }: Operation, rows: readonly Row[], asked: Asked): void {
+function print({ name, target }: Operation, rows: readonly Row[], asked: CallCounts): void {
   const line = (text: string): unknown => process.stdout.write(`${text}\n`);
   line(name);
   for (const { way, medianMs, p99Ms, cpuMs } of rows) {
@@ -205,17 +205,16 @@ function print({ name, target }: Operation, rows: readonly Row[], asked: Asked):
     const parts = others.map(
       ([way, ms]) => `${way} ${ms.toFixed(3)} (${((100 * ms) / ofPeer).toFixed(0)} %)`,
     );
-    const aim =
-      target === null || measure !== 'time' ? '' : `; target for lockwarden: ${String(100 * target)} %`;
+    const aim = target === null || measure !== 'time' ? '' : `; target for lockwarden: ${100 * target} %`;
     line(`  ${measure} added, ms: controller-runtime ${ofPeer.toFixed(3)}; ${parts.join(', ')}${aim}`);
   }
   line(
-    `  asked: controller-runtime ${String(asked.peer)}, behind conditions ${String(asked.conditional)}, lockwarden ${String(asked.leases + asked.records)}; passed by match conditions ${String(asked.leasesPassed + asked.recordsPassed)}; told others ${String(asked.told)}`,
+    `  calls: controller-runtime ${asked.peer}, behind conditions ${asked.conditional}, lockwarden ${asked.leases + asked.records}; passed by match conditions ${asked.leasesPassed + asked.recordsPassed}; shared facts ${asked.told}`,
   );
 }
 
-const bare = await startPlane();
-const guarded = await startPlane();
+const bare = await startMeteredPlane();
+const guarded = await startMeteredPlane();
 const peer = await startControllerRuntime();
 let lockwarden: ServeProcess | null = null;
 try {
@@ -229,7 +228,8 @@ try {
     const { name, target } = operation;
     results.push({ operation: name, target, rows, addedMs: addedIn(rows), asked });
   }
-  if (allFaults.length > 0) throw new Error(`something else was measured:\n${allFaults.join('\n')}`);
+  if (allFaults.length > 0)
+    throw new Error(`the webhooks were not called as expected:\n${allFaults.join('\n')}`);
   await writeResult('api-server', { rounds, operations: results });
 } finally {
   await lockwarden?.kill();

@@ -1,13 +1,13 @@
 /**
- * What a decision takes: `node bench/decision.ts [decisions]`, of each kind; 20,000 unless told otherwise.
+ * Measures the time and allocations of a decision: `node bench/decision.ts [decisions]`. Default: 20,000 of each kind.
  *
- *   parse     JSON.parse of the review, which no webhook of JavaScript can do without: what the others are measured by
- *   decide    the decision alone, and what it allocates
- *   plain     from the parsed review to the answer, and nothing is counted
- *   counted   the same as `serve` runs it, with metrics
+ *   parse     JSON.parse of the review: the baseline, which every JavaScript webhook needs
+ *   decide    the decision alone
+ *   plain     from the parsed review to the answer, without metrics
+ *   counted   the same with metrics, as in `serve`
  *
- * Each by the hundred, since one takes less than a clock can tell, and in any order; whatever else the machine does befalls them alike. The
- * last line is what Prometheus gets, and what a scrape costs.
+ * Calls are timed in batches of 100, because one is too short for the clock. Batches run in random order, so noise affects all steps
+ * alike. The last line shows the size and duration of a Prometheus scrape.
  */
 import { createHandler } from '../src/webhook/handler.ts';
 import { Judge, answered } from '../src/webhook/judge.ts';
@@ -20,8 +20,7 @@ import { toLockWrite } from '../src/locks/write.ts';
 import { builtInSettings } from '../src/policy/built-in.ts';
 import { createMetrics } from '../src/metrics/metrics.ts';
 import { bodies, type Body } from './support/bodies.ts';
-import { median, quantile } from './support/figures.ts';
-import { inAnyOrder } from './support/order.ts';
+import { median, quantile, shuffled } from './support/statistics.ts';
 import { writeResult } from './support/result.ts';
 
 const [decisions = 20_000] = process.argv.slice(2).map(Number);
@@ -30,10 +29,8 @@ const namespace = 'lockwarden-system';
 const clock = systemClock();
 const metrics = createMetrics(clock, { processMetrics: true });
 
-/** What one review is put to, by name. */
 type Steps = Readonly<Record<'parse' | 'decide' | 'plain' | 'counted', () => unknown>>;
 
-/** What a step takes, in microseconds, and how many bytes of the heap. */
 interface Row {
   readonly review: string;
   readonly step: string;
@@ -69,7 +66,7 @@ function writeOf(request: AdmissionRequest): LockWrite {
   return write;
 }
 
-/** As a replica that has seen the promise stored judges it: that is most to go by. */
+/** Simulates a replica that has observed the previous write, which is the case with the most evidence. */
 function stepsOf({ text, isAllowed }: Body): Steps {
   const request = requestIn(text);
   const write = writeOf(request);
@@ -92,21 +89,21 @@ function stepsOf({ text, isAllowed }: Body): Steps {
   };
 }
 
-/** Resolves to what a call takes on average, in microseconds. */
+/** Resolves to the mean duration of a call, in microseconds. */
 async function timed(step: () => unknown): Promise<number> {
-  const began = process.hrtime.bigint();
+  const started = process.hrtime.bigint();
   for (let call = 0; call < batch; call += 1) await step();
-  return Number(process.hrtime.bigint() - began) / 1_000 / batch;
+  return Number(process.hrtime.bigint() - started) / 1_000 / batch;
 }
 
-/** The same without a turn of the event loop for each call: for what answers at once. */
-function timedAtOnce(step: () => unknown): number {
-  const began = process.hrtime.bigint();
+/** The same for synchronous steps, without the cost of `await`. */
+function timedSync(step: () => unknown): number {
+  const started = process.hrtime.bigint();
   for (let call = 0; call < batch; call += 1) step();
-  return Number(process.hrtime.bigint() - began) / 1_000 / batch;
+  return Number(process.hrtime.bigint() - started) / 1_000 / batch;
 }
 
-/** Bytes that a call leaves to the collector; median of many, since now and then it collects meanwhile. */
+/** Bytes allocated per call. It takes the median, because a garbage collection spoils some samples. */
 async function allocatedBy(step: () => unknown): Promise<number> {
   const samples: number[] = [];
   for (let sample = 0; sample < 50; sample += 1) {
@@ -126,9 +123,9 @@ async function measured(review: string, body: Body): Promise<readonly Row[]> {
   const times = new Map(names.map((name) => [name, [] as number[]]));
   const rounds = Math.ceil(decisions / batch);
   for (let round = -rounds / 4; round < rounds; round += 1) {
-    for (const name of inAnyOrder(names)) {
-      const isAtOnce = name === 'parse' || name === 'decide';
-      const tookUs = isAtOnce ? timedAtOnce(steps[name]) : await timed(steps[name]);
+    for (const name of shuffled(names)) {
+      const isSync = name === 'parse' || name === 'decide';
+      const tookUs = isSync ? timedSync(steps[name]) : await timed(steps[name]);
       if (round >= 0) times.get(name)?.push(tookUs);
     }
   }
@@ -149,9 +146,9 @@ for (const { review, step, medianUs, p99Us, bytes } of rows) {
     `${review.padEnd(9)} ${step.padEnd(8)} median ${medianUs.toFixed(2).padStart(6)} us (${(medianUs / parsing).toFixed(2)} of parsing), p99 ${p99Us.toFixed(2).padStart(6)} us, ${(bytes / 1_024).toFixed(1)} KiB\n`,
   );
 }
-const began = performance.now();
+const started = performance.now();
 const text = await metrics.registry.metrics();
-const scrapeMs = performance.now() - began;
+const scrapeMs = performance.now() - started;
 const series = text.split('\n').filter((line) => line !== '' && !line.startsWith('#')).length;
-process.stdout.write(`${String(series)} series, scraped in ${scrapeMs.toFixed(1)} ms\n`);
+process.stdout.write(`${series} series, scraped in ${scrapeMs.toFixed(1)} ms\n`);
 await writeResult('decision', { decisions, rows, series, scrapeMs });

@@ -20,13 +20,14 @@ const stepMs = 100;
 const sweepMs = 800;
 
 const locks = Array.from({ length: count }, (_, index): LockRef => {
-  return { kind: 'Lease', namespace: `team-${String(index % 100)}`, name: `lock-${String(index)}` };
+  return { kind: 'Lease', namespace: `team-${index % 100}`, name: `lock-${index}` };
 });
 
 function lease({ namespace, name }: LockRef, version: number, renewedMs: number): object {
   const time = (ms: number): string => new Date(startMs + ms).toISOString().replace('Z', '000Z');
   return {
-    ...{ apiVersion: 'coordination.k8s.io/v1', kind: 'Lease' },
+    apiVersion: 'coordination.k8s.io/v1',
+    kind: 'Lease',
     metadata: { namespace, name, uid: name, resourceVersion: String(version) },
     spec: {
       holderIdentity: name,
@@ -42,16 +43,22 @@ async function measure(
   deadHolder: DeadHolder,
 ): Promise<{ readonly cpuSeconds: number; readonly requests: number }> {
   let [nowMs, version, requests, usedMs] = [0, 0, 0, 0];
-  const ask = (): Promise<never> => {
+  const refuse = (): Promise<never> => {
     requests += 1;
-    return Promise.reject(new Error('nobody is to be asked'));
+    return Promise.reject(new Error('unexpected request'));
   };
-  const client: KubeClient = { server: '', request: ask, stream: ask, close: () => undefined };
+  const client: KubeClient = { server: '', request: refuse, stream: refuse, close: () => undefined };
   const log = (): void => undefined;
   const failover = new Failover({
-    ...{ client, namespace: 'lockwarden-system', nowMs: () => startMs + nowMs, recordEvent: log, count: log },
-    ...{ deadHolderFor: () => deadHolder, holderPodOf: () => null },
-    ...{ clock: { monotonicMs: () => monotonicMs(nowMs) }, logger: { info: log, warn: log, error: log } },
+    client,
+    namespace: 'lockwarden-system',
+    nowMs: () => startMs + nowMs,
+    recordEvent: log,
+    count: log,
+    deadHolderFor: () => deadHolder,
+    holderPodOf: () => null,
+    clock: { monotonicMs: () => monotonicMs(nowMs) },
+    logger: { info: log, warn: log, error: log },
   });
   const memories = new LockMemories();
   memories.onShown((lock, before, after) => failover.shown(lock, before, after));
@@ -82,6 +89,6 @@ const without = await measure(waiting);
 const released = await measure({ action: 'Release', container: null });
 const perCent = Math.round(((released.cpuSeconds - without.cpuSeconds) / seconds) * 10_000) / 100;
 process.stdout.write(
-  `${String(count)} healthy leaders: ${String(released.requests)} requests, ${String(perCent)} % of a processor more (${String(released.cpuSeconds)} s instead of ${String(without.cpuSeconds)} s in ${String(seconds)} s)\n`,
+  `${count} healthy leaders: ${released.requests} requests, ${perCent} % of a processor more (${released.cpuSeconds} s instead of ${without.cpuSeconds} s in ${seconds} s)\n`,
 );
 await writeResult('failover', { locks: count, seconds, without, released, morePerCentOfProcessor: perCent });

@@ -1,7 +1,7 @@
 /**
- * What a replica takes to start, and holds once it runs: `npm run image:measure [-- --locks 1000 --starts 5 --idle 60]`, after
- * `npm run build:image`. Starts the program with the flags that the image starts it with, on an embedded control plane, whose API
- * server and etcd share the machine. Prints the size of the image too, where a Docker engine has it.
+ * Measures a replica's startup time and memory: `npm run image:measure [-- --locks 1000 --starts 5 --idle 60]`, after `npm run
+ * build:image`. The program runs with the image's flags, and shares the machine with an embedded control plane. If a Docker engine has
+ * the image, its size is printed too.
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';
@@ -9,11 +9,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { createKubeClient, type KubeClient } from '../src/api-server/client.ts';
-import { loadKubeconfig } from '../src/api-server/kubeconfig.ts';
-import { ensureControlPlane } from '../src/sandbox/control-plane-binaries.ts';
-import { startControlPlane } from '../src/sandbox/control-plane.ts';
+import { type KubeClient } from '../src/api-server/client.ts';
 import { imageTag } from '../tools/image/program.ts';
+import { startPlane } from './support/control-plane.ts';
 import { metricOf, program, startReplica, stopReplica, type Replica } from './support/replica.ts';
 import { writeResult } from './support/result.ts';
 
@@ -24,11 +22,9 @@ const { values } = parseArgs({
     idle: { type: 'string', default: '60' },
   },
 });
-const [locks, starts, idleSeconds] = [values.locks, values.starts, values.idle].map(Number) as [
-  number,
-  number,
-  number,
-];
+const locks = Number(values.locks);
+const starts = Number(values.starts);
+const idleSeconds = Number(values.idle);
 
 const ownNamespace = 'lockwarden-system';
 
@@ -52,7 +48,7 @@ function mebibytes(bytes: number): string {
   return `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
 }
 
-/** What a registry would hold for it is less, since it compresses. */
+/** These sizes are uncompressed, so a registry stores less. */
 function describeSize(): string {
   const files = readdirSync(program, { recursive: true, withFileTypes: true }).filter((each) =>
     each.isFile(),
@@ -69,7 +65,7 @@ function imageSize(): string {
     });
     return `${mebibytes(Number(text))} for ${imageTag()} with its base`;
   } catch {
-    return `no Docker engine with ${imageTag()} answers, so the image's is not known`;
+    return `the image size is unknown, because no Docker engine has ${imageTag()}`;
   }
 }
 
@@ -91,14 +87,12 @@ function milliseconds(all: readonly number[]): string {
 }
 
 console.log(describeSize());
-const controlPlane = await startControlPlane({ binaries: await ensureControlPlane({}) });
+const controlPlane = await startPlane();
 try {
-  const { kubeconfig } = controlPlane;
-  const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
+  const { kubeconfig, client } = controlPlane;
   const namespace = { metadata: { name: ownNamespace } };
   await client.request({ method: 'POST', path: '/api/v1/namespaces', body: namespace });
   await createLocks(client);
-  client.close();
 
   const first = await startReplica({ name: 'first', kubeconfig });
   console.log(`ready, the first replica of an installation: ${milliseconds([first.readyMs])}`);
@@ -111,7 +105,7 @@ try {
   }
   const took = milliseconds(replicas.map(({ readyMs }) => readyMs));
   const busy = milliseconds(replicas.map(({ processorMs }) => processorMs));
-  console.log(`ready, a replica beside others: ${took}, having used a processor for ${busy}`);
+  console.log(`ready, an additional replica: ${took}, CPU time ${busy}`);
 
   const second = await startReplica({ name: 'second', kubeconfig, webhookPort });
   await sleep(idleSeconds * 1_000);
@@ -120,7 +114,10 @@ try {
   console.log(`${idle}, the leader: ${describeMemory(memory.leader)}`);
   console.log(`${idle}, another replica: ${describeMemory(memory.another)}`);
   await writeResult('image', {
-    ...{ locks, idleSeconds, memory, firstReadyMs: first.readyMs },
+    locks,
+    idleSeconds,
+    memory,
+    firstReadyMs: first.readyMs,
     starts: replicas.map(({ readyMs, processorMs }) => ({ readyMs, processorMs })),
   });
   await Promise.all([first, second].map((each) => stopReplica(each, 'SIGKILL')));

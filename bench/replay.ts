@@ -1,8 +1,9 @@
 /**
- * What `lockwarden replay` takes for a large audit log: `node bench/replay.ts [MiB] [locks] [share of other events, percent] [gzip]`.
- * Default: 1,024 MiB, 500 locks, half of the events about other things. The log is made as it is read, so that it takes no disk, in the
- * API server's own format at the level RequestResponse: each lock is created, renewed every two seconds, and robbed once in a hundred
- * renewals. Prints throughput, and the most memory that was held; `made` is what making the log alone takes.
+ * Measures the throughput and peak memory of `lockwarden replay`: `node bench/replay.ts [MiB] [locks] [percent of other events] [gzip]`.
+ * Default: 1,024 MiB, 500 locks, 50 %.
+ *
+ * The audit log (level RequestResponse) is generated while it is read, so it needs no disk. Each lock is created, renewed every two
+ * seconds, and stolen once per 100 renewals. `made` is the time for generating the log alone.
  */
 import { createGzip } from 'node:zlib';
 import { Readable } from 'node:stream';
@@ -14,7 +15,7 @@ import { writeResult } from './support/result.ts';
 const [mebibytes = 1_024, locks = 500, others = 50] = process.argv.slice(2, 5).map(Number);
 const isPacked = process.argv[5] === 'gzip';
 const startMs = Date.parse('2026-03-01T00:00:00Z');
-const robbedEvery = 100;
+const stolenEvery = 100;
 const chunkBytes = 256 * 1024;
 
 function time(ms: number): string {
@@ -22,8 +23,8 @@ function time(ms: number): string {
 }
 
 function lease(index: number, turn: number, atMs: number, version: number): object {
-  const reign = Math.floor(turn / robbedEvery);
-  const name = `lock-${String(index)}`;
+  const term = Math.floor(turn / stolenEvery);
+  const name = `lock-${index}`;
   const renewTime = time(atMs);
   const spec = {
     'f:acquireTime': {},
@@ -32,20 +33,30 @@ function lease(index: number, turn: number, atMs: number, version: number): obje
     'f:renewTime': {},
   };
   const stamp = {
-    ...{ manager: 'operator', operation: 'Update', apiVersion: 'coordination.k8s.io/v1' },
-    ...{ time: `${renewTime.slice(0, 19)}Z`, fieldsType: 'FieldsV1', fieldsV1: { 'f:spec': spec } },
+    manager: 'operator',
+    operation: 'Update',
+    apiVersion: 'coordination.k8s.io/v1',
+    time: `${renewTime.slice(0, 19)}Z`,
+    fieldsType: 'FieldsV1',
+    fieldsV1: { 'f:spec': spec },
   };
   return {
     kind: 'Lease',
     apiVersion: 'coordination.k8s.io/v1',
     metadata: {
-      ...{ name, namespace: `team-${String(index % 50)}`, uid: `uid-${String(index)}` },
-      ...{ resourceVersion: String(version), creationTimestamp: '2026-03-01T00:00:00Z' },
+      name,
+      namespace: `team-${index % 50}`,
+      uid: `uid-${index}`,
+      resourceVersion: String(version),
+      creationTimestamp: '2026-03-01T00:00:00Z',
       managedFields: [stamp],
     },
     spec: {
-      ...{ holderIdentity: `pod-${String(index)}-${String(reign)}_5c1e`, leaseDurationSeconds: 15 },
-      ...{ acquireTime: time(startMs), renewTime, leaseTransitions: reign },
+      holderIdentity: `pod-${index}-${term}_5c1e`,
+      leaseDurationSeconds: 15,
+      acquireTime: time(startMs),
+      renewTime,
+      leaseTransitions: term,
     },
   };
 }
@@ -54,14 +65,17 @@ function write(index: number, turn: number): object {
   const atMs = startMs + turn * 2_000 + (index % 2_000);
   const version = 1_000 + turn * locks + index;
   const [sent, stored] = [version - locks, version].map((each) => lease(index, turn, atMs, each));
-  const reign = Math.floor(turn / robbedEvery);
-  const account = `system:serviceaccount:team-${String(index % 50)}:operator`;
+  const term = Math.floor(turn / stolenEvery);
+  const account = `system:serviceaccount:team-${index % 50}:operator`;
   const pod = (key: string, value: string): object => ({ [`authentication.kubernetes.io/${key}`]: [value] });
-  const name = `pod-${String(index)}-${String(reign)}`;
+  const name = `pod-${index}-${term}`;
   return {
-    ...{ kind: 'Event', apiVersion: 'audit.k8s.io/v1', level: 'RequestResponse' },
-    ...{ auditID: `audit-${String(index)}-${String(turn)}`, stage: 'ResponseComplete' },
-    requestURI: `/apis/coordination.k8s.io/v1/namespaces/team-${String(index % 50)}/leases/lock-${String(index)}?timeout=5s`,
+    kind: 'Event',
+    apiVersion: 'audit.k8s.io/v1',
+    level: 'RequestResponse',
+    auditID: `audit-${index}-${turn}`,
+    stage: 'ResponseComplete',
+    requestURI: `/apis/coordination.k8s.io/v1/namespaces/team-${index % 50}/leases/lock-${index}?timeout=5s`,
     verb: turn === 0 ? 'create' : 'update',
     user: {
       username: account,
@@ -71,12 +85,17 @@ function write(index: number, turn: number): object {
     sourceIPs: ['10.0.0.7'],
     userAgent: 'operator/v1.2.3 (linux/amd64) kubernetes/abcdef0 leader-election',
     objectRef: {
-      ...{ resource: 'leases', namespace: `team-${String(index % 50)}`, name: `lock-${String(index)}` },
-      ...{ apiGroup: 'coordination.k8s.io', apiVersion: 'v1' },
+      resource: 'leases',
+      namespace: `team-${index % 50}`,
+      name: `lock-${index}`,
+      apiGroup: 'coordination.k8s.io',
+      apiVersion: 'v1',
     },
     responseStatus: { metadata: {}, code: turn === 0 ? 201 : 200 },
-    ...{ requestObject: sent, responseObject: stored },
-    ...{ requestReceivedTimestamp: time(atMs), stageTimestamp: time(atMs + 4) },
+    requestObject: sent,
+    responseObject: stored,
+    requestReceivedTimestamp: time(atMs),
+    stageTimestamp: time(atMs + 4),
     annotations: { 'authorization.k8s.io/decision': 'allow', 'authorization.k8s.io/reason': 'RBAC: allowed' },
   };
 }
@@ -126,7 +145,7 @@ const made = processorSeconds() - madeFrom;
 const whole = { bytes, events };
 [bytes, events, foreign, peakRss, peakHeap] = [0, 0, 0, 0, 0];
 let text = '';
-const begun = performance.now();
+const started = performance.now();
 const from = processorSeconds();
 const source = Readable.from(log());
 await replay(
@@ -138,19 +157,27 @@ await replay(
   },
 );
 const took = processorSeconds() - from - made;
-const elapsed = (performance.now() - begun) / 1_000;
+const elapsed = (performance.now() - started) / 1_000;
 const { judged, wouldBe } = JSON.parse(text) as { judged: number; wouldBe: { refused: number } };
 process.stdout.write(
   [
-    `log:     ${shown(whole.bytes / 2 ** 20)} MiB, ${String(whole.events)} events, ${String(judged)} writes judged, ${String(wouldBe.refused)} would have been refused`,
-    `made:    ${shown(made)} s of a processor, ${String(chunks)} chunks`,
+    `log:     ${shown(whole.bytes / 2 ** 20)} MiB, ${whole.events} events, ${judged} writes judged, ${wouldBe.refused} would have been refused`,
+    `made:    ${shown(made)} s of a processor, ${chunks} chunks`,
     `replay:  ${shown(took)} s of a processor (${shown(whole.bytes / 2 ** 20 / took)} MiB/s), ${shown((1e6 * took) / judged)} us a write judged; ${shown(elapsed)} s in all`,
     `memory:  rss ${shown(peakRss / 2 ** 20)} MiB, heap ${shown(peakHeap / 2 ** 20)} MiB at most`,
     '',
   ].join('\n'),
 );
 await writeResult('replay', {
-  ...{ mebibytes, locks, othersPercent: others, isPacked, events: whole.events, judged },
-  ...{ madeSeconds: made, replaySeconds: took, elapsedSeconds: elapsed },
-  ...{ peakRssMiB: peakRss / 2 ** 20, peakHeapMiB: peakHeap / 2 ** 20 },
+  mebibytes,
+  locks,
+  othersPercent: others,
+  isPacked,
+  events: whole.events,
+  judged,
+  madeSeconds: made,
+  replaySeconds: took,
+  elapsedSeconds: elapsed,
+  peakRssMiB: peakRss / 2 ** 20,
+  peakHeapMiB: peakHeap / 2 ** 20,
 });

@@ -1,7 +1,4 @@
-/**
- * `npm run bench [NAME...]`: runs benches one after another, each in a process of its own; all of them unless named. On an idle machine:
- * whatever else it does is measured too.
- */
+/** `npm run bench [NAME...]`: runs the named benchmarks, or all, one process after another. Other load on the machine distorts them. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdir } from 'node:fs/promises';
@@ -12,13 +9,13 @@ const known = (await readdir(folder))
   .filter((file) => file.endsWith('.ts') && file !== 'run.ts')
   .map((file) => file.slice(0, -'.ts'.length))
   .sort();
-const asked = process.argv.slice(2);
-const unknown = asked.filter((name) => !known.includes(name));
+const requested = process.argv.slice(2);
+const unknown = requested.filter((name) => !known.includes(name));
 if (unknown.length > 0) {
-  process.stderr.write(`bench: there is no ${unknown.join(', ')}; there are ${known.join(', ')}\n`);
+  process.stderr.write(`bench: unknown benchmark ${unknown.join(', ')}; choose from ${known.join(', ')}\n`);
   process.exit(2);
 }
-for (const name of asked.length > 0 ? asked : known) {
+for (const name of requested.length > 0 ? requested : known) {
   process.stdout.write(`\n${name}\n`);
   const [code] = (await once(
     spawn(process.execPath, [`${folder}${name}.ts`], { stdio: 'inherit' }),

@@ -1,30 +1,28 @@
 /**
- * Under stress, in three parts:
+ * Measures lockwarden under stress, in three parts:
  *
- *   webhook      lockwarden's edge by itself, and a webhook of controller-runtime that allows everything beside it, in turns: what takeovers
- *                and renewals of many clients take in the quiet, while one client has up to 2,000 takeovers a second refused, and while
- *                objects of 1 MiB come in; and how late lockwarden's event loop is meanwhile
- *   memory       what lockwarden holds at rest, at most in each of those, with as many of those objects as it can answer, and after
- *   api-server   through an embedded API server, which `lockwarden serve` is registered with: renewals, which lockwarden is not asked
- *                about, and takeovers, in the quiet, beside a client that lockwarden refuses, and beside one that a policy in the API
- *                server itself refuses
+ *   webhook      latency of takeovers and renewals, and event loop delay: without other load, with up to 2,000 refused takeovers
+ *                per second, and with objects of 1 MiB. A controller-runtime webhook that allows everything gets the same load
+ *   memory       memory when idle, its peak under those loads and under a flood of large objects, and afterwards
+ *   api-server   latency of renewals and takeovers through an embedded API server: without other load, with a client that
+ *                lockwarden refuses, and with one that an admission policy refuses
  *
- * lockwarden has the memory that it has in a cluster: the image's flags and variables, and the heap that Node allows itself within the limit of
- * manifests/base. LIMIT: without that limit itself, so what exceeds it is seen and not killed.
+ * lockwarden has its image's flags and variables, and the heap size that Node chooses under the memory limit of manifests/base.
+ * LIMIT: the memory limit itself is not enforced, so excess memory is measured instead of killing the process.
  *
  *   node bench/stress.ts [--only PART]... [--rounds 4] [--seconds 5] [--attacker 500,1000,2000] [--large 20] [--others 100] [--rest 20]
  *                        [--refused 300]
  *
- * The load comes from the same machine, so what the other webhook suffers is what the machine's part is.
+ * The load generator shares the machine. The other webhook shows how much of a slowdown is due to that.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { startWatchedLockwarden } from './support/peer.ts';
+import { startMonitoredLockwarden } from './support/peer.ts';
 import { memoryLimitMiB, productionFlags } from './support/production.ts';
 import { writeResult } from './support/result.ts';
 import { stressApiServer } from './support/stress-api-server.ts';
-import { Levels, stressMemory } from './support/stress-memory.ts';
+import { MemorySamples, stressMemory } from './support/stress-memory.ts';
 import { stressWebhook } from './support/stress-webhook.ts';
 
 const parts = ['webhook', 'memory', 'api-server'] as const;
@@ -42,15 +40,16 @@ const { values: flags } = parseArgs({
 });
 const [rounds, seconds] = [Number(flags.rounds), Number(flags.seconds)];
 const rates = {
-  ...{ others: Number(flags.others), large: Number(flags.large) },
+  others: Number(flags.others),
+  large: Number(flags.large),
   attacker: flags.attacker.split(',').map(Number),
 };
 
 const result: Record<string, unknown> = { rounds, seconds, rates };
 if (flags.only.includes('webhook') || flags.only.includes('memory')) {
-  const lockwarden = await startWatchedLockwarden();
+  const lockwarden = await startMonitoredLockwarden();
   try {
-    const levels = new Levels(lockwarden);
+    const levels = new MemorySamples(lockwarden);
     await sleep(2_000);
     await levels.take('at rest, before anything');
     if (flags.only.includes('webhook')) {

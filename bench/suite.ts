@@ -1,6 +1,6 @@
 /**
- * How fast suites run offline: `node bench/suite.ts [steps]`. Default: 1,000 steps, in tests of ten, as the shipped suites have them: a
- * holder that renews, candidates that are refused and succeed, releases, deletions.
+ * Measures offline policy tests: `node bench/suite.ts [steps]`. Default: 1,000 steps. Like the shipped suites, each test has ten steps,
+ * with renewals, refused and allowed takeovers, releases and deletions.
  */
 import { readSuite } from '../src/policy-tests/read.ts';
 import { countOf, runSuiteOffline } from '../src/policy-tests/suite-run.ts';
@@ -26,7 +26,7 @@ const election = `
 const policy = `{ apiVersion: lockwarden.dev/v1alpha1, kind: ClusterLockPolicy, metadata: { name: guard }, spec: { enforcement: Deny } }`;
 const tests = Array.from(
   { length: Math.ceil(steps / stepsEach) },
-  (_, index) => `  - name: election ${String(index)}${election}`,
+  (_, index) => `  - name: election ${index}${election}`,
 );
 const text = `apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
@@ -35,16 +35,16 @@ tests:
 ${tests.join('\n')}
 `;
 
-const begunMs = performance.now();
+const startedMs = performance.now();
 const read = readSuite('bench.locktest.yaml', text, () => ({ why: 'there are no files' }));
 if (!read.ok) throw new Error(JSON.stringify(read.faults));
-const readMs = performance.now() - begunMs;
+const readMs = performance.now() - startedMs;
 const result = await runSuiteOffline(
   read.suite,
   () => true,
   () => performance.now(),
 );
-const playedMs = performance.now() - begunMs - readMs;
+const playedMs = performance.now() - startedMs - readMs;
 
 const { passed, failed } = countOf([result]);
 const played = result.tests.reduce((sum, test) => sum + test.steps.length, 0);

@@ -1,24 +1,20 @@
 /**
- * What the dead man's switch costs a renewal, beside what being called costs it: not guarded at all; under the switch, which is asleep; and
- * sent to a webhook of controller-runtime in a process of its own, which decodes both Leases and allows. Renewals take turns, in any
- * order, one by one for the time, and by the hundred for the CPU time of API server and webhook.
+ * Compares the cost of a renewal in three ways: unguarded, under the sleeping dead man's switch, and through a controller-runtime
+ * webhook that decodes both Leases and allows the write.
  *
  *   node bench/switch.ts                                       on an embedded control plane, with the webhook at 127.0.0.1
- *   node bench/switch.ts --kubeconfig FILE --address ADDRESS   on a cluster of this machine where lockwarden runs and nothing else is done, such
- *                                                              as `npm run kind:up` makes, with the webhook where that cluster reaches it
+ *   node bench/switch.ts --kubeconfig FILE --address ADDRESS   on an idle local cluster with lockwarden (`npm run kind:up`),
+ *                                                              which reaches the webhook at ADDRESS
  *
- * `--renewals N`: of each kind, 4,000 unless told otherwise.
+ * `--renewals N`: renewals per way. Default: 4,000.
  *
- * On the embedded control plane it also measures how the switch grows with 100, 1,000 and 10,000 tenants that have a namespace and a policy of their
- * own each.
+ * On the embedded control plane, it also measures the switch with 100, 1,000 and 10,000 tenants, each with a namespace and a policy.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
 import { createKubeClient, type KubeClient } from '../src/api-server/client.ts';
 import { loadKubeconfig } from '../src/api-server/kubeconfig.ts';
-import { ensureControlPlane } from '../src/sandbox/control-plane-binaries.ts';
-import { startControlPlane } from '../src/sandbox/control-plane.ts';
 import { guardLeaseName } from '../src/cel/switch-policies.ts';
 import {
   changeSwitch,
@@ -28,13 +24,14 @@ import {
 } from '../test/conformance/support/switch.ts';
 import { switchObjects } from '../src/cel/switch-policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../test/api-server/support/cluster.ts';
-import { auditOnly, untilLeftAlone } from './support/audit-only.ts';
-import { median, quantile } from './support/figures.ts';
+import { startPlane } from './support/control-plane.ts';
+import { auditOnly, untilSwitchSkips } from './support/audit-only.ts';
+import { median } from './support/statistics.ts';
 import { startControllerRuntime } from './support/peer.ts';
 import { processNamed } from './support/processes.ts';
-import { callFor, callNoMore } from './support/registration.ts';
+import { registerPeer, unregisterPeer } from './support/registration.ts';
 import { writeResult } from './support/result.ts';
-import { takeTurns, type Way } from './support/turns.ts';
+import { summaryOf, takeTurns, type Way } from './support/turns.ts';
 import { leaseRenewals, recordOf } from './support/writes.ts';
 
 const { values: flags } = parseArgs({
@@ -49,10 +46,9 @@ const ways = ['unguarded', 'switch', 'webhook'] as const;
 type WayName = (typeof ways)[number];
 const namespaceOf = (way: WayName): string => `bench-${way}`;
 
-/** Where it is measured. */
-interface Ground {
+interface Testbed {
   readonly client: KubeClient;
-  /** Once the namespaces are there: has the switch leave two of them alone. */
+  /** Excludes two of the namespaces from the switch. They must exist. */
   prepare(): Promise<void>;
   /** Called every few hundred renewals of each kind. */
   keepAsleep(): Promise<void>;
@@ -61,45 +57,45 @@ interface Ground {
 
 const notGuarded = [namespaceOf('unguarded'), namespaceOf('webhook')];
 
-/** A control plane where nothing but the switch is. */
-async function startEmbedded(): Promise<Ground> {
-  const binaries = await ensureControlPlane({ env: process.env, progress: () => undefined });
-  const controlPlane = await startControlPlane({ binaries });
-  const client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+/** A control plane that has the switch, but no lockwarden. */
+async function startEmbedded(): Promise<Testbed> {
+  const controlPlane = await startPlane();
+  const { client } = controlPlane;
   const own = new Namespace(client, ownNamespace);
   return {
     client,
     prepare: async () => {
       const terms = {
-        ...{ toleranceMs: 1_000, names: null, excludeNames: [], shortening: true, stamps: true },
+        toleranceMs: 1_000,
+        names: null,
+        excludeNames: [],
+        shortening: true,
+        stamps: true,
         exempt: { usernames: [], groups: [] },
       };
       const unguarded = [...notGuarded, 'kube-system', ownNamespace];
       await installSwitch(client, { unguarded, others: terms, classes: [], leftOut: [] });
     },
-    // As a replica does on each proof that it is asked.
+    // A replica does this after each successful canary.
     keepAsleep: async () => {
       await own.put('leases', guardLeaseName, (object) => withSpec(object, { renewTime: microTime() }));
     },
-    close: async () => {
-      client.close();
-      await controlPlane.stop();
-    },
+    close: () => controlPlane.stop(),
   };
 }
 
-/** A cluster where lockwarden itself keeps the switch and the guard Lease. */
-function openCluster(file: string): Ground {
+/** A cluster in which lockwarden maintains the switch and its heartbeat. */
+function openCluster(file: string): Testbed {
   const client = createKubeClient(loadKubeconfig({ file }));
   return {
     client,
     prepare: async () => {
       for (const namespace of notGuarded) await auditOnly(client, namespace);
-      await untilLeftAlone(client, notGuarded);
+      await untilSwitchSkips(client, notGuarded);
     },
     keepAsleep: () => Promise.resolve(),
     close: async () => {
-      await callNoMore(client);
+      await unregisterPeer(client);
       for (const way of ways)
         await client.request({ method: 'DELETE', path: `/api/v1/namespaces/${namespaceOf(way)}` });
       client.close();
@@ -109,18 +105,18 @@ function openCluster(file: string): Ground {
 
 /** How much the switch grows with the number of policies. */
 async function measureTenants(tenants: number): Promise<Readonly<Record<string, number>>> {
-  const last = await Namespace.create(client, `tenant-${String(tenants - 1)}`);
-  const other = await Namespace.create(client, `beside-${String(tenants)}`);
+  const last = await Namespace.create(client, `tenant-${tenants - 1}`);
+  const other = await Namespace.create(client, `beside-${tenants}`);
   // The switch is asleep after the renewals, for ten seconds.
   await sleep(11_000);
-  const began = performance.now();
+  const started = performance.now();
   const scope = scopeOfTenants(tenants);
   const size = JSON.stringify(switchObjects({ scope, ownNamespace, username: '' })).length;
-  const derivedMs = performance.now() - began;
+  const derivedMs = performance.now() - started;
   await changeSwitch(client, scope);
   // Only the tenant's policy lets this takeover pass.
-  while ((await takeover(last, `known-${String(tenants - 1)}`)).isRefused) await sleep(50);
-  const inForceMs = performance.now() - began;
+  while ((await takeover(last, `known-${tenants - 1}`)).isRefused) await sleep(50);
+  const inForceMs = performance.now() - started;
   const renew = await leaseRenewals(other);
   const [renewals, refusals]: [number[], number[]] = [[], []];
   for (let index = 0; index < 200; index += 1) {
@@ -130,25 +126,29 @@ async function measureTenants(tenants: number): Promise<Readonly<Record<string, 
     refusals.push(tookMs);
   }
   return {
-    ...{ tenants, kib: size / 1_024, derivedMs, inForceMs },
-    ...{ renewalMs: median(renewals), refusalMs: median(refusals) },
+    tenants,
+    kib: size / 1_024,
+    derivedMs,
+    inForceMs,
+    renewalMs: median(renewals),
+    refusalMs: median(refusals),
   };
 }
 
-/** Takes over what somebody has just taken for a minute. */
+/** Tries to take over a lock that was just acquired for a minute. */
 async function takeover(
   namespace: Namespace,
   name = 'stolen',
 ): Promise<{ readonly isRefused: boolean; readonly tookMs: number }> {
   await failureOf(namespace.delete('leases', name));
   const lease = await namespace.post('leases', name, { spec: recordOf('a', 60, 0) });
-  const began = performance.now();
+  const started = performance.now();
   const failure = await failureOf(namespace.putWhole('leases', name, withSpec(lease, recordOf('b', 60, 1))));
-  return { isRefused: failure !== null, tookMs: performance.now() - began };
+  return { isRefused: failure !== null, tookMs: performance.now() - started };
 }
 
-const ground = flags.kubeconfig === undefined ? await startEmbedded() : openCluster(flags.kubeconfig);
-const { client } = ground;
+const testbed = flags.kubeconfig === undefined ? await startEmbedded() : openCluster(flags.kubeconfig);
+const { client } = testbed;
 const webhook = await startControllerRuntime(flags.address);
 try {
   const processes = { 'API server': await processNamed('kube-apiserver'), webhook: webhook.pid };
@@ -157,13 +157,10 @@ try {
     const namespace = await Namespace.create(client, namespaceOf(way));
     turns.set(way, { write: await leaseRenewals(namespace), processes });
   }
-  await ground.prepare();
-  await callFor(client, webhook, { namespace: namespaceOf('webhook'), resources: ['leases'] });
-  const measured = await takeTurns(turns, { rounds, beforeRound: () => ground.keepAsleep() });
-  const rows = [...measured].map(([way, { tookMs, cpuMs }]) => ({
-    ...{ way, medianMs: median(tookMs), p99Ms: quantile(tookMs, 0.99) },
-    cpuMs: Object.values(cpuMs).reduce((sum, each) => sum + each),
-  }));
+  await testbed.prepare();
+  await registerPeer(client, webhook, { namespace: namespaceOf('webhook'), resources: ['leases'] });
+  const measured = await takeTurns(turns, { rounds, beforeRound: () => testbed.keepAsleep() });
+  const rows = summaryOf(measured);
   for (const { way, medianMs, p99Ms, cpuMs } of rows) {
     process.stdout.write(
       `${way.padEnd(10)} median ${medianMs.toFixed(3)} ms, p99 ${p99Ms.toFixed(2)} ms, CPU ${cpuMs.toFixed(3)} ms\n`,
@@ -183,6 +180,6 @@ try {
   }
   await writeResult('switch', { rounds, rows, grown });
 } finally {
-  await ground.close();
+  await testbed.close();
   await webhook.stop();
 }

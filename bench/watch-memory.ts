@@ -1,18 +1,16 @@
 /**
- * What a watch on ConfigMaps costs in memory when there are many, and large: `node bench/watch-memory.ts [count] [KiB]`.
- * Default: 5,000 of 100 KiB, of which every hundredth carries a lock's annotation. Takes an embedded control plane.
+ * Measures the memory of a watch on many large ConfigMaps, on an embedded control plane: `node bench/watch-memory.ts [count] [KiB]`.
+ * Default: 5,000 of 100 KiB. Every hundredth is a lock.
  */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 import { systemClock } from '../src/clock.ts';
-import { createKubeClient, type KubeClient } from '../src/api-server/client.ts';
+import { type KubeClient } from '../src/api-server/client.ts';
 import { objectAt } from '../src/api-server/json.ts';
-import { loadKubeconfig } from '../src/api-server/kubeconfig.ts';
 import type { WatchSink } from '../src/api-server/watch.ts';
 import { Watch } from '../src/api-server/watch.ts';
-import { ensureControlPlane } from '../src/sandbox/control-plane-binaries.ts';
-import { startControlPlane } from '../src/sandbox/control-plane.ts';
+import { startPlane } from './support/control-plane.ts';
 import { writeResult } from './support/result.ts';
 
 const annotation = 'control-plane.alpha.kubernetes.io/leader';
@@ -51,14 +49,14 @@ async function fill(client: KubeClient): Promise<void> {
 
 const ignore = (): void => undefined;
 
-/** What the watch took to list, and what memory it held at most and in the end, in bytes. */
-interface Watched {
+/** The duration of the initial list, and the peak and final memory in bytes. */
+interface WatchResult {
   readonly tookMs: number;
   readonly heapMax: number;
   readonly watching: NodeJS.MemoryUsage;
 }
 
-async function watchOnce(client: KubeClient): Promise<Watched> {
+async function watchOnce(client: KubeClient): Promise<WatchResult> {
   const synced = Promise.withResolvers<undefined>();
   let heapMax = 0;
   const sink: WatchSink = {
@@ -80,10 +78,10 @@ async function watchOnce(client: KubeClient): Promise<Watched> {
   };
   const logger = { info: ignore, warn: ignore, error: ignore };
   const watch = new Watch(client, resource, sink, { clock: systemClock(), logger });
-  const begunMs = performance.now();
+  const startedMs = performance.now();
   watch.start();
   await synced.promise;
-  const tookMs = performance.now() - begunMs;
+  const tookMs = performance.now() - startedMs;
   process.stdout.write(
     `listed in ${tookMs.toFixed(0)} ms, ${watch.status().tracked} tracked, heap at most ${mebibytes(heapMax)} MiB\n`,
   );
@@ -93,16 +91,15 @@ async function watchOnce(client: KubeClient): Promise<Watched> {
   return { tookMs, heapMax, watching };
 }
 
-const controlPlane = await startControlPlane({ binaries: await ensureControlPlane({}) });
+const controlPlane = await startPlane();
 try {
-  const client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  const { client } = controlPlane;
   process.stdout.write(`writing ${count} ConfigMaps of ${kibibytes} KiB\n`);
   await fill(client);
   collect();
   const before = report('before');
   const watched = await watchOnce(client);
   await writeResult('watch-memory', { count, kibibytes, before, ...watched });
-  client.close();
 } finally {
   await controlPlane.stop();
 }

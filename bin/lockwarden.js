@@ -1,11 +1,11 @@
 #!/usr/bin/env node
-// Plain JavaScript that any Node can read, so that a wrong Node is told in one sentence instead of a stack trace.
+// Plain JavaScript that any Node can read, so that an old Node gets a clear message instead of a stack trace.
 import { existsSync } from 'node:fs';
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (major < 22 || (major === 22 && minor < 19)) {
   console.error(
-    `lockwarden needs Node 22.19 or later, and this is ${process.versions.node}: in a checkout run \`npm ci\` and use its npm scripts, which bring the right one`,
+    `lockwarden needs Node 22.19 or later, and this is ${process.versions.node}: in a checkout run \`npm ci\` and use its npm scripts, which install a suitable Node`,
   );
   process.exit(2);
 }

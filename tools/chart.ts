@@ -1,7 +1,4 @@
-/**
- * The Helm chart, made from the kustomize base and its components. A value switches each component on: where a component changes
- * lines of the base, the template has an `if`.
- */
+/** Generates the Helm chart from the kustomize base. Each component's changes to the base become `if` blocks that a value enables. */
 import { globSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +8,7 @@ import { version } from '../src/version.ts';
 import { changesOf, type Change } from './line-diff.ts';
 import { objectsWith, root } from './render.ts';
 
-/** The value that switches a component on. `kube-system` has none: it is a policy, and its kind does not exist before lockwarden is installed. */
+/** Components by the value that enables them. `kube-system` is missing: it is a policy, whose CRD does not exist before the installation. */
 export const switches: Readonly<Record<string, string>> = {
   auditOnly: 'audit-only',
   ha: 'ha',
@@ -28,7 +25,7 @@ export const switches: Readonly<Record<string, string>> = {
 const header = 'Made from manifests/ by `npm run render`; what is changed here is lost.';
 const folder = 'charts/lockwarden';
 
-/** The files of the chart that are made: path below the root, and text. */
+/** The generated files: their texts by path in the checkout. */
 export async function renderedChart(): Promise<ReadonlyMap<string, string>> {
   const base = await linesWith([]);
   const variants = new Map<string, ReadonlyMap<string, readonly string[]>>();
@@ -40,10 +37,10 @@ export async function renderedChart(): Promise<ReadonlyMap<string, string>> {
   for (const key of new Set([base, ...variants.values()].flatMap((objects) => [...objects.keys()]))) {
     const [kind = ''] = key.split('/');
     const own = base.get(key) ?? [];
-    const variantsOfIt = new Map([...variants].map(([value, objects]) => [value, objects.get(key) ?? []]));
-    const places = placesOf(own, variantsOfIt);
+    const objectVariants = new Map([...variants].map(([value, objects]) => [value, objects.get(key) ?? []]));
+    const changes = conditionalChanges(own, objectVariants);
     const path = `${folder}/templates/${kind.replace(/\B[A-Z]/g, '-$&').toLowerCase()}.yaml`;
-    files.set(path, (files.get(path) ?? `{{- /* ${header} */ -}}\n`) + forHelm(kind, template(own, places)));
+    files.set(path, (files.get(path) ?? `{{- /* ${header} */ -}}\n`) + forHelm(kind, template(own, changes)));
   }
   return files;
 }
@@ -66,7 +63,7 @@ async function linesWith(components: readonly string[]): Promise<ReadonlyMap<str
   return new Map(
     objects.map((object) => {
       const text = stringify(object, { lineWidth: 0, aliasDuplicateObjects: false, sortMapEntries: true });
-      if (text.includes('{{')) throw new Error('Helm would take a text of the manifests for a template');
+      if (text.includes('{{')) throw new Error('the manifests contain `{{`, which Helm would expand');
       const key = `${stringAt(object, 'kind')}/${stringAt(objectAt(object, 'metadata'), 'name')}`;
       return [key, `---\n${text}`.trimEnd().split('\n')];
     }),
@@ -74,32 +71,32 @@ async function linesWith(components: readonly string[]): Promise<ReadonlyMap<str
 }
 
 /** A change, and the values that switch it on. */
-interface Place extends Change {
+interface ConditionalChange extends Change {
   readonly values: string[];
 }
 
-/** Where components change the base, from top to bottom. */
-function placesOf(
+/** The changes of all components, from top to bottom. */
+function conditionalChanges(
   base: readonly string[],
   variants: ReadonlyMap<string, readonly string[]>,
-): readonly Place[] {
-  const places = new Map<string, Place>();
+): readonly ConditionalChange[] {
+  const changes = new Map<string, ConditionalChange>();
   for (const [value, lines] of variants) {
     for (const change of changesOf(base, lines)) {
       const key = JSON.stringify(change);
-      const place = places.get(key) ?? { ...change, values: [] };
-      place.values.push(`.Values.${value}`);
-      places.set(key, place);
+      const conditional = changes.get(key) ?? { ...change, values: [] };
+      conditional.values.push(`.Values.${value}`);
+      changes.set(key, conditional);
     }
   }
-  return [...places.values()].sort((one, other) => one.start - other.start);
+  return [...changes.values()].sort((one, other) => one.start - other.start);
 }
 
-/** The base, with an `if` at each place. */
-function template(base: readonly string[], places: readonly Place[]): string {
+/** The base, with an `if` around each change. */
+function template(base: readonly string[], changes: readonly ConditionalChange[]): string {
   const text: string[] = [];
   let at = 0;
-  for (const { start, end, lines, values } of places) {
+  for (const { start, end, lines, values } of changes) {
     const replaced = base.slice(start, end);
     if (start < at) throw new Error(`components change the same lines differently:\n${replaced.join('\n')}`);
     const condition = values.length === 1 ? values.join() : `(or ${values.join(' ')})`;
@@ -117,7 +114,7 @@ function template(base: readonly string[], places: readonly Place[]): string {
   return [...text, ...base.slice(at), ''].join('\n');
 }
 
-/** What Helm needs besides, or users set. Each replacement must hit, so that no change of the manifests loses a value. */
+/** Adds Helm's annotations and the user's values. Each replacement must match, so that a change of the manifests cannot drop a value. */
 function forHelm(kind: string, text: string): string {
   const replace = (from: RegExp | string, to: string): void => {
     const changed = text.replace(from, () => to);

@@ -1,7 +1,6 @@
 /**
- * Writes what is made from the policy API (src/policy/api.ts), the format of suites (src/policy-tests/format.ts) and of records
- * (src/records/record-schema.ts): the CRDs and the JSON Schemas; what manifests have of the switch (src/cel/switch-policies.ts); and what Grafana and the
- * Prometheus Operator are given. A test compares the files with what this would write.
+ * `npm run generate`: writes the CRDs, the JSON Schemas, the admission policy manifests, the Grafana dashboard and the PrometheusRule.
+ * Tests check that the committed files are up to date.
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -31,30 +30,35 @@ const anchorHeader = `# Matches nothing. While it exists, API servers go on foll
 # Made from there by \`npm run generate\`; what is changed here is lost.
 `;
 
-/** Admission policies as they are installed, bindings first: whoever deletes in this order leaves none that asks for what is gone. */
+function formatYaml(text: string): Promise<string> {
+  return format(text, { parser: 'yaml', singleQuote: true, printWidth: 110 });
+}
+
+function formatJson(value: unknown): Promise<string> {
+  return format(JSON.stringify(value), { parser: 'json', printWidth: 110 });
+}
+
+/** Bindings come first, so that deleting in this order never leaves a binding without its policy. */
 async function admissionManifest(header: string, objects: readonly JsonObject[]): Promise<string> {
   const texts = objects
     .toReversed()
     .map((object) => stringify(object, { lineWidth: 110, aliasDuplicateObjects: false }));
-  return format(header + texts.join('---\n'), { parser: 'yaml', singleQuote: true, printWidth: 110 });
+  return formatYaml(header + texts.join('---\n'));
 }
 
 async function crdManifest(crd: CustomResourceDefinition): Promise<string> {
   const text = stringify(crd, { sortMapEntries: true, lineWidth: 110, aliasDuplicateObjects: false });
-  return format(header + text, { parser: 'yaml', singleQuote: true, printWidth: 110 });
+  return formatYaml(header + text);
 }
 
-/** What is made from the policy API, the formats of suites and records, and the switch: path below the root, and text. */
+/** The generated files: their texts by path in the checkout. */
 export async function generated(): Promise<ReadonlyMap<string, string>> {
   const files = new Map<string, string>();
   files.set('manifests/components/fences/crd.yaml', await crdManifest(crdOf(lockFence, fenceColumns)));
   for (const policyKind of [lockPolicy, clusterLockPolicy]) {
-    const schema = JSON.stringify(editorSchemaOf(policyKind));
+    const schema = await formatJson(editorSchemaOf(policyKind));
     files.set(`manifests/crds/${apiGroup}_${policyKind.plural}.yaml`, await crdManifest(crdOf(policyKind)));
-    files.set(
-      `manifests/schemas/${policyKind.kind.toLowerCase()}.json`,
-      await format(schema, { parser: 'json', printWidth: 110 }),
-    );
+    files.set(`manifests/schemas/${policyKind.kind.toLowerCase()}.json`, schema);
   }
   files.set('manifests/base/switch.yaml', await admissionManifest(switchHeader, inertObjects));
   const anchors = {
@@ -63,32 +67,20 @@ export async function generated(): Promise<ReadonlyMap<string, string>> {
   };
   for (const [path, objects] of Object.entries(anchors))
     files.set(path, await admissionManifest(anchorHeader, objects));
-  files.set(
-    'manifests/schemas/locktest.json',
-    await format(JSON.stringify(suiteJsonSchema), { parser: 'json', printWidth: 110 }),
-  );
-  files.set(
-    'docs/review-record.schema.json',
-    await format(JSON.stringify(recordJsonSchema), { parser: 'json', printWidth: 110 }),
-  );
+  files.set('manifests/schemas/locktest.json', await formatJson(suiteJsonSchema));
+  files.set('docs/review-record.schema.json', await formatJson(recordJsonSchema));
   return files;
 }
 
-/** What is made for Prometheus and Grafana: path below the root, and text. */
+/** The generated files: their texts by path in the checkout. */
 export async function monitoring(): Promise<ReadonlyMap<string, string>> {
   const folder = 'manifests/monitoring';
   const rules = parse(await readFile(join(root, folder, 'rules.yaml'), 'utf8')) as { groups: unknown[] };
-  const made = `# Made from ${folder}/rules.yaml by \`npm run generate\`; what is changed here is lost.\n`;
+  const ruleHeader = `# Made from ${folder}/rules.yaml by \`npm run generate\`; what is changed here is lost.\n`;
   const yaml = stringify(prometheusRule(rules), { lineWidth: 110 });
   return new Map([
-    [
-      `${folder}/prometheus-rule.yaml`,
-      await format(made + yaml, { parser: 'yaml', singleQuote: true, printWidth: 110 }),
-    ],
-    [
-      `${folder}/dashboard.json`,
-      await format(JSON.stringify(dashboard()), { parser: 'json', printWidth: 110 }),
-    ],
+    [`${folder}/prometheus-rule.yaml`, await formatYaml(ruleHeader + yaml)],
+    [`${folder}/dashboard.json`, await formatJson(dashboard())],
   ]);
 }
 

@@ -13,7 +13,7 @@ const program = {
 
 let path: Promise<string> | undefined;
 
-/** What `helm ARGS` prints. @throws Error with what it says is wrong */
+/** Resolves to the output of `helm ARGS`. @throws Error with Helm's message */
 export async function helm(...args: readonly string[]): Promise<string> {
   path ??= installedProgram(program);
   const { stdout } = await promisify(execFile)(await path, args, { maxBuffer: 2 ** 22 });

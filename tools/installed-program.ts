@@ -1,8 +1,8 @@
-/** Programs that only tests and tools need: the one in the path, else a pinned version that is built from its Go module, which takes minutes. */
+/** Finds a program for tests and tools in `PATH`, or builds a pinned version from its Go module, which takes minutes. */
 import { spawnSync } from 'node:child_process';
 import { ensureGoProgram, type GoProgram, type BuildOptions } from '../src/sandbox/go-program.ts';
 
-/** What to call it by. @throws LockwardenError `ToolMissing`, `ToolFailed` */
+/** Resolves to the command to run. @throws LockwardenError `ToolMissing`, `ToolFailed` */
 export async function installedProgram(program: GoProgram, options: BuildOptions = {}): Promise<string> {
   const { status } = spawnSync(program.name, ['--help'], { env: options.env, stdio: 'ignore' });
   return status === 0 ? program.name : ensureGoProgram(program, options);

@@ -1,13 +1,13 @@
-/** What differs between two texts, line by line. */
+/** A line-by-line diff. */
 
-/** Lines that stand in place of those from `start` to `end` of the base. */
+/** Replaces the lines from `start` to `end` of the base. */
 export interface Change {
   readonly start: number;
   readonly end: number;
   readonly lines: readonly string[];
 }
 
-/** The changes that make `other` of `base`, with the longest common subsequence left as it is. */
+/** The changes that turn `base` into `other`, keeping their longest common subsequence. */
 export function changesOf(base: readonly string[], other: readonly string[]): readonly Change[] {
   const width = other.length + 1;
   // How many lines the rest of `base` from i and the rest of `other` from j have in common.

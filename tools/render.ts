@@ -1,6 +1,6 @@
 /**
- * Renders manifests with kustomize, of a pinned version, so that they come out the same whichever kubectl is there; and writes
- * the one file that stands for `kubectl apply -k manifests/base`. A test compares it with what this would write.
+ * Renders manifests with a pinned kustomize, so that the result does not depend on the installed kubectl. As a script, it writes
+ * manifests/install.yaml. A test checks that the committed file is up to date.
  */
 import { execFile } from 'node:child_process';
 import { mkdtemp, readFile, realpath, rm, writeFile } from 'node:fs/promises';
@@ -22,7 +22,7 @@ const kustomize = {
 };
 const header =
   '# lockwarden, installed cluster-wide: docs/install.md. Made from manifests/base by `npm run render`; what is changed here is lost.\n';
-/** LIMIT: the CRDs are some 50 KB; ten times that is no rendering of these manifests. */
+/** LIMIT: more than ten times the size of the CRDs, which are about 50 KB. */
 const outputBytesMax = 2 ** 20;
 
 /** What `kubectl apply -k FOLDER` would apply, as YAML. The first time, kustomize is built; that takes a minute. */
@@ -37,7 +37,7 @@ export async function renderedInstall(): Promise<string> {
   return header + (await rendered(join(root, 'manifests/base')));
 }
 
-/** The objects of the base with these components, as a kustomization of one's own would combine them. */
+/** The objects of the base with these components, as a user's kustomization would combine them. */
 export async function objectsWith(components: readonly string[]): Promise<readonly JsonObject[]> {
   const folder = await realpath(await mkdtemp(join(tmpdir(), 'lockwarden-')));
   try {
@@ -55,7 +55,6 @@ export async function objectsWith(components: readonly string[]): Promise<readon
   }
 }
 
-/** The objects in a text of YAML. */
 export function objectsIn(text: string): readonly JsonObject[] {
   return parseAllDocuments(text).map((document) => document.toJS() as JsonObject);
 }

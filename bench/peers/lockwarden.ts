@@ -1,6 +1,6 @@
 /**
- * lockwarden's own edge in a process by itself, with all that a judgement needs, and no cluster behind it:
- * `node bench/peers/lockwarden.ts --port PORT --cert-dir FOLDER`. Its log is written to standard output, as in a cluster.
+ * Runs lockwarden's webhook server without a cluster: `node bench/peers/lockwarden.ts --port PORT --cert-dir FOLDER`. It logs to
+ * standard output, as in a cluster.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,20 +29,24 @@ const clock = systemClock();
 const metrics = createMetrics(clock, { processMetrics: true });
 const { log } = createLogging({ level: 'info', fd: 1, pretty: false });
 const store = new PolicyStore(namespace);
-const nobodyToAsk = (): Promise<never> =>
+const unreachable = (): Promise<never> =>
   Promise.reject(new KubeError('unreachable', 'there is no API server'));
-const client = { server: '', request: nobodyToAsk, stream: nobodyToAsk, close: () => undefined };
+const client = { server: '', request: unreachable, stream: unreachable, close: () => undefined };
 const context = createContext(testConfig({ namespace }), { client, clock, logger: log, metrics });
 const { memories } = context;
 const reporter = new DecisionReporter({
-  ...{ instance: 'bench', clock, log, memories, nowMs: () => clock.wallMs() },
+  instance: 'bench',
+  clock,
+  log,
+  memories,
+  nowMs: () => clock.wallMs(),
   events: { record: () => undefined },
   recent: new RecentRejections(),
   policies: { countRejection: () => undefined },
   dropped: metrics.reviewsDropped,
 });
 reporter.start();
-const edge = createWebhookServer(context, store, reporter);
+const server = createWebhookServer(context, store, reporter);
 const read = (file: string): string => readFileSync(join(flags['cert-dir'], file), 'utf8');
-edge.reload({ certPem: read('tls.crt'), keyPem: read('tls.key') });
-await edge.listen(Number(flags.port), flags.address);
+server.reload({ certPem: read('tls.crt'), keyPem: read('tls.key') });
+await server.listen(Number(flags.port), flags.address);

@@ -1,20 +1,19 @@
 /**
- * Tells the parent process how this one is, whenever it asks: `node --import bench/peers/vitals.ts PROGRAM`, with a channel to the
- * parent. The event loop's delay is that since it was asked last.
+ * Answers each IPC message with the memory use of this process, and its event loop delay since the previous message: `node --import
+ * bench/peers/vitals.ts PROGRAM`.
  */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 
-/** How a process is. */
 export interface Vitals {
   readonly heapUsedMiB: number;
   readonly externalMiB: number;
-  /** How much later than it should a timer came, in milliseconds: what anything has to wait for its turn. */
+  /** The event loop delay: how late timers fire. */
   readonly loopP50Ms: number;
   readonly loopP99Ms: number;
   readonly loopMaxMs: number;
 }
 
-/** LIMIT: fine enough to see what a small review takes, and no work worth speaking of. */
+/** LIMIT: fine enough to show a small review, at negligible cost. */
 const resolutionMs = 1;
 
 const delay = monitorEventLoopDelay({ resolution: resolutionMs });
@@ -24,17 +23,18 @@ process.on('message', () => {
   process.send?.(vitals());
   delay.reset();
 });
-// Or the channel alone would keep the process.
+// Otherwise the channel would keep the process alive.
 process.channel?.unref();
 
 function vitals(): Vitals {
   const { heapUsed, external } = process.memoryUsage();
-  // NB: what is recorded is the time from one timer to the next, so with the resolution in it.
+  // The histogram records the time between two timers, which includes the resolution.
   const inMs = (nanoseconds: number): number => Math.max(0, nanoseconds / 1e6 - resolutionMs);
   return {
     heapUsedMiB: heapUsed / 1024 ** 2,
     externalMiB: external / 1024 ** 2,
-    ...{ loopP50Ms: inMs(delay.percentile(50)), loopP99Ms: inMs(delay.percentile(99)) },
+    loopP50Ms: inMs(delay.percentile(50)),
+    loopP99Ms: inMs(delay.percentile(99)),
     loopMaxMs: inMs(delay.max),
   };
 }

@@ -1,4 +1,4 @@
-/** Namespaces that lockwarden's webhook guards and the dead man's switch leaves alone: it stands in for nothing that is only recorded. */
+/** Sets up namespaces that have lockwarden's webhook but not the dead man's switch, which skips namespaces with an Audit policy. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
@@ -9,7 +9,7 @@ import { failureOf } from '../../test/api-server/support/cluster.ts';
 const binding = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/${switchNames.locks}`;
 const { signal } = new AbortController();
 
-/** Writes a policy to that end, as soon as the API server serves the kind. */
+/** Creates an Audit policy, as soon as the API server serves the CRD. */
 export async function auditOnly(client: KubeClient, namespace: string): Promise<void> {
   const path = `/apis/lockwarden.dev/v1alpha1/namespaces/${namespace}/lockpolicies`;
   const body = {
@@ -23,15 +23,15 @@ export async function auditOnly(client: KubeClient, namespace: string): Promise<
   await until(write, { what: 'the API server takes a LockPolicy', timeoutMs: 30_000, signal });
 }
 
-/** Resolves once the leader has taken the policies in, and the API server what it has written. */
-export async function untilLeftAlone(client: KubeClient, namespaces: readonly string[]): Promise<void> {
-  const look = async (): Promise<true | null> => {
+/** Resolves once the leader has excluded the namespaces from the switch, and the API server has loaded that change. */
+export async function untilSwitchSkips(client: KubeClient, namespaces: readonly string[]): Promise<void> {
+  const check = async (): Promise<true | null> => {
     if ((await failureOf(client.request({ method: 'GET', path: binding }))) !== null) return null;
     const { body } = await client.request({ method: 'GET', path: binding });
     const text = JSON.stringify(body);
     return namespaces.every((namespace) => text.includes(`"${namespace}"`)) ? true : null;
   };
-  await until(look, { what: 'the switch follows the policies', timeoutMs: 30_000, signal });
-  // An API server takes policies in within a second.
+  await until(check, { what: 'the switch follows the policies', timeoutMs: 30_000, signal });
+  // An API server loads admission policies within a second.
   await sleep(2_000);
 }

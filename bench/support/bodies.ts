@@ -1,8 +1,8 @@
-/** AdmissionReviews as API servers send them, of the sizes that clients' locks have. */
+/** AdmissionReviews as API servers send them, with realistic sizes. */
 import type { JsonObject } from '../../src/api-server/json.ts';
 import { leaderAnnotation, microTime } from '../../test/api-server/support/cluster.ts';
 
-/** A review, and what the full truth table says of it. */
+/** A review, and the decision that lockwarden must make. */
 export interface Body {
   readonly text: string;
   readonly isAllowed: boolean;
@@ -18,8 +18,11 @@ const configMapResource = { group: '', version: 'v1', resource: 'configmaps' };
 
 const leaseFields = {
   'f:spec': {
-    ...{ 'f:acquireTime': {}, 'f:holderIdentity': {}, 'f:leaseDurationSeconds': {} },
-    ...{ 'f:leaseTransitions': {}, 'f:renewTime': {} },
+    'f:acquireTime': {},
+    'f:holderIdentity': {},
+    'f:leaseDurationSeconds': {},
+    'f:leaseTransitions': {},
+    'f:renewTime': {},
   },
 };
 const configMapFields = {
@@ -27,7 +30,7 @@ const configMapFields = {
   'f:metadata': { 'f:annotations': { '.': {}, [`f:${leaderAnnotation}`]: {} } },
 };
 
-/** Who holds, how many held before, and since when and renewed when, in milliseconds from now. */
+/** The state of a held lock. Times are relative to now. */
 interface Held {
   readonly by: string;
   readonly transitions: number;
@@ -40,12 +43,19 @@ const hourMs = 3_600_000;
 function metadata(name: string, fieldsV1: JsonObject, { renewedMs }: Held): JsonObject {
   const time = `${new Date(Date.now() + renewedMs).toISOString().slice(0, 19)}Z`;
   return {
-    ...{ name, namespace: 'team', uid: 'd3a0a5e6-42a4-4ab3-8ac6-0f5ac1a1d3f0', resourceVersion: '4711' },
+    name,
+    namespace: 'team',
+    uid: 'd3a0a5e6-42a4-4ab3-8ac6-0f5ac1a1d3f0',
+    resourceVersion: '4711',
     creationTimestamp: '2026-01-02T03:04:05Z',
     managedFields: [
       {
-        ...{ manager: 'elector', operation: 'Update', apiVersion: 'v1', time },
-        ...{ fieldsType: 'FieldsV1', fieldsV1 },
+        manager: 'elector',
+        operation: 'Update',
+        apiVersion: 'v1',
+        time,
+        fieldsType: 'FieldsV1',
+        fieldsV1,
       },
     ],
   };
@@ -53,8 +63,11 @@ function metadata(name: string, fieldsV1: JsonObject, { renewedMs }: Held): Json
 
 function recordOf({ by, transitions, acquiredMs, renewedMs }: Held): JsonObject {
   return {
-    ...{ holderIdentity: by, leaseDurationSeconds: 15, acquireTime: microTime(acquiredMs) },
-    ...{ renewTime: microTime(renewedMs), leaseTransitions: transitions },
+    holderIdentity: by,
+    leaseDurationSeconds: 15,
+    acquireTime: microTime(acquiredMs),
+    renewTime: microTime(renewedMs),
+    leaseTransitions: transitions,
   };
 }
 
@@ -66,7 +79,8 @@ function lease(name: string, held: Held): JsonObject {
 function configMap(name: string, held: Held, bytes: number): JsonObject {
   const annotations = { [leaderAnnotation]: JSON.stringify(recordOf(held)) };
   return {
-    ...{ apiVersion: 'v1', kind: 'ConfigMap' },
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
     metadata: { ...metadata(name, configMapFields, held), annotations },
     data: { payload: 'lorem ipsum '.repeat(Math.ceil(bytes / 12)).slice(0, bytes) },
   };
@@ -77,8 +91,14 @@ function review(before: JsonObject, after: JsonObject, client: string): string {
   const [kind, resource] = isLease ? [leaseKind, leaseResource] : [configMapKind, configMapResource];
   const { name } = after['metadata'] as { name: string };
   const request = {
-    ...{ uid: '705ab4f5-6393-11e8-b7cc-42010a800002', kind, resource, requestKind: kind },
-    ...{ requestResource: resource, name, namespace: 'team', operation: 'UPDATE' },
+    uid: '705ab4f5-6393-11e8-b7cc-42010a800002',
+    kind,
+    resource,
+    requestKind: kind,
+    requestResource: resource,
+    name,
+    namespace: 'team',
+    operation: 'UPDATE',
     userInfo: {
       username: `system:serviceaccount:team:controller${client}`,
       uid: '0b5ef0a4-2a73-4b4c-a0a4-2a0f2c8b3d11',
@@ -88,7 +108,9 @@ function review(before: JsonObject, after: JsonObject, client: string): string {
         'authentication.kubernetes.io/pod-uid': ['6f2a0f0e-5ad5-4f5d-9f3a-3d1c6d1f7d9e'],
       },
     },
-    ...{ object: after, oldObject: before, dryRun: false },
+    object: after,
+    oldObject: before,
+    dryRun: false,
     options: { kind: 'UpdateOptions', apiVersion: 'meta.k8s.io/v1', fieldManager: 'elector' },
   };
   return JSON.stringify({ kind: 'AdmissionReview', apiVersion: 'admission.k8s.io/v1', request });
@@ -101,15 +123,15 @@ const renewed = { ...held, renewedMs: 0 };
 const taken = { by: 'b', transitions: 4, acquiredMs: 0, renewedMs: 0 };
 const kib = 1_024;
 
-/** Makes a review, of a client of this name and a lock of its own; of all the same one unless named. */
-export type Make = (client?: string) => Body;
+/** Creates a review. Each client name has its own user and lock. */
+export type BodyFactory = (client?: string) => Body;
 
-function update(isAllowed: boolean, of: (client: string) => readonly [JsonObject, JsonObject]): Make {
+function update(isAllowed: boolean, of: (client: string) => readonly [JsonObject, JsonObject]): BodyFactory {
   return (client = '') => ({ text: review(...of(client), client), isAllowed });
 }
 
-/** Reviews by name, made now: what is live has two seconds behind it, and a minute later it is not. */
-export function bodies(): Readonly<Record<BodyName, Make>> {
+/** Reviews by name. Use each right after creating it: its live lease is two seconds old, and soon expires. */
+export function bodies(): Readonly<Record<BodyName, BodyFactory>> {
   return {
     renewal: update(true, (client) => [lease(`renewed${client}`, live), lease(`renewed${client}`, renewed)]),
     takeover: update(true, (client) => [lease(`due${client}`, expired), lease(`due${client}`, taken)]),

@@ -1,6 +1,6 @@
 /**
- * What an operator would write by hand against early takeovers: ValidatingAdmissionPolicies that compare the recorded times, since CEL has
- * no clock. What they miss (clients whose clocks differ, stamps, releases, deletions) is not the matter here.
+ * ValidatingAdmissionPolicies that an operator might write against early takeovers. They compare the recorded times, because CEL has no
+ * clock. They miss clock skew, stamps, releases and deletions, which does not matter for the comparison.
  */
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { any, literal } from '../../src/cel/cel.ts';
@@ -20,8 +20,11 @@ interface HandWritten {
   readonly expression: string;
 }
 
-const ofLeases: HandWritten = {
-  ...{ name: 'bench-leases', group: 'coordination.k8s.io', resource: 'leases', matchConditions: [] },
+const leasePolicy: HandWritten = {
+  name: 'bench-leases',
+  group: 'coordination.k8s.io',
+  resource: 'leases',
+  matchConditions: [],
   expression: any(
     'object.spec.holderIdentity == oldObject.spec.holderIdentity',
     "timestamp(object.spec.renewTime) >= timestamp(oldObject.spec.renewTime) + duration(string(oldObject.spec.leaseDurationSeconds) + 's')",
@@ -29,7 +32,7 @@ const ofLeases: HandWritten = {
 };
 
 const annotation = literal(leaderAnnotation);
-/** What stands between two pieces of the record's text. */
+/** A CEL expression for the text of the record between `begin` and `end`. */
 const between = (variable: string, begin: string, end: string): string =>
   `${variable}.metadata.annotations[${annotation}].split(${literal(begin)})[1].split(${literal(end)})[0]`;
 const holder = (variable: string): string => between(variable, '"holderIdentity":"', '"');
@@ -39,8 +42,10 @@ const carriesRecord = (variable: string): JsonObject => ({
   expression: `${annotation} in ${variable}.metadata.?annotations.orValue({})`,
 });
 
-const ofRecords: HandWritten = {
-  ...{ name: 'bench-records', group: '', resource: 'configmaps' },
+const recordPolicy: HandWritten = {
+  name: 'bench-records',
+  group: '',
+  resource: 'configmaps',
   matchConditions: ['oldObject', 'object'].map(carriesRecord),
   expression: any(
     `${holder('object')} == ${holder('oldObject')}`,
@@ -48,9 +53,9 @@ const ofRecords: HandWritten = {
   ),
 };
 
-/** Puts them in force in one namespace. */
 export async function enforceByHand(client: KubeClient, namespace: string): Promise<void> {
-  for (const policy of [ofLeases, ofRecords]) await enforceIn(client, namespace, policy.name, specOf(policy));
+  for (const policy of [leasePolicy, recordPolicy])
+    await enforceIn(client, namespace, policy.name, specOf(policy));
 }
 
 function specOf({ group, resource, matchConditions, expression }: HandWritten): JsonObject {
@@ -66,11 +71,11 @@ function specOf({ group, resource, matchConditions, expression }: HandWritten): 
   };
 }
 
-/** Resolves once they refuse that somebody takes a lock that has just been taken, a Lease or a record: by dry runs. */
+/** Resolves once the policies refuse dry-run thefts of a Lease and of a ConfigMap lock. */
 export async function untilEnforcedByHand(namespace: Namespace): Promise<void> {
   const [held, taken] = [recordOf('a', 3_600, 0), recordOf('b', 3_600, 1)];
   await untilRefused(namespace, { plural: 'leases', held: { spec: held }, patch: { spec: taken } }, message);
   const record = (object: JsonObject): JsonObject => withRecord({}, JSON.stringify(object));
-  const offence = { plural: 'configmaps', held: record(held), patch: record(taken) } as const;
-  await untilRefused(namespace, offence, message);
+  const violation = { plural: 'configmaps', held: record(held), patch: record(taken) } as const;
+  await untilRefused(namespace, violation, message);
 }

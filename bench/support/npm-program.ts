@@ -1,4 +1,4 @@
-/** Programs that are npm packages with a lock file of their own, apart from what the checkout itself depends on. */
+/** Installs npm programs that have their own lock file, separately from the checkout's dependencies. */
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,13 +7,10 @@ import { cacheFolder, ensureEntry } from '../../src/sandbox/cache-entry.ts';
 import { withElapsed, type Progress } from '../../src/sandbox/progress.ts';
 import { runCommand } from '../../src/sandbox/run-command.ts';
 
-/** What npm writes once it has installed everything. */
+/** npm writes this file after a complete installation. */
 const installed = 'node_modules/.package-lock.json';
 
-/**
- * A folder with the package in `folder` and all that it depends on: installed once for each state of its files, without scripts, and
- * without what it has to develop with.
- */
+/** Returns the cache folder of the installed package. Each version is installed once, without scripts or development dependencies. */
 export async function ensureNpmProgram(name: string, folder: string, progress: Progress): Promise<string> {
   const entries = await readdir(folder, { withFileTypes: true });
   const files = entries
@@ -38,10 +35,10 @@ async function install(folder: string, logFile: string): Promise<void> {
   const args = ['ci', '--omit=dev', '--omit=peer', '--ignore-scripts'];
   const { exitCode, lastLines } = await runCommand('npm', args, { env: process.env, cwd: folder, logFile });
   if (exitCode !== 0)
-    throw new Error(`npm ci failed (${lastLines.at(-1) ?? 'it says nothing'}; log in ${logFile})`);
+    throw new Error(`npm ci failed (${lastLines.at(-1) ?? 'no output'}; log in ${logFile})`);
 }
 
-/** LIMIT: 64 bits of digest tell the states of one folder apart. */
+/** LIMIT: 64 bits of the digest are enough to distinguish the versions of one folder. */
 async function digestOf(folder: string, files: readonly string[]): Promise<string> {
   const hash = createHash('sha256');
   for (const file of files) hash.update(`${file}\0`).update(await readFile(join(folder, file)));

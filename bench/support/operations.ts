@@ -1,12 +1,9 @@
-/** What is written through the API server, in which ways, and who is to be asked about it. */
+/** The operations of bench/api-server.ts, with the webhook calls that each must cause. */
 import type { Namespace } from '../../test/api-server/support/cluster.ts';
-import type { Asked } from './asked.ts';
+import type { CallCounts } from './call-counts.ts';
 import { configMapWrites, leaseRenewals, leaseTakeovers, recordRenewals, type Write } from './writes.ts';
 
-/**
- * What a namespace has. `beside`: nothing, with lockwarden in the cluster. `conditional`: controller-runtime, called as sparingly as lockwarden
- * is. `webhook`: lockwarden's webhook without the switch. `no locks`: lockwarden, in a namespace whose ConfigMaps are no locks.
- */
+/** bench/api-server.ts describes each way. */
 export type WayName =
   | 'nothing'
   | 'beside'
@@ -17,27 +14,23 @@ export type WayName =
   | 'lockwarden'
   | 'no locks';
 
-/** Something that is written. */
 export interface Operation {
   readonly name: string;
   readonly ways: readonly WayName[];
   readonly start: (namespace: Namespace) => Promise<Write>;
   readonly perRound: number;
-  /** Of the rounds that are asked for. */
+  /** The fraction of `--rounds` that this operation runs. */
   readonly share: number;
   readonly settleMs: number;
-  /** Who is asked about so many writes. */
-  readonly asks: (writes: (way: WayName) => number) => Partial<Asked>;
-  /** What lockwarden may add to the time, as a part of what controller-runtime adds; null: nobody has said. */
+  /** The expected webhook calls, given the number of writes in each way. */
+  readonly expectedCalls: (writes: (way: WayName) => number) => Partial<CallCounts>;
+  /** The latency that lockwarden may add, as a fraction of what controller-runtime adds; null: no target. */
   readonly target: number | null;
 }
 
-/**
- * LIMIT: lockwarden tells other replicas of a takeover once it has seen it stored, at most 40 times a second, in 64 ConfigMaps: so it is
- * through with a row after this time at the latest.
- */
-const toldMs = 1_700;
-/** Takeovers of each way in a round, by one and in a row. */
+/** LIMIT: lockwarden shares stored takeovers with other replicas at most 40 times per second, in 64 ConfigMaps. A batch is done by then. */
+const sharingMs = 1_700;
+/** Each way makes this many single takeovers per round, and as many in a batch. */
 const takeoversPerRound = 150;
 
 const commonWays = ['nothing', 'beside', 'policy', 'controller-runtime'] as const;
@@ -46,11 +39,14 @@ const recordWays = [...commonWays, 'lockwarden'] as const;
 
 function ordinary(sizeKib: number, perRound: number): Operation {
   return {
-    name: `write of a ConfigMap of ${String(sizeKib)} KiB that is no lock`,
+    name: `write of a ConfigMap of ${sizeKib} KiB that is no lock`,
     ways: [...recordWays, 'no locks'],
     start: (namespace) => configMapWrites(namespace, sizeKib),
-    ...{ perRound, share: 1, settleMs: 0, target: null },
-    asks: (writes) => ({ peer: writes('controller-runtime'), records: 0 }),
+    perRound,
+    share: 1,
+    settleMs: 0,
+    target: null,
+    expectedCalls: (writes) => ({ peer: writes('controller-runtime'), records: 0 }),
   };
 }
 
@@ -59,34 +55,48 @@ export const operations: readonly Operation[] = [
     name: 'renewal of a Lease',
     ways: leaseWays,
     start: leaseRenewals,
-    ...{ perRound: 100, share: 1, settleMs: 0, target: 0.2 },
-    asks: (writes) => ({
-      ...{ peer: writes('controller-runtime'), conditional: 0 },
-      ...{ leases: 0, leasesPassed: writes('webhook') + writes('lockwarden') },
+    perRound: 100,
+    share: 1,
+    settleMs: 0,
+    target: 0.2,
+    expectedCalls: (writes) => ({
+      peer: writes('controller-runtime'),
+      conditional: 0,
+      leases: 0,
+      leasesPassed: writes('webhook') + writes('lockwarden'),
     }),
   },
   {
     name: 'takeover of a Lease that has run out',
     ways: leaseWays,
     start: (namespace) => leaseTakeovers(namespace, 2 * takeoversPerRound),
-    ...{ perRound: takeoversPerRound, share: 0.4, settleMs: toldMs, target: 1 },
-    asks: (writes) => ({
-      ...{ peer: writes('controller-runtime'), conditional: writes('conditional') },
-      ...{ leases: writes('webhook') + writes('lockwarden'), leasesPassed: 0 },
+    perRound: takeoversPerRound,
+    share: 0.4,
+    settleMs: sharingMs,
+    target: 1,
+    expectedCalls: (writes) => ({
+      peer: writes('controller-runtime'),
+      conditional: writes('conditional'),
+      leases: writes('webhook') + writes('lockwarden'),
+      leasesPassed: 0,
     }),
   },
   {
     name: 'renewal of a lock in a ConfigMap of 1 KiB',
     ways: recordWays,
     start: recordRenewals,
-    ...{ perRound: 100, share: 1, settleMs: 0, target: 0.2 },
-    asks: (writes) => ({
+    perRound: 100,
+    share: 1,
+    settleMs: 0,
+    target: 0.2,
+    expectedCalls: (writes) => ({
       peer: writes('controller-runtime'),
-      ...{ records: 0, recordsPassed: writes('lockwarden') },
+      records: 0,
+      recordsPassed: writes('lockwarden'),
     }),
   },
   ordinary(1, 100),
   ordinary(100, 20),
-  // The largest come last: the history that API server and etcd keep of them is no burden to others.
+  // The largest come last, so that their history in the API server and etcd does not slow down the others.
   ordinary(900, 5),
 ];

@@ -1,4 +1,4 @@
-/** Webhooks of others, to measure beside. */
+/** Starts the webhooks that are compared. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -16,92 +16,97 @@ import { productionFlags, productionVariables } from './production.ts';
 /** A webhook that runs in a process of its own, on this machine. */
 export interface Peer {
   readonly url: string;
-  /** PEM text of the authority that vouches for it. */
+  /** Its CA certificate. */
   readonly caPem: string;
   readonly pid: number;
   stop(): Promise<void>;
 }
 
-/** Where a peer is to listen, and the folder of its `tls.crt` and `tls.key`. */
-export interface Place {
+/** A peer's listen address, and the folder of its `tls.crt` and `tls.key`. */
+export interface Endpoint {
   readonly address: string;
   readonly port: number;
   readonly certDir: string;
 }
 
-/** How to start it there, and where it answers reviews then. */
+/** `path` is the URL path at which the program answers reviews. */
 export interface Command {
   readonly program: string;
   readonly args: readonly string[];
   readonly env?: NodeJS.ProcessEnv;
   readonly path: string;
-  /** Whether to talk with it by messages. */
+  /** Whether to open an IPC channel. */
   readonly hasChannel?: boolean;
 }
 
-/** A file or folder among what peers are made of. */
+/** Resolves a path in bench/peers. */
 export const peerFile = (path: string): string => fileURLToPath(new URL(`../peers/${path}`, import.meta.url));
 
-/** A peer that tells how it is. */
-export interface WatchedPeer extends Peer {
-  /** The event loop's delay is that since it was asked last. */
+/** A peer that reports its memory use and event loop delay. */
+export interface MonitoredPeer extends Peer {
+  /** The event loop delay covers the time since the previous call. */
   vitals(): Promise<Vitals>;
 }
 
-/**
- * A webhook of controller-runtime that decodes both objects and allows, at an address of this machine. Built the first time, which takes
- * a minute or two.
- */
+/** Starts a controller-runtime webhook that decodes both objects and allows the write. The first build takes a minute or two. */
 export async function startControllerRuntime(address = '127.0.0.1'): Promise<Peer> {
   const program = await ensureGoProgram(
     { name: 'controller-runtime-peer', moduleDir: peerFile('controller-runtime'), packagePath: '.' },
     { progress: (line) => process.stderr.write(`${line}\n`) },
   );
-  return startPeer(address, (place) => ({ program, args: flagsOf(place), path: '/validate' }));
+  return startPeer(address, (endpoint) => ({ program, args: flagsOf(endpoint), path: '/validate' }));
 }
 
-/** lockwarden's own edge as its image runs it, with no cluster behind it, and with these flags of Node's as well. */
+/** Starts lockwarden's webhook server without a cluster, with its image's Node flags and `nodeFlags`. */
 export function startLockwarden(nodeFlags: readonly string[] = []): Promise<Peer> {
-  return startPeer('127.0.0.1', (place) => lockwardenAt(place, nodeFlags));
+  return startPeer('127.0.0.1', (endpoint) => lockwardenAt(endpoint, nodeFlags));
 }
 
-const lockwardenAt = (place: Place, nodeFlags: readonly string[]): Command => ({
+const lockwardenAt = (endpoint: Endpoint, nodeFlags: readonly string[]): Command => ({
   program: process.execPath,
-  args: [...productionFlags(), ...nodeFlags, peerFile('lockwarden.ts'), ...flagsOf(place)],
+  args: [...productionFlags(), ...nodeFlags, peerFile('lockwarden.ts'), ...flagsOf(endpoint)],
   env: { ...process.env, ...productionVariables() },
   path: '/validate',
 });
 
-const flagsOf = ({ address, port, certDir }: Place): readonly string[] => [
-  ...['--address', address, '--port', String(port), '--cert-dir', certDir],
+const flagsOf = ({ address, port, certDir }: Endpoint): readonly string[] => [
+  '--address',
+  address,
+  '--port',
+  String(port),
+  '--cert-dir',
+  certDir,
 ];
 
-/** The same, with somebody in it to ask how it is. */
-export async function startWatchedLockwarden(): Promise<WatchedPeer> {
-  const { child, ...peer } = await startPeer('127.0.0.1', (place) => ({
-    ...lockwardenAt(place, ['--import', peerFile('vitals.ts')]),
+/** Like `startLockwarden`, with bench/peers/vitals.ts loaded. */
+export async function startMonitoredLockwarden(): Promise<MonitoredPeer> {
+  const { child, ...peer } = await startPeer('127.0.0.1', (endpoint) => ({
+    ...lockwardenAt(endpoint, ['--import', peerFile('vitals.ts')]),
     hasChannel: true,
   }));
   return {
     ...peer,
     vitals: async () => {
       const answer = once(child, 'message');
-      child.send('how are you');
+      child.send('vitals');
       const [vitals] = (await answer) as [Vitals];
       return vitals;
     },
   };
 }
 
-/** Starts a program that serves HTTPS with the certificate it is given. What it logs is dropped. */
+/** Starts a program with a new serving certificate. Its standard output is discarded. */
 export async function startPeer(
   address: string,
-  commandAt: (place: Place) => Command,
+  commandAt: (endpoint: Endpoint) => Command,
 ): Promise<Peer & { readonly child: ChildProcess }> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-peer-'));
   const hourMs = 3_600_000;
   const certificate = await issueServingCertificate({
-    ...{ hosts: [address], nowMs: Date.now(), validityMs: 24 * hourMs, backdateMs: hourMs },
+    hosts: [address],
+    nowMs: Date.now(),
+    validityMs: 24 * hourMs,
+    backdateMs: hourMs,
   });
   await writeFile(join(folder, 'tls.crt'), certificate.certPem);
   await writeFile(join(folder, 'tls.key'), certificate.keyPem, { mode: 0o600 });
@@ -118,7 +123,7 @@ export async function startPeer(
   await untilListening(address, port);
   return {
     child,
-    url: `https://${address}:${String(port)}${path}`,
+    url: `https://${address}:${port}${path}`,
     caPem: certificate.caPem,
     pid: child.pid ?? NaN,
     stop: async () => {
@@ -143,7 +148,7 @@ async function untilListening(address: string, port: number): Promise<void> {
     if (await isListening(address, port)) return;
     await sleep(50);
   }
-  throw new Error(`nothing listens at ${address}:${String(port)}`);
+  throw new Error(`nothing listens at ${address}:${port}`);
 }
 
 function isListening(address: string, port: number): Promise<boolean> {

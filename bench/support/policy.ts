@@ -1,10 +1,10 @@
-/** Policies of the API server's own, in force in one namespace. */
+/** Admission policies for one namespace. */
 import type { KubeClient } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/api-server/json.ts';
 
 const group = '/apis/admissionregistration.k8s.io/v1';
 
-/** Writes a ValidatingAdmissionPolicy, and the binding that has it refuse in the namespace. An API server takes them in within a second. */
+/** Creates a ValidatingAdmissionPolicy and its binding. An API server loads them within a second. */
 export async function enforceIn(
   client: KubeClient,
   namespace: string,
@@ -12,7 +12,8 @@ export async function enforceIn(
   spec: JsonObject,
 ): Promise<void> {
   const binding = {
-    ...{ policyName: name, validationActions: ['Deny'] },
+    policyName: name,
+    validationActions: ['Deny'],
     matchResources: { namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': namespace } } },
   };
   const post = (plural: string, of: JsonObject): Promise<unknown> =>

@@ -1,4 +1,4 @@
-/** What other processes use of this machine. */
+/** Reads the CPU time and memory of other processes from /proc. */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 
 /** LIMIT: what `getconf CLK_TCK` says on every Linux that Node runs on. */
@@ -11,22 +11,18 @@ export async function cpuSecondsOf(pid: number): Promise<number> {
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
 }
 
-/**
- * Process ID of the one process on this machine whose program has this name, in whatever container; with `argument`, of the one among them
- * that was started with it. Linux only.
- */
+/** The ID of the only process with this name and, if given, this argument. It may run in any container. Linux only. */
 export async function processNamed(name: string, argument?: string): Promise<number> {
   const pids = (await readdir('/proc')).map(Number).filter((pid) => pid > 0);
-  const isMeant = async (pid: number): Promise<boolean> =>
+  const matches = async (pid: number): Promise<boolean> =>
     (await statOf(pid)).name === name &&
     (argument === undefined || (await argumentsOf(pid)).includes(argument));
-  // A process may end while it is looked at.
-  const areMeant = await Promise.all(pids.map((pid) => isMeant(pid).catch(() => false)));
-  const [found, ...others] = pids.filter((_, index) => areMeant[index]);
-  if (found === undefined || others.length > 0)
-    throw new Error(
-      `of ${name} there has to be one process, and there are ${String(found === undefined ? 0 : others.length + 1)}`,
-    );
+  // A process may end while its files are read.
+  const results = await Promise.all(pids.map((pid) => matches(pid).catch(() => false)));
+  const matching = pids.filter((_, index) => results[index]);
+  const [found] = matching;
+  if (found === undefined || matching.length > 1)
+    throw new Error(`expected one ${name} process, but found ${matching.length}`);
   return found;
 }
 
@@ -36,12 +32,12 @@ export function apiServerAt(server: string): Promise<number> {
 }
 
 async function argumentsOf(pid: number): Promise<readonly string[]> {
-  return (await readFile(`/proc/${String(pid)}/cmdline`, 'utf8')).split('\0');
+  return (await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0');
 }
 
 /** A process's name and, from its state on, the fields that proc(5) numbers from 3. */
 async function statOf(pid: number): Promise<{ name: string; fields: readonly string[] }> {
-  const stat = await readFile(`/proc/${String(pid)}/stat`, 'utf8');
+  const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
   // The name may have spaces and parentheses itself.
   const [begin, end] = [stat.indexOf('('), stat.lastIndexOf(')')];
   return { name: stat.slice(begin + 1, end), fields: stat.slice(end + 2).split(' ') };
@@ -52,17 +48,17 @@ export function residentMiBOf(pid: number): Promise<number> {
   return memoryOf(pid, 'VmRSS');
 }
 
-/** The most that it has been since the process began, or since `forgetPeakOf`. Linux only. */
+/** The peak since the process started, or since `resetPeakOf`. Linux only. */
 export function peakResidentMiBOf(pid: number): Promise<number> {
   return memoryOf(pid, 'VmHWM');
 }
 
 /** SOURCE: proc_pid_clear_refs(5): 5 sets the peak to what is resident now. */
-export async function forgetPeakOf(pid: number): Promise<void> {
-  await writeFile(`/proc/${String(pid)}/clear_refs`, '5');
+export async function resetPeakOf(pid: number): Promise<void> {
+  await writeFile(`/proc/${pid}/clear_refs`, '5');
 }
 
 async function memoryOf(pid: number, field: 'VmRSS' | 'VmHWM'): Promise<number> {
-  const status = await readFile(`/proc/${String(pid)}/status`, 'utf8');
+  const status = await readFile(`/proc/${pid}/status`, 'utf8');
   return Number(new RegExp(`^${field}:\\s+(?<kib>\\d+) kB$`, 'mu').exec(status)?.groups?.['kib']) / 1_024;
 }

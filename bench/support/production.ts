@@ -1,4 +1,4 @@
-/** How lockwarden runs in a cluster, as far as it makes a difference to time and memory. */
+/** The production settings that affect lockwarden's speed and memory. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -25,7 +25,7 @@ export function memoryLimitMiB(): number {
   const { spec } = parse(text) as Deployment;
   const memory = spec.template.spec.containers[0]?.resources.limits.memory;
   const mebibytes = /^(?<number>\d+)Mi$/u.exec(memory ?? '')?.groups?.['number'];
-  if (mebibytes === undefined) throw new Error(`the memory limit is ${String(memory)}, and not so many Mi`);
+  if (mebibytes === undefined) throw new Error(`the memory limit ${String(memory)} is not in Mi`);
   return Number(mebibytes);
 }
 
@@ -35,10 +35,9 @@ export function memoryLimitMiB(): number {
  */
 export function productionFlags(): readonly string[] {
   const flags = entrypointOf(ownDockerfile()).filter((word) => word.startsWith('--'));
-  return [...flags, `--max-old-space-size=${String(memoryLimitMiB() / 2)}`];
+  return [...flags, `--max-old-space-size=${memoryLimitMiB() / 2}`];
 }
 
-/** The image's variables. */
 export function productionVariables(): Readonly<Record<string, string>> {
   return environmentOf(ownDockerfile());
 }

@@ -1,7 +1,6 @@
 /**
- * Loaded into a process before its own program (`node --import`): SIGUSR2 has it begin a CPU profile and a sample of what it allocates, and
- * SIGTERM writes both to the folder that LOCKWARDEN_PROFILES names, as `cpu.cpuprofile` and `heap.heapprofile` (Chrome's developer tools open
- * them), and ends it. NB: `--cpu-prof` would profile the start too, and `--heap-prof` leaves out what was collected.
+ * Preload this with `node --import`. SIGUSR2 starts CPU and allocation profiling. SIGTERM writes `cpu.cpuprofile` and `heap.heapprofile`
+ * to the folder in LOCKWARDEN_PROFILES, and exits. `--cpu-prof` would include the startup, and `--heap-prof` omits collected objects.
  */
 import { writeFileSync } from 'node:fs';
 import { Session } from 'node:inspector/promises';
@@ -11,9 +10,9 @@ const folder = process.env['LOCKWARDEN_PROFILES'] ?? '.';
 const session = new Session();
 session.connect();
 
-/** LIMIT: of ten thousand requests a second, each tenth is seen; sampling itself stays below a twentieth of the time. */
+/** LIMIT: at 10,000 requests per second, this samples every tenth request and costs less than 5 % of the time. */
 const intervalUs = 1_000;
-/** LIMIT: as V8's own default, which is once in 512 KiB, but for half a minute's load on a small heap. */
+/** LIMIT: V8's default of 512 KiB gives too few samples for half a minute of load on a small heap. */
 const samplingIntervalBytes = 64 * 1_024;
 
 async function begin(): Promise<void> {

@@ -1,22 +1,22 @@
-/** Whether what refuses is in force, by dry runs. */
+/** Uses dry runs to wait until a rule is in force. */
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/api-server/json.ts';
 import { until } from '../../src/api-server/until.ts';
 import { failureOf, type Namespace, type Plural } from '../../test/api-server/support/cluster.ts';
 
-/** A lock called `held`, and a write to it that is against the rules. */
-export interface Offence {
+/** A held lock, and a write to it that must be refused. */
+export interface Violation {
   readonly plural: Plural;
   readonly held: JsonObject;
   /** A merge patch. */
   readonly patch: JsonObject;
 }
 
-/** Creates the lock, and resolves once the write is refused with a message that has `saying` in it. */
+/** Creates the lock, and resolves once the write is refused with a message that contains `message`. */
 export async function untilRefused(
   namespace: Namespace,
-  { plural, held, patch }: Offence,
-  saying: string,
+  { plural, held, patch }: Violation,
+  message: string,
 ): Promise<void> {
   const name = 'held';
   await namespace.post(plural, name, held);
@@ -30,9 +30,9 @@ export async function untilRefused(
   let answer = '';
   const isRefused = async (): Promise<true | null> => {
     answer = (await failureOf(namespace.client.request(request)))?.message ?? 'allowed';
-    return answer.includes(saying) ? true : null;
+    return answer.includes(message) ? true : null;
   };
-  const what = `a write to one of the ${plural} is refused with \`${saying}\``;
+  const what = `a write to one of the ${plural} is refused with \`${message}\``;
   const { signal } = new AbortController();
   await until(isRefused, { what, timeoutMs: 30_000, signal }).catch((cause: unknown) => {
     throw new Error(`${what}: ${answer}`, { cause });

@@ -1,4 +1,4 @@
-/** Having the API server call a webhook that is measured beside lockwarden. */
+/** Registers the webhooks that are compared with lockwarden. */
 import type { KubeClient } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/api-server/json.ts';
 import { configurationPath, configurationsPath } from '../../src/cel/webhook-configuration.ts';
@@ -7,7 +7,7 @@ import type { Peer } from './peer.ts';
 /** lockwarden's own entry for Leases. */
 export const leasesEntryName = 'leases.lockwarden.dev';
 
-/** Name of the entry of each, by the name of the configuration. */
+/** The webhook names, which appear in the API server's metrics. */
 export const peerEntryName = 'bench.lockwarden.dev';
 export const conditionalEntryName = 'conditional.bench.lockwarden.dev';
 const configurationName = 'lockwarden-bench';
@@ -15,24 +15,22 @@ const conditionalName = 'lockwarden-bench-conditional';
 
 const groups = { leases: 'coordination.k8s.io', configmaps: '' } as const;
 
-/** What of a namespace is sent to it. */
 export interface Calls {
   readonly namespace: string;
   readonly resources: readonly (keyof typeof groups)[];
 }
 
-/** Registers it for all updates of these kinds in one namespace, as most webhooks are: without conditions. */
-export async function callFor(client: KubeClient, peer: Peer, calls: Calls): Promise<void> {
+/** Registers the peer for all updates of these resources in one namespace. Like most webhooks, it has no match conditions. */
+export async function registerPeer(client: KubeClient, peer: Peer, calls: Calls): Promise<void> {
   await register(client, configurationName, { ...entryFor(peer, calls), name: peerEntryName });
 }
 
-/** Takes it back. */
-export async function callNoMore(client: KubeClient): Promise<void> {
+export async function unregisterPeer(client: KubeClient): Promise<void> {
   await client.request({ method: 'DELETE', path: `${configurationsPath}/${configurationName}` });
 }
 
-/** Registers it for Leases in a namespace that are labelled so, behind the match conditions that lockwarden's own entry for Leases has. */
-export async function callBehindConditions(
+/** Registers the peer for the labelled Leases of a namespace, with the match conditions of lockwarden's own webhook. */
+export async function registerConditionalPeer(
   client: KubeClient,
   peer: Peer,
   { namespace, labels }: { readonly namespace: string; readonly labels: JsonObject },
@@ -43,7 +41,8 @@ export async function callBehindConditions(
   if (own?.['matchConditions'] === undefined) throw new Error('lockwarden has no entry for Leases');
   await register(client, conditionalName, {
     ...entryFor(peer, { namespace, resources: ['leases'] }),
-    ...{ name: conditionalEntryName, objectSelector: { matchLabels: labels } },
+    name: conditionalEntryName,
+    objectSelector: { matchLabels: labels },
     matchConditions: own['matchConditions'],
   });
 }
@@ -58,7 +57,10 @@ function entryFor({ url, caPem }: Peer, { namespace, resources }: Calls): JsonOb
       resources: [resource],
     })),
     namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': namespace } },
-    ...{ sideEffects: 'None', admissionReviewVersions: ['v1'], failurePolicy: 'Fail', timeoutSeconds: 2 },
+    sideEffects: 'None',
+    admissionReviewVersions: ['v1'],
+    failurePolicy: 'Fail',
+    timeoutSeconds: 2,
   };
 }
 

@@ -1,4 +1,4 @@
-/** lockwarden as its image runs it: the program of `build/image`, by the flags and variables of the Dockerfile, in a process of its own. */
+/** Runs the program in `build/image` as a separate process, with the Dockerfile's flags and variables. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -16,27 +16,24 @@ import { productionVariables } from './production.ts';
 export const program = join(root, programFolder);
 
 /** LIMIT: a replica that needs longer is not slow but stuck. */
-const patienceMs = 60_000;
-/** LIMIT: the error of a start-up time; small beside the hundreds of milliseconds that are measured. */
+const timeoutMs = 60_000;
+/** LIMIT: the measurement error of the startup time, which is hundreds of milliseconds. */
 const pollMs = 5;
 
-/** What to start. */
 export interface ReplicaOptions {
   readonly name: string;
   readonly kubeconfig: string;
-  /** Of the replica that the API server is to ask. Default: its own. */
+  /** The port that the API server calls. Default: this replica's port. */
   readonly webhookPort?: number;
-  /** Whether it is one of several. Default: it is. */
+  /** Default: true. */
   readonly leaderElect?: boolean;
-  /** More flags for Node. */
   readonly nodeFlags?: readonly string[];
 }
 
-/** A replica that is ready. */
 export interface Replica {
   /** From the start of the process. */
   readonly readyMs: number;
-  /** How long it had kept a processor busy by then, which depends less on what else the machine does. */
+  /** The CPU time until then, which depends less on other load. */
   readonly processorMs: number;
   readonly port: number;
   readonly healthPort: number;
@@ -44,21 +41,21 @@ export interface Replica {
   readonly process: ChildProcess;
 }
 
-/** Starts a replica like those in a Deployment, and resolves once it says that it is ready. */
+/** Resolves once the replica is ready. */
 export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   const { name, kubeconfig, leaderElect = true, nodeFlags = [] } = options;
   const [port = 0, healthPort = 0] = await freePorts(2);
   const [, ...args] = entrypointOf(ownDockerfile()).map((word) => word.replace(/^\/app\b/, program));
   const flags = [
     `--kubeconfig=${kubeconfig}`,
-    `--port=${String(port)}`,
-    `--health-port=${String(healthPort)}`,
+    `--port=${port}`,
+    `--health-port=${healthPort}`,
     `--bind-address=${loopback}`,
-    `--webhook-url=https://${loopback}:${String(options.webhookPort ?? port)}`,
+    `--webhook-url=https://${loopback}:${options.webhookPort ?? port}`,
     `--replica-name=${name}`,
     ...(leaderElect ? ['--leader-elect'] : []),
   ];
-  const begunMs = performance.now();
+  const startedMs = performance.now();
   const child = spawn(process.execPath, [...nodeFlags, ...args, 'serve', ...flags], {
     env: { ...process.env, ...productionVariables() },
     stdio: ['ignore', 'ignore', 'inherit'],
@@ -66,17 +63,17 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   const { pid = NaN } = child;
   if (child.pid !== undefined) endWithParent(child.pid);
   while (!(await isReady(healthPort))) {
-    if (child.exitCode !== null) throw new Error(`${name} ended with ${String(child.exitCode)}`);
-    if (performance.now() - begunMs > patienceMs) throw new Error(`${name} does not become ready`);
+    if (child.exitCode !== null) throw new Error(`${name} ended with ${child.exitCode}`);
+    if (performance.now() - startedMs > timeoutMs) throw new Error(`${name} does not become ready`);
     await sleep(pollMs);
   }
-  const readyMs = performance.now() - begunMs;
-  // NB: NaN where there is no /proc.
+  const readyMs = performance.now() - startedMs;
+  // NaN if there is no /proc.
   const processorMs = (await cpuSecondsOf(pid).catch(() => NaN)) * 1_000;
   return { readyMs, processorMs, port, healthPort, pid, process: child };
 }
 
-/** Ends it by a signal: SIGKILL is a crash, after SIGTERM one that is alone takes its registration back. */
+/** SIGKILL simulates a crash. After SIGTERM, a standalone replica deletes its webhook configuration. */
 export async function stopReplica({ process: child }: Replica, signal: NodeJS.Signals): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const ended = once(child, 'exit');
@@ -84,9 +81,9 @@ export async function stopReplica({ process: child }: Replica, signal: NodeJS.Si
   await ended;
 }
 
-/** A metric of a replica, by its labels as they are written (`kind="Lease"`); NaN where there is none. */
+/** Reads one sample, by the exact text of its labels (`kind="Lease"`); NaN if there is none. */
 export async function metricOf({ healthPort }: Replica, name: string, labels = ''): Promise<number> {
-  const response = await fetch(`http://${loopback}:${String(healthPort)}/metrics`);
+  const response = await fetch(`http://${loopback}:${healthPort}/metrics`);
   const begin = labels === '' ? `${name} ` : `${name}{${labels}} `;
   const line = (await response.text()).split('\n').find((each) => each.startsWith(begin));
   return line === undefined ? NaN : Number(line.slice(begin.length));
@@ -94,7 +91,7 @@ export async function metricOf({ healthPort }: Replica, name: string, labels = '
 
 async function isReady(healthPort: number): Promise<boolean> {
   try {
-    return (await fetch(`http://${loopback}:${String(healthPort)}/readyz`)).ok;
+    return (await fetch(`http://${loopback}:${healthPort}/readyz`)).ok;
   } catch {
     return false;
   }

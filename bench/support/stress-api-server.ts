@@ -1,31 +1,31 @@
-/** bench/stress.ts: through an API server that asks lockwarden. */
+/** The `api-server` part of bench/stress.ts. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { ensureControlPlane } from '../../src/sandbox/control-plane-binaries.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { startServe, untilCalled } from '../../test/conformance/support/serve-process.ts';
 import { ownNamespace } from '../../test/conformance/support/switch.ts';
 import { Namespace, withSpec } from '../../test/api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../../test/support/identities.ts';
-import { median, quantile } from './figures.ts';
-import { pace, Renewals, Takeovers } from './lawful.ts';
-import { describeOthers, othersOf } from './others.ts';
+import { startPlane } from './control-plane.ts';
+import { median, quantile } from './statistics.ts';
+import { pace, Renewals, Takeovers } from './well-behaved-clients.ts';
+import { describeLatencies, clientLatencies } from './client-latencies.ts';
 import { enforceIn } from './policy.ts';
 import { apiServerAt, cpuSecondsOf } from './processes.ts';
 import { productionFlags, productionVariables } from './production.ts';
-import { fire, type Expected, type Load } from './vegeta.ts';
+import { measureLatencies, type Expected, type Load } from './vegeta.ts';
 import { recordOf } from './writes.ts';
 
 export interface ApiStress {
   readonly rounds: number;
   readonly seconds: number;
-  /** Refusals a second that an API server of this machine gives with time to spare. */
+  /** A rate of refusals per second that the API server handles easily on this machine. */
   readonly rate: number;
 }
 
-/** Who refuses the attacker's writes, and how the API server says so. */
+/** Who refuses the attacker's writes, and the expected answer. */
 const refusals = {
   lockwarden: { thief: 'thief', expected: { status: 403, text: 'lockwarden' } },
   'a policy': { thief: 'refused-by-policy', expected: { status: 422, text: 'ValidatingAdmissionPolicy' } },
@@ -44,17 +44,17 @@ interface Phase extends Condition {
   readonly takeovers: readonly number[];
   readonly refusedPerSecond: number;
   readonly refusedP99Ms: number;
-  /** Processor time of the API server, a second. */
+  /** The API server's CPU use, in cores. */
   readonly cpu: number;
 }
 
-/** LIMIT: as many at once as a client in a loop has with a few goroutines; more only wait in the API server. */
+/** LIMIT: like a looping client with a few goroutines. More requests would only queue in the API server. */
 const attackerConnections = 8;
 /** LIMIT: longer than any bench takes. */
 const heldSeconds = 3_600;
 const leadMs = 500;
 
-/** The attacker's writes: to a lock that is held, and stays so. */
+/** Tries to steal a lock that stays held. */
 class Attacker {
   readonly #plane: ControlPlane;
   readonly #token: string;
@@ -77,12 +77,16 @@ class Attacker {
     const headers = { Authorization: `Bearer ${this.#token}` };
     return {
       targets: [{ method: 'PUT', url, body: JSON.stringify(stolen), headers }],
-      ...{ caPem: this.#plane.authority, connections: attackerConnections, seconds, rate, expected },
+      caPem: this.#plane.authority,
+      connections: attackerConnections,
+      seconds,
+      rate,
+      expected,
     };
   }
 }
 
-/** A policy in the API server that refuses one holder: what a refusal costs there without anybody being asked. */
+/** An admission policy that refuses one holder. It shows the cost of a refusal without a webhook. */
 async function refuseByPolicy(client: KubeClient, namespace: string): Promise<void> {
   const rule = { apiGroups: ['coordination.k8s.io'], apiVersions: ['v1'], resources: ['leases'] };
   const expression = `object.spec.?holderIdentity.orValue('') != '${refusals['a policy'].thief}'`;
@@ -91,57 +95,60 @@ async function refuseByPolicy(client: KubeClient, namespace: string): Promise<vo
     matchConstraints: { resourceRules: [{ ...rule, operations: ['UPDATE'] }] },
     validations: [{ expression, message: 'this holder is refused' }],
   });
-  // An API server takes policies in within a second.
+  // An API server loads admission policies within a second.
   await sleep(2_000);
 }
 
 export async function stressApiServer(stress: ApiStress): Promise<object> {
-  const plane = await startControlPlane({ binaries: await ensureControlPlane({}) });
+  const plane = await startPlane();
   try {
-    const admin = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
+    const admin = plane.client;
     await Namespace.create(admin, ownNamespace);
-    // NB: a process by itself, as in a cluster; its flags come by the environment, since it is started by its command.
+    // `startServe` builds the command line, so the Node flags go through the environment.
     const env = { ...productionVariables(), NODE_OPTIONS: productionFlags().join(' ') };
     await using serve = startServe({ kubeconfig: plane.kubeconfig, env });
     await serve.untilReady();
     await untilCalled(admin);
-    const place = await createTestNamespace(plane.kubeconfig, 'stress');
-    await refuseByPolicy(admin, place.name);
-    const phases = await measure(plane, place, stress);
-    admin.close();
+    const team = await createTestNamespace(plane.kubeconfig, 'stress');
+    await refuseByPolicy(admin, team.name);
+    const phases = await measure(plane, team, stress);
     return report(phases);
   } finally {
     await plane.stop();
   }
 }
 
-async function measure(plane: ControlPlane, place: TestNamespace, stress: ApiStress): Promise<Phase[]> {
-  for (const name of ['others', 'attacker']) await place.serviceAccount(name);
-  const others = await place.unbound('others');
+async function measure(plane: ControlPlane, team: TestNamespace, stress: ApiStress): Promise<Phase[]> {
+  for (const name of ['others', 'attacker']) await team.serviceAccount(name);
+  const others = await team.unbound('others');
   const client = createKubeClient(loadKubeconfig({ file: others.kubeconfig }));
-  const namespace = new Namespace(client, place.name);
+  const namespace = new Namespace(client, team.name);
   const [renewals, takeovers] = [new Renewals(namespace), new Takeovers(namespace)];
-  const attacker = new Attacker(plane, (await place.unbound('attacker')).token, namespace);
+  const attacker = new Attacker(plane, (await team.unbound('attacker')).token, namespace);
   await attacker.prepare();
   await renewals.begin();
   await takeovers.begin();
-  // All of them have to have run out.
+  // Wait until the Leases for takeovers have expired.
   await sleep(3_000);
   const apiServer = await apiServerAt(plane.server);
 
   const phase = async ({ refuser, rate }: Condition, seconds: number): Promise<Phase> => {
-    const besideSeconds = seconds + (2 * leadMs) / 1_000;
-    const load = refuser === null ? null : await attacker.load(refuser, { seconds: besideSeconds, rate });
-    const alongside = load === null ? null : fire(load);
-    alongside?.catch(() => undefined);
+    const backgroundSeconds = seconds + (2 * leadMs) / 1_000;
+    const load = refuser === null ? null : await attacker.load(refuser, { seconds: backgroundSeconds, rate });
+    const backgroundRun = load === null ? null : measureLatencies(load);
+    backgroundRun?.catch(() => undefined);
     await sleep(leadMs);
     const before = await cpuSecondsOf(apiServer);
     const [renewed, taken] = await Promise.all([pace(renewals, seconds), pace(takeovers, seconds)]);
     const cpu = ((await cpuSecondsOf(apiServer)) - before) / seconds;
-    const refused = (await alongside) ?? [];
+    const refused = (await backgroundRun) ?? [];
     return {
-      ...{ refuser, rate, renewals: renewed, takeovers: taken, cpu },
-      refusedPerSecond: refused.length / besideSeconds,
+      refuser,
+      rate,
+      renewals: renewed,
+      takeovers: taken,
+      cpu,
+      refusedPerSecond: refused.length / backgroundSeconds,
       refusedP99Ms: quantile(refused, 0.99),
     };
   };
@@ -168,17 +175,19 @@ function report(phases: readonly Phase[]): object {
   const rows = kinds.map(({ refuser, rate }) => {
     const of = phases.filter((phase) => same(phase, { refuser, rate }));
     return {
-      ...{ refuser, rate, ...othersOf(of) },
+      refuser,
+      rate,
+      ...clientLatencies(of),
       refusedPerSecond: median(of.map((phase) => phase.refusedPerSecond)),
       refusedP99Ms: median(of.map((phase) => phase.refusedP99Ms)),
       cpu: median(of.map((phase) => phase.cpu)),
     };
   });
-  const quiet = rows.find(({ refuser }) => refuser === null);
+  const baseline = rows.find(({ refuser }) => refuser === null);
   for (const row of rows) {
-    const who = row.refuser === null ? 'in the quiet' : `refused by ${row.refuser}`;
+    const who = row.refuser === null ? 'no attacker' : `refused by ${row.refuser}`;
     process.stdout.write(
-      `${who.padEnd(21)} ${row.refusedPerSecond.toFixed(0).padStart(4)}/s; ${describeOthers(row, quiet ?? row)}; CPU of the API server ${row.cpu.toFixed(2)}\n`,
+      `${who.padEnd(21)} ${row.refusedPerSecond.toFixed(0).padStart(4)}/s; ${describeLatencies(row, baseline ?? row)}; CPU of the API server ${row.cpu.toFixed(2)}\n`,
     );
   }
   return { rows };

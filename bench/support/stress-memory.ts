@@ -1,29 +1,29 @@
-/** bench/stress.ts: what lockwarden holds, at rest and not. */
+/** The `memory` part of bench/stress.ts. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { Vitals } from '../peers/vitals.ts';
-import { latenciesOf } from './attack.ts';
+import { latenciesOf } from './webhook-load.ts';
 import { bodies } from './bodies.ts';
-import type { WatchedPeer } from './peer.ts';
-import { forgetPeakOf, peakResidentMiBOf, residentMiBOf } from './processes.ts';
+import type { MonitoredPeer } from './peer.ts';
+import { resetPeakOf, peakResidentMiBOf, residentMiBOf } from './processes.ts';
 import { memoryLimitMiB } from './production.ts';
 
-/** What it holds at one moment, in MiB; the peak is that since the moment before. */
-export interface Level extends Pick<Vitals, 'heapUsedMiB' | 'externalMiB'> {
+/** The memory use at one moment, and the peak since the previous sample. */
+export interface MemorySample extends Pick<Vitals, 'heapUsedMiB' | 'externalMiB'> {
   readonly when: string;
   readonly residentMiB: number;
   readonly peakResidentMiB: number;
 }
 
-/** LIMIT: as direct.ts does it; more at once are more than lockwarden takes in, and get a 503. */
+/** LIMIT: as in direct.ts. With more connections, lockwarden answers 503. */
 const largeConnections = 16;
 
-/** A row of levels, printed as they are taken. */
-export class Levels {
-  readonly taken: Level[] = [];
-  readonly #peer: WatchedPeer;
+/** Collects and prints memory samples. */
+export class MemorySamples {
+  readonly taken: MemorySample[] = [];
+  readonly #peer: MonitoredPeer;
 
-  constructor(peer: WatchedPeer) {
+  constructor(peer: MonitoredPeer) {
     this.#peer = peer;
   }
 
@@ -31,24 +31,24 @@ export class Levels {
     const { pid } = this.#peer;
     const { heapUsedMiB, externalMiB } = await this.#peer.vitals();
     const [residentMiB, peakResidentMiB] = [await residentMiBOf(pid), await peakResidentMiBOf(pid)];
-    await forgetPeakOf(pid);
+    await resetPeakOf(pid);
     this.taken.push({ when, residentMiB, peakResidentMiB, heapUsedMiB, externalMiB });
     const [resident, peak, heap, external] = [residentMiB, peakResidentMiB, heapUsedMiB, externalMiB].map(
       (mebibytes) => mebibytes.toFixed(0).padStart(3),
     );
     process.stdout.write(
-      `${when.padEnd(42)} resident ${resident} MiB, at most ${peak} since, of a limit of ${String(memoryLimitMiB())}; heap ${heap}, external ${external}\n`,
+      `${when.padEnd(42)} resident ${resident} MiB, at most ${peak} since, of a limit of ${memoryLimitMiB()}; heap ${heap}, external ${external}\n`,
     );
   }
 }
 
-/** LIMIT: what grows with each of so many cannot be taken for what the first few of them leave behind. */
+/** LIMIT: enough bursts to distinguish steady growth from the warm-up. */
 const bursts = 6;
 
-/** As many large objects as it can answer, and peace after them, again and again: what goes on growing is a leak. */
+/** Alternates floods of large objects with pauses. Memory that keeps growing is a leak. */
 export async function stressMemory(
-  peer: WatchedPeer,
-  levels: Levels,
+  peer: MonitoredPeer,
+  levels: MemorySamples,
   { seconds, restSeconds }: { readonly seconds: number; readonly restSeconds: number },
 ): Promise<void> {
   for (let burst = 1; burst <= bursts; burst += 1) {
@@ -56,8 +56,8 @@ export async function stressMemory(
     const load = { body: text, isAllowed, connections: largeConnections, seconds, rate: null };
     const answered = await latenciesOf(peer, load);
     const rate = (answered.length / seconds).toFixed(0);
-    await levels.take(`${rate} large objects a second, burst ${String(burst)}`);
+    await levels.take(`${rate} large objects a second, burst ${burst}`);
     await sleep(restSeconds * 1_000);
-    await levels.take(`${String(restSeconds)} s later`);
+    await levels.take(`${restSeconds} s later`);
   }
 }

@@ -1,21 +1,20 @@
-/** bench/stress.ts: the webhook by itself, beside one of controller-runtime. */
+/** The `webhook` part of bench/stress.ts. */
 import type { Vitals } from '../peers/vitals.ts';
-import { median, quantile } from './figures.ts';
-import { describeOthers, othersOf, type Others } from './others.ts';
-import { startControllerRuntime, type WatchedPeer } from './peer.ts';
-import { besidesAt, siege, type Beside, type Phase, type Rates } from './siege.ts';
+import { median, quantile } from './statistics.ts';
+import { describeLatencies, clientLatencies, type ClientLatencies } from './client-latencies.ts';
+import { startControllerRuntime, type MonitoredPeer } from './peer.ts';
+import { backgroundsAt, runPhase, type Background, type Phase, type Rates } from './stress-phase.ts';
 
-/** How long, and how much. */
 export interface Stress {
   readonly rounds: number;
   readonly seconds: number;
   readonly rates: Rates;
 }
 
-/** What came of all rounds of one kind. Of times: of all requests together, and round by round. */
-interface Row extends Beside, Others {
+/** The results of one webhook under one background load. Latencies are given overall and per round. */
+interface Row extends Background, ClientLatencies {
   readonly webhook: string;
-  /** Share of the others' requests that could be sent at their rate: less where all connections wait. */
+  /** The fraction of the well-behaved clients' requests that were sent. It drops if all connections are busy. */
   readonly sent: number;
   readonly takeoverP99sMs: readonly number[];
   readonly renewalP99sMs: readonly number[];
@@ -23,39 +22,42 @@ interface Row extends Beside, Others {
   readonly besideP99Ms: number;
   readonly cpu: number;
   readonly peakResidentMiB: number;
-  /** Of lockwarden's process, round by round. */
+  /** Per round, and only for lockwarden. */
   readonly vitals: readonly Vitals[];
 }
 
 const names = ['lockwarden', 'controller-runtime'] as const;
 type Name = (typeof names)[number];
 
-/** Has both asked in turns, in the quiet and not, and prints what came of it. */
-export async function stressWebhook(own: WatchedPeer, stress: Stress): Promise<readonly Row[]> {
+/** Measures both webhooks in turns under each background load, and prints the results. */
+export async function stressWebhook(own: MonitoredPeer, stress: Stress): Promise<readonly Row[]> {
   const peers = { lockwarden: own, 'controller-runtime': await startControllerRuntime() };
   const phases = new Map<string, { phase: Phase; vitals: Vitals }[]>();
-  const key = (name: Name, { what, rate }: Beside): string => `${name}, ${what} at ${String(rate)}`;
-  const besides = besidesAt(stress.rates);
-  const once = async (name: Name, beside: Beside, seconds: number): Promise<void> => {
+  const key = (name: Name, { what, rate }: Background): string => `${name}, ${what} at ${rate}`;
+  const backgrounds = backgroundsAt(stress.rates);
+  const once = async (name: Name, background: Background, seconds: number): Promise<void> => {
     await own.vitals();
     const judges = name === 'lockwarden';
-    const phase = await siege(peers[name], beside, { rates: stress.rates, seconds, judges });
+    const phase = await runPhase(peers[name], background, { rates: stress.rates, seconds, judges });
     const measured = { phase, vitals: await own.vitals() };
-    phases.set(key(name, beside), [...(phases.get(key(name, beside)) ?? []), measured]);
+    phases.set(key(name, background), [...(phases.get(key(name, background)) ?? []), measured]);
   };
   try {
-    // Code that has not run yet is slow, and connections that are not there yet are too.
-    for (const name of names) for (const beside of besides) await once(name, beside, 1);
+    // Warm up the code and the connections.
+    for (const name of names) for (const background of backgrounds) await once(name, background, 1);
     phases.clear();
     for (let round = 0; round < stress.rounds; round += 1) {
       const order = round % 2 === 0 ? names : names.toReversed();
-      for (const name of order) for (const beside of besides) await once(name, beside, stress.seconds);
+      for (const name of order)
+        for (const background of backgrounds) await once(name, background, stress.seconds);
     }
   } finally {
     await peers['controller-runtime'].stop();
   }
   const rows = names.flatMap((name) =>
-    besides.map((beside) => rowOf(stress, [name, beside], phases.get(key(name, beside)) ?? [])),
+    backgrounds.map((background) =>
+      rowOf(stress, [name, background], phases.get(key(name, background)) ?? []),
+    ),
   );
   for (const row of rows) report(row, rows);
   return rows;
@@ -63,15 +65,16 @@ export async function stressWebhook(own: WatchedPeer, stress: Stress): Promise<r
 
 function rowOf(
   { rates, seconds }: Stress,
-  [webhook, beside]: readonly [Name, Beside],
+  [webhook, background]: readonly [Name, Background],
   measured: readonly { readonly phase: Phase; readonly vitals: Vitals }[],
 ): Row {
   const phases = measured.map(({ phase }) => phase);
   const others = phases.reduce((sum, phase) => sum + phase.takeovers.length + phase.renewals.length, 0);
   return {
-    ...{ ...beside, webhook },
+    ...background,
+    webhook,
     sent: others / (2 * rates.others * seconds * phases.length),
-    ...othersOf(phases),
+    ...clientLatencies(phases),
     takeoverP99sMs: phases.map((phase) => quantile(phase.takeovers, 0.99)),
     renewalP99sMs: phases.map((phase) => quantile(phase.renewals, 0.99)),
     besidePerSecond: median(phases.map((phase) => phase.besidePerSecond)),
@@ -83,13 +86,13 @@ function rowOf(
 }
 
 function report(row: Row, rows: readonly Row[]): void {
-  const quiet = rows.find(({ webhook, what }) => webhook === row.webhook && what === 'nothing') ?? row;
+  const baseline = rows.find(({ webhook, what }) => webhook === row.webhook && what === 'nothing') ?? row;
   const loop = (key: 'loopP50Ms' | 'loopP99Ms' | 'loopMaxMs'): string =>
     median(row.vitals.map((each) => each[key])).toFixed(2);
   const columns = [
     `${row.webhook.padEnd(18)} beside ${row.what.padEnd(13)} at ${row.besidePerSecond.toFixed(0).padStart(4)}/s`,
     ...(row.sent < 0.95 ? [`only ${(100 * row.sent).toFixed(0)} % could be sent`] : []),
-    describeOthers(row, quiet),
+    describeLatencies(row, baseline),
     `CPU ${row.cpu.toFixed(2)}, at most ${row.peakResidentMiB.toFixed(0)} MiB`,
     ...(row.vitals.length === 0
       ? []

@@ -1,39 +1,38 @@
-/** Writes in several ways, taken in turns: one by one for the time, and by the hundred for the CPU time of other processes. */
+/** Compares ways of writing by interleaving them: single writes measure latency, and batches measure the CPU time of other processes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { inAnyOrder } from './order.ts';
+import { median, quantile, shuffled } from './statistics.ts';
 import { cpuSecondsOf } from './processes.ts';
 import type { Write } from './writes.ts';
 
-/** A way of writing, and whose CPU time it costs. */
+/** A way of writing, and the processes whose CPU time counts. */
 export interface Way {
   readonly write: Write;
-  /** Process IDs by what they are called. */
+  /** Process IDs by name. */
   readonly processes: Readonly<Record<string, number>>;
 }
 
-/** What writes in one way took. */
 export interface Measured {
-  /** Milliseconds of each that was measured by itself. */
+  /** The latencies of the single writes. */
   readonly tookMs: readonly number[];
   /** CPU time of the processes for each write, in milliseconds. */
   readonly cpuMs: Readonly<Record<string, number>>;
-  /** All writes there were, those that were not measured among them. */
+  /** The number of all writes, including the warm-up. */
   readonly writes: number;
 }
 
 export interface TurnsOptions {
   readonly rounds: number;
-  /** Writes of each way one by one, and as many again in a row. Default: 100. */
+  /** Each way makes this many single writes per round, and as many in a batch. Default: 100. */
   readonly perRound?: number;
-  /** Rounds before the first that counts. Default: 4. */
+  /** Rounds that are not counted. Default: 4. */
   readonly warmUp?: number;
-  /** What a row leaves behind to be done later, and is to be counted for it. Default: nothing. */
+  /** A wait after each batch, so that deferred work counts too. Default: 0. */
   readonly settleMs?: number;
   readonly beforeRound?: () => Promise<void>;
 }
 
-/** Measures ways beside one another. What comes out is in the order of `ways`. */
+/** The results are in the order of `ways`. */
 export async function takeTurns<Name>(
   ways: ReadonlyMap<Name, Way>,
   { rounds, perRound = 100, warmUp = 4, settleMs = 0, beforeRound }: TurnsOptions,
@@ -43,13 +42,24 @@ export async function takeTurns<Name>(
     const counts = round >= 0;
     await beforeRound?.();
     for (let index = 0; index < perRound; index += 1)
-      for (const tally of inAnyOrder(tallies)) await tally.writeOne(counts);
-    for (const tally of inAnyOrder(tallies)) await tally.writeRow(perRound, settleMs, counts);
+      for (const tally of shuffled(tallies)) await tally.writeOne(counts);
+    for (const tally of shuffled(tallies)) await tally.writeBatch(perRound, settleMs, counts);
   }
   return new Map(tallies.map((tally) => [tally.name, tally.measured(rounds * perRound)]));
 }
 
-/** What has been measured of one way. */
+/** The latency of each way, and the CPU time of all its processes per write. */
+export function summaryOf<Name>(
+  measured: ReadonlyMap<Name, Measured>,
+): { way: Name; medianMs: number; p99Ms: number; cpuMs: number }[] {
+  return [...measured].map(([way, { tookMs, cpuMs }]) => ({
+    way,
+    medianMs: median(tookMs),
+    p99Ms: quantile(tookMs, 0.99),
+    cpuMs: Object.values(cpuMs).reduce((sum, each) => sum + each),
+  }));
+}
+
 class Tally<Name> {
   readonly name: Name;
   readonly #way: Way;
@@ -69,7 +79,7 @@ class Tally<Name> {
     if (counts) this.#tookMs.push(tookMs);
   }
 
-  async writeRow(length: number, settleMs: number, counts: boolean): Promise<void> {
+  async writeBatch(length: number, settleMs: number, counts: boolean): Promise<void> {
     const before = await this.#spentSoFar();
     for (let index = 0; index < length; index += 1) await this.#way.write();
     this.#writes += length;
@@ -80,9 +90,9 @@ class Tally<Name> {
       this.#spent.set(process, seconds + (after.get(process) ?? NaN) - (before.get(process) ?? NaN));
   }
 
-  measured(writesInRows: number): Measured {
+  measured(batchedWrites: number): Measured {
     const cpuMs: Readonly<Record<string, number>> = Object.fromEntries(
-      [...this.#spent].map(([process, seconds]) => [process, (seconds * 1_000) / writesInRows] as const),
+      [...this.#spent].map(([process, seconds]) => [process, (seconds * 1_000) / batchedWrites] as const),
     );
     return { tookMs: this.#tookMs, cpuMs, writes: this.#writes };
   }

@@ -1,4 +1,4 @@
-/** Load by vegeta: the same requests again and again over connections that are kept. */
+/** Generates load with vegeta, which repeats requests over persistent connections. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -10,39 +10,36 @@ import { promisify } from 'node:util';
 
 import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
 
-/** One request. */
 export interface Target {
   readonly method: 'POST' | 'PUT';
   readonly url: string;
   readonly body: string;
-  /** Beside the content type, which is JSON. */
+  /** In addition to the JSON content type. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** How every request has to be answered. */
 export interface Expected {
   readonly status: number;
-  /** What the answer's text has in it. Default: whatever it has. */
+  /** A text that the answer must contain. */
   readonly text?: string;
 }
 
-/** What to send. */
 export interface Load {
   /** Sent in turns. */
   readonly targets: readonly Target[];
   readonly caPem: string;
   readonly connections: number;
   readonly seconds: number;
-  /** Requests a second; null: as many as there are answers. */
+  /** Requests per second; null: as fast as the answers come. */
   readonly rate: number | null;
   readonly expected: Expected;
-  /** How long requests are answered before any counts, beside `seconds`: those that open connections take longer. Default: 0. */
+  /** A warm-up before `seconds`. It is not counted, because opening connections is slow. Default: 0. */
   readonly leadMs?: number;
 }
 
 const moduleDir = fileURLToPath(new URL('../load', import.meta.url));
 
-/** Builds it where it is not there yet, which takes a minute. Returns its path. */
+/** Returns the path of vegeta. The first build takes a minute. */
 export function ensureVegeta(): Promise<string> {
   return ensureGoProgram(
     { name: 'vegeta', moduleDir, packagePath: 'github.com/tsenart/vegeta/v12' },
@@ -50,23 +47,24 @@ export function ensureVegeta(): Promise<string> {
   );
 }
 
-/** What each request that counts took, in milliseconds. @throws as `fireAll` does */
-export async function fire(load: Load): Promise<readonly number[]> {
-  return counted(await fireAll(load), load);
+/** Resolves to the latencies after the warm-up, in milliseconds. @throws as `runVegeta` does */
+export async function measureLatencies(load: Load): Promise<readonly number[]> {
+  return afterWarmUp(await runVegeta(load), load);
 }
 
-/** What each took of those that came after the time that does not count, in milliseconds. */
-export function counted(answers: readonly Answer[], { leadMs = 0 }: Pick<Load, 'leadMs'>): readonly number[] {
-  const begunMs = answers.reduce((first, { atMs }) => Math.min(first, atMs), Infinity);
-  return answers.filter(({ atMs, tookMs }) => atMs + tookMs >= begunMs + leadMs).map(({ tookMs }) => tookMs);
+/** The latencies of the answers after the warm-up, in milliseconds. */
+export function afterWarmUp(
+  answers: readonly Answer[],
+  { leadMs = 0 }: Pick<Load, 'leadMs'>,
+): readonly number[] {
+  const startedMs = answers.reduce((first, { atMs }) => Math.min(first, atMs), Infinity);
+  return answers
+    .filter(({ atMs, tookMs }) => atMs + tookMs >= startedMs + leadMs)
+    .map(({ tookMs }) => tookMs);
 }
 
-/**
- * All answers, also those that do not count. Several loads may run beside one another, each a process of its own.
- *
- * @throws Error when any request failed or was answered otherwise than expected
- */
-export async function fireAll(load: Load): Promise<readonly Answer[]> {
+/** Resolves to all answers, including the warm-up. Calls may overlap. @throws Error if a request fails or an answer is unexpected */
+export async function runVegeta(load: Load): Promise<readonly Answer[]> {
   const vegeta = await ensureVegeta();
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-load-'));
   const file = (name: string): string => join(folder, name);
@@ -75,17 +73,23 @@ export async function fireAll(load: Load): Promise<readonly Answer[]> {
   try {
     await writeFile(file('ca.pem'), load.caPem);
     const targets = load.targets.map(async ({ method, url, body, headers = {} }, index) => {
-      await writeFile(file(`body-${String(index)}`), body);
+      await writeFile(file(`body-${index}`), body);
       const lines = Object.entries({ 'Content-Type': 'application/json', ...headers });
       const head = [`${method} ${url}`, ...lines.map(([name, value]) => `${name}: ${value}`)];
-      return [...head, `@${file(`body-${String(index)}`)}`].join('\n');
+      return [...head, `@${file(`body-${index}`)}`].join('\n');
     });
     await writeFile(file('targets'), `${(await Promise.all(targets)).join('\n\n')}\n`);
     await promisify(execFile)(vegeta, [
-      ...['attack', `-targets=${file('targets')}`, `-root-certs=${file('ca.pem')}`, '-http2=false'],
-      ...[`-output=${file('results')}`, `-duration=${String(load.seconds * 1_000 + leadMs)}ms`],
-      ...[`-rate=${String(load.rate ?? 0)}`, `-connections=${connections}`],
-      ...[`-workers=${connections}`, `-max-workers=${connections}`],
+      'attack',
+      `-targets=${file('targets')}`,
+      `-root-certs=${file('ca.pem')}`,
+      '-http2=false',
+      `-output=${file('results')}`,
+      `-duration=${load.seconds * 1_000 + leadMs}ms`,
+      `-rate=${load.rate ?? 0}`,
+      `-connections=${connections}`,
+      `-workers=${connections}`,
+      `-max-workers=${connections}`,
     ]);
     return await answersIn(vegeta, file('results'), load.expected);
   } finally {
@@ -93,7 +97,7 @@ export async function fireAll(load: Load): Promise<readonly Answer[]> {
   }
 }
 
-/** When a request was sent, in Unix milliseconds, and what it took. */
+/** When a request was sent, in Unix milliseconds, and its latency. */
 export interface Answer {
   readonly atMs: number;
   readonly tookMs: number;
@@ -109,7 +113,7 @@ async function answersIn(vegeta: string, results: string, expected: Expected): P
   const answers: Answer[] = [];
   for await (const line of createInterface({ input: encode.stdout })) {
     const [at, status, took, , , , answer = ''] = line.split(',', 7);
-    const isAsExpected = status === String(expected.status) && holds(answer, expected.text);
+    const isAsExpected = status === String(expected.status) && contains(answer, expected.text);
     if (!isAsExpected)
       throw new Error(
         `a request was answered with ${String(status)} and not as expected: ${line}: ${decoded(answer)}`,
@@ -120,7 +124,7 @@ async function answersIn(vegeta: string, results: string, expected: Expected): P
   return answers;
 }
 
-function holds(answer: string, text?: string): boolean {
+function contains(answer: string, text?: string): boolean {
   return text === undefined || decoded(answer).includes(text);
 }
 

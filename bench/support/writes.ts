@@ -1,4 +1,4 @@
-/** Writes that are made again and again, each in the form that clients and controllers make it. */
+/** Repeatable writes, in the form that real clients send them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { objectAt, type JsonObject } from '../../src/api-server/json.ts';
@@ -10,11 +10,11 @@ import {
   type Plural,
 } from '../../test/api-server/support/cluster.ts';
 
-/** Writes once, and resolves to what that took, in milliseconds. @throws KubeError when it is refused */
+/** Resolves to the latency in milliseconds. @throws KubeError if the write is refused */
 export type Write = () => Promise<number>;
 
-/** An object that is written as client-go writes one: whole, by the version that the last answer had. */
-export class Kept {
+/** An object that is updated as client-go does it: with a PUT that has the resource version of the last answer. */
+export class StoredObject {
   readonly #namespace: Namespace;
   readonly #plural: Plural;
   readonly #name: string;
@@ -27,46 +27,53 @@ export class Kept {
     this.#object = object;
   }
 
-  static async create(namespace: Namespace, plural: Plural, name: string, rest: JsonObject): Promise<Kept> {
-    return new Kept(namespace, plural, name, await namespace.post(plural, name, rest));
+  static async create(
+    namespace: Namespace,
+    plural: Plural,
+    name: string,
+    rest: JsonObject,
+  ): Promise<StoredObject> {
+    return new StoredObject(namespace, plural, name, await namespace.post(plural, name, rest));
   }
 
-  /** Resolves to what it took, in milliseconds. */
+  /** Resolves to the latency in milliseconds. */
   async write(change: (object: JsonObject) => JsonObject): Promise<number> {
     const body = change(this.#object);
-    const began = performance.now();
+    const started = performance.now();
     this.#object = await this.#namespace.putWhole(this.#plural, this.#name, body);
-    return performance.now() - began;
+    return performance.now() - started;
   }
 }
 
-/** What a lock says that somebody has just taken. */
+/** The record of a lock that was just acquired. */
 export function recordOf(holder: string, leaseDurationSeconds: number, leaseTransitions: number): JsonObject {
   const renewTime = microTime();
   return {
-    ...{ holderIdentity: holder, leaseDurationSeconds, acquireTime: renewTime },
-    ...{ renewTime, leaseTransitions },
+    holderIdentity: holder,
+    leaseDurationSeconds,
+    acquireTime: renewTime,
+    renewTime,
+    leaseTransitions,
   };
 }
 
-/** Renewals of a Lease. */
 export async function leaseRenewals(namespace: Namespace): Promise<Write> {
-  const lease = await Kept.create(namespace, 'leases', 'lock', { spec: recordOf('a', 15, 0) });
+  const lease = await StoredObject.create(namespace, 'leases', 'lock', { spec: recordOf('a', 15, 0) });
   return () => lease.write((object) => withSpec(object, { renewTime: microTime() }));
 }
 
-/** LIMIT: longer than the tolerance of a second, or such a lease would never have been live at all. */
+/** LIMIT: longer than the tolerance of one second. A shorter lease would never be live. */
 const shortSeconds = 2;
-/** LIMIT: a second more than the lease, since stamps are of whole seconds: then it has run out by anybody's evidence. */
-const runOutMs = (shortSeconds + 1) * 1_000;
+/** LIMIT: stamps have whole seconds, so one more second proves the expiry by any evidence. */
+const expiryMs = (shortSeconds + 1) * 1_000;
 
-/** Takeovers of Leases that have run out, of so many Leases in turn. It waits, outside of the time that it tells, for one that has. */
+/** Takes over `count` Leases in turn. The wait until the next one expires is not part of the latency. */
 export async function leaseTakeovers(namespace: Namespace, count: number): Promise<Write> {
-  const locks: { readonly lease: Kept; readonly dueAt: number }[] = [];
+  const locks: { readonly lease: StoredObject; readonly dueAt: number }[] = [];
   for (let index = 0; index < count; index += 1) {
     const spec = recordOf('a', shortSeconds, 0);
-    const lease = await Kept.create(namespace, 'leases', `taken-${String(index)}`, { spec });
-    locks.push({ lease, dueAt: performance.now() + runOutMs });
+    const lease = await StoredObject.create(namespace, 'leases', `taken-${index}`, { spec });
+    locks.push({ lease, dueAt: performance.now() + expiryMs });
   }
   return async () => {
     const next = locks.shift();
@@ -78,30 +85,30 @@ export async function leaseTakeovers(namespace: Namespace, count: number): Promi
       const other = holderIdentity === 'a' ? 'b' : 'a';
       return withSpec(object, recordOf(other, shortSeconds, Number(leaseTransitions) + 1));
     });
-    locks.push({ lease: next.lease, dueAt: performance.now() + runOutMs });
+    locks.push({ lease: next.lease, dueAt: performance.now() + expiryMs });
     return took;
   };
 }
 
 const kib = 1_024;
-/** LIMIT: a dashboard, or a file of settings: what large ConfigMaps are made of. */
+/** LIMIT: the size of a dashboard or a settings file, the typical content of large ConfigMaps. */
 const fileKib = 10;
 
-/** Data of that size, in files, with a small entry beside them. */
+/** Files of this total size, and a small counter. */
 function dataOf(sizeKib: number): JsonObject {
   const line = 'setting: value\n';
   const data: Record<string, string> = { counter: '0' };
   for (let atKib = 0; atKib < sizeKib; atKib += fileKib) {
     const bytes = Math.min(fileKib, sizeKib - atKib) * kib;
-    data[`file-${String(atKib)}`] = line.repeat(Math.ceil(bytes / line.length)).slice(0, bytes);
+    data[`file-${atKib}`] = line.repeat(Math.ceil(bytes / line.length)).slice(0, bytes);
   }
   return data;
 }
 
-/** Writes of a ConfigMap that is no lock: of a small entry in it, each time. */
+/** Each write changes one small entry of an ordinary ConfigMap. */
 export async function configMapWrites(namespace: Namespace, sizeKib: number): Promise<Write> {
-  const name = `ordinary-${String(sizeKib)}`;
-  const configMap = await Kept.create(namespace, 'configmaps', name, { data: dataOf(sizeKib) });
+  const name = `ordinary-${sizeKib}`;
+  const configMap = await StoredObject.create(namespace, 'configmaps', name, { data: dataOf(sizeKib) });
   let counter = 0;
   return () => {
     counter += 1;
@@ -116,7 +123,7 @@ export async function configMapWrites(namespace: Namespace, sizeKib: number): Pr
 export async function recordRenewals(namespace: Namespace): Promise<Write> {
   const record = recordOf('a', 15, 0);
   const locked = withRecord({ data: dataOf(1) }, JSON.stringify(record));
-  const configMap = await Kept.create(namespace, 'configmaps', 'lock', locked);
+  const configMap = await StoredObject.create(namespace, 'configmaps', 'lock', locked);
   return () =>
     configMap.write((object) => withRecord(object, JSON.stringify({ ...record, renewTime: microTime() })));
 }

@@ -1,7 +1,10 @@
 /**
- * `npm run image`: builds the image with Docker. Variables: `IMAGE`, its tag; `BASE` and `BUILDER`, other images than the
- * official ones; `PROGRAM=prebuilt` to build the program here and not in a container, which then needs no network, nor another builder
- * than the base; `SOURCE`, the address of the repository for the label. Without them the Dockerfile's defaults hold.
+ * `npm run image`: builds the image with Docker. These variables override the defaults:
+ *
+ *   IMAGE              the tag
+ *   BASE, BUILDER      the runtime and build images
+ *   PROGRAM=prebuilt   builds the program outside the container, which then needs no network and no separate builder
+ *   SOURCE             the repository URL for the image's label
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -9,7 +12,7 @@ import { join } from 'node:path';
 import { root } from './bundle.ts';
 import { buildArguments, buildProgram, imageTag, manifest, programFolder } from './program.ts';
 
-/** The commit, or nothing where this is no checkout. */
+/** The commit, or an empty string outside a git checkout. */
 function revision(): string {
   try {
     return execFileSync('git', ['rev-parse', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim();

@@ -1,7 +1,4 @@
-/**
- * The whole command, bundled: a pod reads a few files and not a thousand when it starts, what a command does not need it does not
- * load, and an image holds what is used and nothing else.
- */
+/** Bundles the program. A pod then reads a few files instead of a thousand, and neither commands nor images carry unused code. */
 import { fileURLToPath } from 'node:url';
 
 import { build, type Metafile, type Plugin } from 'esbuild';
@@ -9,7 +6,7 @@ import { build, type Metafile, type Plugin } from 'esbuild';
 /** The checkout. */
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 
-/** NB: packages of the CommonJS kind `require` Node's own modules, which a module can only do by a `require` that it makes. */
+/** CommonJS packages `require` Node's modules, so an ES module bundle must define `require`. */
 const requireForCommonJs =
   "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);";
 
@@ -21,23 +18,20 @@ const noModels: Plugin = {
   },
 };
 
-/**
- * Writes the program into `folder` as `lockwarden.js` and what it loads, or all in one file, each with the map to its source.
- * Resolves to what went into it.
- */
+/** Writes `lockwarden.js`, its chunks and their source maps to `folder`. Resolves to esbuild's list of inputs and outputs. */
 export async function bundle(folder: string, { isOneFile = false } = {}): Promise<Metafile> {
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: { lockwarden: 'tools/image/entry.ts' },
     outdir: folder,
-    // NB: beside the entry, since src/version.ts looks for the manifest one folder up.
+    // Chunks must be next to the entry point, because src/version.ts looks for package.json one folder up.
     chunkNames: '[name]-[hash]',
     bundle: true,
     splitting: !isOneFile,
     platform: 'node',
     format: 'esm',
     target: 'node22',
-    // NB: the `main` of jsonc-parser is of a kind (UMD) whose parts a bundler does not find.
+    // The `main` of jsonc-parser is a UMD module, whose imports a bundler cannot follow.
     mainFields: ['module', 'main'],
     alias: {
       '@kubernetes/client-node': './tools/image/client-node.ts',
@@ -48,7 +42,7 @@ export async function bundle(folder: string, { isOneFile = false } = {}): Promis
     // Not minified: names in a stack trace are worth a megabyte on a disk. `NODE_OPTIONS=--enable-source-maps` gives lines, too.
     sourcemap: 'linked',
     sourcesContent: false,
-    // Whole licences go beside it (licences.ts).
+    // licences.ts collects the full licence texts instead.
     legalComments: 'none',
     metafile: true,
     logLevel: 'warning',

@@ -1,16 +1,16 @@
-/** What a Dockerfile says, as far as it must be known here: its instructions by stage. */
+/** A minimal Dockerfile parser. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { root } from './bundle.ts';
 
-/** One instruction: `name` in capitals, `text` as it stands behind it, on one line. */
+/** `name` is in upper case, and `text` is the rest of the instruction on one line. */
 export interface Instruction {
   readonly name: string;
   readonly text: string;
 }
 
-/** What stands from one FROM to the next; `base` and `name` as they stand, so with variables. */
+/** Variables in `base` and `name` are not expanded. */
 export interface Stage {
   readonly base: string;
   readonly name: string | null;
@@ -41,12 +41,11 @@ export function parseDockerfile(text: string): Dockerfile {
   return { args, stages };
 }
 
-/** The project's own. */
 export function ownDockerfile(): Dockerfile {
   return parseDockerfile(readFileSync(join(root, 'Dockerfile'), 'utf8'));
 }
 
-/** The instructions of this name in the stage that becomes the image. */
+/** The texts of the instructions with this name in the last stage. */
 export function inImage({ stages }: Dockerfile, name: string): readonly string[] {
   const last = stages.at(-1)?.instructions ?? [];
   return last.filter((each) => each.name === name).map(({ text }) => text);
@@ -57,7 +56,7 @@ export function entrypointOf(dockerfile: Dockerfile): readonly string[] {
   return JSON.parse(inImage(dockerfile, 'ENTRYPOINT').at(-1) ?? '') as readonly string[];
 }
 
-/** The variables that the image sets, but for those that are made of its base's. LIMIT: `NAME=value` without quotes or `$NAME`. */
+/** The image's variables, except those that refer to the base's. LIMIT: only `NAME=value` without quotes or `$NAME`. */
 export function environmentOf(dockerfile: Dockerfile): Readonly<Record<string, string>> {
   const words = inImage(dockerfile, 'ENV').flatMap((text) => text.split(/\s+/));
   return Object.fromEntries(words.filter((word) => !word.includes('${')).map(assignmentIn));

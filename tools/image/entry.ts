@@ -1,4 +1,4 @@
-/** Where the image's program begins. The image brings its Node, so none is checked first, as bin/lockwarden.js does. */
+/** The entry point of the bundle. Unlike bin/lockwarden.js, it does not check the Node version, because the image has its own Node. */
 import { main } from '../../src/main.ts';
 
 process.exitCode = await main(process.argv.slice(2));

@@ -1,4 +1,4 @@
-/** The licences of everything that went into the program, as their texts ask for. */
+/** Collects the licences of the bundled packages, which must be distributed with them. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -11,7 +11,7 @@ export function licencesOf(root: string, metafile: Metafile): string {
     .join(`\n${'-'.repeat(80)}\n\n`);
 }
 
-/** Folders below the root, such as `node_modules/pino`, of which anything is left in the program. */
+/** The folders of the packages that have code in the bundle, such as `node_modules/pino`. */
 export function bundledPackages(metafile: Metafile): readonly string[] {
   const used = Object.values(metafile.outputs).flatMap(({ inputs }) =>
     Object.entries(inputs).flatMap(([path, { bytesInOutput }]) => (bytesInOutput > 0 ? [path] : [])),

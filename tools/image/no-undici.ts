@@ -1,6 +1,6 @@
 /**
- * In place of undici, which client-node loads for requests of its own: lockwarden sends its requests itself (src/api-server/client.ts) and takes
- * credentials, and agents for node:https, from client-node. Loading undici alone takes 20 MiB.
+ * Replaces undici, which takes 20 MiB when it is loaded. client-node needs it only for its own requests. lockwarden takes credentials
+ * and agents from client-node, but sends requests itself (src/api-server/client.ts).
  */
 function absent(): never {
   throw new Error('undici is not part of this program');

@@ -1,6 +1,6 @@
 /**
- * `npm run build:image`: writes everything of lockwarden that an image holds to build/image, ready to be copied. What is in the
- * folder depends on the checkout and the lock file alone, so it is the same whether it is made in a stage of the Dockerfile or outside.
+ * `npm run build:image`: writes the image's program files to build/image. They depend only on the checkout and the lock file, so they
+ * are the same inside and outside a Docker build.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -18,15 +18,15 @@ import type { Metafile } from 'esbuild';
 import { bundle, root } from './bundle.ts';
 import { bundledPackages, licencesOf } from './licences.ts';
 
-/** Where the program goes, from the root. */
+/** Relative to the checkout. */
 export const programFolder = 'build/image';
 
-/** What the image is called: `IMAGE`, or after the version. */
+/** `IMAGE`, or a tag with the package's version. */
 export function imageTag(): string {
   return process.env['IMAGE'] ?? `lockwarden:${manifest().version}`;
 }
 
-/** Build arguments for the Dockerfile, as docker takes them; what is not given, or empty, is left to its defaults. */
+/** The `--build-arg` flags for docker. Missing and empty values keep the Dockerfile's defaults. */
 export function buildArguments(settings: Readonly<Record<string, string | undefined>>): readonly string[] {
   return Object.entries(settings).flatMap(([name, value]) =>
     value === undefined || value === '' ? [] : ['--build-arg', `${name}=${value}`],
@@ -48,7 +48,7 @@ export async function buildProgram(folder: string): Promise<void> {
   makeReadable(folder);
 }
 
-/** The program's package.json: what `lockwarden --version` reads, and what tells Node that these are modules. */
+/** The program's package.json. It provides `lockwarden --version`, and marks the files as ES modules. */
 export function manifest(): {
   readonly name: string;
   readonly version: string;
@@ -59,7 +59,7 @@ export function manifest(): {
   return { name, version, license, private: true, type: 'module' };
 }
 
-/** As far as it is touched here. SOURCE: https://cyclonedx.org/docs/1.5/json/ */
+/** Only the fields that are used here. SOURCE: https://cyclonedx.org/docs/1.5/json/ */
 interface BillOfMaterials {
   readonly metadata: { readonly component: { name: string; readonly 'bom-ref': string } };
   components: { readonly 'bom-ref': string }[];
@@ -67,8 +67,8 @@ interface BillOfMaterials {
 }
 
 /**
- * npm's own list of what there is, in CycloneDX, reduced to the packages that are in the bundle. A time and a random number are left
- * out so that one checkout makes one folder, and so is the mark of development dependencies, which all of them are.
+ * npm's CycloneDX SBOM, reduced to the bundled packages. The timestamp and serial number are removed to make the build reproducible. The
+ * properties are removed because they mark every package as a development dependency.
  */
 function billOfMaterials(bundled: readonly string[]): BillOfMaterials {
   const args = ['sbom', '--package-lock-only', '--sbom-format', 'cyclonedx'];
@@ -86,7 +86,7 @@ function billOfMaterials(bundled: readonly string[]): BillOfMaterials {
   return bill;
 }
 
-/** `name@version` of each package of which anything is in the bundle. */
+/** `name@version` of each bundled package. */
 function bundledRefs(metafile: Metafile): readonly string[] {
   return bundledPackages(metafile).map((folder) => {
     const text = readFileSync(join(root, folder, 'package.json'), 'utf8');
@@ -95,7 +95,7 @@ function bundledRefs(metafile: Metafile): readonly string[] {
   });
 }
 
-/** Whoever the container runs as may read it, whatever the umask of who built it. */
+/** Makes the files readable for any container user, whatever the builder's umask. */
 function makeReadable(folder: string): void {
   chmodSync(folder, 0o755);
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {

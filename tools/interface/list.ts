@@ -16,10 +16,9 @@ import { logMessages } from './log-messages.ts';
 import { schemaLines, type Schema } from './schema-lines.ts';
 import { readSource } from './source.ts';
 
-/** Lines by interface. A line that is gone is a break; a new one is an addition. */
+/** Lines by interface. A removed line is a breaking change. */
 export type PublicInterface = Readonly<Record<string, readonly string[]>>;
 
-/** The public interfaces of this checkout. */
 export async function publicInterface(): Promise<PublicInterface> {
   const source = readSource();
   const crds = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as Crd);
@@ -78,7 +77,7 @@ function valueLines(
   ];
 }
 
-/** Without those of Node and of the process, which prom-client exports. */
+/** Omits prom-client's Node and process metrics. */
 async function metricLines(): Promise<readonly string[]> {
   const own = (await exported()).filter(({ name }) => /^(lockwarden|leader_election)_/.test(name));
   return own.flatMap(({ name, type, labels }) => [

@@ -37,7 +37,7 @@ function isLogCall({ expression }: ts.CallExpression): boolean {
   );
 }
 
-/** Where the values of parameters, properties and variables come from. Candidates are found by name, and then by what the name means there. */
+/** Traces the values of parameters, properties and variables. It finds candidates by name, then checks their declarations. */
 class Sources {
   readonly #checker: ts.TypeChecker;
   readonly #calls = new Named<ts.CallExpression | ts.NewExpression>();
@@ -60,7 +60,7 @@ class Sources {
     });
   }
 
-  /** The texts that an expression can have, as far as they stand in the source. */
+  /** The string literals that an expression can evaluate to. */
   textsOf(expression: ts.Expression, seen: ReadonlySet<ts.Node> = new Set()): readonly string[] {
     const type = this.#checker.getTypeAtLocation(expression);
     const types = type.isUnion() ? type.types : [type];

@@ -1,6 +1,6 @@
 /** A JSON Schema as lines: fields with their types, whether they may be left out, the values that they take. */
 
-/** As far as it is read here. */
+/** Only the keywords that are used here. */
 export interface Schema {
   readonly type?: string | readonly string[];
   readonly properties?: Readonly<Record<string, Schema>>;
@@ -13,7 +13,7 @@ export interface Schema {
   readonly anyOf?: readonly Schema[];
 }
 
-/** The lines of `schema`, which stands at `path`. */
+/** Each line begins with `path`. */
 export function schemaLines(path: string, schema: Schema): readonly string[] {
   const { properties = {}, required = [], items, additionalProperties, anyOf = [] } = schema;
   const values = [...(schema.enum ?? []), ...(schema.const === undefined ? [] : [schema.const])];

@@ -1,4 +1,4 @@
-/** The source as TypeScript reads it, without the packages that it uses: they take most of the time and say nothing about its interfaces. */
+/** Loads the source with TypeScript. Dependencies are skipped: they take most of the time, and do not affect the public interface. */
 import { join } from 'node:path';
 
 import ts from 'typescript';
@@ -35,10 +35,10 @@ export function ownFiles(program: ts.Program): readonly ts.SourceFile[] {
   return program.getSourceFiles().filter(({ isDeclarationFile }) => !isDeclarationFile);
 }
 
-/** Calls `look` for each node of the source. */
-export function visit(program: ts.Program, look: (node: ts.Node) => void): void {
+/** Calls `visitor` for each node of the source. */
+export function visit(program: ts.Program, visitor: (node: ts.Node) => void): void {
   const descend = (node: ts.Node): void => {
-    look(node);
+    visitor(node);
     ts.forEachChild(node, descend);
   };
   for (const file of ownFiles(program)) descend(file);

@@ -1,4 +1,4 @@
-/** `npm run kind:down`: takes away what `kind:up` made, the Docker engine of a lab included. */
+/** `npm run kind:down`: removes what `kind:up` created, including a lab's Docker engine. */
 import { messageOf } from '../../src/errors.ts';
 import { run } from './engine.ts';
 import { findKind } from './kind-program.ts';
@@ -6,17 +6,17 @@ import { forgetState, readState } from './state.ts';
 
 async function down(): Promise<string> {
   const state = await readState();
-  if (state === null) return 'nothing is up';
+  if (state === null) return 'no cluster is running';
   try {
     const env = { ...process.env, ...state.env };
     if (state.isOwnCluster)
       await run(await findKind(env), ['delete', 'cluster', '--name', state.cluster], env);
   } finally {
-    // A lab takes its clusters with it, however its engine does.
+    // Stopping a lab removes its clusters, even if its engine is broken.
     if (state.lab !== null) await run(state.lab, ['down'], process.env);
     await forgetState();
   }
-  return `what was made for the cluster \`${state.cluster}\` is gone`;
+  return `removed everything that was created for the cluster \`${state.cluster}\``;
 }
 
 try {

@@ -1,8 +1,8 @@
 /**
- * Where containers run: a Docker engine that answers, or one that a lab brings up where no container registry is in reach.
+ * Finds a Docker engine: a running one, or one that a lab starts on machines without a container registry.
  *
- * A lab is a program with two commands that are used here: `up nodejs` starts a Docker engine and puts into it a node image for
- * kind and a base image with Node.js, and `env` prints shell code that exports how to reach it.
+ * A lab is a program. `LAB up nodejs` starts an engine with a kind node image and a Node.js base image. `LAB env` prints shell code that
+ * exports the variables for reaching it.
  */
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,36 +13,34 @@ import { runCommand } from '../../src/sandbox/run-command.ts';
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 
-/** How to reach the engine, and what it has. */
 export interface Engine {
   /** For docker and kind. */
   readonly env: NodeJS.ProcessEnv;
-  /** Base image of what is built; null: the Dockerfile's own. */
+  /** The base image for builds; null: the Dockerfile's default. */
   readonly base: string | null;
   /** Image of kind's nodes; null: kind's own. */
   readonly nodeImage: string | null;
 }
 
-/** What a person may set. */
 interface Settings {
   readonly env: NodeJS.ProcessEnv;
   readonly progress: Progress;
-  /** Called before a lab is brought up that was not up before: it has to be taken down again. */
+  /** Called before a stopped lab is started, so that the caller can stop it later. */
   readonly onLab: (lab: string) => Promise<void>;
 }
 
-/** What a lab provides, by the names that it gives its images. */
+/** The names of a lab's images. */
 const labBase = 'localhost/node:24';
 const labNodeImages = 'kindlab/node';
 
-/** Finds an engine, or has a lab bring one up, which takes a quarter of an hour the first time. @throws LockwardenError `ToolMissing`, `ToolFailed` */
+/** The first start of a lab takes about 15 minutes. @throws LockwardenError `ToolMissing`, `ToolFailed` */
 export async function findEngine({ env, progress, onLab }: Settings): Promise<Engine> {
   const chosen = { base: env['BASE'] ?? null, nodeImage: env['LOCKWARDEN_KIND_NODE_IMAGE'] ?? null };
   const lab = await labOf(env);
   const labEnv = lab === null ? null : await environmentOf(lab, env);
   const host = env['DOCKER_HOST'];
-  const isLabs = host !== undefined && labEnv?.['DOCKER_HOST'] === host;
-  if (!isLabs && (await dockerAnswers(env))) return { env, ...chosen };
+  const isLabHost = host !== undefined && labEnv?.['DOCKER_HOST'] === host;
+  if (!isLabHost && (await dockerAnswers(env))) return { env, ...chosen };
   if (lab === null || labEnv === null) {
     throw new LockwardenError(
       'ToolMissing',
@@ -60,7 +58,7 @@ export async function findEngine({ env, progress, onLab }: Settings): Promise<En
   };
 }
 
-/** The lab that is named, or that stands beside this checkout; null where there is none. */
+/** The lab in `LOCKWARDEN_KIND_LAB` or next to this checkout; null if there is none. */
 export async function labOf(env: NodeJS.ProcessEnv): Promise<string | null> {
   const lab = env['LOCKWARDEN_KIND_LAB'] ?? join(root, '../shared/kind/kind-lab');
   if (lab === '') return null;
@@ -72,7 +70,6 @@ export async function labOf(env: NodeJS.ProcessEnv): Promise<string | null> {
   }
 }
 
-/** Whether a Docker engine answers. */
 export async function dockerAnswers(env: NodeJS.ProcessEnv): Promise<boolean> {
   try {
     return (await runCommand('docker', ['info'], { env })).exitCode === 0;
@@ -81,7 +78,7 @@ export async function dockerAnswers(env: NodeJS.ProcessEnv): Promise<boolean> {
   }
 }
 
-/** Runs a command. @returns what it printed. @throws LockwardenError `ToolFailed`, with its last lines */
+/** Resolves to the command's output. @throws LockwardenError `ToolFailed`, with its last lines */
 export async function run(command: string, args: readonly string[], env: NodeJS.ProcessEnv): Promise<string> {
   const { exitCode, stdout, lastLines } = await runCommand(command, args, { env });
   if (exitCode === 0) return stdout;

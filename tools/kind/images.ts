@@ -6,22 +6,14 @@ import { buildArguments, buildProgram, manifest, programFolder } from '../image/
 import { root, run, type Engine } from './engine.ts';
 import { stateFolder } from './state.ts';
 
-/** Their names. */
-export interface Images {
-  readonly lockwarden: string;
-  /** The same program under another version label: what an upgrade rolls out. */
-  readonly next: string;
-  /** client-go's elector. */
-  readonly elector: string;
-}
-
-export const images: Images = {
+export const images = {
   lockwarden: 'localhost/lockwarden:current',
+  /** The same program with another version label, for upgrade tests. */
   next: 'localhost/lockwarden:next',
   elector: 'localhost/lockwarden-elector:current',
 };
 
-/** Builds them. The program is built here and copied in, since a container may have no way out. */
+/** The program is built outside the container, which may have no network. */
 export async function buildImages({ env, base }: Engine): Promise<void> {
   await buildProgram(join(root, programFolder));
   const { version } = manifest();

@@ -10,7 +10,7 @@ const program = {
   packagePath: 'sigs.k8s.io/kind',
 };
 
-/** Its path. @throws LockwardenError `ToolMissing`, `ToolFailed` */
+/** Resolves to the command to run. @throws LockwardenError `ToolMissing`, `ToolFailed` */
 export function findKind(env: NodeJS.ProcessEnv, progress: Progress = () => undefined): Promise<string> {
   return installedProgram(program, { env, progress });
 }

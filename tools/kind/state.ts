@@ -1,20 +1,19 @@
-/** What `kind:up` leaves for `test:kind` and `kind:down`: how to reach the cluster. */
+/** The state that `kind:up` stores for `test:kind` and `kind:down`. */
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { systemCodeOf } from '../../src/errors.ts';
 import { root } from './engine.ts';
 
-/** A cluster that is up. */
 export interface ClusterState {
   readonly cluster: string;
   /** Path of an administrator's kubeconfig. */
   readonly kubeconfig: string;
-  /** What differs from the environment of whoever called: `DOCKER_HOST`, `PATH`, `KUBECONFIG`. */
+  /** Variables to add to the caller's environment: `DOCKER_HOST`, `PATH`, `KUBECONFIG`. */
   readonly env: Readonly<Record<string, string>>;
-  /** The lab that was brought up for it, and has to be taken down with it; null: none was. */
+  /** The lab that `kind:up` started and `kind:down` must stop, if any. */
   readonly lab: string | null;
-  /** Whether the cluster was made for it, and has to be deleted. */
+  /** Whether `kind:up` created the cluster, so that `kind:down` must delete it. */
   readonly isOwnCluster: boolean;
-  /** Images that were loaded, by what they are. */
   readonly images: { readonly lockwarden: string; readonly next: string; readonly elector: string };
 }
 
@@ -26,7 +25,7 @@ export async function readState(): Promise<ClusterState | null> {
   try {
     return JSON.parse(await readFile(file, 'utf8')) as ClusterState;
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
+    if (systemCodeOf(error) === 'ENOENT') return null;
     throw error;
   }
 }

@@ -1,7 +1,4 @@
-/**
- * `npm run kind:up`: a kind cluster with lockwarden installed from this checkout. What is there already is left as it is, so
- * that a second call only brings the image and the manifests up to date.
- */
+/** `npm run kind:up`: creates a kind cluster and installs lockwarden from this checkout. A second run only updates images and manifests. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../src/errors.ts';
@@ -16,7 +13,7 @@ const kubeconfig = join(stateFolder, 'kubeconfig');
 async function up(env: NodeJS.ProcessEnv, progress: Progress): Promise<void> {
   const before = await readState();
   const cluster = env['LOCKWARDEN_KIND_CLUSTER'] ?? 'lockwarden';
-  // What is made is written down before it is, so that `kind:down` finds what a failure leaves half made.
+  // Each resource is recorded before it is created, so that `kind:down` can clean up after a failure.
   let state: ClusterState = {
     cluster,
     kubeconfig,
@@ -25,19 +22,19 @@ async function up(env: NodeJS.ProcessEnv, progress: Progress): Promise<void> {
     isOwnCluster: before?.isOwnCluster ?? false,
     images,
   };
-  const note = async (changed: Partial<ClusterState>): Promise<void> => {
+  const record = async (changed: Partial<ClusterState>): Promise<void> => {
     state = { ...state, ...changed };
     await writeState(state);
   };
-  const engine = await findEngine({ env, progress, onLab: (lab) => note({ lab }) });
+  const engine = await findEngine({ env, progress, onLab: (lab) => record({ lab }) });
   const { PATH = '', DOCKER_HOST } = engine.env;
-  await note({
+  await record({
     env: { PATH, KUBECONFIG: kubeconfig, ...(DOCKER_HOST === undefined ? {} : { DOCKER_HOST }) },
   });
   await run('kubectl', ['version', '--client'], engine.env);
   const kind = await findKind(engine.env, progress);
   if (!(await run(kind, ['get', 'clusters'], engine.env)).split('\n').includes(cluster)) {
-    await note({ isOwnCluster: true });
+    await record({ isOwnCluster: true });
     await withElapsed(`creating the kind cluster \`${cluster}\``, { progress }, () =>
       createCluster(kind, cluster, engine),
     );
@@ -60,7 +57,7 @@ async function up(env: NodeJS.ProcessEnv, progress: Progress): Promise<void> {
 async function createCluster(kind: string, cluster: string, { env, nodeImage }: Engine): Promise<void> {
   const config = ['--config', join(root, 'tools/kind/cluster.yaml')];
   const image = nodeImage === null ? [] : ['--image', nodeImage];
-  // NB: kind writes to the kubeconfig it is told of, and a person's own is none of our business.
+  // Without this flag, kind would change the user's own kubeconfig.
   const own = ['--kubeconfig', join(stateFolder, 'kind-kubeconfig')];
   await run(kind, ['create', 'cluster', '--name', cluster, '--wait', '5m', ...config, ...image, ...own], env);
 }
@@ -84,7 +81,7 @@ async function install({ env }: Engine): Promise<void> {
   const kubectl = (...args: readonly string[]): Promise<string> =>
     run('kubectl', [`--kubeconfig=${kubeconfig}`, ...args], env);
   await kubectl('apply', '-k', overlay);
-  // The image has the same name each time, and a Deployment that is unchanged would go on with the one before.
+  // The image name never changes, so the pods would keep the old image without a restart.
   await kubectl('-n', 'lockwarden-system', 'rollout', 'restart', 'deployment/lockwarden');
   await kubectl('-n', 'lockwarden-system', 'rollout', 'status', 'deployment/lockwarden', '--timeout=5m');
 }

@@ -1,6 +1,6 @@
 /**
- * The Grafana dashboard: rows of panels, from the question asked first to the one asked last. It imports anywhere: the data source is a
- * variable, and there are no plugins but Grafana's own.
+ * The Grafana dashboard, with the most important row first. It works in any Grafana: the data source is a variable, and it needs no
+ * plugins.
  */
 
 /** Units as Grafana calls them. */
@@ -18,7 +18,7 @@ interface Panel {
   readonly unit: Unit;
   readonly width: number;
   readonly queries: readonly Query[];
-  /** From which value on it is red, and whether below it instead. */
+  /** The panel is red from this value on, or below it. */
   readonly red?: { readonly at: number; readonly below?: boolean };
 }
 
@@ -30,7 +30,8 @@ interface Row {
 /** LIMIT: Grafana's grid has 24 columns. */
 const columns = 24;
 const height = { stat: 4, timeseries: 8 };
-const chosen = 'job=~"$job", instance=~"$instance"';
+const datasource = { type: 'prometheus', uid: '${datasource}' };
+const selector = 'job=~"$job", instance=~"$instance"';
 
 function stat(title: string, description: string, unit: Unit, expr: string, red?: Panel['red']): Panel {
   const queries = [{ expr, legend: '' }];
@@ -45,13 +46,18 @@ function query(expr: string, legend: string): Query {
   return { expr, legend };
 }
 
+/** Sums a counter's rate, or its increase, by the labels in `by`. */
+function sumOf(change: 'rate' | 'increase', metric: string, by: string, legend: string): Query {
+  return query(`sum by (${by}) (${change}(${metric}{${selector}}[$__rate_interval]))`, legend);
+}
+
 function quantiles(metric: string, ...by: readonly string[]): readonly Query[] {
   const labels = ['le', ...by].join(', ');
   const legend = by.map((label) => ` {{${label}}}`).join('');
   return [0.5, 0.99].map((quantile) =>
     query(
-      `histogram_quantile(${String(quantile)}, sum by (${labels}) (rate(${metric}_bucket{${chosen}}[$__rate_interval])))`,
-      `p${String(quantile * 100)}${legend}`,
+      `histogram_quantile(${quantile}, sum by (${labels}) (rate(${metric}_bucket{${selector}}[$__rate_interval])))`,
+      `p${quantile * 100}${legend}`,
     ),
   );
 }
@@ -60,7 +66,7 @@ const rows: readonly Row[] = [
   {
     title: 'Is it well?',
     panels: [
-      stat('Ready replicas', 'Replicas that may be asked.', 'short', `sum(lockwarden_ready{${chosen}})`, {
+      stat('Ready replicas', 'Replicas that may be asked.', 'short', `sum(lockwarden_ready{${selector}})`, {
         at: 1,
         below: true,
       }),
@@ -68,34 +74,34 @@ const rows: readonly Row[] = [
         'Asked by the API server',
         '1: each replica has its canary refused. 0: locks change hands unjudged.',
         'short',
-        `min(lockwarden_canary_proven{${chosen}})`,
+        `min(lockwarden_canary_proven{${selector}})`,
         { at: 1, below: true },
       ),
       stat(
         'Leaders',
         'Exactly one.',
         'short',
-        `sum(leader_election_master_status{name="lockwarden", ${chosen}})`,
+        `sum(leader_election_master_status{name="lockwarden", ${selector}})`,
         { at: 2 },
       ),
       stat(
         'Leaf ends in',
         'Renewed when a third of its life is left.',
         'dtdurations',
-        `min(lockwarden_certificate_expiration_timestamp_seconds{certificate="leaf", ${chosen}}) - time()`,
+        `min(lockwarden_certificate_expiration_timestamp_seconds{certificate="leaf", ${selector}}) - time()`,
         { at: 604_800, below: true },
       ),
       stat(
         'Refused in 24 hours',
         'Writes to locks that were refused.',
         'short',
-        `sum(increase(lockwarden_admission_decisions_total{outcome="Deny", ${chosen}}[24h]))`,
+        `sum(increase(lockwarden_admission_decisions_total{outcome="Deny", ${selector}}[24h]))`,
       ),
       stat(
         'Flapping locks',
         'Locks that changed hands four times or more within ten minutes.',
         'short',
-        `sum(max by (kind) (lockwarden_flapping_locks{${chosen}}))`,
+        `sum(max by (kind) (lockwarden_flapping_locks{${selector}}))`,
         { at: 1 },
       ),
     ],
@@ -108,7 +114,7 @@ const rows: readonly Row[] = [
         'Each reason is a clause of docs/semantics.md.',
         'cps',
         query(
-          `sum by (reason) (rate(lockwarden_admission_decisions_total{outcome="Deny", ${chosen}}[$__rate_interval])) > 0`,
+          `sum by (reason) (rate(lockwarden_admission_decisions_total{outcome="Deny", ${selector}}[$__rate_interval])) > 0`,
           '{{reason}}',
         ),
       ),
@@ -117,7 +123,7 @@ const rows: readonly Row[] = [
         'What would be refused under a stricter policy.',
         'cps',
         query(
-          `sum by (reason, enforcement) (rate(lockwarden_admission_decisions_total{enforcement=~"Warn|Audit", ${chosen}}[$__rate_interval])) > 0`,
+          `sum by (reason, enforcement) (rate(lockwarden_admission_decisions_total{enforcement=~"Warn|Audit", ${selector}}[$__rate_interval])) > 0`,
           '{{reason}} ({{enforcement}})',
         ),
       ),
@@ -126,7 +132,7 @@ const rows: readonly Row[] = [
         'All decisions, by kind of lock and outcome.',
         'cps',
         query(
-          `sum by (kind, outcome) (rate(lockwarden_admission_decisions_total{${chosen}}[$__rate_interval])) > 0`,
+          `sum by (kind, outcome) (rate(lockwarden_admission_decisions_total{${selector}}[$__rate_interval])) > 0`,
           '{{kind}} {{outcome}}',
         ),
       ),
@@ -134,32 +140,20 @@ const rows: readonly Row[] = [
         'Evidence',
         'What decisions rest on. Much of `recorded`, or of `doubt`, means that little is known of the locks.',
         'cps',
-        query(
-          `sum by (source, verdict) (rate(lockwarden_admission_evidence_total{${chosen}}[$__rate_interval]))`,
-          '{{source}}: {{verdict}}',
-        ),
+        sumOf('rate', 'lockwarden_admission_evidence_total', 'source, verdict', '{{source}}: {{verdict}}'),
       ),
       graph(
         'Takeovers let pass',
         'Changes from one holder to another.',
         'cps',
-        query(
-          `sum by (kind, source) (rate(lockwarden_takeovers_allowed_total{${chosen}}[$__rate_interval]))`,
-          '{{kind}} ({{source}})',
-        ),
+        sumOf('rate', 'lockwarden_takeovers_allowed_total', 'kind, source', '{{kind}} ({{source}})'),
       ),
       graph(
         'Not judged',
         'Let pass because judging failed or took too long, and requests that were no review.',
         'cps',
-        query(
-          `sum by (cause) (rate(lockwarden_admission_unjudged_total{${chosen}}[$__rate_interval]))`,
-          'unjudged: {{cause}}',
-        ),
-        query(
-          `sum by (cause) (rate(lockwarden_admission_malformed_total{${chosen}}[$__rate_interval]))`,
-          'malformed: {{cause}}',
-        ),
+        sumOf('rate', 'lockwarden_admission_unjudged_total', 'cause', 'unjudged: {{cause}}'),
+        sumOf('rate', 'lockwarden_admission_malformed_total', 'cause', 'malformed: {{cause}}'),
       ),
     ],
   },
@@ -177,7 +171,7 @@ const rows: readonly Row[] = [
         'In flight',
         'Requests that are being read or judged.',
         'short',
-        query(`sum by (instance) (lockwarden_admission_requests_in_flight{${chosen}})`, '{{instance}}'),
+        query(`sum by (instance) (lockwarden_admission_requests_in_flight{${selector}})`, '{{instance}}'),
       ),
     ],
   },
@@ -188,9 +182,9 @@ const rows: readonly Row[] = [
         'Locks',
         'Seen, held, and by how many.',
         'short',
-        query(`max by (kind) (lockwarden_tracked_locks{${chosen}})`, '{{kind}}: seen'),
-        query(`max by (kind) (lockwarden_held_locks{${chosen}})`, '{{kind}}: held'),
-        query(`max by (kind) (lockwarden_lock_holders{${chosen}})`, '{{kind}}: holders'),
+        query(`max by (kind) (lockwarden_tracked_locks{${selector}})`, '{{kind}}: seen'),
+        query(`max by (kind) (lockwarden_held_locks{${selector}})`, '{{kind}}: held'),
+        query(`max by (kind) (lockwarden_lock_holders{${selector}})`, '{{kind}}: holders'),
       ),
       graph(
         'Watch lag',
@@ -202,33 +196,27 @@ const rows: readonly Row[] = [
         'Watches',
         'Silence of the watches (a bookmark comes about every minute), and how often they began anew.',
         's',
-        query(`max by (kind) (lockwarden_watch_last_event_age_seconds{${chosen}})`, '{{kind}}: silent for'),
-        query(
-          `sum by (kind) (increase(lockwarden_watch_restarts_total{${chosen}}[$__rate_interval]))`,
-          '{{kind}}: restarts',
-        ),
+        query(`max by (kind) (lockwarden_watch_last_event_age_seconds{${selector}})`, '{{kind}}: silent for'),
+        sumOf('increase', 'lockwarden_watch_restarts_total', 'kind', '{{kind}}: restarts'),
       ),
       graph(
         'Flapping locks',
         'By kind.',
         'short',
-        query(`max by (kind) (lockwarden_flapping_locks{${chosen}})`, '{{kind}}'),
+        query(`max by (kind) (lockwarden_flapping_locks{${selector}})`, '{{kind}}'),
       ),
       graph(
         'Facts among replicas',
         'How long others take to learn who wrote what, and what they were not told.',
         's',
         ...quantiles('lockwarden_shared_facts_window_seconds'),
-        query(
-          `sum by (cause) (increase(lockwarden_shared_facts_dropped_total{${chosen}}[$__rate_interval]))`,
-          'dropped: {{cause}}',
-        ),
+        sumOf('increase', 'lockwarden_shared_facts_dropped_total', 'cause', 'dropped: {{cause}}'),
       ),
       graph(
         "The API server's clock",
         'Width of the interval in which its time is known to lie.',
         's',
-        query(`max by (instance) (lockwarden_server_clock_width_seconds{${chosen}})`, '{{instance}}'),
+        query(`max by (instance) (lockwarden_server_clock_width_seconds{${selector}})`, '{{instance}}'),
       ),
     ],
   },
@@ -239,38 +227,36 @@ const rows: readonly Row[] = [
         'Processor',
         'Cores used.',
         'short',
-        query(
-          `sum by (instance) (rate(process_cpu_seconds_total{${chosen}}[$__rate_interval]))`,
-          '{{instance}}',
-        ),
+        sumOf('rate', 'process_cpu_seconds_total', 'instance', '{{instance}}'),
       ),
       graph(
         'Memory',
         'Resident, and the heap in use.',
         'bytes',
-        query(`sum by (instance) (process_resident_memory_bytes{${chosen}})`, '{{instance}}'),
-        query(`sum by (instance) (nodejs_heap_size_used_bytes{${chosen}})`, '{{instance}}: heap'),
+        query(`sum by (instance) (process_resident_memory_bytes{${selector}})`, '{{instance}}'),
+        query(`sum by (instance) (nodejs_heap_size_used_bytes{${selector}})`, '{{instance}}: heap'),
       ),
       graph(
         'Event loop',
         'How long the process is kept from doing anything, at the 99th percentile.',
         's',
-        query(`max by (instance) (nodejs_eventloop_lag_p99_seconds{${chosen}})`, '{{instance}}'),
+        query(`max by (instance) (nodejs_eventloop_lag_p99_seconds{${selector}})`, '{{instance}}'),
       ),
       graph(
         'Lost',
         'Log lines, Events and records that were not written.',
         'short',
-        query(
-          `sum by (instance) (increase(lockwarden_log_lines_dropped_total{${chosen}}[$__rate_interval]))`,
-          '{{instance}}: log lines',
-        ),
-        query(
-          `sum by (instance, cause) (increase(lockwarden_events_dropped_total{${chosen}}[$__rate_interval]))`,
+        sumOf('increase', 'lockwarden_log_lines_dropped_total', 'instance', '{{instance}}: log lines'),
+        sumOf(
+          'increase',
+          'lockwarden_events_dropped_total',
+          'instance, cause',
           '{{instance}}: Events ({{cause}})',
         ),
-        query(
-          `sum by (instance, record) (increase(lockwarden_reviews_dropped_total{${chosen}}[$__rate_interval]))`,
+        sumOf(
+          'increase',
+          'lockwarden_reviews_dropped_total',
+          'instance, record',
           '{{instance}}: records ({{record}})',
         ),
       ),
@@ -278,25 +264,16 @@ const rows: readonly Row[] = [
         'Connections',
         'Handshakes that failed, and connections refused.',
         'cps',
-        query(
-          `sum by (instance) (rate(lockwarden_tls_handshake_failures_total{${chosen}}[$__rate_interval]))`,
-          '{{instance}}: handshakes',
-        ),
-        query(
-          `sum by (instance) (rate(lockwarden_connections_refused_total{${chosen}}[$__rate_interval]))`,
-          '{{instance}}: refused',
-        ),
+        sumOf('rate', 'lockwarden_tls_handshake_failures_total', 'instance', '{{instance}}: handshakes'),
+        sumOf('rate', 'lockwarden_connections_refused_total', 'instance', '{{instance}}: refused'),
       ),
       graph(
         'Certificates',
         'Steps of rotations, and those that failed.',
         'short',
+        sumOf('increase', 'lockwarden_certificate_steps_total', 'step', '{{step}}'),
         query(
-          `sum by (step) (increase(lockwarden_certificate_steps_total{${chosen}}[$__rate_interval]))`,
-          '{{step}}',
-        ),
-        query(
-          `sum(increase(lockwarden_certificate_failures_total{${chosen}}[$__rate_interval]))`,
+          `sum(increase(lockwarden_certificate_failures_total{${selector}}[$__rate_interval]))`,
           'failures',
         ),
       ),
@@ -304,7 +281,6 @@ const rows: readonly Row[] = [
   },
 ];
 
-/** The dashboard, as Grafana imports it. */
 export function dashboard(): object {
   return {
     uid: 'lockwarden',
@@ -318,15 +294,22 @@ export function dashboard(): object {
     refresh: '30s',
     time: { from: 'now-6h', to: 'now' },
     templating: { list: variables() },
-    panels: laidOut(),
+    panels: layout(),
   };
 }
 
 function variables(): readonly object[] {
-  const source = { type: 'prometheus', uid: '${datasource}' };
   const choice = (name: string, label: string, of: string): object => ({
-    ...{ name, label, type: 'query', datasource: source, refresh: 2, multi: true, includeAll: true },
-    ...{ query: { query: of, refId: name }, definition: of, current: { text: 'All', value: '$__all' } },
+    name,
+    label,
+    type: 'query',
+    datasource,
+    refresh: 2,
+    multi: true,
+    includeAll: true,
+    query: { query: of, refId: name },
+    definition: of,
+    current: { text: 'All', value: '$__all' },
   });
   return [
     { name: 'datasource', label: 'Data source', type: 'datasource', query: 'prometheus' },
@@ -335,12 +318,14 @@ function variables(): readonly object[] {
   ];
 }
 
-function laidOut(): readonly object[] {
+function layout(): readonly object[] {
   const panels: object[] = [];
   let y = 0;
   for (const row of rows) {
     panels.push({
-      ...{ id: panels.length + 1, type: 'row', title: row.title },
+      id: panels.length + 1,
+      type: 'row',
+      title: row.title,
       gridPos: { x: 0, y, w: columns, h: 1 },
     });
     y += 1;
@@ -359,12 +344,19 @@ function laidOut(): readonly object[] {
 
 function panelOf(panel: Panel, id: number, gridPos: object): object {
   const { title, description, type, unit, queries } = panel;
-  const datasource = { type: 'prometheus', uid: '${datasource}' };
   return {
-    ...{ id, type, title, description, gridPos, datasource },
+    id,
+    type,
+    title,
+    description,
+    gridPos,
+    datasource,
     fieldConfig: { defaults: { unit, min: 0, thresholds: thresholds(panel) }, overrides: [] },
     targets: queries.map(({ expr, legend }, index) => ({
-      ...{ refId: String.fromCharCode(65 + index), datasource, expr, legendFormat: legend },
+      refId: String.fromCharCode(65 + index),
+      datasource,
+      expr,
+      legendFormat: legend,
     })),
   };
 }

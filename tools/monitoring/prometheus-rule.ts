@@ -1,4 +1,4 @@
-/** The alerts as the Prometheus Operator takes them. */
+/** The alerts for the Prometheus Operator. */
 
 /** The manifest of a PrometheusRule with the groups of a rules file. */
 export function prometheusRule(rules: { readonly groups: readonly unknown[] }): object {

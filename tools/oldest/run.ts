@@ -18,7 +18,7 @@ const moduleDir = fileURLToPath(new URL('kube-apiserver', import.meta.url));
 /** As in kube-apiserver/go.mod: the last release of the oldest minor version. */
 const version = `${oldestKubernetes.major}.${oldestKubernetes.minor}.14`;
 
-/** A folder with kube-apiserver of that version, and the etcd that is there anyway. */
+/** Returns a folder with the oldest kube-apiserver and the sandbox's usual etcd. */
 async function assets(progress: Progress): Promise<string> {
   const env = { ...process.env, KUBEBUILDER_ASSETS: undefined };
   const { etcd } = await ensureControlPlane({ env, progress });
@@ -29,7 +29,7 @@ async function assets(progress: Progress): Promise<string> {
       name: 'kube-apiserver',
       moduleDir,
       packagePath: 'k8s.io/kubernetes/cmd/kube-apiserver',
-      // NB: without a stamp it calls itself v0.0.0-master, and clients that compare versions refuse it.
+      // Without `gitVersion` it reports v0.0.0-master, and clients that compare versions refuse it.
       linkerFlags: `-s -w -X k8s.io/component-base/version.gitVersion=v${version}`,
     };
     await withElapsed(

@@ -1,4 +1,4 @@
-/** `npm run build`: writes what the npm package runs to `dist`: the command, bundled, and the elector. */
+/** `npm run build`: writes the bundled command and the elector to `dist`, for the npm package. */
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundle, root } from '../image/bundle.ts';

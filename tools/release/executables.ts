@@ -1,4 +1,4 @@
-/** Archives that need no Node: the command as a single executable application of Node, with the files that come along. */
+/** Builds archives that need no Node installation: a single executable application and its data files. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,8 +13,8 @@ export interface Archive {
   readonly path: string;
 }
 
-/** What the command looks for beside itself (src/version.ts), and what its licences ask for. */
-const along = ['policies', 'src/sandbox/modules', 'test/client-go', 'LICENSE'];
+/** The files that the command reads at run time (src/version.ts), and the licence. */
+const dataFiles = ['policies', 'src/sandbox/modules', 'test/client-go', 'LICENSE'];
 
 /**
  * Builds an archive for this machine, and for each other system whose Node is in npm's cache or can be downloaded.
@@ -30,7 +30,7 @@ export async function buildExecutables(release: string, name: string): Promise<r
         const executable = nodeOf(node.spec, work);
         if (executable === null) {
           console.warn(
-            `no archive for ${node.os}-${node.arch}: ${node.spec} is neither installed nor in reach`,
+            `no archive for ${node.os}-${node.arch}: ${node.spec} is not installed and cannot be downloaded`,
           );
           return [];
         }
@@ -78,8 +78,8 @@ function nodeOf(spec: string, work: string): string | null {
   return join(folder, 'package/bin/node');
 }
 
-function archive(made: Node & { executable: string; work: string; release: string; name: string }): Archive {
-  const { os, arch, executable, work, release, name } = made;
+function archive(build: Node & { executable: string; work: string; release: string; name: string }): Archive {
+  const { os, arch, executable, work, release, name } = build;
   const top = `${name}-${os}-${arch}`;
   const folder = join(work, top);
   mkdirSync(join(folder, 'bin'), { recursive: true });
@@ -92,16 +92,16 @@ function archive(made: Node & { executable: string; work: string; release: strin
   );
   execFileSync(process.execPath, ['--build-sea', config], { stdio: ['ignore', 'ignore', 'inherit'] });
   if (os === 'darwin') execFileSync('codesign', ['--sign', '-', '--force', output]);
-  for (const path of along) cpSync(join(root, path), join(folder, path), { recursive: true });
+  for (const path of dataFiles) cpSync(join(root, path), join(folder, path), { recursive: true });
   for (const file of ['package.json', 'THIRD_PARTY_LICENSES'])
     cpSync(join(root, programFolder, file), join(folder, file));
-  writeFileSync(join(folder, 'sbom.cdx.json'), billWithNode(made.spec));
+  writeFileSync(join(folder, 'sbom.cdx.json'), billWithNode(build.spec));
   const path = join(release, `${top}.tar.gz`);
   execFileSync('tar', ['-czf', path, '-C', work, top]);
   return { os, arch, path };
 }
 
-/** The list of bundled packages, and the Node around them. */
+/** The SBOM of the bundle, with Node added. */
 function billWithNode(spec: string): string {
   const bill = JSON.parse(readFileSync(join(root, programFolder, 'sbom.cdx.json'), 'utf8')) as {
     components: unknown[];

@@ -7,12 +7,12 @@ import type { Archive } from './executables.ts';
 
 const repository = 'https://github.com/lockwarden/lockwarden';
 
-/** Its text. `RELEASE_URL` names another place of the archives than the releases of the repository. */
+/** `RELEASE_URL` overrides the download location of the archives. */
 export async function krewManifest(archives: readonly Archive[]): Promise<string> {
-  const place = process.env['RELEASE_URL'] ?? `${repository}/releases/download/v${version()}`;
+  const baseUrl = process.env['RELEASE_URL'] ?? `${repository}/releases/download/v${version()}`;
   const platforms = archives.map(async ({ os, arch, path }) => ({
     selector: { matchLabels: { os, arch: arch === 'x64' ? 'amd64' : arch } },
-    uri: `${place}/${basename(path)}`,
+    uri: `${baseUrl}/${basename(path)}`,
     sha256: await fileDigest(path, 'sha256'),
     files: [{ from: 'lockwarden-*/*', to: '.' }],
     bin: 'bin/lockwarden',

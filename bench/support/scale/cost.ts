@@ -1,20 +1,20 @@
-/** What a large cluster would cost, calculated from what was measured of smaller ones. */
-import type { Line } from '../figures.ts';
+/** Extrapolates the measurements to a large cluster. */
+import type { Line } from '../statistics.ts';
 import { memoryLimitMiB } from '../production.ts';
 
-/** What was measured, by locks that are watched. */
+/** The measured costs. Each line is a function of the number of watched locks. */
 export interface Figures {
-  /** Of the heap, what is left once garbage is collected. */
+  /** After garbage collection. */
   readonly heapMiB: Line;
-  /** At rest, with garbage that nothing has forced V8 to collect. */
+  /** While idle, including uncollected garbage. */
   readonly residentMiB: Line;
   readonly peakMiB: Line;
   readonly warmMs: Line;
-  /** Received by a start, which lists everything. */
+  /** The size of the initial lists. */
   readonly listedKiB: Line;
   readonly eventProcessorMs: number;
   readonly eventBytes: number;
-  /** For each lock and each round of counting which policies cover it; there is none while there is no policy. */
+  /** Per lock and per round of counting the locks that each policy covers. Without policies, nothing is counted. */
   readonly countProcessorMs: number;
 }
 
@@ -24,11 +24,11 @@ export interface Cluster {
   readonly replicas: number;
 }
 
-/** One rate at which all locks are renewed, and what it has a replica do. */
+/** A replica's load if all locks are renewed at one rate. */
 export interface RateCost {
   readonly renewedEverySeconds: number;
   readonly eventsPerSecond: number;
-  /** Of a replica, in processors. Watch events are taken in by one thread: what needs more than one lags behind for ever. */
+  /** Cores per replica. One thread handles all watch events, so above 1 it never catches up. */
   readonly processors: number;
   readonly receivedMiBPerSecond: number;
 }
@@ -44,7 +44,7 @@ export interface ClusterCost {
   readonly limitMiB: number;
   readonly heapLimitMiB: number;
   readonly fits: boolean;
-  /** The memory limit that would do. */
+  /** A sufficient memory limit. */
   readonly neededMiB: number;
   readonly warmSeconds: number;
   readonly listedMiB: number;
@@ -52,20 +52,20 @@ export interface ClusterCost {
   readonly rates: readonly RateCost[];
 }
 
-/** As the documents ask: Kubernetes' own limit of nodes, and twenty elections a node. */
+/** Kubernetes' maximum number of nodes, with twenty elections per node. */
 export const largeCluster: Cluster = { nodes: 5_000, locks: 100_000, replicas: 2 };
 
 /** SOURCE: `locksMax` of src/webhook/lock-memories.ts: beyond it the lock that has been quiet for longest is forgotten. */
 const rememberedMax = 100_000;
-/** The retry period of client-go's electors, of kubelets, and one for elections that need not be quick. */
+/** The renewal periods of client-go's electors, of kubelets, and of slow elections. */
 const lockRenewalSeconds = [2, 10, 60] as const;
 /** SOURCE: `tickMs` of src/serve/server.ts: how often statuses of policies are brought up to date. */
 export const countEverySeconds = 5;
 /** SOURCE: https://github.com/v8/v8/blob/main/src/heap/heap.cc (HeapSizeFromPhysicalMemory): of what the container may have, on 64 bits. */
 const heapShare = 1 / 2;
-/** LIMIT: a heap that is fuller than this has V8 collect garbage more than it does anything else. */
+/** LIMIT: with a fuller heap, V8 spends most of its time collecting garbage. */
 const heapFullMax = 0.75;
-/** LIMIT: manifests have a limit in such steps. */
+/** LIMIT: memory limits in manifests are multiples of this. */
 const stepMiB = 256;
 
 export function clusterCost(figures: Figures, cluster: Cluster, limitMiB = memoryLimitMiB()): ClusterCost {
@@ -76,7 +76,14 @@ export function clusterCost(figures: Figures, cluster: Cluster, limitMiB = memor
   const peakMiB = at(figures.peakMiB, remembered);
   const leastMiB = Math.max(heapMiB / heapFullMax / heapShare, peakMiB);
   return {
-    ...{ cluster, assumptions, watched, remembered, heapMiB, residentMiB, peakMiB, limitMiB },
+    cluster,
+    assumptions,
+    watched,
+    remembered,
+    heapMiB,
+    residentMiB,
+    peakMiB,
+    limitMiB,
     heapLimitMiB: limitMiB * heapShare,
     fits: leastMiB <= limitMiB,
     neededMiB: Math.ceil(leastMiB / stepMiB) * stepMiB,
@@ -86,7 +93,8 @@ export function clusterCost(figures: Figures, cluster: Cluster, limitMiB = memor
     rates: lockRenewalSeconds.map((renewedEverySeconds) => {
       const eventsPerSecond = watched / renewedEverySeconds;
       return {
-        ...{ renewedEverySeconds, eventsPerSecond },
+        renewedEverySeconds,
+        eventsPerSecond,
         processors: (figures.eventProcessorMs * eventsPerSecond) / 1_000,
         receivedMiBPerSecond: (figures.eventBytes * eventsPerSecond) / 1_024 ** 2,
       };
@@ -106,20 +114,19 @@ const assumptions: readonly string[] = [
   'what the watches cost the API server (its watch cache, encoding each event for each replica) is left out',
 ];
 
-/** For people, line by line. */
 export function describeCost(cost: ClusterCost): readonly string[] {
   const { nodes, locks, replicas } = cost.cluster;
   const whole = (value: number): string => Math.round(value).toLocaleString('en');
   return [
-    `${whole(nodes)} nodes and ${whole(locks)} locks, for each of ${String(replicas)} replicas:`,
+    `${whole(nodes)} nodes and ${whole(locks)} locks, for each of ${replicas} replicas:`,
     `  memory: heap ${whole(cost.heapMiB)} MiB, resident ${whole(cost.residentMiB)} MiB, ${whole(cost.peakMiB)} MiB at most; the limit of ${whole(cost.limitMiB)} MiB ` +
-      `(heap ${whole(cost.heapLimitMiB)} MiB) ${cost.fits ? 'does' : `does not do, ${whole(cost.neededMiB)} MiB would`}`,
+      `(heap ${whole(cost.heapLimitMiB)} MiB) ${cost.fits ? 'is enough' : `is too low, ${whole(cost.neededMiB)} MiB are needed`}`,
     `  ${whole(cost.remembered)} of ${whole(cost.watched)} locks are remembered`,
     `  warm after ${cost.warmSeconds.toFixed(1)} s; ${whole(cost.listedMiB)} MiB to list everything`,
-    `  counting what policies cover: ${cost.countProcessors.toFixed(2)} processors, where there is any policy`,
+    `  counting what policies cover: ${cost.countProcessors.toFixed(2)} processors, if there is a policy`,
     ...cost.rates.map(
       (rate) =>
-        `  all renewed every ${String(rate.renewedEverySeconds)} s: ${whole(rate.eventsPerSecond)} events/s, ` +
+        `  all renewed every ${rate.renewedEverySeconds} s: ${whole(rate.eventsPerSecond)} events/s, ` +
         `${rate.processors.toFixed(2)} processors${rate.processors > 1 ? ', which one thread cannot do' : ''}, ` +
         `${rate.receivedMiBPerSecond.toFixed(1)} MiB/s`,
     ),

@@ -1,31 +1,31 @@
-/** What is measured of a lockwarden that watches many locks. */
+/** The measurements of a replica that watches many locks. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { ownNamespace } from '../../../test/conformance/support/switch.ts';
-import { quantile, median } from '../figures.ts';
+import { quantile, median } from '../statistics.ts';
 import { cpuSecondsOf, peakResidentMiBOf, residentMiBOf } from '../processes.ts';
 import { metricOf } from '../replica.ts';
-import type { Ground, Watched } from './ground.ts';
+import type { Testbed, InspectedReplica } from './testbed.ts';
 import { dueAfterMs, inParallel, Lock, type Locks } from './locks.ts';
 
-/** LIMIT: ten times what it takes at worst: the back-off goes up to 10 s. */
-const patienceMs = 100_000;
+/** LIMIT: ten times the longest back-off of a watch. */
+const timeoutMs = 100_000;
 const pollMs = 20;
-/** Of each kind, before any counts: the first ones open connections. */
-const takeoversBefore = 20;
+/** The first takeovers of each kind open connections, so they are not counted. */
+const warmUpTakeovers = 20;
 
 export interface Idle {
-  /** Of a processor. */
+  /** CPU use, in cores. */
   readonly busy: number;
   readonly residentMiB: number;
   readonly peakMiB: number;
 }
 
-/** LIMIT: one that has just become ready still compiles, proves that it is asked, and counts for the first time. */
+/** LIMIT: a replica that has just become ready still compiles code, runs its first canary and counts locks. */
 const settleMs = 3_000;
 
-/** What it holds and does while nothing happens. */
-export async function idle({ pid }: Watched, seconds: number): Promise<Idle> {
+/** Measures memory and CPU use without load. */
+export async function idle({ pid }: InspectedReplica, seconds: number): Promise<Idle> {
   await sleep(settleMs);
   const before = await cpuSecondsOf(pid);
   await sleep(seconds * 1_000);
@@ -40,63 +40,61 @@ export interface Latency {
 }
 
 export interface Takeovers {
-  /** Those that lockwarden was asked about. */
+  /** Takeovers that reach the webhook. */
   readonly guarded: Latency;
   /** The same writes in lockwarden's own namespace, in turns with the others. */
   readonly unasked: Latency;
 }
 
-/** Lawful takeovers through the API server, one by one. */
-export async function takeovers(replica: Watched, locks: Locks, count: number): Promise<Takeovers> {
+/** Measures legitimate takeovers through the API server, one at a time. */
+export async function takeovers(replica: InspectedReplica, locks: Locks, count: number): Promise<Takeovers> {
   const took = { guarded: [] as number[], unasked: [] as number[] };
   const before = await decisionsOf(replica);
-  while (took.guarded.length < count + takeoversBefore) {
+  while (took.guarded.length < count + warmUpTakeovers) {
     await sleep(dueAfterMs);
     for (const [guarded, own] of locks.due) {
       const takeGuarded = async (): Promise<void> => void took.guarded.push(await guarded.takeOver());
       const takeOwn = async (): Promise<void> => void took.unasked.push(await own.takeOver());
-      // What comes first warms caches for what follows.
+      // The order is random, because each measurement warms the CPU caches for the next.
       const turns = Math.random() < 0.5 ? [takeGuarded, takeOwn] : [takeOwn, takeGuarded];
       for (const take of turns) await take();
     }
   }
-  const asked = (await decisionsOf(replica)) - before;
-  if (asked < took.guarded.length)
-    throw new Error(
-      `of ${String(took.guarded.length)} takeovers lockwarden was asked about ${String(asked)}`,
-    );
+  const requests = (await decisionsOf(replica)) - before;
+  if (requests < took.guarded.length)
+    throw new Error(`only ${requests} of ${took.guarded.length} takeovers reached lockwarden`);
   return { guarded: latencyOf(took.guarded), unasked: latencyOf(took.unasked) };
 }
 
-function decisionsOf(replica: Watched): Promise<number> {
+function decisionsOf(replica: InspectedReplica): Promise<number> {
   return metricOf(replica, 'lockwarden_admission_duration_seconds_count');
 }
 
 function latencyOf(took: readonly number[]): Latency {
-  const counted = took.slice(takeoversBefore);
+  const counted = took.slice(warmUpTakeovers);
   return { count: counted.length, medianMs: median(counted), p99Ms: quantile(counted, 0.99) };
 }
 
-export interface Storm {
-  /** Until it had taken in a Lease that was written right after the watches had broken. */
+export interface Recovery {
+  /** Until the replica has seen a Lease that was written right after the watches broke. */
   readonly syncedMs: number;
-  /** Until as many watches had been asked for as there had been. After a crash some are asked for twice, and it says little. */
+  /** Until it has requested as many watches as before. This is imprecise after a crash, because some are requested twice. */
   readonly backMs: number;
   readonly lists: number;
   readonly watches: number;
   readonly receivedKiB: number;
   readonly processorMs: number;
-  /** Answered meanwhile; null: the API server was away. */
+  /** The takeovers during the recovery; null if the API server was down. */
   readonly takeovers: Latency | null;
 }
 
-/** What it takes lockwarden to see again, after all its connections have been cut while the API server goes on. */
-export async function cutStorm(
-  ground: Ground,
-  replica: Watched,
+/** Measures the recovery after all connections to a running API server are cut. */
+export async function recoveryAfterCut(
+  testbed: Testbed,
+  replica: InspectedReplica,
   locks: Locks,
   watches: number,
-): Promise<Storm> {
+): Promise<Recovery> {
   await sleep(dueAfterMs);
   const took: number[] = [];
   const over = new AbortController();
@@ -106,53 +104,61 @@ export async function cutStorm(
       took.push(await guarded.takeOver());
     }
   };
-  const watching = watched(ground, replica, watches, () => {
-    ground.proxy.cut();
+  const watching = measureRecovery(testbed, replica, watches, () => {
+    testbed.proxy.cut();
     return Promise.resolve();
   }).finally(() => over.abort());
-  const [storm] = await Promise.all([watching, taking()]);
+  const [recovery] = await Promise.all([watching, taking()]);
   const answered = { count: took.length, medianMs: median(took), p99Ms: quantile(took, 0.99) };
-  return { ...storm, takeovers: answered };
+  return { ...recovery, takeovers: answered };
 }
 
-/** The same after a crash of the API server, which has forgotten what it had; counted from its being ready again. */
-export async function restartStorm(ground: Ground, replica: Watched, watches: number): Promise<Storm> {
-  return { ...(await watched(ground, replica, watches, () => ground.restartApiserver())), takeovers: null };
-}
-
-async function watched(
-  ground: Ground,
-  replica: Watched,
+/** Measures the recovery after an API server crash, from the moment the API server is ready again. */
+export async function recoveryAfterCrash(
+  testbed: Testbed,
+  replica: InspectedReplica,
   watches: number,
-  breakThem: () => Promise<void>,
-): Promise<Omit<Storm, 'takeovers'>> {
-  const { proxy } = ground;
+): Promise<Recovery> {
+  return {
+    ...(await measureRecovery(testbed, replica, watches, () => testbed.restartApiserver())),
+    takeovers: null,
+  };
+}
+
+async function measureRecovery(
+  testbed: Testbed,
+  replica: InspectedReplica,
+  watches: number,
+  breakWatches: () => Promise<void>,
+): Promise<Omit<Recovery, 'takeovers'>> {
+  const { proxy } = testbed;
   const before = {
-    asked: await ground.asked(),
+    requests: await testbed.requests(),
     cpu: await cpuSecondsOf(replica.pid),
     received: proxy.received,
   };
-  await breakThem();
-  const begunMs = performance.now();
-  const deadline = AbortSignal.timeout(patienceMs);
+  await breakWatches();
+  const startedMs = performance.now();
+  const deadline = AbortSignal.timeout(timeoutMs);
   const passed = async (what: string, holds: () => Promise<boolean>): Promise<number> => {
     while (!(await holds())) {
       if (deadline.aborted) throw new Error(`lockwarden ${what}`);
       await sleep(pollMs);
     }
-    return performance.now() - begunMs;
+    return performance.now() - startedMs;
   };
   const [syncedMs, backMs] = await Promise.all([
-    untilSeen(ground, replica).then(() => performance.now() - begunMs),
-    passed('does not watch all it had watched', async () => {
-      return (await ground.asked()).watches - before.asked.watches >= watches;
+    untilSeen(testbed, replica).then(() => performance.now() - startedMs),
+    passed('did not restart all watches', async () => {
+      return (await testbed.requests()).watches - before.requests.watches >= watches;
     }),
   ]);
-  const asked = await ground.asked();
+  const requests = await testbed.requests();
   return {
-    ...{ syncedMs, backMs: Math.max(syncedMs, backMs) },
-    lists: asked.lists - before.asked.lists,
-    watches: asked.watches - before.asked.watches,
+    syncedMs,
+    backMs: Math.max(syncedMs, backMs),
+    lists: requests.lists - before.requests.lists,
+    watches: requests.watches - before.requests.watches,
     receivedKiB: (proxy.received - before.received) / 1_024,
     processorMs: ((await cpuSecondsOf(replica.pid)) - before.cpu) * 1_000,
   };
@@ -160,15 +166,15 @@ async function watched(
 
 let marks = 0;
 
-/** Resolves once lockwarden has taken in everything that was written to Leases before this call, and one Lease more. */
-export async function untilSeen(ground: Ground, replica: Watched): Promise<void> {
+/** Creates a marker Lease, and resolves once lockwarden has seen it and therefore all earlier writes. */
+export async function untilSeen(testbed: Testbed, replica: InspectedReplica): Promise<void> {
   const held = (): Promise<number> => metricOf(replica, 'lockwarden_held_locks', 'kind="Lease"');
   const before = await held();
   marks += 1;
-  await new Lock(ground.client, ownNamespace, `mark-${String(marks)}`).create();
-  const deadline = AbortSignal.timeout(patienceMs);
+  await new Lock(testbed.client, ownNamespace, `mark-${marks}`).create();
+  const deadline = AbortSignal.timeout(timeoutMs);
   while ((await held()) <= before) {
-    if (deadline.aborted) throw new Error('lockwarden does not see a Lease that is there');
+    if (deadline.aborted) throw new Error('lockwarden did not see the marker Lease');
     await sleep(pollMs);
   }
 }
@@ -176,25 +182,25 @@ export async function untilSeen(ground: Ground, replica: Watched): Promise<void>
 export interface Events {
   readonly events: number;
   readonly perSecond: number;
-  /** Processor time of lockwarden for one, what it uses without any left out. */
+  /** lockwarden's CPU time per event, without its idle use. */
   readonly processorMs: number;
   readonly receivedBytes: number;
-  /** From the last one's being stored until lockwarden had taken it in. */
+  /** From the last write until lockwarden has seen it. */
   readonly lagMs: number;
 }
 
-/** What a watch event costs: locks are renewed as fast as the control plane lets them. */
+/** Measures the cost of a watch event, while locks are renewed as fast as possible. */
 export async function events(
-  ground: Ground,
-  replica: Watched,
+  testbed: Testbed,
+  replica: InspectedReplica,
   locks: Locks,
   { seconds, busy }: { readonly seconds: number; readonly busy: number },
 ): Promise<Events> {
-  await untilSeen(ground, replica);
-  const [before, received] = [await cpuSecondsOf(replica.pid), ground.proxy.received];
-  const begunMs = performance.now();
+  await untilSeen(testbed, replica);
+  const [before, received] = [await cpuSecondsOf(replica.pid), testbed.proxy.received];
+  const startedMs = performance.now();
   let renewed = 0;
-  const endMs = begunMs + seconds * 1_000;
+  const endMs = startedMs + seconds * 1_000;
   await inParallel(
     Infinity,
     async (index) => {
@@ -203,12 +209,15 @@ export async function events(
     },
     () => performance.now() < endMs,
   );
-  const renewingMs = performance.now() - begunMs;
-  await untilSeen(ground, replica);
-  const tookMs = performance.now() - begunMs;
+  const renewingMs = performance.now() - startedMs;
+  await untilSeen(testbed, replica);
+  const tookMs = performance.now() - startedMs;
   const cpuMs = ((await cpuSecondsOf(replica.pid)) - before) * 1_000 - busy * tookMs;
   return {
-    ...{ events: renewed, perSecond: (renewed * 1_000) / renewingMs, processorMs: cpuMs / renewed },
-    ...{ receivedBytes: (ground.proxy.received - received) / renewed, lagMs: tookMs - renewingMs },
+    events: renewed,
+    perSecond: (renewed * 1_000) / renewingMs,
+    processorMs: cpuMs / renewed,
+    receivedBytes: (testbed.proxy.received - received) / renewed,
+    lagMs: tookMs - renewingMs,
   };
 }

@@ -1,4 +1,4 @@
-/** A way to the API server whose bytes are counted, and which can be cut. It moves bytes, and looks into none. */
+/** A TCP proxy to the API server that counts bytes and can cut its connections. */
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 
@@ -6,24 +6,21 @@ import { loopback } from '../../../src/sandbox/free-port.ts';
 
 export interface MeteredProxy {
   readonly url: string;
-  /** Bytes that the server has sent so far, with what TLS adds. */
+  /** The bytes that the server has sent so far, including TLS overhead. */
   readonly received: number;
-  /** Connections accepted so far. */
-  readonly connections: number;
-  /** Ends every connection at once, as a balancer that is restarted does; new ones pass. */
+  /** Closes all connections, as a restarting load balancer does. New connections still work. */
   cut(): void;
   close(): Promise<void>;
 }
 
-/** In front of the server at `url`, which is on the loopback address. */
+/** The server at `url` must be on the loopback address. */
 export async function startMeteredProxy(url: string): Promise<MeteredProxy> {
   const sockets = new Set<Socket>();
-  let [received, connections] = [0, 0];
+  let received = 0;
   const cut = (): void => {
     for (const socket of sockets) socket.destroy();
   };
   const server = createServer({ noDelay: true }, (caller) => {
-    connections += 1;
     const target = connect({ host: loopback, port: Number(new URL(url).port), noDelay: true });
     target.on('data', (chunk) => {
       received += chunk.length;
@@ -43,12 +40,9 @@ export async function startMeteredProxy(url: string): Promise<MeteredProxy> {
   });
   await once(server.listen(0, loopback), 'listening');
   return {
-    url: `https://${loopback}:${String((server.address() as AddressInfo).port)}`,
+    url: `https://${loopback}:${(server.address() as AddressInfo).port}`,
     get received() {
       return received;
-    },
-    get connections() {
-      return connections;
     },
     cut,
     close: async () => {

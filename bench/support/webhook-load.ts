@@ -1,26 +1,24 @@
-/** Load on a webhook: one review, or several in turns, again and again. */
+/** Sends a webhook the same reviews repeatedly. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { cpuSecondsOf, residentMiBOf } from './processes.ts';
-import { quantile } from './figures.ts';
+import { quantile } from './statistics.ts';
 import type { Peer } from './peer.ts';
-import { counted, fireAll, type Answer, type Load } from './vegeta.ts';
+import { afterWarmUp, runVegeta, type Answer, type Load } from './vegeta.ts';
 
-/** What to send. */
-export interface Attack {
+export interface WebhookLoad {
   readonly body: string | readonly string[];
   readonly connections: number;
   readonly seconds: number;
-  /** Requests a second; null: as many as there are answers. */
+  /** Requests per second; null: as fast as the answers come. */
   readonly rate: number | null;
-  /** What every answer has to be. Default: any. */
+  /** The decision that every answer must have. Default: any. */
   readonly isAllowed?: boolean;
   /** As in a `Load`. */
   readonly leadMs?: number;
 }
 
-/** What came of it. Latencies in milliseconds. */
-export interface AttackResult {
+export interface LoadResult {
   readonly requests: number;
   readonly perSecond: number;
   /** Requests for each second of CPU time that the webhook used. */
@@ -28,16 +26,15 @@ export interface AttackResult {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly p999Ms: number;
-  /** Resident memory of the webhook at the end, in MiB. */
   readonly residentMiB: number;
 }
 
-/** @throws Error when any request failed or was answered by anything but 200 */
-export async function attack(peer: Peer, load: Attack): Promise<AttackResult> {
-  const [answers, before] = await Promise.all([answersOf(peer, load), usedOnceConnected(peer, load)]);
+/** @throws Error if a request failed or its status was not 200 */
+export async function measureLoad(peer: Peer, load: WebhookLoad): Promise<LoadResult> {
+  const [answers, before] = await Promise.all([answersOf(peer, load), cpuAfterWarmUp(peer, load)]);
   const used = (await cpuSecondsOf(peer.pid)) - before.cpuSeconds;
   const answered = answers.filter(({ atMs, tookMs }) => atMs + tookMs >= before.atMs).length;
-  const latencies = counted(answers, load);
+  const latencies = afterWarmUp(answers, load);
   return {
     requests: latencies.length,
     perSecond: latencies.length / load.seconds,
@@ -49,25 +46,28 @@ export async function attack(peer: Peer, load: Attack): Promise<AttackResult> {
   };
 }
 
-/** What a webhook has used when the time is over that does not count, in which connections are opened: each costs it as much as a dozen reviews. */
-async function usedOnceConnected(
+/** The webhook's CPU time after the warm-up, which opens the connections. A handshake costs as much as a dozen reviews. */
+async function cpuAfterWarmUp(
   { pid }: Peer,
-  { leadMs = 0 }: Attack,
+  { leadMs = 0 }: WebhookLoad,
 ): Promise<{ readonly atMs: number; readonly cpuSeconds: number }> {
   await sleep(leadMs);
   return { atMs: performance.timeOrigin + performance.now(), cpuSeconds: await cpuSecondsOf(pid) };
 }
 
-/** What each review took, in milliseconds; may run beside others. @throws as `attack` does, and when one was answered otherwise than expected */
-export async function latenciesOf(peer: Peer, load: Attack): Promise<readonly number[]> {
-  return counted(await answersOf(peer, load), load);
+/** Resolves to each review's latency in milliseconds. Calls may overlap. @throws Error if a request fails or an answer is unexpected */
+export async function latenciesOf(peer: Peer, load: WebhookLoad): Promise<readonly number[]> {
+  return afterWarmUp(await answersOf(peer, load), load);
 }
 
-function answersOf({ url, caPem }: Peer, { body, isAllowed, ...load }: Attack): Promise<readonly Answer[]> {
+function answersOf(
+  { url, caPem }: Peer,
+  { body, isAllowed, ...load }: WebhookLoad,
+): Promise<readonly Answer[]> {
   const expected: Load['expected'] = {
     status: 200,
     ...(isAllowed !== undefined && { text: `"allowed":${String(isAllowed)}` }),
   };
   const targets = [body].flat().map((each) => ({ method: 'POST' as const, url, body: each }));
-  return fireAll({ targets, caPem, expected, ...load });
+  return runVegeta({ targets, caPem, expected, ...load });
 }

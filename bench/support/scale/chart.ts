@@ -1,4 +1,4 @@
-/** `docs/performance-scale.svg`: what `bench/results/scale.json` has, as curves. */
+/** Draws `docs/performance-scale.svg` from the results of bench/scale.ts. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -6,7 +6,6 @@ import { root } from '../../../test/style/tree.ts';
 import { drawCurves, type Curve, type Panel } from './curve.ts';
 import type { Row } from './steps.ts';
 
-/** What is measured by number of locks, and by number of policies. */
 export interface Series {
   readonly locks: readonly Row[];
   readonly policies: readonly Row[];
@@ -14,10 +13,10 @@ export interface Series {
 
 const path = 'docs/performance-scale.svg';
 
-/** Draws it. Returns where. */
-export async function drawPicture({ locks, policies }: Series): Promise<string> {
+/** Returns the path of the chart. */
+export async function drawChart({ locks, policies }: Series): Promise<string> {
   const watched = policies[0]?.watched.toLocaleString('en') ?? '';
-  // Nought has no place on an axis of powers.
+  // A logarithmic axis cannot show zero.
   const some = policies.filter((row) => row.policies > 0);
   const panels = [
     ...panelsOf(locks, 'locks that are watched', (row) => row.watched),
@@ -31,8 +30,10 @@ export async function drawPicture({ locks, policies }: Series): Promise<string> 
 
 function panelsOf(rows: readonly Row[], xLabel: string, xOf: (row: Row) => number): readonly Panel[] {
   if (rows.length === 0) return [];
-  const curve = (label: string, tone: number, yOf: (row: Row) => number, isDashed = false): Curve => ({
-    ...{ label, tone, isDashed },
+  const curve = (label: string, colour: number, yOf: (row: Row) => number, isDashed = false): Curve => ({
+    label,
+    colour,
+    isDashed,
     points: rows.map((row) => [xOf(row), yOf(row)]),
   });
   return [

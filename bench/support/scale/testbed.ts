@@ -1,24 +1,22 @@
-/** Where growth is measured: a control plane of one's own, a way to it that can be cut, and lockwarden on that way. */
+/** The environment of bench/scale.ts: a control plane, and lockwarden behind a proxy that can cut its connections. */
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
-import { ensureControlPlane } from '../../../src/sandbox/control-plane-binaries.ts';
-import { startControlPlane, type ControlPlane } from '../../../src/sandbox/control-plane.ts';
+import { type KubeClient } from '../../../src/api-server/client.ts';
 import { freePorts } from '../../../src/sandbox/free-port.ts';
 import { usesIn } from '../../../test/conformance/support/rights.ts';
 import { inspectable } from '../../../test/conformance/support/heap.ts';
 import { ownNamespace } from '../../../test/conformance/support/switch.ts';
 import { failureOf, Namespace } from '../../../test/api-server/support/cluster.ts';
+import { startPlane, type ConnectedPlane } from '../control-plane.ts';
 import { installCrds } from '../planes.ts';
 import { metricOf, startReplica, type Replica } from '../replica.ts';
 import { namespaces } from './locks.ts';
 import { startMeteredProxy, type MeteredProxy } from './proxy.ts';
 
-/** Records each list and each watch of whoever comes with the administrator's certificate, once: lockwarden's, since nothing else here makes any. */
+/** Records each list and watch with the administrator's certificate once. During a measurement, only lockwarden makes such requests. */
 const auditPolicy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
@@ -33,86 +31,86 @@ rules:
   - level: None
 `;
 
-/** What lockwarden has asked the API server for so far. */
-export interface Asked {
+/** The numbers of lockwarden's requests so far. */
+export interface RequestCounts {
   readonly lists: number;
   readonly watches: number;
 }
 
-/** A lockwarden that is ready, and whose heap can be looked at. */
-export interface Watched extends Replica {
+/** A ready replica whose heap can be inspected. */
+export interface InspectedReplica extends Replica {
   readonly inspectPort: number;
-  /** From the start of the process until every Lease that there was had been listed. */
+  /** From the start of the process until it has listed all Leases. */
   readonly warmMs: number;
-  /** What it had received of the API server by then. */
+  /** The data received from the API server until then. */
   readonly receivedKiB: number;
 }
 
-export class Ground {
+export class Testbed {
   readonly client: KubeClient;
   readonly proxy: MeteredProxy;
-  readonly #controlPlane: ControlPlane;
+  readonly #controlPlane: ConnectedPlane;
   readonly #files: { readonly kubeconfig: string; readonly policyFile: string };
 
   private constructor(
-    controlPlane: ControlPlane,
+    controlPlane: ConnectedPlane,
     proxy: MeteredProxy,
     files: { readonly kubeconfig: string; readonly policyFile: string },
   ) {
     this.#controlPlane = controlPlane;
     this.#files = files;
     this.proxy = proxy;
-    this.client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+    this.client = controlPlane.client;
   }
 
-  /** With namespaces for locks, and the kinds of policies. */
-  static async open(): Promise<Ground> {
-    const binaries = await ensureControlPlane({ env: process.env, progress: () => undefined });
-    const policyFile = join(tmpdir(), `lockwarden-scale-${String(process.pid)}.yaml`);
+  /** Also creates the namespaces and CRDs. */
+  static async open(): Promise<Testbed> {
+    const policyFile = join(tmpdir(), `lockwarden-scale-${process.pid}.yaml`);
     await writeFile(policyFile, auditPolicy);
     const flags = [`--audit-policy-file=${policyFile}`];
-    const controlPlane = await startControlPlane({ binaries, audit: true, apiserverFlags: flags });
+    const controlPlane = await startPlane({ audit: true, apiserverFlags: flags });
     const proxy = await startMeteredProxy(controlPlane.server);
     const kubeconfig = join(dirname(controlPlane.kubeconfig), 'proxied-kubeconfig');
     const text = await readFile(controlPlane.kubeconfig, 'utf8');
     await writeFile(kubeconfig, text.replaceAll(controlPlane.server, proxy.url), { mode: 0o600 });
-    const ground = new Ground(controlPlane, proxy, { kubeconfig, policyFile });
-    for (const name of [ownNamespace, ...namespaces]) await Namespace.create(ground.client, name);
-    await ground.#installCrds();
-    return ground;
+    const testbed = new Testbed(controlPlane, proxy, { kubeconfig, policyFile });
+    for (const name of [ownNamespace, ...namespaces]) await Namespace.create(testbed.client, name);
+    await testbed.#installCrds();
+    return testbed;
   }
 
-  /** A lockwarden that is alone, as `serve --webhook-url` has it: it is ready once it is registered. */
-  async start(): Promise<Watched> {
+  /** Starts a standalone replica, which is ready once it is registered. */
+  async start(): Promise<InspectedReplica> {
     const [inspectPort = 0] = await freePorts(1);
-    const [begunMs, received] = [performance.now(), this.proxy.received];
+    const [startedMs, received] = [performance.now(), this.proxy.received];
     const replica = await startReplica({
-      ...{ name: 'bench', kubeconfig: this.#files.kubeconfig, leaderElect: false },
+      name: 'bench',
+      kubeconfig: this.#files.kubeconfig,
+      leaderElect: false,
       nodeFlags: inspectable(inspectPort),
     });
-    // Ready means warm, unless the lists take so long that it goes on without them.
+    // A ready replica has listed all Leases, unless the lists took so long that it stopped waiting.
     let warmMs = replica.readyMs;
     while ((await metricOf(replica, 'lockwarden_watch_connected', 'kind="Lease"')) !== 1) {
       await sleep(20);
-      warmMs = performance.now() - begunMs;
+      warmMs = performance.now() - startedMs;
     }
     return { ...replica, inspectPort, warmMs, receivedKiB: (this.proxy.received - received) / 1_024 };
   }
 
-  async asked(): Promise<Asked> {
+  async requests(): Promise<RequestCounts> {
     const uses = await usesIn(this.#controlPlane.auditLog ?? '');
     const count = (verb: string): number => uses.filter((each) => each.verb === verb).length;
     return { lists: count('list'), watches: count('watch') };
   }
 
-  /** The API server crashes and comes back, with nothing in memory. Resolves once it is ready. */
+  /** Kills and restarts the API server, which empties its caches. Resolves once it is ready. */
   async restartApiserver(): Promise<void> {
     await this.#controlPlane.apiserver.kill();
     await this.#controlPlane.apiserver.start();
   }
 
   async close(): Promise<void> {
-    this.client.close();
     await this.proxy.close();
     await this.#controlPlane.stop();
     await rm(this.#files.policyFile);

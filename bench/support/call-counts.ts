@@ -1,13 +1,12 @@
-/** Who was asked about updates: what the API server and lockwarden have counted, set against what ought to have been. */
+/** Reads from the metrics how often each webhook was called, to verify that a benchmark measured what it should. */
 import type { ServeProcess } from '../../test/conformance/support/serve-process.ts';
 import { conditionalEntryName, leasesEntryName as leases, peerEntryName } from './registration.ts';
 import type { Plane } from './planes.ts';
 
-/** How often. */
-export interface Asked {
+export interface CallCounts {
   /** Calls of the webhook of controller-runtime. */
   readonly peer: number;
-  /** … of the one behind lockwarden's match conditions. */
+  /** Calls of the same webhook behind lockwarden's match conditions. */
   readonly conditional: number;
   /** Calls of lockwarden about Leases, and about ConfigMaps and Endpoints. */
   readonly leases: number;
@@ -15,18 +14,18 @@ export interface Asked {
   /** Writes that lockwarden's match conditions let pass without a call. */
   readonly leasesPassed: number;
   readonly recordsPassed: number;
-  /** Calls that came to nothing, and passed for that. */
+  /** Failed calls whose writes the failure policy allowed. */
   readonly failedOpen: number;
-  /** What lockwarden warned about, or refused. */
+  /** Writes that lockwarden warned about or refused. */
   readonly notPlain: number;
-  /** Writes by which lockwarden told other replicas of what it had judged. */
+  /** Writes that shared facts with other replicas. */
   readonly told: number;
 }
 
 const records = 'records.lockwarden.dev';
 
-/** Since each process began. */
-export async function askedSoFar(plane: Plane, lockwarden: ServeProcess): Promise<Asked> {
+/** The totals since the processes started. */
+export async function callCounts(plane: Plane, lockwarden: ServeProcess): Promise<CallCounts> {
   const counts = await plane.counts();
   const calls = (name: string): number =>
     counts('apiserver_admission_webhook_request_total', { name, operation: 'UPDATE' });
@@ -38,22 +37,29 @@ export async function askedSoFar(plane: Plane, lockwarden: ServeProcess): Promis
     (await lockwarden.metric(`lockwarden_${metric}`, labels)) ?? 0;
   const decided = (outcome: string): Promise<number> => counted('admission_decisions_total', { outcome });
   return {
-    ...{ peer: calls(peerEntryName), conditional: calls(conditionalEntryName) },
-    ...{ leases: calls(leases), records: calls(records) },
-    ...{ leasesPassed: passed(leases), recordsPassed: passed(records) },
+    peer: calls(peerEntryName),
+    conditional: calls(conditionalEntryName),
+    leases: calls(leases),
+    records: calls(records),
+    leasesPassed: passed(leases),
+    recordsPassed: passed(records),
     failedOpen: failedOpen(leases) + failedOpen(records),
     notPlain: (await decided('Warn')) + (await decided('Deny')),
     told: await counted('shared_facts_writes_total'),
   };
 }
 
-/** How often between two moments. */
-export function askedBetween(before: Asked, after: Asked): Asked {
-  const of = (key: keyof Asked): number => after[key] - before[key];
+export function callsBetween(before: CallCounts, after: CallCounts): CallCounts {
+  const of = (key: keyof CallCounts): number => after[key] - before[key];
   return {
-    ...{ peer: of('peer'), conditional: of('conditional'), leases: of('leases'), records: of('records') },
-    ...{ leasesPassed: of('leasesPassed'), recordsPassed: of('recordsPassed') },
-    ...{ failedOpen: of('failedOpen'), notPlain: of('notPlain') },
+    peer: of('peer'),
+    conditional: of('conditional'),
+    leases: of('leases'),
+    records: of('records'),
+    leasesPassed: of('leasesPassed'),
+    recordsPassed: of('recordsPassed'),
+    failedOpen: of('failedOpen'),
+    notPlain: of('notPlain'),
     told: of('told'),
   };
 }

@@ -1,30 +1,31 @@
-/** What the writes of others took, beside whatever went on. Milliseconds. */
-import { median, quantile } from './figures.ts';
+/** The latencies of well-behaved clients during a stress test. */
+import { median, quantile } from './statistics.ts';
 
-export interface Others {
+export interface ClientLatencies {
   readonly takeoverP50Ms: number;
   readonly takeoverP99Ms: number;
   readonly renewalP50Ms: number;
   readonly renewalP99Ms: number;
 }
 
-/** Of all writes of several phases together. */
-export function othersOf(
+export function clientLatencies(
   phases: readonly { readonly takeovers: readonly number[]; readonly renewals: readonly number[] }[],
-): Others {
+): ClientLatencies {
   const takeovers = phases.flatMap((phase) => phase.takeovers);
   const renewals = phases.flatMap((phase) => phase.renewals);
   return {
-    ...{ takeoverP50Ms: median(takeovers), takeoverP99Ms: quantile(takeovers, 0.99) },
-    ...{ renewalP50Ms: median(renewals), renewalP99Ms: quantile(renewals, 0.99) },
+    takeoverP50Ms: median(takeovers),
+    takeoverP99Ms: quantile(takeovers, 0.99),
+    renewalP50Ms: median(renewals),
+    renewalP99Ms: quantile(renewals, 0.99),
   };
 }
 
-/** For people, with how many times the quiet each p99 is. */
-export function describeOthers(others: Others, quiet: Others): string {
+/** Also shows each p99 as a multiple of the p99 without background load. */
+export function describeLatencies(others: ClientLatencies, baseline: ClientLatencies): string {
   const of = (what: 'takeover' | 'renewal'): string => {
     const [p50, p99] = [others[`${what}P50Ms`], others[`${what}P99Ms`]];
-    const ratio = p99 / quiet[`${what}P99Ms`];
+    const ratio = p99 / baseline[`${what}P99Ms`];
     return `${what}s p50 ${p50.toFixed(2)}, p99 ${p99.toFixed(2)} ms (${ratio.toFixed(2)})`;
   };
   return `${of('takeover')}; ${of('renewal')}`;

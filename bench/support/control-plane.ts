@@ -1,0 +1,26 @@
+import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { ensureControlPlane } from '../../src/sandbox/control-plane-binaries.ts';
+import {
+  startControlPlane,
+  type ControlPlane,
+  type StartControlPlaneOptions,
+} from '../../src/sandbox/control-plane.ts';
+
+export interface ConnectedPlane extends ControlPlane {
+  /** The administrator's client. `stop` closes it. */
+  readonly client: KubeClient;
+}
+
+/** Starts an embedded control plane, and connects to it. */
+export async function startPlane(
+  options: Omit<StartControlPlaneOptions, 'binaries'> = {},
+): Promise<ConnectedPlane> {
+  const plane = await startControlPlane({ ...options, binaries: await ensureControlPlane() });
+  const client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
+  const stop = (): Promise<void> => {
+    client.close();
+    return plane.stop();
+  };
+  return { ...plane, client, stop };
+}
