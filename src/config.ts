@@ -3,8 +3,7 @@ import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { defaultLifetimes, lifetimesProblem, type Lifetimes } from './certificates/lifetimes.ts';
 import { jitterFactor } from './election/timing.ts';
-import type { LockwardenError } from './errors.ts';
-import { usageError } from './errors.ts';
+import { usageError, type LockwardenError } from './errors.ts';
 import { durationMs } from './policy/duration.ts';
 import { logLevels, type LogLevel } from './records/log-level.ts';
 
@@ -90,12 +89,10 @@ export interface ServeOptions {
 /** The URL path that receives admission reviews. */
 export const reviewPath = '/validate';
 
-/**
- * Checks the values.
- * @throws LockwardenError `UsageInvalid` naming the flag
- */
+/** @throws LockwardenError `UsageInvalid` naming the flag */
 export function serveConfigOf(options: ServeOptions): ServeConfig {
   const election = electionOf(options);
+  const graceMs = election === null ? standaloneGraceMs : replicaGraceMs;
   return {
     kubeconfig: options.kubeconfig ?? null,
     context: options.context ?? null,
@@ -112,25 +109,15 @@ export function serveConfigOf(options: ServeOptions): ServeConfig {
     election,
     replicaName: replicaNameOf(options.replicaName ?? hostname()),
     certificates: certificatesOf(options),
-    shutdownGraceMs: durationOf(
-      '--shutdown-grace-period',
-      options.shutdownGracePeriod,
-      election === null ? graceAloneMs : graceOfReplicasMs,
-    ),
+    shutdownGraceMs: durationOf('--shutdown-grace-period', options.shutdownGracePeriod, graceMs),
     logLevel: logLevelOf(options.logLevel),
   };
 }
 
-/** LIMIT: client-go's defaults, which Kubernetes' own components also use. */
-const electionDefault: ElectionConfig = {
-  leaseDurationMs: 15_000,
-  renewDeadlineMs: 10_000,
-  retryPeriodMs: 2_000,
-};
 /** LIMIT: API servers keep idle connections for 90 s, so any later call uses a newer connection. */
-const graceOfReplicasMs = 100_000;
+const replicaGraceMs = 100_000;
 /** LIMIT: no new calls arrive once the registration is removed, and a call in flight takes at most two seconds. */
-const graceAloneMs = 2_500;
+const standaloneGraceMs = 2_500;
 
 /** LIMIT: a third of the leader's renewal window, which is the last third of the leaf's lifetime. */
 const breakGlassPart = 1 / 9;
@@ -138,52 +125,28 @@ const breakGlassPart = 1 / 9;
 /** The election is off by default with `--webhook-url`, because such a process usually runs alone. */
 function electionOf(options: ServeOptions): ElectionConfig | null {
   if (!(options.leaderElect ?? options.webhookUrl === undefined)) return null;
-  const election = {
-    leaseDurationMs: durationOf(
-      '--leader-elect-lease-duration',
-      options.leaderElectLeaseDuration,
-      electionDefault.leaseDurationMs,
-    ),
-    renewDeadlineMs: durationOf(
-      '--leader-elect-renew-deadline',
-      options.leaderElectRenewDeadline,
-      electionDefault.renewDeadlineMs,
-    ),
-    retryPeriodMs: durationOf(
-      '--leader-elect-retry-period',
-      options.leaderElectRetryPeriod,
-      electionDefault.retryPeriodMs,
-    ),
-  };
+  const { leaderElectLeaseDuration: lease, leaderElectRenewDeadline: deadline } = options;
+  // LIMIT: client-go's defaults, which Kubernetes' own components also use.
+  const leaseDurationMs = durationOf('--leader-elect-lease-duration', lease, 15_000);
+  const renewDeadlineMs = durationOf('--leader-elect-renew-deadline', deadline, 10_000);
+  const retryPeriodMs = durationOf('--leader-elect-retry-period', options.leaderElectRetryPeriod, 2_000);
+
   // Report common mistakes as usage errors. The elector checks the rest, but its errors are reported as defects.
-  if (election.leaseDurationMs < 1_000 || election.leaseDurationMs % 1_000 !== 0) {
-    throw invalid(
-      '--leader-elect-lease-duration',
-      options.leaderElectLeaseDuration ?? '',
-      'give whole seconds',
-    );
+  if (leaseDurationMs < 1_000 || leaseDurationMs % 1_000 !== 0)
+    throw invalid('--leader-elect-lease-duration', lease ?? '', 'give whole seconds');
+  if (leaseDurationMs <= renewDeadlineMs)
+    throw invalid('--leader-elect-lease-duration', lease ?? '', 'give more than the renew deadline');
+  if (renewDeadlineMs <= jitterFactor * retryPeriodMs || retryPeriodMs < 1) {
+    const advice = `give more than ${jitterFactor} times the retry period`;
+    throw invalid('--leader-elect-renew-deadline', deadline ?? '', advice);
   }
-  if (election.leaseDurationMs <= election.renewDeadlineMs) {
-    throw invalid(
-      '--leader-elect-lease-duration',
-      options.leaderElectLeaseDuration ?? '',
-      'give more than the renew deadline',
-    );
-  }
-  if (election.renewDeadlineMs <= jitterFactor * election.retryPeriodMs || election.retryPeriodMs < 1) {
-    throw invalid(
-      '--leader-elect-renew-deadline',
-      options.leaderElectRenewDeadline ?? '',
-      `give more than ${jitterFactor} times the retry period`,
-    );
-  }
-  return election;
+  return { leaseDurationMs, renewDeadlineMs, retryPeriodMs };
 }
 
 function certificatesOf(options: ServeOptions): CertificateSource {
   const { tlsSecret, tlsDir } = options;
   if (tlsSecret !== undefined && tlsDir !== undefined)
-    throw invalid('--tls-dir', tlsDir, 'there can be only one source, and --tls-secret is given too');
+    throw invalid('--tls-dir', tlsDir, 'give either --tls-dir or --tls-secret');
   const publishDwellMs = durationOf('--publish-dwell', options.publishDwell, defaultLifetimes.publishDwellMs);
   if (tlsSecret !== undefined) return { kind: 'secret', name: secretNameOf(tlsSecret), publishDwellMs };
   if (tlsDir !== undefined) return { kind: 'folder', path: tlsDir, publishDwellMs };
@@ -205,8 +168,8 @@ function certificatesOf(options: ServeOptions): CertificateSource {
   return { kind: 'own', lifetimes };
 }
 
-function durationOf(flag: string, value: string | undefined, byDefaultMs: number): number {
-  if (value === undefined) return byDefaultMs;
+function durationOf(flag: string, value: string | undefined, defaultMs: number): number {
+  if (value === undefined) return defaultMs;
   const ms = durationMs(value);
   if (ms !== null) return ms;
   throw invalid(flag, value, 'give a duration such as 500ms, 30s, 10m or 720h');
@@ -229,11 +192,7 @@ export function portOf(flag: string, value: string): number {
   throw invalid(flag, value, 'give a port from 0 (any free one) to 65535');
 }
 
-/**
- * The name of a namespace.
- * SOURCE: https://www.rfc-editor.org/rfc/rfc1123 (labels), as the API server checks them
- * @throws LockwardenError `UsageInvalid`
- */
+/** SOURCE: https://www.rfc-editor.org/rfc/rfc1123 (labels), as the API server checks the name of a namespace */
 export function namespaceOf(value: string): string {
   if (/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(value)) return value;
   throw invalid('--namespace', value, 'give the name of a namespace');
@@ -255,7 +214,7 @@ function webhookUrlOf(value: string): URL {
   }
   if (url.pathname === '/') url.pathname = reviewPath;
   if (url.pathname !== reviewPath) {
-    throw invalid('--webhook-url', value, `reviews are taken on ${reviewPath}: leave the path out`);
+    throw invalid('--webhook-url', value, `leave out the path, which is always ${reviewPath}`);
   }
   return url;
 }

@@ -11,8 +11,8 @@ const given: ServeOptions = {
   logLevel: 'info',
 };
 
-describe('what serve is told', () => {
-  it('the defaults are usable', () => {
+describe('the options of serve', () => {
+  it('have usable defaults', () => {
     expect(serveConfigOf(given)).toMatchObject({
       kubeconfig: null,
       context: null,
@@ -23,7 +23,7 @@ describe('what serve is told', () => {
     expect(serveConfigOf({ ...given, readPort: '9444' }).readPort).toBe(9_444);
   });
 
-  it('the API server stands in for a lockwarden that is down, unless told otherwise', () => {
+  it('enable the switch by default', () => {
     expect(serveConfigOf(given).standIn).toBe(true);
     expect(serveConfigOf({ ...given, standIn: false }).standIn).toBe(false);
     expect(serveConfigOf(given).generatePolicies).toBe(true);
@@ -31,7 +31,7 @@ describe('what serve is told', () => {
     expect(applied).toMatchObject({ standIn: true, generatePolicies: false });
   });
 
-  it('a webhook URL without a path gets the one that reviews are taken on', () => {
+  it('add the review path to a webhook URL', () => {
     expect(serveConfigOf({ ...given, webhookUrl: 'https://127.0.0.1:9443' }).webhookUrl?.href).toBe(
       'https://127.0.0.1:9443/validate',
     );
@@ -40,7 +40,7 @@ describe('what serve is told', () => {
     );
   });
 
-  it('a process behind a Service is one of several; one that registers a URL is alone, unless told otherwise', () => {
+  it('enable the election by default, unless a URL is registered', () => {
     const election = { leaseDurationMs: 15_000, renewDeadlineMs: 10_000, retryPeriodMs: 2_000 };
     expect(serveConfigOf(given)).toMatchObject({ election, shutdownGraceMs: 100_000 });
     const outside = { ...given, webhookUrl: 'https://127.0.0.1' };
@@ -52,7 +52,7 @@ describe('what serve is told', () => {
     expect(serveConfigOf({ ...given, leaderElect: false }).election).toBeNull();
   });
 
-  it('lifetimes go down to seconds, and what cannot work together is told in a sentence', () => {
+  it('accept lifetimes of seconds, and explain impossible combinations', () => {
     const short = { caValidity: '2m', certificateValidity: '30s', publishDwell: '1s', retireAfter: '0s' };
     expect(serveConfigOf({ ...given, ...short }).certificates).toMatchObject({
       kind: 'own',
@@ -63,7 +63,7 @@ describe('what serve is told', () => {
     );
   });
 
-  it('certificates come from one place', () => {
+  it('select one source of certificates', () => {
     expect(serveConfigOf({ ...given, tlsSecret: 'lockwarden-tls' }).certificates).toMatchObject({
       kind: 'secret',
       name: 'lockwarden-tls',
@@ -97,7 +97,7 @@ describe('what serve is told', () => {
     ['--webhook-url', { webhookUrl: 'https://127.0.0.1/elsewhere' }],
     ['--webhook-url', { webhookUrl: 'nonsense' }],
     ['--log-level', { logLevel: 'loud' }],
-  ])('%s is named when %o cannot be used', (flag, wrong) => {
+  ])('name %s if %o is invalid', (flag, wrong) => {
     const attempt = (): unknown => serveConfigOf({ ...given, ...wrong });
     expect(attempt).toThrow(LockwardenError);
     expect(attempt).toThrow(new RegExp(`^${flag} does not take`));

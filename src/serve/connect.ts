@@ -50,7 +50,7 @@ async function connectOnce(context: Context, signal: AbortSignal): Promise<void>
   }
   if (context.isStandalone) await createNamespace(context, signal);
   identity.cluster = await clusterIdentity(client, signal);
-  await serverTime.learn(signal);
+  await serverTime.sampleOnce(signal);
   // An old API server cannot report the user name. The webhook then judges lockwarden's early releases like anybody else's.
   identity.username = await ownName(client, signal).catch(() => null);
 }

@@ -20,15 +20,15 @@ export class ServerTime {
     this.#clock = clock;
     this.#samples = new ServerTimeSamples(client, {
       clock,
-      onSample: (sample) => this.#take(sample),
+      onSample: (sample) => this.#addSample(sample),
     });
   }
 
   /** Takes the first sample, at startup. @throws KubeError */
-  async learn(signal: AbortSignal): Promise<void> {
+  async sampleOnce(signal: AbortSignal): Promise<void> {
     const sample = await sampleServerTime(this.#client, this.#clock, { signal });
     if (sample === null) this.#isUndated = true;
-    else this.#take(sample);
+    else this.#addSample(sample);
   }
 
   start(): void {
@@ -54,7 +54,7 @@ export class ServerTime {
     return this.atLeastMs ?? this.#clock.wallMs();
   }
 
-  #take({ sentAt, receivedAt, dateMs }: ServerTimeSample): void {
+  #addSample({ sentAt, receivedAt, dateMs }: ServerTimeSample): void {
     this.#memories.dated(sentAt, receivedAt, serverMs(dateMs));
   }
 }

@@ -62,13 +62,13 @@ export function createWebhookServer(
 }
 
 /**
- * Runs `act` on the next tick, when the answer has been written. It must not run later: `act` holds on to the review, and under load many
+ * Runs `report` on the next tick, when the answer has been written. It must not run later: `report` holds on to the review, and under load many
  * reviews would survive the garbage collector's young generation.
  */
-function onceAnswered(act: () => void, log: Log): void {
+function onceAnswered(report: () => void, log: Log): void {
   process.nextTick(() => {
     try {
-      act();
+      report();
     } catch (error) {
       log.error({ err: error }, 'a decision could not be told of');
     }

@@ -29,43 +29,43 @@ const ruleOf = ({ violations }: Decision): string | undefined =>
 
 describe('steps spread over replicas', () => {
   it('acquired at A, released by another at B: refused', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect(ruleOf(await fleet.write('B', thief, release))).toBe('Deny U11');
   });
 
   it('acquired at A, cut short by another at B: refused', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect(ruleOf(await fleet.write('B', thief, { holder: 'a', durationS: 1, renewed: t0 + 2000 }))).toBe(
       'Deny U6',
     );
   });
 
   it('deleted at A, re-created at B: refused', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect((await fleet.delete('A', thief)).outcome).toBe('Allow');
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('Deny C3');
   });
 
   it('deleted at B, which knows the holder’s pod from A only, and re-created at A: refused', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('B', thief);
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect(ruleOf(await fleet.write('A', thief, { holder: 'b' }))).toBe('Deny C3');
   });
 
   it('deleted at A, re-created without a holder at B, acquired at B: refused', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect((await fleet.write('B', user('operator'), nothing)).outcome).toBe('Allow');
     expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('Deny U3');
   });
 
   it('deleted at A, re-created in the holder’s name for a second at B: refused', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect(ruleOf(await fleet.write('B', thief, { holder: 'a', durationS: 1 }))).toBe('Deny C3');
   });
 
@@ -74,7 +74,7 @@ describe('steps spread over replicas', () => {
     await fleet.write('A', thief, { holder: 'b', transitions: 1 });
     fleet.advance(15_000);
     await fleet.write('B', holder, { holder: 'a', transitions: 2 });
-    fleet.hearAll();
+    fleet.deliverToAll();
     fleet.advance(1000);
     expect(ruleOf(await fleet.write('B', thief, { holder: 'a', transitions: 2 }))).toBe('Deny U8');
   });
@@ -83,39 +83,39 @@ describe('steps spread over replicas', () => {
 describe('steps spread over a restart', () => {
   it('released by another at a replica that has just started: refused', async () => {
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     expect(ruleOf(await fleet.write('C', thief, release))).toBe('Deny U11');
   });
 
   it('deleted before all replicas restart, re-created after: refused', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.join('A');
     fleet.join('B');
-    fleet.hearAll();
+    fleet.deliverToAll();
     fleet.advance(3000);
     expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('Deny C3');
     expect(ruleOf(await fleet.write('A', thief, { holder: 'a', durationS: 1 }))).toBe('Deny C3');
   });
 
   it('the same with an empty lock in its place: refused', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
     await fleet.write('B', user('operator'), nothing);
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     expect(ruleOf(await fleet.write('C', thief, { holder: 'b' }))).toBe('Deny U3');
     fleet.join('D');
-    fleet.hear('D');
+    fleet.deliver('D');
     expect(ruleOf(await fleet.write('D', thief, { holder: 'b' }))).toBe('Deny U3');
   });
 });
 
 describe('who is no thief', () => {
   it.each(['A', 'B', 'C'])('a StatefulSet’s pod that has restarted releases at %s', async (at) => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     fleet.livingPods.delete('a');
     fleet.unseen('a', { holder: 'a', acquired: t0 });
     expect((await fleet.write(at, pod('a', 'a-new'), release)).violations).toEqual([]);
@@ -126,7 +126,7 @@ describe('who is no thief', () => {
     async (at) => {
       fleet.livingPods.delete('a');
       fleet.livingPods.add('a-new');
-      if (at === 'B') fleet.hearAll();
+      if (at === 'B') fleet.deliverToAll();
       await fleet.write('A', pod('a', 'a-new'), { holder: 'a', acquired: t0 });
       fleet.advance(1000);
       expect((await fleet.write(at, pod('a', 'a-new'), release)).violations).toEqual([]);
@@ -134,7 +134,7 @@ describe('who is no thief', () => {
   );
 
   it('a pod whose container has restarted under another identity releases where only the first is known', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     fleet.advance(15_000);
     await fleet.write('A', holder, { holder: 'a-2', transitions: 1 });
     fleet.advance(1000);
@@ -143,19 +143,19 @@ describe('who is no thief', () => {
 
   it('the holder deletes at A, another creates at B', async () => {
     await fleet.delete('A', holder);
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect((await fleet.write('B', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
   it('the holder deletes at A, another creates at a replica that has just started', async () => {
     await fleet.delete('A', holder);
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     expect((await fleet.write('C', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
   it('of two who deleted one lock at two replicas, the most innocent counts everywhere', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.attemptDelete('A', thief);
     await fleet.delete('B', holder);
     for (const order of [
@@ -164,9 +164,9 @@ describe('who is no thief', () => {
       [1, 0, 1],
     ]) {
       fleet.join('C');
-      const told = fleet.told.filter(({ deleted }) => deleted !== null);
+      const told = fleet.published.filter(({ deleted }) => deleted !== null);
       expect(told).toHaveLength(2);
-      fleet.hear('C', () => order.map((i) => told[i]!));
+      fleet.deliver('C', () => order.map((i) => told[i]!));
       expect((await fleet.attempt('C', thief, { holder: 'b' })).violations).toEqual([]);
     }
   });
@@ -177,72 +177,76 @@ describe('who is no thief', () => {
   });
 
   it('a lock that was deleted by a thief, taken back and released is free, told late or not', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
     await fleet.write('A', holder, { holder: 'a' });
     await fleet.write('A', holder, release);
-    for (const hear of [fleet.told, [...fleet.told].reverse(), fleet.told.filter(({ deleted }) => deleted)]) {
+    for (const hear of [
+      fleet.published,
+      [...fleet.published].reverse(),
+      fleet.published.filter(({ deleted }) => deleted),
+    ]) {
       fleet.join('C');
-      fleet.hear('C', () => hear);
+      fleet.deliver('C', () => hear);
       expect((await fleet.attempt('C', thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
-      fleet.hear('B', () => hear);
+      fleet.deliver('B', () => hear);
       expect((await fleet.attempt('B', thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
     }
   });
 
   it('the same where that lock is gone, too, and the first deletion is told last', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
-    const [told] = fleet.told.slice(-1);
+    const [told] = fleet.published.slice(-1);
     await fleet.write('B', holder, { holder: 'a' });
     await fleet.write('A', holder, release);
     await fleet.delete('A', thief);
-    fleet.hear('B', () => [told!]);
+    fleet.deliver('B', () => [told!]);
     expect((await fleet.write('B', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
   it('the same where nobody judged it, and a replica starts once that lock is gone, too', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
-    fleet.hearAll();
+    fleet.deliverToAll();
     fleet.unseen('a', { holder: 'a' });
     fleet.unseen('a', release);
     fleet.vanish();
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     expect((await fleet.write('C', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
   it('the same where nobody saw it taken back: a free lock that has been held is no longer guarded', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.unseen('a', { holder: 'a' });
     fleet.unseen('a', release);
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     expect((await fleet.write('C', thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
   });
 
   it('the same where the telling comes before the list', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.unseen('a', { holder: 'a' });
     fleet.unseen('a', release);
     const found = fleet.state;
     fleet.state = null;
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     fleet.state = found;
-    fleet.find('C');
+    fleet.list('C');
     expect((await fleet.write('C', thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
   });
 
   it('nothing is guarded after a restart once the lease has run out', async () => {
-    fleet.hearAll();
+    fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.advance(17_500);
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     expect((await fleet.write('C', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
@@ -252,7 +256,7 @@ describe('who is no thief', () => {
     fleet.advance(15_000);
     fleet.unseen('z', { holder: 'a', transitions: 2 });
     fleet.join('C');
-    fleet.hearAll();
+    fleet.deliverToAll();
     for (const name of ['A', 'B', 'C'])
       expect((await fleet.attempt(name, pod('z'), release)).violations).toEqual([]);
   });

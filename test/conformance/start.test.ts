@@ -90,7 +90,7 @@ describe('lockwarden start', () => {
     await vi.waitFor(() => expect(scene.output).toMatch(/^1\./m), patience);
     scene.signal('SIGINT');
     expect(await scene.exit).toEqual({ code: 1, signal: null });
-    expect(scene.output).toContain('called off before the scene was over');
+    expect(scene.output).toContain('interrupted before the demonstration ended');
     expect(await readdir(trap.env['TMPDIR'] ?? '')).toEqual([]);
   });
 

@@ -305,16 +305,16 @@ describe('replicas that tell one another', () => {
           for (const [i, each] of steps.entries()) {
             if (i === starts) fleet.join('C');
             await history.play(each);
-            if (i % 3 === 0) fleet.hear('A', (facts) => some(heardByB, facts));
+            if (i % 3 === 0) fleet.deliver('A', (facts) => some(heardByB, facts));
           }
           if (starts >= steps.length) fleet.join('C');
           // With a deletion a replica forgets what it saw itself; what was told of it still counts.
-          fleet.hear('all');
-          fleet.hear('B', (facts) => some(heardByB, facts));
+          fleet.deliver('all');
+          fleet.deliver('B', (facts) => some(heardByB, facts));
           // It has seen everything, but forgets what it need not keep.
-          fleet.hear('all');
+          fleet.deliver('all');
           // Whoever starts reads what is stored, which is all deletions but those just now.
-          fleet.hear('C', (facts) => [
+          fleet.deliver('C', (facts) => [
             ...some(heardByC, facts),
             ...facts.filter((each) => each.deleted !== null),
           ]);
@@ -346,13 +346,13 @@ describe('replicas that tell one another', () => {
           const { fleet } = history;
           fleet.join('C');
           fleet.join('D');
-          fleet.hear('C');
+          fleet.deliver('C');
           const shuffled = (facts: readonly LockFacts[]): readonly LockFacts[] =>
             [...facts, ...facts]
               .map((each, i) => ({ each, key: (i * 7919 + seed) % 101 }))
               .sort((a, b) => a.key - b.key)
               .map(({ each }) => each);
-          fleet.hear('D', shuffled);
+          fleet.deliver('D', shuffled);
           for (const end of ends) {
             const [one, other] = [await history.end('C', end), await history.end('D', end)];
             expect(other?.violations).toEqual(one?.violations);

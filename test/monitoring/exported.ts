@@ -2,7 +2,6 @@
 import { monotonicMs } from '../../src/core/time.ts';
 import { createMetrics } from '../../src/metrics/metrics.ts';
 
-/** One metric. */
 export interface Exported {
   readonly name: string;
   readonly type: string;

@@ -25,7 +25,7 @@ export interface Query {
 
 type Node = ReturnType<typeof parser.parse>['topNode'];
 
-/** @throws Error where `expression` is not PromQL */
+/** @throws Error if `expression` is not PromQL */
 export function takeApart(expression: string): Query {
   const selectors: Selector[] = [];
   const grouping: string[] = [];

@@ -1,4 +1,4 @@
-/** The alerts and the dashboard ask for nothing that is not exported, and in a way that makes sense of it. */
+/** The alerts and the dashboard query only exported metrics, in ways that fit their types. */
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { reasons } from '../../src/core/reasons.ts';
@@ -34,7 +34,7 @@ const dashboard = JSON.parse(read(`${folder}/dashboard.json`)) as {
 const targets = dashboard.panels.flatMap(({ title, targets = [] }) =>
   targets.map((each) => ({ title, ...each })),
 );
-/** What Grafana puts in the place of its variables: an interval, or something of a regular expression within a string. */
+/** Replaces Grafana's variables by an interval, or by a regular expression inside a string. */
 const asAsked = (expr: string): string => expr.replaceAll('$__rate_interval', '5m');
 
 const queries: readonly (readonly [string, string])[] = [
@@ -42,7 +42,7 @@ const queries: readonly (readonly [string, string])[] = [
   ...targets.map(({ title, expr }) => [`${title}: ${expr}`, asAsked(expr)] as const),
 ];
 const metrics = await exported();
-/** What Prometheus itself adds to what it scrapes. */
+/** Added by Prometheus to each scrape. */
 const ofTargets = ['job', 'instance', 'cluster'];
 const documented = read('docs/metrics.md');
 
@@ -61,7 +61,7 @@ const labelsOf = (selector: Selector): readonly string[] => [
 ];
 
 describe('a query', () => {
-  it('is there for each panel and each alert', () => {
+  it('exists for each panel and each alert', () => {
     expect(alerts.length).toBeGreaterThan(12);
     expect(targets.length).toBeGreaterThan(30);
   });
@@ -96,7 +96,7 @@ describe('a query', () => {
       }
   });
 
-  it('that is none is found out', () => {
+  it('that is invalid is detected', () => {
     expect(() => takeApart('sum by (kind (lockwarden_ready)')).toThrow('not PromQL');
     expect(takeApart('sum by (kind) (rate(x_total{outcome!="Deny"}[5m]))')).toEqual({
       selectors: [
@@ -112,7 +112,7 @@ describe('a query', () => {
 });
 
 describe('an alert', () => {
-  it.each(alerts)('$alert says what to do, how bad it is, and where to read on', (alert) => {
+  it.each(alerts)('$alert has a remedy, a severity and a runbook link', (alert) => {
     const { summary = '', description = '', runbook_url: runbook = '' } = alert.annotations;
     expect(alert.labels['severity']).toMatch(/^(critical|warning|info)$/u);
     expect(summary).toMatch(/^[^{]+\.$/u);
@@ -146,7 +146,7 @@ describe('an alert', () => {
   });
 });
 
-describe('what is made from the same source', () => {
+describe('the generated files', () => {
   it.each(['prometheus-rule.yaml', 'dashboard.json'])('%s is what `npm run generate` writes', async (name) =>
     expect((await monitoring()).get(`${folder}/${name}`)).toBe(read(`${folder}/${name}`)),
   );
@@ -183,7 +183,7 @@ describe('the dashboard', () => {
     }
   });
 
-  it('has panels that lie within the grid and not upon each other', () => {
+  it('has panels that fit the grid and do not overlap', () => {
     const taken = new Set<string>();
     for (const { gridPos } of dashboard.panels)
       for (let x = gridPos.x; x < gridPos.x + gridPos.w; x += 1)

@@ -1,4 +1,4 @@
-/** Samples of two replicas that are well, and what is changed about them, case by case: what alerts have to tell apart. */
+/** Test data for the alerts: samples of two healthy replicas, and the changes for each case. */
 
 /** Series by name and labels, each with its values in promtool's notation, a sample every half minute. */
 export type Samples = Readonly<Record<string, string>>;
@@ -9,7 +9,7 @@ export interface Moment {
   readonly fires: readonly string[];
 }
 
-/** One case: series that replace those of the replicas that are well, or come beside them. */
+/** One case: series that replace or add to those of the healthy replicas. */
 export interface Case {
   readonly title: string;
   readonly changed: Samples;
@@ -21,7 +21,7 @@ const steady = (value: number): string => `${String(value)}x300`;
 /** A value that becomes another after some samples. */
 const then = (before: number, samples: number, after: number): string =>
   `${String(before)}x${String(samples - 1)} ${String(after)}x300`;
-/** A counter that stands, and then grows by `step` with each sample. */
+/** A counter that is constant, and then grows by `step` with each sample. */
 const grows = (from: number, step: number): string => `0x${String(from - 1)} 0+${String(step)}x300`;
 const expiry = (certificate: string, instance = 'a'): string =>
   `lockwarden_certificate_expiration_timestamp_seconds{certificate="${certificate}", instance="${instance}"}`;
@@ -67,7 +67,7 @@ export const healthy: Samples = {
   ...observed('lockwarden_admission_duration_seconds', answerBounds, 0),
 };
 
-/** What may go wrong, and what must not be told of. The sixtieth sample is that of minute 30. */
+/** Failures, and harmless cases that must not fire an alert. The sixtieth sample is that of minute 30. */
 export const cases: readonly Case[] = [
   {
     title: 'two replicas that are well',

@@ -19,16 +19,16 @@ beforeEach(async () => {
 
 describe('E7: what other replicas have judged', () => {
   it('E7: who asserted the holder is told once for a change of holder, and never for a renewal', async () => {
-    expect(fleet.told).toHaveLength(1);
+    expect(fleet.published).toHaveLength(1);
     const renewed = async (at: string, by: ReturnType<typeof pod>): Promise<number> => {
       fleet.advance(1000);
       expect((await fleet.write(at, by, { holder: 'a', acquired: t0, transitions: 3 })).violations).toEqual(
         [],
       );
-      return fleet.told.length;
+      return fleet.published.length;
     };
     expect(await renewed('A', pod('a'))).toBe(1);
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect(await renewed('B', pod('a'))).toBe(1);
     expect(await renewed('B', pod('a', 'a-new'))).toBe(2);
     expect(await renewed('B', pod('a', 'a-new'))).toBe(2);
@@ -38,12 +38,12 @@ describe('E7: what other replicas have judged', () => {
     fleet.advance(15_000);
     await fleet.attempt('A', pod('b'), { holder: 'b', transitions: 4 });
     await fleet.attemptDelete('A', pod('b'));
-    expect(fleet.told).toHaveLength(1);
+    expect(fleet.published).toHaveLength(1);
   });
 
   it('E7: not told is unknown, and refuses nothing', async () => {
     expect((await fleet.attempt('B', pod('b'), release)).violations).toEqual([]);
-    fleet.hear('B');
+    fleet.deliver('B');
     expect(ruleOf(await fleet.attempt('B', pod('b'), release))).toBe('Deny U11');
   });
 
@@ -51,18 +51,18 @@ describe('E7: what other replicas have judged', () => {
     fleet.unseen('c', { holder: 'c', transitions: 4 });
     fleet.unseen('z', { holder: 'a', transitions: 5 });
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     expect((await fleet.attempt('C', pod('b'), release)).violations).toEqual([]);
   });
 
   it('E7: a deletion is guarded against only while the lease can be live', async () => {
     await fleet.delete('A', pod('b'));
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     expect(ruleOf(await fleet.attempt('C', pod('b'), { holder: 'b' }))).toBe('Deny C3');
     fleet.advance(16_500);
     fleet.join('C');
-    fleet.hear('C');
+    fleet.deliver('C');
     expect((await fleet.attempt('C', pod('b'), { holder: 'b' })).violations).toEqual([]);
   });
 });
@@ -74,7 +74,7 @@ describe('E8: etcd was restored from a backup', () => {
     const restore = fleet.backUp();
     await fleet.write('A', pod('a'), { holder: 'a' });
     await fleet.delete('A', pod('b'));
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect(ruleOf(await fleet.attempt('B', pod('b'), { holder: 'b' }))).toBe('Deny C3');
     restore();
     expect((await fleet.attempt('A', pod('b'), { holder: 'b' })).violations).toEqual([]);
@@ -84,12 +84,12 @@ describe('E8: etcd was restored from a backup', () => {
   it.each([false, true])(
     'E8: who held it later does not matter, and who did before it does',
     async (raised) => {
-      fleet.hearAll();
+      fleet.deliverToAll();
       const restore = fleet.backUp();
       fleet.livingPods.add('a-new');
       fleet.advance(1000);
       await fleet.write('A', pod('a', 'a-new'), { holder: 'a', acquired: t0, transitions: 3 });
-      fleet.hearAll();
+      fleet.deliverToAll();
       restore(raised);
       for (const name of ['A', 'B']) {
         expect(ruleOf(await fleet.attempt(name, pod('b'), release))).toBe('Deny U11');
@@ -103,11 +103,11 @@ describe('E8: etcd was restored from a backup', () => {
     await fleet.delete('A', pod('b'));
     await fleet.write('A', pod('a'), { holder: 'a' });
     await fleet.delete('A', pod('a'));
-    fleet.hearAll();
+    fleet.deliverToAll();
     restore();
     await fleet.delete('A', pod('b'));
     expect(ruleOf(await fleet.attempt('B', pod('b'), { holder: 'b' }))).toBe('Warn C3');
-    fleet.hearAll();
+    fleet.deliverToAll();
     expect(ruleOf(await fleet.attempt('B', pod('b'), { holder: 'b' }))).toBe('Deny C3');
   });
 });

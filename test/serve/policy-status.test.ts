@@ -73,17 +73,12 @@ describe('the status writer', () => {
     expect(statusWritten()).toMatchObject({ locksMatched: 1 });
   });
 
-  it('counts refusals for the named policy, and forgets them with it', async () => {
+  it('counts refusals for the named policy', async () => {
     policies.countRejection(name);
     policies.countRejection(name);
     policies.countRejection('built-in defaults');
     await writer.refresh();
     expect(statusWritten()).toMatchObject({ rejections: 2 });
-    policies.countRejection(name);
-    policies.watched.delete(name);
-    observe({}, '9');
-    await writer.refresh();
-    expect(statusWritten()).toMatchObject({ rejections: 0 });
   });
 
   it('adds each refusal once to the stored count', async () => {

@@ -20,8 +20,8 @@ export class Fleet {
   nowMs = 0;
   state: LockState | null = null;
   readonly livingPods = new Set<string>();
-  /** What was told, in the order of the telling; the channel keeps it. */
-  readonly told: LockFacts[] = [];
+  /** The published facts, in order. */
+  readonly published: LockFacts[] = [];
   readonly #replicas = new Map<string, Replica>();
   #version = 100;
   #uids = 0;
@@ -34,11 +34,11 @@ export class Fleet {
     this.nowMs += ms;
   }
 
-  /** A replica that has just started: it has a list, and one look at the clock. A former one of that name is forgotten. `tells`: whether it tells the others. */
-  join(name: string, tells = true): void {
+  /** Starts or restarts a replica, with a list and one clock sample. */
+  join(name: string, publishes = true): void {
     const memories = new LockMemories();
     memories.onFacts((_, facts) => {
-      if (tells) this.told.push(facts);
+      if (publishes) this.published.push(facts);
     });
     const judge = new Judge({
       memories,
@@ -49,12 +49,12 @@ export class Fleet {
     const at = monotonicMs(this.nowMs);
     memories.dated(at, at, serverMs(Math.floor((t0 + this.nowMs) / 1000) * 1000));
     this.#replicas.set(name, { memories, judge });
-    this.find(name);
+    this.list(name);
     memories.listed('Lease');
   }
 
   /** The replica lists what there is. */
-  find(name: string): void {
+  list(name: string): void {
     if (this.state === null) return;
     this.#replica(name).memories.stored(lock, this.state, monotonicMs(this.nowMs), false);
   }
@@ -64,29 +64,32 @@ export class Fleet {
     this.#replica(name).memories.watched('Lease', isWatched);
   }
 
-  /** What was told reaches the replica; `pick` chooses and orders. */
-  hear(name: string, pick: (told: readonly LockFacts[]) => readonly LockFacts[] = (told) => told): void {
-    for (const facts of pick(this.told))
+  /** Delivers published facts to a replica. `pick` selects and orders them. */
+  deliver(
+    name: string,
+    pick: (published: readonly LockFacts[]) => readonly LockFacts[] = (published) => published,
+  ): void {
+    for (const facts of pick(this.published))
       this.#replica(name).memories.told(lock, facts, monotonicMs(this.nowMs));
   }
 
-  hearAll(): void {
-    for (const name of this.#replicas.keys()) this.hear(name);
+  deliverToAll(): void {
+    for (const name of this.#replicas.keys()) this.deliver(name);
   }
 
   /**
-   * A backup of etcd as it is now, with all that has been told. The function that is returned restores it, and every replica lists
+   * A backup of etcd as it is now, with all published facts. The function that is returned restores it, and every replica lists
    * what there is. `raised`: versions do not go back, but up, as `etcdutl snapshot restore --bump-revision` has it.
    */
   backUp(): (raised?: boolean) => void {
-    const [state, version, told] = [this.state, this.#version, [...this.told]];
+    const [state, version, published] = [this.state, this.#version, [...this.published]];
     return (raised = false) => {
       this.state = state;
       this.#version = raised ? this.#version + 1_000_000 : version;
-      this.told.splice(0, Infinity, ...told);
+      this.published.splice(0, Infinity, ...published);
       for (const [name, { memories }] of this.#replicas) {
         if (!raised) memories.restored('Lease', version);
-        this.find(name);
+        this.list(name);
         memories.listed('Lease');
       }
     };
@@ -100,7 +103,7 @@ export class Fleet {
     return decision;
   }
 
-  /** The same, lost after it was judged. */
+  /** A write that is judged, but not stored. */
   async attempt(name: string, requester: Requester, options: RecordOptions): Promise<Decision> {
     return this.#judgeNext(name, requester, this.#next(requester.pod?.uid ?? '', options));
   }

@@ -2,81 +2,47 @@
 import { logLevels } from '../../records/log-level.ts';
 import { booleanFlag, flag, withWords, type CliCommand } from '../command.ts';
 
-const replicas = 'Replicas (durations such as 15s):';
-const certificates = 'Certificates (durations such as 720h):';
-
-const election = [
-  ['--leader-elect-lease-duration <duration>', 'when others take over from a leader that is silent; 15s'],
-  ['--leader-elect-renew-deadline <duration>', 'when a leader that cannot renew gives up; 10s'],
-  ['--leader-elect-retry-period <duration>', 'pause between two attempts; 2s'],
-  ['--replica-name <name>', 'how this replica calls itself; the host name'],
-  [
-    '--shutdown-grace-period <duration>',
-    'how long callers may take to leave; 100s, 2500ms for one that is alone',
-  ],
-] as const;
-
-const lifetimes = [
-  ['--ca-validity <duration>', 'life of an authority; 8760h'],
-  ['--certificate-validity <duration>', 'life of a serving certificate; 720h'],
-  ['--publish-dwell <duration>', 'from a new authority in the bundle to a certificate of it; 30s'],
-  ['--retire-after <duration>', 'how long an authority is trusted after it was replaced; 24h'],
-  [
-    '--tls-secret <name>',
-    'serve tls.crt and tls.key of a Secret, with its ca.crt to trust, instead of one’s own',
-  ],
-  ['--tls-dir <folder>', 'the same from files, such as a mounted Secret'],
-] as const;
-
 /** Defaults that are only mentioned in a description are applied in src/config.ts. */
 export function withServeFlags(command: CliCommand): CliCommand {
-  command
-    .addOption(flag('--kubeconfig <file>', 'kubeconfig of the cluster to guard'))
-    .addOption(flag('--context <name>', 'context of the kubeconfig'))
-    .addOption(flag('-n, --namespace <name>', 'lockwarden’s own namespace').default('lockwarden-system'))
-    .addOption(flag('--port <port>', 'HTTPS port for reviews').default('9443'))
-    .addOption(flag('--health-port <port>', 'HTTP port for /livez, /readyz and /metrics').default('8080'))
-    .addOption(
-      flag('--read-port <port>', 'HTTPS port for reading rejections and locks; without it nobody can'),
-    )
-    .addOption(flag('--bind-address <ip>', 'address to listen on').default('0.0.0.0'))
-    .addOption(
-      flag('--webhook-url <url>', 'register this URL instead of the Service: for serving from outside'),
-    )
-    .addOption(booleanFlag('--inspect-renewals', 'have plain renewals reviewed too').default(false))
-    .addOption(
-      booleanFlag(
-        '--stand-in',
-        'have the API server refuse premature takeovers by itself while lockwarden is down',
-      ).default(true),
-    )
-    .addOption(
-      booleanFlag(
-        '--generate-policies',
-        'write the ValidatingAdmissionPolicies by which it does; false where you apply those of `lockwarden render`',
-      ).default(true),
-    )
-    .addOption(
-      booleanFlag('--fences', 'write the ValidatingAdmissionPolicies of the cluster’s LockFences').default(
-        false,
-      ),
-    )
-    .addOption(
-      withWords(flag('--log-level <level>', 'what is logged: this, and what is worse'), logLevels).default(
-        'info',
-      ),
-    )
-    .addOption(
-      booleanFlag(
-        '--leader-elect',
-        'elect one replica to own certificates and registration; true, or with --webhook-url false',
-      ).helpGroup(replicas),
-    );
-  for (const [flags, description] of election) {
-    command.addOption(flag(flags, description).helpGroup(replicas));
-  }
-  for (const [flags, description] of lifetimes) {
-    command.addOption(flag(flags, description).helpGroup(certificates));
-  }
+  const general = [
+    flag('--port <port>', 'HTTPS port for reviews').default('9443'),
+    flag('--health-port <port>', 'HTTP port for /livez, /readyz and /metrics').default('8080'),
+    flag('--read-port <port>', 'HTTPS port of the read API for rejections and locks; off by default'),
+    flag('--bind-address <ip>', 'address to listen on').default('0.0.0.0'),
+    flag('--webhook-url <url>', 'register this URL instead of the Service, to run outside the cluster'),
+    booleanFlag('--inspect-renewals', 'review plain renewals too').default(false),
+    booleanFlag(
+      '--stand-in',
+      'let the API server refuse premature takeovers by itself while lockwarden is down',
+    ).default(true),
+    booleanFlag(
+      '--generate-policies',
+      'write the ValidatingAdmissionPolicies for --stand-in; use false if you apply the output of `lockwarden render`',
+    ).default(true),
+    booleanFlag('--fences', 'write the ValidatingAdmissionPolicies for LockFences').default(false),
+    withWords(flag('--log-level <level>', 'lowest level that is logged'), logLevels).default('info'),
+  ];
+  const replicas = [
+    booleanFlag(
+      '--leader-elect',
+      'elect one replica to manage certificates and registration; true unless --webhook-url is given',
+    ),
+    flag('--leader-elect-lease-duration <duration>', 'how long others wait to replace a silent leader; 15s'),
+    flag('--leader-elect-renew-deadline <duration>', 'how long a leader tries to renew its lease; 10s'),
+    flag('--leader-elect-retry-period <duration>', 'pause between two attempts; 2s'),
+    flag('--replica-name <name>', 'name of this replica; the host name'),
+    flag('--shutdown-grace-period <duration>', 'time to drain connections; 100s, or 2500ms without election'),
+  ].map((option) => option.helpGroup('Replicas (durations such as 15s):'));
+  const certificates = [
+    flag('--ca-validity <duration>', 'lifetime of a certificate authority (CA); 8760h'),
+    flag('--certificate-validity <duration>', 'lifetime of a serving certificate; 720h'),
+    flag('--publish-dwell <duration>', 'wait between publishing a new CA and using it; 30s'),
+    flag('--retire-after <duration>', 'how long a replaced CA stays trusted; 24h'),
+    flag('--tls-secret <name>', 'use tls.crt, tls.key and ca.crt from this Secret instead of issuing them'),
+    flag('--tls-dir <folder>', 'use these files from a folder, such as a mounted Secret'),
+  ].map((option) => option.helpGroup('Certificates (durations such as 720h):'));
+
+  command.clusterFlags().ownNamespaceFlag();
+  for (const option of [...general, ...replicas, ...certificates]) command.addOption(option);
   return command;
 }

@@ -26,11 +26,7 @@ const standardError = 2;
 /** Resolves to the exit code, after Ctrl-C or, with `--once`, after the demonstration. */
 export async function start(options: StartOptions): Promise<number> {
   if (options.kubeconfig === undefined) return startEmbedded(options);
-  if (options.once)
-    throw misusedFlag(
-      '--once',
-      'the scene is played on the embedded control plane only: leave out --kubeconfig',
-    );
+  if (options.once) throw misusedFlag('--once', 'it needs the embedded cluster, so leave out --kubeconfig');
   if (options.webhookUrl !== undefined) return serve(options);
   const webhookUrl = await urlFor(options.kubeconfig, options);
   console.error(
@@ -40,7 +36,7 @@ export async function start(options: StartOptions): Promise<number> {
 }
 
 async function urlFor(file: string, { context, port }: StartOptions): Promise<string> {
-  const config = loadKubeconfig({ file, ...(context === undefined ? {} : { context }) });
+  const config = loadKubeconfig({ file, context });
   const address = await localAddress(config);
   return `https://${address.includes(':') ? `[${address}]` : address}:${port}`;
 }
@@ -51,8 +47,8 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
   if (webhookUrl !== undefined)
     throw misusedFlag('--webhook-url', 'it needs --kubeconfig, which names the cluster to guard');
   const { first, second } = untilSignalled();
-  const calledOff = new AbortController();
-  void first.then(() => calledOff.abort());
+  const interrupted = new AbortController();
+  void first.then(() => interrupted.abort());
   // Anything still running ends with this process.
   void second.then(() => process.exit(1));
   const logging = createLogging({ level: 'warn', fd: standardError, pretty: process.stderr.isTTY });
@@ -63,7 +59,7 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
       progress: showProgress(process.stderr),
       log: teeLog(lines, logging.log),
       clock: systemClock(),
-      signal: calledOff.signal,
+      signal: interrupted.signal,
       afterwards: async (kubeconfig) => {
         if (once) return;
         const options = { kubeconfig, files: ['-'], lockwardenNamespace: 'lockwarden-system', port: '0' };
@@ -76,8 +72,8 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
     });
     return 0;
   } catch (error) {
-    if (!calledOff.signal.aborted) throw error;
-    console.error('lockwarden: called off before the scene was over');
+    if (!interrupted.signal.aborted) throw error;
+    console.error('lockwarden: interrupted before the demonstration ended');
     return once ? 1 : 0;
   } finally {
     await logging.close();
