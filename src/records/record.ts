@@ -87,11 +87,13 @@ export function changeRecord(write: LockWrite, decision: Decision, judged: Judge
   };
 }
 
+type Repeats = Pick<RejectionRecord, 'count' | 'firstSeen' | 'lastSeen'>;
+
 /**
  * Merges the counts and times of two similar records. Other fields come from `known`. Either may be older, as in the logs of several API
  * servers. Timestamps have a fixed format, so they can be compared as text.
  */
-export function mergeRecords(known: RejectionRecord, more: RejectionRecord): RejectionRecord {
+export function mergeRecords<R extends Repeats>(known: R, more: Repeats): R {
   return {
     ...known,
     count: known.count + more.count,

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { processReviewIo } from '../../src/cli/review/io.ts';
 import { serveUi } from '../../src/cli/ui/ui.ts';
-import { changed, lineOf } from '../cli/review/records/support/night.ts';
+import { refusalLine } from '../cli/review/support/log-lines.ts';
 import { startChromium } from '../support/chromium.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
@@ -23,7 +23,7 @@ test('a browser finds a lock, its refusal and its next holder', { timeout: 400_0
   expect(await alice.create('orders', 3_600)).toBeNull();
   const log = join(folder, 'log');
   const refusal = { time: new Date().toISOString(), namespace: namespace.name, holder: 'alice' };
-  await writeFile(log, `${changed(await lineOf({ thief: '<img src=x onerror=alert(1)>' }), refusal)}\n`);
+  await writeFile(log, `${refusalLine('', { ...refusal, wouldBeHolder: '<img src=x onerror=alert(1)>' })}\n`);
   const options = { kubeconfig: inject('kubeconfig'), namespace: namespace.name, files: [log], port: '0' };
   const served = await serveUi({ ...options, lockwardenNamespace: 'lockwarden-system' }, processReviewIo());
   try {

@@ -9,17 +9,15 @@ export function addReview(program: CliCommand): void {
     .option('-n, --namespace <name>', 'only locks of this namespace')
     .option('--lock <lock>', 'only this lock: lease/NAME, or a name')
     .option('--reason <reason>', 'only this reason, such as PrematureTakeover, or this rule, such as U15')
-    .option('--holder <identity>', 'only where this identity holds the lock, or would')
-    .option('-f, --follow', 'go on as lines are written', false)
+    .option('--holder <identity>', 'only if this identity is the holder or the would-be holder')
+    .option('-f, --follow', 'keep printing new rejections', false)
     .option('--limit <count>', 'how many of the newest to show', '200')
     .outputFlag('table', 'wide', 'json', 'yaml', 'csv')
     .addHelpText('after', reviewExamples)
     .runs(async () => (await import('./review.ts')).review);
 
   withLive(withSources(review.command('show')))
-    .description(
-      'Tell the whole story of one: who, what, since when, which rule, and what to do if it was wrong.',
-    )
+    .description('Explain one rejection: who wrote, which rule applied, and what to do if it was wrong.')
     .argument('<uid>', 'the uid of the review, or the beginning of it')
     .argument('[files...]', 'logs; `-` is standard input')
     .option('-n, --namespace <name>', 'only locks of this namespace')
@@ -40,8 +38,8 @@ export function addReview(program: CliCommand): void {
 function withSources(command: CliCommand): CliCommand {
   return command
     .option('--cluster', 'read the logs of all replicas of a cluster', false)
-    .option('--previous', 'with --cluster: also of containers that ended before a restart', false)
-    .option('--since <duration>', 'only what happened this long ago at most: 30m, 12h, 7d')
+    .option('--previous', 'with --cluster: also read the logs from before a container restart', false)
+    .option('--since <duration>', 'only entries newer than this: 30m, 12h, 7d')
     .clusterFlags('with --cluster: ')
     .lockwardenNamespaceFlag('with --cluster: ');
 }
@@ -49,26 +47,26 @@ function withSources(command: CliCommand): CliCommand {
 export function withLive(command: CliCommand): CliCommand {
   return command
     .optionsGroup('With --live:')
-    .option('--live', 'ask the replicas themselves, by the read API, instead of logs', false)
-    .option('--service-account <name>', 'whose token is asked for and shown: NAME, of -n, or NAMESPACE/NAME')
+    .option('--live', 'use the read API of the replicas instead of logs', false)
+    .option('--service-account <name>', 'authenticate as this ServiceAccount: NAME (in -n) or NAMESPACE/NAME')
     .option('--token-file <file>', 'a token for the audience `lockwarden-review` instead')
     .option('--server <url>', 'https://HOST:PORT of the read API, instead of a port-forward to each replica')
     .option('--server-name <name>', 'the name that the certificate has to have')
-    .option('--ca-file <file>', 'whom to trust, instead of the webhook configuration’s bundle')
-    .option('--read-port <port>', 'the pods’ port, where they name none `review`; 9444')
+    .option('--ca-file <file>', 'the CAs to trust, instead of those in the webhook configuration')
+    .option('--read-port <port>', 'the port of pods that have none named `review`; by default 9444')
     .optionsGroup('Options:');
 }
 
 const exitCodes =
-  'The exit code is 0 when the logs were read, 1 when they could not be (or do not tell of what was asked), 2 for wrong usage.';
+  'The exit code is 0 if the logs were read, 1 if they could not be read or lack the requested uid or lock, 2 for wrong usage.';
 
 const reviewExamples = `
 Examples:
   lockwarden review --cluster --since 1h             the last hour, of all replicas
   lockwarden review --cluster -f -n team             as it happens
   lockwarden review --live -n team --service-account reader
-                                                     by the read API, for whoever may not read logs
-  lockwarden review a.log b.log -o wide              files, put together by time; with the UIDs
+                                                     from the read API, if you may not read logs
+  lockwarden review a.log b.log -o wide              files, merged by time; with the UIDs
   kubectl logs deploy/lockwarden -n lockwarden-system | lockwarden review --reason PrematureTakeover
   lockwarden review --cluster --since 7d -o csv > refused.csv
 

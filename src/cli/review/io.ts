@@ -4,34 +4,33 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock, type Clock } from '../../clock.ts';
 import { usageError } from '../../errors.ts';
 import { durationMs } from '../../policy/duration.ts';
-import type { LiveOptions } from './live-options.ts';
+import type { Printed } from '../../print/terminal.ts';
 import { untilSignalled } from '../signals.ts';
 
-/** Selects the logs or replicas to read. */
-export interface ReviewSourceOptions extends LiveOptions {
-  /** The namespace of the locks. All by default. */
+/** Selects the logs or replicas to read. flags.ts describes each option. */
+export interface ReviewSourceOptions {
   readonly namespace?: string;
-  /** Files, `-` for standard input; empty: standard input, or the cluster. */
+  readonly since?: string;
   readonly files: readonly string[];
-  /** Reads the logs of all replicas. */
+
   readonly cluster: boolean;
-  /** With `cluster`: also reads the logs from before a container restart. */
   readonly previous: boolean;
   readonly kubeconfig?: string;
   readonly context?: string;
-  /** lockwarden's own namespace, where its pods are. */
   readonly lockwardenNamespace: string;
-  /** A duration. Older entries are skipped. */
-  readonly since?: string;
+
+  readonly live?: boolean;
+  readonly server?: string;
+  readonly serverName?: string;
+  readonly caFile?: string;
+  readonly serviceAccount?: string;
+  readonly tokenFile?: string;
+  readonly readPort?: string;
 }
 
 export interface ReviewIo {
-  readonly stdout: {
-    readonly isTTY?: boolean | undefined;
-    readonly columns?: number | undefined;
-    write(text: string): unknown;
-  };
-  readonly stderr: { write(text: string): unknown };
+  readonly stdout: Printed & { readonly columns?: number | undefined };
+  readonly stderr: Printed;
   /** Ends early when `signal` aborts. */
   readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
   readonly stdinIsTerminal: boolean;
@@ -68,10 +67,16 @@ async function* readStdin(signal: AbortSignal): AsyncGenerator<Buffer, void, voi
 const sinceMsMax = 366 * 24 * 3_600_000;
 
 /** `--since` in milliseconds, or null if it was not given. */
-export function sinceOf(text: string | undefined): number | null {
+export function parseSince(text: string | undefined): number | null {
   if (text === undefined) return null;
   const days = /^(\d{1,3})d$/.exec(text)?.[1];
   const ms = days === undefined ? durationMs(text) : Number(days) * 24 * 3_600_000;
   if (ms !== null && ms > 0 && ms <= sinceMsMax) return ms;
   throw usageError(`--since does not take \`${text}\`: give a duration such as 30m, 12h or 7d`);
+}
+
+/** The Unix time at which `--since` starts, or null if it was not given. */
+export function startTimeOf({ since }: ReviewSourceOptions, { clock }: ReviewIo): number | null {
+  const sinceMs = parseSince(since);
+  return sinceMs === null ? null : clock.wallMs() - sinceMs;
 }

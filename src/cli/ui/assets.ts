@@ -1,5 +1,5 @@
 /** The style and the script of the pages. */
-import { drawingStyles } from '../review/html.ts';
+import { drawingStyles } from '../review/drawing/html.ts';
 
 export const style = `${drawingStyles}
 :root { --accent: #2f6f9f; } @media (prefers-color-scheme: dark) { :root { --accent: #7db7e0; } }
@@ -54,19 +54,19 @@ code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); b
  */
 export const script = `
 const [live, status, form] = ['#live', '#status', 'form'].map((each) => document.querySelector(each));
-let answered = new Date();
+let answeredAt = new Date();
 async function refresh() {
   try {
-    const asked = location.href;
-    const response = await fetch(asked);
+    const url = location.href;
+    const response = await fetch(url);
     if (!response.ok) throw new Error(response.statusText);
     const next = new DOMParser().parseFromString(await response.text(), 'text/html').querySelector('#live');
-    answered = new Date();
+    answeredAt = new Date();
     status.textContent = 'live';
     status.className = '';
-    const unfolded = live.querySelector('details')?.open ?? false;
-    if (next === null || asked !== location.href || !getSelection().isCollapsed) return;
-    next.querySelector('details')?.toggleAttribute('open', unfolded);
+    const isOpen = live.querySelector('details')?.open ?? false;
+    if (next === null || url !== location.href || !getSelection().isCollapsed) return;
+    next.querySelector('details')?.toggleAttribute('open', isOpen);
     if (next.innerHTML === live.innerHTML) return;
     const focused = live.contains(document.activeElement) ? document.activeElement.getAttribute('href') : null;
     const scrolled = [...live.querySelectorAll('figure, .refusals ol')].map((each) => [each.scrollLeft, each.scrollTop]);
@@ -75,29 +75,29 @@ async function refresh() {
     if (focused !== null) [...live.querySelectorAll('a')].find((each) => each.getAttribute('href') === focused)?.focus({ preventScroll: true });
   } catch {
     status.className = 'lost';
-    status.textContent = 'no answer since ' + answered.toLocaleTimeString();
+    status.textContent = 'no answer since ' + answeredAt.toLocaleTimeString();
   }
 }
-async function keepUp() {
+async function poll() {
   if (!document.hidden) await refresh();
-  setTimeout(keepUp, 2000);
+  setTimeout(poll, 2000);
 }
 if (live !== null) {
   document.body.classList.add('live');
-  void keepUp();
+  void poll();
 }
 // On a small screen the newest part comes first.
 document.querySelector("figure")?.scrollTo(9999, 0);
-let typed;
+let debounce;
 function filter() {
-  clearTimeout(typed);
+  clearTimeout(debounce);
   const filled = [...new FormData(form)].filter(([, value]) => value !== '');
   history.replaceState(null, '', '?' + new URLSearchParams(filled));
   return refresh();
 }
 form?.addEventListener('input', () => {
-  clearTimeout(typed);
-  typed = setTimeout(filter, 200);
+  clearTimeout(debounce);
+  debounce = setTimeout(filter, 200);
 });
 form?.addEventListener('submit', async (event) => {
   event.preventDefault();

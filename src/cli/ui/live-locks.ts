@@ -9,21 +9,19 @@ import type { LockRow } from '../../history/lock-rows.ts';
 import type { SeenWrite } from '../../history/seen-write.ts';
 import { printable } from '../../print/text.ts';
 import { textMaxLength } from '../../records/record-schema.ts';
-import { changeMessage } from '../../records/record.ts';
 import { LiveClusterView } from '../locks/live-cluster-view.ts';
 import { ClusterView } from '../locks/cluster-view.ts';
 import type { ReviewIo, ReviewSourceOptions } from '../review/io.ts';
-import { lockKey, type Change, type Entry, type LockName } from '../review/records/entry.ts';
+import { lockKey, parseChange, type Change, type Entry, type LockName } from '../review/records/entry.ts';
 import { NewestEntries } from '../review/records/newest.ts';
-import { readRecord } from '../review/records/read-line.ts';
-import type { Held } from '../review/records/timeline.ts';
-import { readLogs } from '../review/sources.ts';
+import type { CurrentHolder } from '../review/records/timeline.ts';
+import { readEntries } from '../review/sources/read-entries.ts';
 
 /** A lock that exists, or that appears in the logs. */
 export interface ShownLock extends LockName {
   /** Null: it does not exist any more. */
   readonly row: LockRow | null;
-  readonly now: Held;
+  readonly now: CurrentHolder;
   readonly entries: readonly Entry[];
 }
 
@@ -122,7 +120,7 @@ export class LiveLocks {
     return [...existing, ...deleted];
   }
 
-  #heldNow(lock: LockRef): Omit<Held, 'expiredMs'> {
+  #heldNow(lock: LockRef): Omit<CurrentHolder, 'expiredMs'> {
     const record = this.#look.locks.get(lock)?.record ?? null;
     const holder = record?.holder ?? null;
     return {
@@ -143,10 +141,8 @@ export class LiveLocks {
     this.#look.locks.wrote(seen);
     const { holder: newHolder } = this.#heldNow(seen.lock);
     if (holder === newHolder) return;
-    const time = new Date(this.#nowMs()).toISOString();
-    const value = { msg: changeMessage, time, lockKind: kind, namespace, name, holder, newHolder };
-    const change = readRecord({ value, writtenAt: '' });
-    if (change.kind === 'change') this.#seen = [...this.#seen.slice(1 - changesMax), change];
+    const change = parseChange({ lockKind: kind, namespace, name, holder, newHolder }, this.#nowMs());
+    if (change !== null) this.#seen = [...this.#seen.slice(1 - changesMax), change];
   }
 
   async #followLogs(options: ReviewSourceOptions): Promise<void> {
@@ -159,7 +155,7 @@ export class LiveLocks {
       try {
         this.#unread = [];
         const since = `${String(pastMs / 60_000)}m`;
-        await readLogs({ ...options, since, follow: true, signal, take }, this.#io);
+        await readEntries({ ...options, since }, this.#io, take, signal);
         return;
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;

@@ -6,9 +6,9 @@
 import { span } from '../../core/span.ts';
 import { findingCodes } from '../../history/lock-findings.ts';
 import { counted, instant } from '../../print/words.ts';
-import { drawFigure, drawKey, drawStrip, escape, spanTable } from '../review/html.ts';
+import { drawFigure, drawLegend, drawStrip, escape, spanTable } from '../review/drawing/html.ts';
 import type { LockName, Rejection } from '../review/records/entry.ts';
-import { outcomeOf, writerOf } from '../review/records/rejections.ts';
+import { outcomeOf, outcomes, writerOf } from '../review/records/rejections.ts';
 import { storyOf } from '../review/records/story.ts';
 import { timelineOf, type Timeline } from '../review/records/timeline.ts';
 import { pastMs, type ShownLock, type Snapshot } from './live-locks.ts';
@@ -68,13 +68,8 @@ function pathOf({ lockKind, namespace, name }: LockName): string {
 /** The lock's history in the selected time window. */
 function historyOf({ entries, now, ...lock }: ShownLock, { nowMs }: Snapshot, query: Query): Timeline {
   const toMs = Math.ceil(nowMs / drawnEveryMs) * drawnEveryMs;
-  const bounds = { fromMs: toMs - windowMs(query), toMs, now };
-  const history = timelineOf(lock, entries, bounds);
-  if (history === null) throw new Error('a lock that is held by somebody or nobody has a history');
-  return history;
+  return timelineOf(lock, entries, { fromMs: toMs - windowMs(query), toMs }, now);
 }
-
-const outcomes = { Deny: 'refused', Warn: 'warned', Audit: 'recorded' } as const;
 
 /** The names of a lock's problems: the outcomes of violations in the time window, and the finding codes. */
 function problemsOf({ row, entries }: ShownLock, { nowMs }: Snapshot, query: Query): readonly string[] {
@@ -116,7 +111,7 @@ export function locksPage(snapshot: Snapshot, params: URLSearchParams): string {
 <h1>${title}</h1>
 ${problemLinks(named, query)}
 ${notes(snapshot)}
-<div class="scale">${drawKey(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${query.window} ago</span><span>now</span></p></div>
+<div class="scale">${drawLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${query.window} ago</span><span>now</span></p></div>
 <ol class="locks">
 ${rows}
 </ol>
@@ -131,7 +126,7 @@ function titleOf(found: readonly Found[]): string {
   const troubled = found.filter((each) => hasProblem(each, 'any')).length;
   const all = counted(found.length, 'lock');
   if (troubled === 0) return found.length === 0 ? 'No locks' : `${all}, no problems`;
-  return `${String(troubled)} of ${all} ${troubled === 1 ? 'has' : 'have'} a problem`;
+  return `${troubled} of ${all} ${troubled === 1 ? 'has' : 'have'} a problem`;
 }
 
 function isNamed({ namespace, name, now, entries }: ShownLock, query: Query): boolean {
@@ -175,7 +170,7 @@ function problemLinks(found: readonly Found[], query: Query): string {
     const current = problem === query.problem;
     if (count === 0 && !current && problem !== '') return '';
     const address = addressOf('/', { ...query, problem, page: 1 });
-    return `<a class="${problem}" href="${escape(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${String(count)}</b></a>`;
+    return `<a class="${problem}" href="${escape(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
   });
   return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
 }
@@ -205,7 +200,7 @@ function pager(count: number, page: number, pages: number, query: Query): string
       : `<a rel="${rel}" href="${escape(addressOf('/', { ...query, page: to }))}">${text}</a>`;
   const first = (page - 1) * pageLength + 1;
   const last = Math.min(count, page * pageLength);
-  return `<nav class="pages">${link(page - 1, 'Previous', 'prev')}<span>${String(first)} to ${String(last)} of ${String(count)}</span>${link(page + 1, 'Next', 'next')}</nav>`;
+  return `<nav class="pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
 }
 
 /** The page of one lock, with its history and the selected refusal (by default the newest). Null if there is no such lock. */
@@ -259,7 +254,7 @@ function refusalsOf(
   const items = refusals.slice(0, refusalsMax).map((each) => {
     const { record, atMs } = each;
     const current = each === chosen ? ' aria-current="true"' : '';
-    const times = record.count === 1 ? '' : `, ${String(record.count)} times`;
+    const times = record.count === 1 ? '' : `, ${record.count} times`;
     return `<li><a href="${escape(linkTo(record.reviewUid))}"${current}><b class="${record.enforcement}">${escape(record.reason)}</b><small>${instant(atMs)}<br>${escape(`${outcomeOf(each)}${times}, by ${writerOf(record)}`)}</small></a></li>`;
   });
   const { chapters } = storyOf(chosen, entries);

@@ -1,19 +1,18 @@
 /** `lockwarden ui`: what its pages show, and to whom. */
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { request, type IncomingHttpHeaders } from 'node:http';
+import { request, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { IncomingMessage } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { processReviewIo } from '../../../src/cli/review/io.ts';
 import { lockPage, locksPage } from '../../../src/cli/ui/page.ts';
 import { serveUi, type ServedUi } from '../../../src/cli/ui/ui.ts';
 import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';
 import { lease, t0 } from '../../history/support/leases.ts';
-import { changed, changeLine, lineOf } from '../review/records/support/night.ts';
+import { changeLine, refusalLine } from '../review/support/log-lines.ts';
 import { Cluster } from '../support/cluster.ts';
 import { recordMessages } from '../../../src/records/record.ts';
 
@@ -32,15 +31,15 @@ beforeAll(async () => {
     payments: { holder: '<b>p-0</b>', renewedAgoMs: 600_000 },
   });
   const others = Array.from({ length: 998 }, (_, index) =>
-    lease({ kind: 'Lease', namespace: `n${String(index % 100)}`, name: `l${String(index)}` }),
+    lease({ kind: 'Lease', namespace: `n${index % 100}`, name: `l${index}` }),
   );
   cluster.lists.set(leases, [...(cluster.lists.get(leases) ?? []), ...others]);
-  const refusal = await lineOf({ uid: 'review-1', thief: '<script>alert(1)</script>' });
+  const refusal = { reviewUid: 'review-1', wouldBeHolder: '<script>alert(1)</script>' };
   const log = [
     changeLine('00:00:00', 'a-0', 'c-0', { time: minutesAgo(30) }),
-    changed(refusal, { time: minutesAgo(20), holder: 'c-0' }),
-    changed(refusal, { time: minutesAgo(10), reviewUid: 'review-2', name: 'deleted' }),
-    changed(refusal, { time: minutesAgo(19), reviewUid: 'review-3', msg: recordMessages.Audit }),
+    refusalLine('', { ...refusal, time: minutesAgo(20), holder: 'c-0' }),
+    refusalLine('', { ...refusal, time: minutesAgo(10), reviewUid: 'review-2', name: 'deleted' }),
+    refusalLine('', { ...refusal, time: minutesAgo(19), reviewUid: 'review-3', msg: recordMessages.Audit }),
   ];
   await writeFile(join(folder, 'log'), `${log.join('\n')}\n`);
   await writeFile(join(folder, 'kubeconfig'), kubeconfigText(cluster.server.url, 'team'));
@@ -59,10 +58,7 @@ function serve(file = 'log'): Promise<ServedUi> {
   return serveUi({ ...options, files: [join(folder, file)], port: '0' }, processReviewIo());
 }
 
-async function get(
-  path: string,
-  { method = 'GET', host = 'localhost' } = {},
-): Promise<{ status: number | undefined; headers: IncomingHttpHeaders; body: string }> {
+async function get(path: string, { method = 'GET', host = 'localhost' } = {}) {
   const sent = request(new URL(path, served.url), { method, headers: { host } }).end();
   const [response] = (await once(sent, 'response')) as [IncomingMessage];
   return { status: response.statusCode, headers: response.headers, body: await text(response) };
@@ -102,7 +98,7 @@ describe('lockwarden ui', () => {
     expect(found.toSorted()).toEqual(expected);
   });
 
-  it('tells the story of a refusal beside the history of its lock', async () => {
+  it('explains a refusal beside the history of its lock', async () => {
     const { body } = await get('/lease/team/orders?refusal=review-1');
     expect(body).toContain('Held by <b>c-0</b>');
     expect(body).toContain('<h2>PrematureTakeover <small>refused, ');
@@ -111,13 +107,13 @@ describe('lockwarden ui', () => {
     expect(body).toMatch(/a-0<\/text>|a-0<title>/);
   });
 
-  it('shows nobody from when a lease has run out, though the record still names its holder', async () => {
+  it('draws a lock as free once its lease has run out', async () => {
     const { body } = await get('/lease/team/payments');
     expect(body).toContain('<i class="expired">expired</i>');
     expect(body).toMatch(/<rect class="free"[^>]*><title>\(nobody\)/);
   });
 
-  it('writes the text of others as text', async () => {
+  it('escapes identities and filters', async () => {
     for (const path of [
       '/?lock=team/',
       '/lease/team/orders',
@@ -130,7 +126,7 @@ describe('lockwarden ui', () => {
     }
   });
 
-  it('writes the kind of a lock as text, which a log file may name as it likes', () => {
+  it('escapes the kind of a lock, which may come from a log file', () => {
     const lock = { lockKind: '<script>', namespace: 'team', name: 'orders', row: null, entries: [] };
     const now = { holder: null, sinceMs: null, expiredMs: null };
     const snapshot = { context: 'test', nowMs: t0, locks: [{ ...lock, now }], limits: [] };
@@ -144,7 +140,7 @@ describe('lockwarden ui', () => {
     }
   });
 
-  it('answers nobody who came by another name, and lets no other site in', async () => {
+  it('refuses other host names and other origins', async () => {
     for (const host of ['localhost:8080', '127.0.0.1', '[::1]:1'])
       expect((await get('/', { host })).status, host).toBe(200);
     for (const host of ['evil.example', 'localhost.evil.example', '127.0.0.1.nip.io:80'])
@@ -155,13 +151,13 @@ describe('lockwarden ui', () => {
     expect(headers).not.toHaveProperty('access-control-allow-origin');
   });
 
-  it('has a page for what is not there, and takes nothing', async () => {
+  it('answers 404 for unknown paths and 405 for writes', async () => {
     expect((await get('/lease/team/none')).status).toBe(404);
     expect((await get('/%zz?page=-1&for=x')).status).toBe(404);
     expect((await get('/', { method: 'POST' })).status).toBe(405);
   });
 
-  it('says what is not known, and shows the rest', async () => {
+  it('reports a log that cannot be read, and still shows the locks', async () => {
     const before = served;
     served = await serve('none');
     try {

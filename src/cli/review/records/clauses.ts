@@ -1,7 +1,7 @@
 /** The clauses of docs/semantics.md that a refusal can name, in the words of that page; a test compares them. */
 import type { Clause } from '../../../core/decision.ts';
 
-const sentences: Readonly<Record<Clause, string>> = {
+export const clauses: Readonly<Record<Clause, string>> = {
   C3: "with a holder, while the promise of a deleted lock is live: refused (`PrematureRecreation`) if the holder is another identity, or the same identity from a pod that is proven to be another's. A warning if it is not known who deleted the lock. Allowed if the process of the old holder has ended, or if the namespace was deleted and created again",
   U3: 'free → held, while the promise of a deleted predecessor is live; or any change of holder after another requester released the lock or shortened its lease: as C3',
   U6: 'the holder stays, and its duration shrinks, while live, by a requester proven to be another: refused (`ForeignRelease`)',
@@ -28,11 +28,3 @@ const sentences: Readonly<Record<Clause, string>> = {
   P3: "`HolderMismatch`: the new holder is not, or does not begin with, the name of the pod that the requester's token is bound to; or `candidates.holderExpression` is false.",
   P4: '`ConditionNotMet`: an expression in `conditions` is false. Conditions apply to all writes except renewals and writes that do not change the promise. An expression that fails refuses nothing, and counts as `CouldNotJudge`.',
 };
-
-/** What the clause says, or null for one that this version does not know. */
-export function clauseSentence(clause: string): string | null {
-  return Object.hasOwn(sentences, clause) ? sentences[clause as Clause] : null;
-}
-
-/** Every clause that can be named. */
-export const namedClauses: readonly string[] = Object.keys(sentences);

@@ -1,91 +1,47 @@
-/** Filters rejections, and merges each with the summaries of its repeats. */
-import { severity } from '../../../core/reasons.ts';
-import { groupKey, isReplayed, type Entry, type LockName, type Rejection } from './entry.ts';
+/** Merges rejections with the summaries of their repeats, and describes them. */
+import { replayInstance } from '../../../history/past-records.ts';
+import { mergeRecords } from '../../../records/record.ts';
+import { lockKey, type Entry, type Rejection } from './entry.ts';
 
-/** A filter for entries. A null field matches everything. */
-export interface EntryFilter {
-  /** Unix milliseconds. Entries whose last write is earlier are excluded. */
-  readonly sinceMs: number | null;
-  readonly namespace: string | null;
-  readonly lock: { readonly kind: string | null; readonly name: string } | null;
-  readonly reason: string | null;
-  /** Who holds, or would hold, the lock. */
-  readonly holder: string | null;
+/** The key that a refusal shares with the summaries of its repeats. */
+export function groupKey({ record, atMs }: Rejection): string {
+  const { reviewUid, instance, rule, reason } = record;
+  return JSON.stringify([reviewUid || [lockKey(record), atMs], instance, rule, reason]);
 }
 
-/** The filter that matches every entry. */
-export const anything: EntryFilter = {
-  sinceMs: null,
-  namespace: null,
-  lock: null,
-  reason: null,
-  holder: null,
-};
-
-/** Whether the entry matches the filter. A change of holder has no reason, so it never matches a filter with one. */
-export function matchesFilter(
-  entry: Entry,
-  { sinceMs, namespace, lock, reason, holder }: EntryFilter,
-): boolean {
-  const { record } = entry;
-  if (sinceMs !== null && entry.lastMs < sinceMs) return false;
-  if (namespace !== null && record.namespace !== namespace) return false;
-  if (lock !== null && !isLock(record, lock)) return false;
-  if (reason !== null && !(entry.kind === 'rejection' && hasReason(entry, reason))) return false;
-  const next = entry.kind === 'rejection' ? entry.record.wouldBeHolder : entry.record.newHolder;
-  return holder === null || record.holder === holder || next === holder;
+/** One rejection for each group, with the fields of its first write and the total count. Sorted by first write. */
+export function groupRejections(entries: readonly Entry[]): readonly Rejection[] {
+  const rejections = entries.filter((entry) => entry.kind === 'rejection');
+  const groups = [...Map.groupBy(rejections, groupKey).values()];
+  return groups.map((group) => group.reduce(merge)).sort((a, b) => a.atMs - b.atMs);
 }
 
-function isLock(record: LockName, { kind, name }: NonNullable<EntryFilter['lock']>): boolean {
-  return record.name === name && (kind === null || record.lockKind === kind);
+function merge(a: Rejection, b: Rejection): Rejection {
+  const [first, later] = (a.atMs - b.atMs || a.record.count - b.record.count) <= 0 ? [a, b] : [b, a];
+  return { ...first, lastMs: Math.max(a.lastMs, b.lastMs), record: mergeRecords(first.record, later.record) };
 }
 
-function hasReason({ record }: Rejection, reason: string): boolean {
-  const wanted = reason.toLowerCase();
-  return [record.rule, record.reason, ...record.alsoViolated].some((each) => each.toLowerCase() === wanted);
+export function countWrites(rejections: readonly Rejection[]): number {
+  return rejections.reduce((sum, { record }) => sum + record.count, 0);
 }
 
-/** Merges the rejections of each group and adds up their counts. Sorted by first write. Does not modify the input. */
-export function grouped(rejections: readonly Rejection[]): readonly Rejection[] {
-  const groups = new Map<string, Rejection>();
-  for (const each of rejections) {
-    const key = groupKey(each);
-    const before = groups.get(key);
-    groups.set(key, before === undefined ? each : mergeRejections(before, each));
-  }
-  return [...groups.values()].sort((a, b) => a.atMs - b.atMs);
+/** Whether the record comes from `lockwarden replay`. If so, the verdict did not stop the write. */
+export function isReplayed({ instance }: Rejection['record']): boolean {
+  return instance === replayInstance;
 }
 
-/** Merges two rejections, keeping the fields of the earlier one. */
-function mergeRejections(a: Rejection, b: Rejection): Rejection {
-  const [first] = [a, b].sort((x, y) => x.atMs - y.atMs || x.record.count - y.record.count) as [Rejection];
-  const atMs = first.atMs;
-  const lastMs = Math.max(a.lastMs, b.lastMs);
-  const record = {
-    ...first.record,
-    count: a.record.count + b.record.count,
-    firstSeen: new Date(atMs).toISOString(),
-    lastSeen: new Date(lastMs).toISOString(),
-  };
-  return { kind: 'rejection', atMs, lastMs, record };
-}
+export const enforcements = ['Deny', 'Warn', 'Audit'] as const;
+export const outcomes = { Deny: 'refused', Warn: 'warned', Audit: 'recorded' } as const;
+export const outcomeStyles = { Deny: 'red', Warn: 'yellow', Audit: 'gray' } as const;
 
 /** The outcome for display, such as `refused` or `would have been warned`. */
-export function outcomeOf({ record }: Rejection): string {
-  const { enforcement, dryRun } = record;
-  const word = ['recorded', 'warned', 'refused'][severity[enforcement]] ?? 'refused';
-  const outcome = isReplayed(record) ? `would have been ${word}` : word;
-  return dryRun ? `${outcome} (dry run)` : outcome;
+export function outcomeOf({ record }: Pick<Rejection, 'record'>): string {
+  const outcome = `${isReplayed(record) ? 'would have been ' : ''}${outcomes[record.enforcement]}`;
+  return record.dryRun ? `${outcome} (dry run)` : outcome;
 }
 
 /** The pod that wrote, or the shortened user name if the pod is unknown. */
-export function writerOf({
-  pod,
-  requester,
-}: {
-  readonly pod: string | null;
-  readonly requester: string;
-}): string {
+export function writerOf({ pod, requester }: Pick<Entry['record'], 'pod' | 'requester'>): string {
   return pod ?? shortUsername(requester);
 }
 

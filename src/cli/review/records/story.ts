@@ -1,69 +1,73 @@
 /** Explains one refusal to an on-call engineer, from its record and the other log entries about the lock. Pure. */
-import { span as spanOf } from '../../../core/span.ts';
-import { instant } from '../../../print/words.ts';
+import { stringAt } from '../../../api-server/json.ts';
 import { quote, seconds } from '../../../core/message.ts';
-import { reasons, type Reason } from '../../../core/reasons.ts';
-import { clauseSentence } from './clauses.ts';
-import { advise } from './advice.ts';
-import { groupKey, isReplayed, lockKey, type Change, type Entry, type Rejection } from './entry.ts';
-import { grouped, outcomeOf, shortUsername } from './rejections.ts';
-import { spanAt, timelineOf } from './timeline.ts';
-import { textAt } from '../../../locks/json.ts';
+import { reasons } from '../../../core/reasons.ts';
+import { span as duration } from '../../../core/span.ts';
+import { instant } from '../../../print/words.ts';
+import { clauses } from './clauses.ts';
+import { lockTitle, type Change, type Entry, type Rejection } from './entry.ts';
+import { countWrites, groupKey, isReplayed, outcomeOf, shortUsername } from './rejections.ts';
+import { timelineOf, type Timeline } from './timeline.ts';
 
-/** One question and its answer. */
-export interface Chapter {
-  readonly title: string;
-  readonly sentences: readonly string[];
-  /** Commands, or a policy, as they are typed. */
-  readonly lines?: readonly string[];
-}
-
-/** A refusal with everything that is known of it. */
+/** The output of `review show -o json`. */
 export interface Story {
   readonly headline: string;
   readonly chapters: readonly Chapter[];
-  readonly rejection: Rejection;
+  readonly record: Rejection['record'];
 }
 
-/** `entries` may include entries about other locks. */
+interface Chapter {
+  readonly title: string;
+  readonly sentences: readonly string[];
+  /** Commands to copy. */
+  readonly lines?: readonly string[];
+}
+
+/** All `entries` must be about the lock of the rejection. */
 export function storyOf(rejection: Rejection, entries: readonly Entry[]): Story {
-  const { record } = rejection;
-  const isTold = entries.some((each) => each.kind === 'rejection' && groupKey(each) === groupKey(rejection));
-  const all = isTold ? entries : [...entries, rejection];
+  const { record, atMs } = rejection;
+  const key = groupKey(rejection);
+  const isIncluded = entries.some((entry) => entry.kind === 'rejection' && groupKey(entry) === key);
+  const timeline = timelineOf(record, isIncluded ? entries : [...entries, rejection]);
+  const changes = entries.filter((entry) => entry.kind === 'change');
+  const held =
+    record.holder === null
+      ? ['Nobody held the lock, as far as the record tells.']
+      : [heldSince(record.holder, atMs, timeline), nextChange(atMs, changes)];
+  const policy = hasPolicy(rejection)
+    ? `It was judged by ${record.policy}.`
+    : 'No policy covered the lock: the built-in defaults held.';
   return {
-    headline: `${instant(rejection.atMs)}  ${nameOf(record)}: ${outcomeOf(rejection)}, ${record.reason}`,
+    headline: `${instant(atMs)}  ${lockTitle(record)}: ${outcomeOf(rejection)}, ${record.reason}`,
     chapters: [
-      { title: 'Who', sentences: who(rejection) },
-      { title: 'Tried', sentences: tried(rejection, all) },
-      { title: 'Held by', sentences: heldBy(rejection, all) },
+      { title: 'Who', sentences: [...writer(rejection)] },
+      { title: 'Tried', sentences: [...attempt(rejection, changes)] },
+      { title: 'Held by', sentences: held },
       { title: 'Evidence', sentences: evidence(rejection) },
-      { title: 'Rule', sentences: rule(rejection) },
-      { title: 'Policy', sentences: [policySentence(record.policy)] },
-      { title: 'How often', sentences: howOften(rejection, all) },
-      { title: 'If wrong', ...advise(record) },
+      { title: 'Rule', sentences: [...rule(rejection)] },
+      { title: 'Policy', sentences: [policy] },
+      { title: 'How often', sentences: [...frequency(rejection, timeline)] },
+      { title: 'If wrong', sentences: [...advice(rejection)], lines: [...commands(rejection)] },
     ],
-    rejection,
+    record,
   };
 }
 
-/** `lease/x in team`. */
-function nameOf({ lockKind, name, namespace }: Rejection['record']): string {
-  return `${lockKind.toLowerCase()}/${name} in ${namespace}`;
+function hasPolicy({ record }: Rejection): boolean {
+  return record.policy !== '' && record.policy !== 'built-in defaults';
 }
 
-function who({ record }: Rejection): readonly string[] {
+function* writer({ record }: Rejection): Iterable<string> {
   const { pod, podUid, requester, instance } = record;
-  const uid = podUid === null ? '' : ` (uid ${podUid})`;
-  const user = requester === '' ? 'an unknown user' : shortUsername(requester);
-  const writer =
-    pod === null
-      ? `The write came from ${user}; its token named no pod.`
-      : `The write came from the pod ${quote(pod)}${uid} as ${user}.`;
-  if (isReplayed(record)) return [writer, '`lockwarden replay` judged it afterwards.'];
-  return instance === '' ? [writer] : [writer, `The replica ${quote(instance)} judged it.`];
+  const user = shortUsername(requester) || 'an unknown user';
+  if (pod === null) yield `The write came from ${user}; its token named no pod.`;
+  else
+    yield `The write came from the pod ${quote(pod)}${podUid === null ? '' : ` (uid ${podUid})`} as ${user}.`;
+  if (isReplayed(record)) yield '`lockwarden replay` judged it afterwards.';
+  else if (instance !== '') yield `The replica ${quote(instance)} judged it.`;
 }
 
-const attempts: Readonly<Partial<Record<string, string>>> = {
+const attempts = {
   'create-free': 'create the lock, held by nobody',
   'create-held': 'create the lock, already held',
   acquire: 'acquire the lock, which nobody held',
@@ -89,116 +93,114 @@ const replayedEndings = {
   Audit: 'lockwarden would have let it through and recorded it.',
 } as const;
 
-function tried({ record }: Rejection, entries: readonly Entry[]): readonly string[] {
-  const { transition, operation, wouldBeHolder, enforcement, dryRun, reviewUid } = record;
-  const attempt =
-    textAt(attempts, transition) || (operation === '' ? 'write the lock' : `${operation} the lock`);
-  const next = wouldBeHolder === null ? '' : `, with ${quote(wouldBeHolder)} as its holder`;
-  const dry = dryRun ? ['It was a dry run: nothing would have been stored in any case.'] : [];
-  const change = entries.find((each) => each.kind === 'change' && each.record.reviewUid === reviewUid);
-  const reason = change?.kind === 'change' ? change.record.releaseReason : null;
-  const why = reason === null ? [] : [`It was \`lockwarden release\`, for this reason: ${quote(reason)}.`];
-  const ending = (isReplayed(record) ? replayedEndings : endings)[enforcement];
-  return [`It tried to ${attempt}${next}.`, ...why, ending, ...dry];
+function* attempt({ record }: Rejection, changes: readonly Change[]): Iterable<string> {
+  const { transition, operation, wouldBeHolder, reviewUid } = record;
+  const action = stringAt(attempts, transition) || `${operation || 'write'} the lock`;
+  yield `It tried to ${action}${wouldBeHolder === null ? '' : `, with ${quote(wouldBeHolder)} as its holder`}.`;
+  const releaseReason = changes.find((change) => change.record.reviewUid === reviewUid)?.record.releaseReason;
+  if (releaseReason != null) yield `It was \`lockwarden release\`, for this reason: ${quote(releaseReason)}.`;
+  yield (isReplayed(record) ? replayedEndings : endings)[record.enforcement];
+  if (record.dryRun) yield 'It was a dry run: nothing would have been stored in any case.';
 }
 
-function heldBy(rejection: Rejection, entries: readonly Entry[]): readonly string[] {
-  const { record, atMs } = rejection;
-  if (record.holder === null) return ['Nobody held the lock, as far as the record tells.'];
-  const holder = quote(record.holder);
-  const told = timelineOf(record, entries, { fromMs: null, toMs: null });
-  const span = told === null ? null : spanAt(told, atMs);
-  const own = span?.holder === record.holder ? span : null;
-  const since =
-    own?.isFromKnown === true
-      ? `${holder} had held it since ${instant(own.fromMs)}, for ${spanOf(atMs - own.fromMs)}${takenBy(own.pod, own.requester)}.`
-      : `${holder} held it; since when these logs do not tell.`;
-  return [since, ...afterwards(rejection, entries)];
+function heldSince(holder: string, atMs: number, { spans }: Timeline): string {
+  const span = spans.findLast(({ fromMs }) => fromMs <= atMs);
+  if (span?.holder !== holder || !span.isFromKnown)
+    return `${quote(holder)} held it; since when these logs do not tell.`;
+  const taker = span.pod === null ? shortUsername(span.requester ?? '') : `the pod ${quote(span.pod)}`;
+  const takenBy = taker === '' ? '' : `, taken by ${taker}`;
+  return `${quote(holder)} had held it since ${instant(span.fromMs)}, for ${duration(atMs - span.fromMs)}${takenBy}.`;
 }
 
-function takenBy(pod: string | null, requester: string | null): string {
-  if (pod !== null) return `, taken by the pod ${quote(pod)}`;
-  return requester === null || requester === '' ? '' : `, taken by ${shortUsername(requester)}`;
+function nextChange(atMs: number, changes: readonly Change[]): string {
+  const [next] = changes.filter((change) => change.atMs > atMs).sort((a, b) => a.atMs - b.atMs);
+  if (next === undefined) return 'These logs tell of no change of holder after it.';
+  const { newHolder, requester, releaseReason } = next.record;
+  const event = newHolder === null ? 'the lock became free' : `${quote(newHolder)} took the lock`;
+  const cause =
+    releaseReason === null ? '' : `: ${shortUsername(requester)} freed it by hand (${quote(releaseReason)})`;
+  return `${duration(next.atMs - atMs)} later, at ${instant(next.atMs)}, ${event}${cause}.`;
 }
 
-function afterwards({ record, atMs }: Rejection, entries: readonly Entry[]): readonly string[] {
-  const next = entries
-    .filter(
-      (entry) => entry.kind === 'change' && entry.atMs > atMs && lockKey(entry.record) === lockKey(record),
-    )
-    .sort((a, b) => a.atMs - b.atMs)[0];
-  if (next?.kind !== 'change') return ['These logs tell of no change of holder after it.'];
-  const { newHolder } = next.record;
-  const what = newHolder === null ? 'the lock became free' : `${quote(newHolder)} took the lock`;
-  return [`${spanOf(next.atMs - atMs)} later, at ${instant(next.atMs)}, ${what}${byHand(next)}.`];
-}
-
-/** Who freed the lock by `lockwarden release`, and why. */
-function byHand({ record: { releaseReason, requester } }: Change): string {
-  return releaseReason === null
-    ? ''
-    : `: ${shortUsername(requester)} freed it by hand (${quote(releaseReason)})`;
-}
-
-const sources: Readonly<Partial<Record<string, string>>> = {
-  observed: 'lockwarden itself had seen the last renewal',
-  stamped: 'the API server’s stamp tells of the last renewal',
-  recorded: 'only the holder’s own record tells of the last renewal',
+const evidenceSources = {
+  observed: 'Lockwarden itself had seen the last renewal',
+  stamped: 'The API server’s stamp tells of the last renewal',
+  recorded: 'Only the holder’s own record tells of the last renewal',
 };
 
 function evidence({ record }: Rejection): readonly string[] {
   const { elapsedMinMs, elapsedMaxMs, leaseDurationMs, remainingMinMs, remainingMaxMs } = record;
-  const source = Object.hasOwn(sources, record.evidence) ? sources[record.evidence] : undefined;
-  if (source === undefined || elapsedMinMs === null) return ['No promise with a time stood in the way.'];
-  const age = bounds(elapsedMinMs, elapsedMaxMs);
+  const source = stringAt(evidenceSources, record.evidence);
+  if (source === '' || elapsedMinMs === null) return ['No promise with a time stood in the way.'];
   const lease = leaseDurationMs === null ? '' : `, of a lease of ${seconds(leaseDurationMs)}`;
-  const left = remainingMaxMs === null ? [] : [leftOf(remainingMinMs, remainingMaxMs)];
-  return [`${capital(source)}: ${age} before the write${lease}.`, ...left];
+  const age = `${source}: ${range(elapsedMinMs, elapsedMaxMs)} before the write${lease}.`;
+  if (remainingMaxMs === null) return [age];
+  if (remainingMaxMs <= 0) return [age, 'The lease had run out.'];
+  const remaining = range(remainingMinMs ?? 0, remainingMaxMs);
+  return [age, `${remaining} of the lease remained; a candidate had to wait that long.`];
 }
 
-function leftOf(min: number | null, max: number): string {
-  return max <= 0
-    ? 'The lease had run out.'
-    : `${capital(bounds(min ?? 0, max))} of the lease remained; a candidate had to wait that long.`;
-}
-
-function bounds(min: number, max: number | null): string {
+function range(min: number, max: number | null): string {
   if (max === null) return `at least ${seconds(min)}`;
   return seconds(min) === seconds(max) ? seconds(min) : `${seconds(min)} to ${seconds(max)}`;
 }
 
-function rule({ record }: Rejection): readonly string[] {
-  const { rule: clause, reason, alsoViolated, detail } = record;
-  const meaning = Object.hasOwn(reasons, reason) ? reasons[reason as Reason] : 'not known to this version';
-  const sentence = clauseSentence(clause);
-  const inWords = sentence === null ? [] : [`docs/semantics.md, ${clause}: “${sentence}”`];
-  const also = alsoViolated.length === 0 ? [] : [`It also broke ${alsoViolated.join(', ')}.`];
-  const said =
-    detail === '' ? [] : [`The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`];
-  return [`${reason}: ${meaning}.`, ...inWords, ...also, ...said];
+function* rule({ record }: Rejection): Iterable<string> {
+  const { reason, alsoViolated, detail } = record;
+  yield `${reason}: ${stringAt(reasons, reason) || 'not known to this version'}.`;
+  const clause = stringAt(clauses, record.rule);
+  if (clause !== '') yield `docs/semantics.md, ${record.rule}: “${clause}”`;
+  if (alsoViolated.length > 0) yield `It also broke ${alsoViolated.join(', ')}.`;
+  if (detail !== '') yield `The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`;
 }
 
-function policySentence(policy: string): string {
-  if (policy === '' || policy === 'built-in defaults')
-    return 'No policy covered the lock: the built-in defaults held.';
-  return `It was judged by ${policy}.`;
+function* frequency(rejection: Rejection, { rejections }: Timeline): Iterable<string> {
+  const group = rejections.find((each) => groupKey(each) === groupKey(rejection)) ?? rejection;
+  const { record, atMs, lastMs } = group;
+  if (record.count === 1) yield 'Once.';
+  else yield `${record.count} times in the same way, from ${instant(atMs)} to ${instant(lastMs)}.`;
+  const others = rejections.filter((each) => each !== group);
+  const otherReasons = [...new Set(others.map((each) => each.record.reason))].sort();
+  if (others.length === 0) yield 'These logs tell of no other violation on this lock.';
+  else yield `On this lock there were ${countWrites(others)} other violations: ${otherReasons.join(', ')}.`;
 }
 
-function howOften(rejection: Rejection, entries: readonly Entry[]): readonly string[] {
-  const all = grouped(entries.filter((entry) => entry.kind === 'rejection'));
-  const same = all.find((each) => groupKey(each) === groupKey(rejection)) ?? rejection;
-  const { count } = same.record;
-  const times =
-    count === 1
-      ? 'Once.'
-      : `${String(count)} times in the same way, from ${instant(same.atMs)} to ${instant(same.lastMs)}.`;
-  const others = all.filter((each) => lockKey(each.record) === lockKey(rejection.record) && each !== same);
-  if (others.length === 0) return [times, 'These logs tell of no other violation on this lock.'];
-  const writes = others.reduce((sum, each) => sum + each.record.count, 0);
-  const kinds = [...new Set(others.map((each) => each.record.reason))].sort();
-  return [times, `On this lock there were ${String(writes)} other violations: ${kinds.join(', ')}.`];
+/** Advice for reasons that depend on a field of the policy. */
+const fieldAdvice = {
+  LeaseDurationOutOfBounds:
+    '`leaseDuration` of the policy bounds the lease: widen it, or have the client keep to it.',
+  CandidateNotAllowed: 'Add the ServiceAccount to `candidates.serviceAccounts`, if it may take this lock.',
+  HolderMismatch:
+    '`candidates.holder` ties the identity to the pod’s name: have the client follow it, or loosen it.',
+  ConditionNotMet: 'An expression of `conditions` was false: correct it, or the client.',
+  CouldNotJudge:
+    'lockwarden could not judge in time, or an expression failed: look at its log and its load first.',
+};
+
+/** Refusals after which somebody may want to free the lock. */
+const releasable = ['PrematureTakeover', 'ForeignRelease'];
+const thefts = ['PrematureTakeover', 'PrematureRecreation'];
+
+function* advice(rejection: Rejection): Iterable<string> {
+  const { reason, policy } = rejection.record;
+  if (Object.hasOwn(fieldAdvice, reason)) yield stringAt(fieldAdvice, reason);
+  const setting = `rules: [{ reason: ${/^\w+$/.test(reason) ? reason : 'REASON'}, enforcement: Warn }]`;
+  const target = hasPolicy(rejection) ? `\`${policy}\`` : 'a LockPolicy for this lock';
+  yield `To let such writes through while you look, say \`${setting}\` in ${target}.`;
+  if (thefts.includes(reason))
+    yield 'A taker that may cut in (a failover tool, an operator’s script) belongs in `exempt` instead.';
+  if (releasable.includes(reason)) yield '`lockwarden release` frees the lock of a holder that is dead.';
 }
 
-function capital(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
+function* commands({ record: { lockKind, name, namespace, reason } }: Rejection): Iterable<string> {
+  const lock = `${shellWord(`${lockKind.toLowerCase()}/${name}`)} -n ${shellWord(namespace)}`;
+  yield `lockwarden explain ${lock}`;
+  yield `lockwarden review timeline ${lock} --cluster`;
+  yield `kubectl get ${lock} -o yaml --show-managed-fields`;
+  if (releasable.includes(reason)) yield `lockwarden release ${lock} --reason TEXT`;
+}
+
+/** Quotes a word for the shell. Logs are untrusted, so pasting a suggested command must not run anything from them. */
+function shellWord(text: string): string {
+  return /^[\w./@:%+=,-]+$/.test(text) && !text.startsWith('-') ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -2,16 +2,19 @@
  * Reconstructs from logs who held a lock when. Changes of holder give start and end times, and a refusal shows the holder at that moment.
  * Periods without evidence are marked unknown, never guessed.
  */
-import { isReplayed, lockKey, type Change, type Entry, type LockName, type Rejection } from './entry.ts';
-import { grouped } from './rejections.ts';
+import type { Entry, LockName, Rejection } from './entry.ts';
+import { groupRejections, isReplayed } from './rejections.ts';
 
-/** A period of time. `unknown`: the holder changed during it, but the change is not in the logs. */
-export interface Span {
-  readonly kind: 'held' | 'free' | 'unknown';
-  /** Null unless it is held. */
-  readonly holder: string | null;
+/** In Unix milliseconds. */
+export interface Period {
   readonly fromMs: number;
   readonly toMs: number;
+}
+
+export interface Span extends Period {
+  /** `unknown`: the holder changed during the span, but the change is not in the logs. */
+  readonly kind: 'held' | 'free' | 'unknown';
+  readonly holder: string | null;
   /** Whether the start and end are exact. If not, the span may have begun earlier or ended later. */
   readonly isFromKnown: boolean;
   readonly isToKnown: boolean;
@@ -20,228 +23,151 @@ export interface Span {
   readonly requester: string | null;
 }
 
-/** A lock's history. Times in Unix milliseconds. */
-export interface Timeline {
+export interface Timeline extends Period {
   readonly lock: LockName;
-  readonly fromMs: number;
-  readonly toMs: number;
-  /** `toMs` is the present, so the last span is still going on. */
-  readonly isLive?: true;
+  /** Whether `toMs` is the present, so that the last span is still going on. */
+  readonly isLive: boolean;
   /** Contiguous, in time order. */
   readonly spans: readonly Span[];
   readonly rejections: readonly Rejection[];
 }
 
-/** The requested time range. A null bound is derived from the logs. */
-export interface TimelineBounds {
-  readonly fromMs: number | null;
-  readonly toMs: number | null;
-  /** The holder at `toMs`, as the lock itself names it. */
-  readonly now?: Held;
-}
-
-export interface Held {
+/** The holder that the lock itself names. */
+export interface CurrentHolder {
   readonly holder: string | null;
   readonly sinceMs: number | null;
   /** When its lease ran out, if it did: the record still names the holder, but nobody leads. */
   readonly expiredMs: number | null;
 }
 
+/** A change of holder, or a write that only shows who the holder was. */
+interface Step {
+  readonly atMs: number;
+  /** `record.holder` held the lock before the step. */
+  readonly record: Entry['record'];
+  /** Absent if the holder did not change. */
+  readonly newHolder?: string | null;
+}
+
 /** LIMIT: the usual lease duration. A shorter drawing shows nothing useful. */
 const marginMinMs = 15_000;
 const marginPart = 0.04;
+/** LIMIT: the API server waits no longer for a review. */
+const raceMs = 2_000;
+/** In these clauses, the holder is that of a deleted lock. */
+const clausesAfterDeletion = ['C3', 'U3'];
+const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'delete'];
 
-/** The history of `lock`. Null if there are no entries about it and `bounds.now` is not given. */
+/** All `entries` must be about `lock`. `now` is the holder at the end of the period. */
 export function timelineOf(
   lock: LockName,
   entries: readonly Entry[],
-  bounds: TimelineBounds,
-): Timeline | null {
-  const own = entries.filter(({ record }) => lockKey(record) === lockKey(lock));
-  if (own.length === 0 && bounds.now === undefined) return null;
+  period = periodAround(entries),
+  now?: CurrentHolder,
+): Timeline {
+  const { fromMs } = period;
+  const toMs = Math.max(fromMs + 1, period.toMs);
+  const all = spansOf(withoutLostRaces(stepsOf(entries), now), fromMs);
+  if (now === undefined) extendLast(all, toMs, false);
+  else addCurrentHolder(all, now, period);
+  const spans = all
+    // An empty span stays if its start is known, so that its holder still appears.
+    .filter((span) => span.toMs > span.fromMs || span.isFromKnown)
+    .filter((span) => span.toMs >= fromMs && span.fromMs <= toMs)
+    .map((span) => ({
+      ...span,
+      fromMs: Math.max(span.fromMs, fromMs),
+      toMs: Math.min(span.toMs, toMs),
+      isFromKnown: span.isFromKnown && span.fromMs >= fromMs,
+      isToKnown: span.isToKnown && span.toMs <= toMs,
+    }));
+  return { lock, fromMs, toMs, isLive: now !== undefined, spans, rejections: groupRejections(entries) };
+}
+
+function periodAround(entries: readonly Entry[]): Period {
   // `Math.min(...list)` overflows the stack for long lists.
-  const first = own.reduce((ms, { atMs }) => Math.min(ms, atMs), Infinity);
-  const last = own.reduce((ms, { lastMs }) => Math.max(ms, lastMs), -Infinity);
+  const first = entries.reduce((ms, { atMs }) => Math.min(ms, atMs), Infinity);
+  const last = entries.reduce((ms, { lastMs }) => Math.max(ms, lastMs), -Infinity);
   const margin = Math.max(marginMinMs, Math.round((last - first) * marginPart));
-  const fromMs = bounds.fromMs ?? first - margin;
-  const toMs = Math.max(fromMs + 1, bounds.toMs ?? last + margin);
-  const holding = new SpanBuilder(fromMs, toMs);
-  for (const step of withoutLostRaces(stepsOf(own), bounds.now)) holding.take(step);
-  if (bounds.now !== undefined) holding.end(bounds.now);
-  const live = bounds.now === undefined ? {} : { isLive: true as const };
-  return {
-    lock,
-    fromMs,
-    toMs,
-    ...live,
-    spans: holding.spans(),
-    rejections: grouped(own.filter(isRejection)),
-  };
-}
-
-/** The span in which `atMs` lies, or the last one that began before it; null before the first. */
-export function spanAt({ spans }: Timeline, atMs: number): Span | null {
-  return spans.findLast((span) => span.fromMs <= atMs) ?? null;
-}
-
-interface Step {
-  readonly atMs: number;
-  /** The holder before and after the step. They are equal if the step only confirms the holder. */
-  readonly before: string | null;
-  readonly after: string | null;
-  readonly isChange: boolean;
-  readonly pod: string | null;
-  readonly requester: string;
-}
-
-function isRejection(entry: Entry): entry is Rejection {
-  return entry.kind === 'rejection';
+  return { fromMs: first - margin, toMs: last + margin };
 }
 
 function stepsOf(entries: readonly Entry[]): readonly Step[] {
-  const told = new Set(entries.filter((each) => each.kind === 'change').map((each) => each.record.reviewUid));
-  return entries
-    .flatMap((entry) => (entry.kind === 'change' ? [changeStep(entry)] : stepsOfRejection(entry, told)))
-    .sort((a, b) => a.atMs - b.atMs);
+  const changes = entries.filter(({ kind }) => kind === 'change');
+  const loggedChanges = new Set(changes.map(({ record }) => record.reviewUid));
+  const steps = entries.flatMap(({ kind, atMs, lastMs, record }): Step[] => {
+    if (kind === 'change') return [{ atMs, record, newHolder: record.newHolder }];
+    // A violation that was allowed changed the lock. It is skipped if that change has its own log line.
+    const isStored = (record.enforcement !== 'Deny' || isReplayed(record)) && !record.dryRun;
+    if (isStored && holderTransitions.includes(record.transition))
+      return loggedChanges.has(record.reviewUid) ? [] : [{ atMs, record, newHolder: record.wouldBeHolder }];
+    if (clausesAfterDeletion.includes(record.rule)) return [];
+    const times = lastMs > atMs && record.enforcement === 'Deny' ? [atMs, lastMs] : [atMs];
+    return times.map((ms) => ({ atMs: ms, record }));
+  });
+  return steps.sort((a, b) => a.atMs - b.atMs);
 }
-
-/** LIMIT: the API server waits no longer for a review. */
-const raceMs = 2_000;
 
 /**
  * Candidates that write at the same moment are all allowed and logged, but only one write is stored. The next known holder shows which.
  * Without that evidence, all are kept.
  */
-function withoutLostRaces(steps: readonly Step[], now: Held | undefined): readonly Step[] {
+function withoutLostRaces(steps: readonly Step[], now: CurrentHolder | undefined): readonly Step[] {
   const races: [Step, ...Step[]][] = [];
   for (const step of steps) {
     const race = races.at(-1);
-    if (race !== undefined && areRivals(race[0], step)) race.push(step);
+    if (race !== undefined && areRacing(race[0], step)) race.push(step);
     else races.push([step]);
   }
   return races.flatMap((race, index) => {
-    const next = races[index + 1]?.[0];
-    const winner = next === undefined ? now?.holder : next.before;
-    return race.find(({ after }) => after === winner) ?? race;
+    const winner = (races[index + 1]?.[0].record ?? now)?.holder;
+    return race.find(({ newHolder }) => newHolder === winner) ?? race;
   });
 }
 
-function areRivals(first: Step, other: Step): boolean {
-  return (
-    first.isChange && other.isChange && first.before === other.before && other.atMs - first.atMs < raceMs
-  );
+function areRacing(first: Step, other: Step): boolean {
+  const areChanges = first.newHolder !== undefined && other.newHolder !== undefined;
+  return areChanges && first.record.holder === other.record.holder && other.atMs - first.atMs < raceMs;
 }
 
-function changeStep({ atMs, record }: Change): Step {
-  const { holder: before, newHolder: after, pod, requester } = record;
-  return { atMs, before, after, isChange: true, pod, requester };
+/** INVARIANT: the last span ends at the last step that confirmed its holder. */
+function spansOf(steps: readonly Step[], fromMs: number): Span[] {
+  const spans: Span[] = [];
+  for (const { atMs, record, newHolder } of steps) {
+    const { holder, pod, requester } = record;
+    const last = spans.at(-1);
+    if (last === undefined) spans.push(newSpan(holder, Math.min(fromMs, atMs), false));
+    else if (last.holder !== holder) spans.push(gap(last.toMs, atMs), newSpan(holder, atMs, false));
+    extendLast(spans, atMs, newHolder !== undefined);
+    if (newHolder !== undefined) spans.push({ ...newSpan(newHolder, atMs, true), pod, requester });
+  }
+  return spans;
 }
 
-/** Clauses about a deleted lock: the holder that is named does not hold it any more. */
-const afterDeletion: readonly string[] = ['C3', 'U3'];
-const holderTransitions: readonly string[] = ['create-held', 'acquire', 'takeover', 'release', 'delete'];
-
-/** A write that was allowed with Warn or Audit changed the lock. It is skipped if that change has its own log line. */
-function stepsOfRejection({ atMs, lastMs, record }: Rejection, told: ReadonlySet<string>): readonly Step[] {
-  const { enforcement, transition, holder, wouldBeHolder, pod, requester, reviewUid, dryRun, rule } = record;
-  const about = { pod, requester };
-  const isStored = (enforcement !== 'Deny' || isReplayed(record)) && !dryRun;
-  if (isStored && holderTransitions.includes(transition)) {
-    if (told.has(reviewUid)) return [];
-    return [{ atMs, before: holder, after: wouldBeHolder, isChange: true, ...about }];
+/** If the last logged holder is not the current one, a change is missing from the logs. */
+function addCurrentHolder(spans: Span[], now: CurrentHolder, { fromMs, toMs }: Period): void {
+  let last = spans.at(-1);
+  if (last?.holder !== now.holder) {
+    const confirmedMs = last?.toMs ?? fromMs;
+    const sinceMs = Math.max(confirmedMs, Math.min(toMs, now.sinceMs ?? confirmedMs));
+    last = newSpan(now.holder, sinceMs, now.sinceMs !== null);
+    spans.push(gap(confirmedMs, sinceMs), last);
   }
-  if (afterDeletion.includes(rule)) return [];
-  const times = lastMs > atMs && enforcement === 'Deny' ? [atMs, lastMs] : [atMs];
-  return times.map((each) => ({ atMs: each, before: holder, after: holder, isChange: false, ...about }));
+  const untilMs = Math.max(last.fromMs, Math.min(toMs, now.expiredMs ?? toMs));
+  extendLast(spans, untilMs, true);
+  if (untilMs < toMs) spans.push({ ...newSpan(null, untilMs, true), toMs, isToKnown: true });
 }
 
-type Open = Pick<Span, 'holder' | 'fromMs' | 'isFromKnown' | 'pod' | 'requester'> & {
-  /** The time of the last entry that confirmed this holder. */
-  seenMs: number;
-};
+function newSpan(holder: string | null, fromMs: number, isFromKnown: boolean): Span {
+  const kind = holder === null ? 'free' : 'held';
+  return { kind, holder, fromMs, toMs: fromMs, isFromKnown, isToKnown: false, pod: null, requester: null };
+}
 
-/** Builds spans from steps, which must be added in time order. */
-class SpanBuilder {
-  readonly #fromMs: number;
-  readonly #toMs: number;
-  readonly #spans: Span[] = [];
-  #open: Open | null = null;
+function gap(fromMs: number, toMs: number): Span {
+  return { ...newSpan(null, fromMs, false), kind: 'unknown', toMs };
+}
 
-  constructor(fromMs: number, toMs: number) {
-    this.#fromMs = fromMs;
-    this.#toMs = toMs;
-  }
-
-  take({ atMs, before, after, isChange, pod, requester }: Step): void {
-    this.#mustBe(before, atMs);
-    if (!isChange) return;
-    this.#close(atMs, true);
-    this.#open = { holder: after, fromMs: atMs, isFromKnown: true, seenMs: atMs, pod, requester };
-  }
-
-  /** Ends the timeline with the current holder. If the last logged holder differs, a change is missing from the logs. */
-  end({ holder, sinceMs, expiredMs }: Held): void {
-    const open = this.#open;
-    if (open?.holder !== holder) {
-      const unknownFromMs = open?.seenMs ?? this.#fromMs;
-      const fromMs = Math.max(unknownFromMs, Math.min(this.#toMs, sinceMs ?? unknownFromMs));
-      this.#close(unknownFromMs, false);
-      if (fromMs > unknownFromMs) this.#pushUnknown(unknownFromMs, fromMs);
-      const seen = { seenMs: this.#toMs, pod: null, requester: null };
-      this.#open = { ...seen, holder, fromMs, isFromKnown: sinceMs !== null };
-    }
-    const untilMs = Math.max(this.#open?.fromMs ?? 0, Math.min(this.#toMs, expiredMs ?? this.#toMs));
-    this.#close(untilMs, true);
-    const nobody = { kind: 'free', holder: null, pod: null, requester: null } as const;
-    if (untilMs < this.#toMs)
-      this.#push({ ...nobody, fromMs: untilMs, toMs: this.#toMs, isFromKnown: true, isToKnown: true });
-  }
-
-  /** The spans, clipped to the bounds. */
-  spans(): readonly Span[] {
-    this.#close(this.#toMs, false);
-    return this.#spans
-      .filter((span) => span.toMs >= this.#fromMs && span.fromMs <= this.#toMs)
-      .map((span) => ({
-        ...span,
-        fromMs: Math.max(span.fromMs, this.#fromMs),
-        toMs: Math.min(span.toMs, this.#toMs),
-        isFromKnown: span.isFromKnown && span.fromMs >= this.#fromMs,
-        isToKnown: span.isToKnown && span.toMs <= this.#toMs,
-      }));
-  }
-
-  #mustBe(holder: string | null, atMs: number): void {
-    const open = this.#open;
-    if (open?.holder === holder) {
-      open.seenMs = atMs;
-      return;
-    }
-    const seen = { holder, isFromKnown: false, seenMs: atMs, pod: null, requester: null };
-    if (open === null) {
-      this.#open = { ...seen, fromMs: Math.min(this.#fromMs, atMs) };
-      return;
-    }
-    this.#close(open.seenMs, false);
-    this.#pushUnknown(open.seenMs, atMs);
-    this.#open = { ...seen, fromMs: atMs };
-  }
-
-  #close(toMs: number, isToKnown: boolean): void {
-    if (this.#open === null) return;
-    const { holder, fromMs, isFromKnown, pod, requester } = this.#open;
-    const kind = holder === null ? 'free' : 'held';
-    this.#push({ kind, holder, fromMs, toMs, isFromKnown, isToKnown, pod, requester });
-    this.#open = null;
-  }
-
-  #pushUnknown(fromMs: number, toMs: number): void {
-    const unknown = { kind: 'unknown', holder: null, isFromKnown: false, isToKnown: false } as const;
-    this.#push({ ...unknown, fromMs, toMs, pod: null, requester: null });
-  }
-
-  #push(span: Span): void {
-    // Keep an empty span if its start is known, so that its holder still appears.
-    if (span.toMs > span.fromMs || span.isFromKnown) this.#spans.push(span);
-  }
+function extendLast(spans: Span[], toMs: number, isToKnown: boolean): void {
+  const last = spans.pop();
+  if (last !== undefined) spans.push({ ...last, toMs, isToKnown });
 }

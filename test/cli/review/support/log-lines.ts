@@ -1,0 +1,24 @@
+/** Log lines about the lock team/orders. Times are `HH:MM:SS` of one night. */
+import { record } from '../../../records/support/records.ts';
+
+export function at(clock: string): string {
+  return `2026-03-01T${clock}.000Z`;
+}
+
+/** A refused takeover. The field `time` replaces `clock`. */
+export function refusalLine(clock: string, fields: Record<string, unknown> = {}): string {
+  const { time = at(clock) } = fields;
+  const line = { level: 'warn', time, ...record(), firstSeen: time, lastSeen: time };
+  return JSON.stringify({ ...line, reviewUid: `review-${clock}`, msg: 'lock write rejected', ...fields });
+}
+
+export function changeLine(
+  clock: string,
+  holder: string | null,
+  newHolder: string | null,
+  fields = {},
+): string {
+  const { lockKind, namespace, name, requester } = record();
+  const line = { time: at(clock), lockKind, namespace, name, holder, newHolder, requester, pod: newHolder };
+  return JSON.stringify({ ...line, reviewUid: `change-${clock}`, msg: 'lock changed hands', ...fields });
+}
