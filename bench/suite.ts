@@ -2,8 +2,10 @@
  * Measures offline policy tests: `node bench/suite.ts [steps]`. Default: 1,000 steps. Like the shipped suites, each test has ten steps,
  * with renewals, refused and allowed takeovers, releases and deletions.
  */
-import { readSuite } from '../src/policy-tests/read.ts';
-import { countOf, runSuiteOffline } from '../src/policy-tests/suite-run.ts';
+import { systemClock } from '../src/clock.ts';
+import { runOffline } from '../src/policy-tests/offline/run.ts';
+import { countOf } from '../src/policy-tests/result.ts';
+import { readSuite } from '../src/policy-tests/suite.ts';
 import { writeResult } from './support/result.ts';
 
 const [steps = 1_000] = process.argv.slice(2).map(Number);
@@ -36,14 +38,10 @@ ${tests.join('\n')}
 `;
 
 const startedMs = performance.now();
-const read = readSuite('bench.locktest.yaml', text, () => ({ why: 'there are no files' }));
-if (!read.ok) throw new Error(JSON.stringify(read.faults));
+const read = readSuite('bench.locktest.yaml', text);
+if (read.suite === null) throw new Error(JSON.stringify(read.faults));
 const readMs = performance.now() - startedMs;
-const result = await runSuiteOffline(
-  read.suite,
-  () => true,
-  () => performance.now(),
-);
+const result = await runOffline(read.suite, systemClock());
 const playedMs = performance.now() - startedMs - readMs;
 
 const { passed, failed } = countOf([result]);

@@ -1,7 +1,7 @@
 /** Fields that a JSON Schema does not have. */
 import type { JsonSchema } from '../policy/json-schema.ts';
 import { suggestion } from './nearest.ts';
-import type { Path } from './yaml.ts';
+import type { Path, PathFault } from './yaml.ts';
 
 export interface UnknownField {
   readonly path: Path;
@@ -44,10 +44,7 @@ function propertiesOf(schema: JsonSchema): Readonly<Record<string, JsonSchema>> 
 }
 
 /** The unknown fields as error messages, with a suggestion if an unset field has a similar name. */
-export function unknownFieldFaults(
-  value: unknown,
-  schema: JsonSchema,
-): readonly { readonly path: Path; readonly message: string }[] {
+export function unknownFieldFaults(value: unknown, schema: JsonSchema): readonly PathFault[] {
   return Array.from(unknownFields(value, schema), ({ path, free }) => {
     const field = String(path.at(-1));
     return { path, message: `the field \`${field}\` is not known${suggestion(field, free)}` };

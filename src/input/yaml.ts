@@ -31,6 +31,12 @@ export interface Fault extends Place {
 /** Keys and indices from the root. */
 export type Path = readonly PropertyKey[];
 
+/** An error at a path. The message is a lower-case clause. */
+export interface PathFault {
+  readonly path: Path;
+  readonly message: string;
+}
+
 /** One document of a file. */
 export interface YamlDocument {
   readonly value: unknown;
@@ -81,7 +87,9 @@ export function readYaml(
           ...document.errors.map(({ pos, message }) => ({ offset: pos[0], message })),
           ...misplaced(document),
         ];
-        faults.push(...wrong.map(({ offset, message }) => ({ ...place(offset), message: lowered(message) })));
+        faults.push(
+          ...wrong.map(({ offset, message }) => ({ ...place(offset), message: asClause(message) })),
+        );
         if (faults.length > 0 || isEmpty(document)) continue;
         documents.push({
           value: document.toJS({ maxAliasCount: aliasesMax }),
@@ -90,7 +98,7 @@ export function readYaml(
       }
     }
   } catch (error) {
-    faults.push({ line: 1, column: 1, message: lowered(messageOf(error)) });
+    faults.push({ line: 1, column: 1, message: asClause(messageOf(error)) });
   }
   return faults.length > 0 ? { faults: faults.slice(0, faultsMax) } : { documents };
 }
@@ -176,7 +184,8 @@ function placeAt(lineCounter: LineCounter, offset: number): Place {
   return { line: Math.max(1, line), column: Math.max(1, col) };
 }
 
-function lowered(message: string): string {
+/** The first line of a library's message, beginning in lower case. */
+export function asClause(message: string): string {
   const first = message.split('\n')[0] ?? message;
   return `${first.charAt(0).toLowerCase()}${first.slice(1)}`;
 }

@@ -1,53 +1,35 @@
-/** Finding the files of suites. */
-import { readdir, stat } from 'node:fs/promises';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { LockwardenError, systemCodeOf, usageError } from '../errors.ts';
-
-const suiteFile = /\.locktest\.ya?ml$/;
-/** The path that means standard input. */
-export const standardInput = '-';
+import { systemCodeOf, usageError } from '../errors.ts';
 
 /**
- * The suite files at the given paths, in order and without duplicates. A file is taken as a suite. A folder is searched recursively,
- * except for hidden folders and node_modules.
+ * The suite files at a path. A file, or `-` for standard input, is taken as a suite. A folder is searched recursively, except for hidden
+ * folders and node_modules.
  *
- * @throws LockwardenError `UsageInvalid` if a path does not exist, or a folder has no suite
+ * @throws LockwardenError `UsageInvalid` if the path does not exist, or is a folder without suites
  */
-export async function findSuites(paths: readonly string[]): Promise<readonly string[]> {
-  const found: string[] = [];
-  for (const path of paths) found.push(...(await suitesAt(path)));
-  return [...new Set(found)];
-}
-
-async function suitesAt(path: string): Promise<readonly string[]> {
-  if (path === standardInput) return [path];
-  if (!(await isFolder(path))) return [path];
-  const suites = await suitesIn(path);
+export function findSuites(path: string): readonly string[] {
+  if (path === '-' || !isFolder(path)) return [path];
+  const suites = [...suitesIn(path)];
   if (suites.length > 0) return suites;
-  throw usageError(
-    `there is no suite in \`${path}\`: give the path of a folder that has \`*.locktest.yaml\` files in it`,
-  );
+  throw usageError(`there is no suite in \`${path}\`: give a folder with \`*.locktest.yaml\` files`);
 }
 
-async function isFolder(path: string): Promise<boolean> {
+function isFolder(path: string): boolean {
   try {
-    return (await stat(path)).isDirectory();
+    return statSync(path).isDirectory();
   } catch (error) {
-    const why = systemCodeOf(error) === 'ENOENT' ? 'does not exist' : 'cannot be looked at';
-    throw new LockwardenError('UsageInvalid', `\`${path}\` ${why}; give the path of a suite or a folder`, {
-      cause: error,
-    });
+    const problem = systemCodeOf(error) === 'ENOENT' ? 'does not exist' : 'cannot be accessed';
+    throw usageError(`\`${path}\` ${problem}; give the path of a suite or a folder`);
   }
 }
 
-async function suitesIn(folder: string): Promise<readonly string[]> {
-  const entries = await readdir(folder, { withFileTypes: true });
-  const found: string[] = [];
+function* suitesIn(folder: string): Generator<string> {
+  const entries = readdirSync(folder, { withFileTypes: true });
   for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
-    const path = join(folder, entry.name);
-    if (entry.isFile() && suiteFile.test(entry.name)) found.push(path);
-    const isOurs = entry.isDirectory() && entry.name !== 'node_modules' && !entry.name.startsWith('.');
-    if (isOurs) found.push(...(await suitesIn(path)));
+    const { name } = entry;
+    if (entry.isFile() && /\.locktest\.ya?ml$/.test(name)) yield join(folder, name);
+    if (entry.isDirectory() && name !== 'node_modules' && !name.startsWith('.'))
+      yield* suitesIn(join(folder, name));
   }
-  return found;
 }

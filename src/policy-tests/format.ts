@@ -1,115 +1,84 @@
 /**
  * The format of policy tests (`*.locktest.yaml`). This is the only source of its TypeScript types, its validation and the
- * JSON Schema for editors. Most fields have defaults, so that a simple test takes a few lines.
+ * JSON Schema for editors. Most fields have defaults, so that a simple test takes a few lines. Durations are parsed to milliseconds.
  */
-import { lockKinds } from '../core/lock.ts';
 import { z } from 'zod';
-import { reasons, type Reason } from '../core/reasons.ts';
+import { lockKinds } from '../core/lock.ts';
 import { apiVersion, clusterLockPolicy, lockPolicy } from '../policy/api.ts';
 import { durationForm, durationMs } from '../policy/duration.ts';
 import { editorSchemaOf, type JsonSchema } from '../policy/json-schema.ts';
-
-export const suiteKind = 'LockTest';
-/** The default namespace of a lock. On a cluster, each test gets its own namespace with this prefix. */
-export const defaultNamespace = 'locktest';
-
-/** The reasons that lockwarden or a fence can give for a violation. */
-export const reportedReasons = [...(Object.keys(reasons) as Reason[]), 'NotTheHolder'] as const;
-export type ReportedReason = (typeof reportedReasons)[number];
+import { reportedReasons, type Verdict } from './outcome.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ */
 const label = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
-const subdomain = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
+export const subdomain = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
 
-const namespaceName = z.string().regex(label, { error: 'it is no name of a namespace' });
-const objectName = z.string().regex(subdomain, { error: 'it is no name of an object' });
+const text = z.string().min(1);
+const anyObject = z.record(z.string(), z.unknown());
+const namespaceName = z.string().regex(label, 'it is not a valid namespace name');
+const objectName = z.string().regex(subdomain, 'it is not a valid object name');
 
-const durationError = 'give numbers with units, such as `500ms`, `15s` or `1m30s`';
-const duration = z.string().regex(new RegExp(`^${durationForm}$`), { error: durationError });
+/** Converts a duration with an optional sign; 0 if it is invalid. */
+export function signedMs(given: string): number {
+  const ms = durationMs(given.replace(/^[+-]/, '')) ?? 0;
+  return given.startsWith('-') ? -ms : ms;
+}
+
+const durationText = z
+  .string()
+  .regex(new RegExp(`^${durationForm}$`), 'give numbers with units, such as `500ms`, `15s` or `1m30s`');
+const duration = durationText.transform(signedMs);
 
 /** Lock records store whole seconds, at least one. */
-const leaseDuration = duration.refine(
-  (text) => {
-    const ms = durationMs(text) ?? 0;
+const leaseDuration = durationText
+  .refine((given) => {
+    const ms = durationMs(given) ?? 0;
     return ms > 0 && ms % 1_000 === 0;
-  },
-  { error: 'give whole seconds, minutes or hours, such as `15s`' },
-);
+  }, 'give whole seconds, minutes or hours, such as `15s`')
+  .transform(signedMs);
 
-const offset = z.string().regex(new RegExp(`^[+-]${durationForm}$`), {
-  error: 'give how far the clock is ahead or behind, such as `+20s` or `-1m`',
-});
+const offset = z
+  .string()
+  .regex(new RegExp(`^[+-]${durationForm}$`), 'give an offset with a sign, such as `+20s` or `-1m`')
+  .transform(signedMs);
 
 const start = z
   .strictObject({
-    holder: z
-      .string()
-      .min(1)
+    holder: text
       .optional()
-      .describe('The actor that holds the lock, which it has taken as an actor does. Nobody, if absent.'),
-    leaseDuration: leaseDuration.optional().describe('For how long at a time. That of the lock, if absent.'),
-    renewed: duration.optional().describe('How long before time 0 the holder took the lock. 0s, if absent.'),
-    transitions: z.int().min(0).optional().describe('How often the holder has changed. 0, if absent.'),
+      .describe('The actor that holds the lock, after an ordinary write. Default: none.'),
+    leaseDuration: leaseDuration.optional().describe('The lease duration. Default: that of the lock.'),
+    renewed: duration.optional().describe('How long before time 0 the holder took the lock. Default: 0s.'),
+    transitions: z.int().min(0).optional().describe('How often the holder has changed. Default: 0.'),
   })
-  .describe('The lock as time 0 finds it. Without it there is no lock at the beginning.');
+  .describe('The state of the lock at time 0. Default: the lock does not exist.');
 
 const lock = z.strictObject({
-  kind: z.enum(lockKinds).optional().describe('The kind of object that holds the lock. Lease, if absent.'),
+  kind: z.enum(lockKinds).optional().describe('The kind of object that stores the lock. Default: Lease.'),
   namespace: namespaceName
     .optional()
-    .describe(
-      'The namespace of the lock. One of the test’s own, if absent. On a cluster one that is named here is used as it is.',
-    ),
-  name: objectName.optional().describe('The name of the lock. `lock`, if absent.'),
-  leaseDuration: leaseDuration
-    .optional()
-    .describe('For how long at a time actors take the lock, if they say nothing else. 15s, if absent.'),
+    .describe('The namespace of the lock. An existing one is used unchanged. Default: one for each test.'),
+  name: objectName.optional().describe('The name of the lock. Default: `lock`.'),
+  leaseDuration: leaseDuration.optional().describe('The lease duration that actors write. Default: 15s.'),
   start: start.nullable().optional(),
 });
 
 const actor = z.strictObject({
-  serviceAccount: objectName
-    .optional()
-    .describe('The ServiceAccount it writes as. `candidate`, if absent. Not together with user.'),
-  namespace: namespaceName
-    .optional()
-    .describe('The namespace of its ServiceAccount and pod. That of the lock, if absent.'),
+  serviceAccount: objectName.optional().describe('Its ServiceAccount; not with user. Default: `candidate`.'),
+  namespace: namespaceName.optional().describe('The namespace of its account and pod. Default: the lock’s.'),
   pod: objectName
-    .nullable()
-    .optional()
-    .describe(
-      'The pod that its token is bound to; null: none, as for a long-lived token. The actor’s own name, if absent.',
-    ),
-  user: z.string().min(1).optional().describe('The user it writes as, instead of a ServiceAccount.'),
-  groups: z.array(z.string().min(1)).optional().describe('The groups of that user.'),
-  identity: z
-    .string()
-    .min(1)
-    .optional()
-    .describe(
-      'What it writes as the holder. The name of its pod, if absent; without one the actor’s own name.',
-    ),
-  clock: offset
-    .optional()
-    .describe('How far its clock is ahead (`+20s`) or behind (`-20s`). Right, if absent.'),
-  leaseDuration: leaseDuration
-    .optional()
-    .describe('For how long at a time it takes the lock. That of the lock, if absent.'),
-  fieldManager: z
-    .string()
-    .min(1)
-    .max(128)
-    .optional()
-    .describe(
-      'Under which name the API server notes what it writes. That of its ServiceAccount or user, if absent.',
-    ),
+    .nullish()
+    .describe('The pod that its token is bound to; null for a long-lived token. Default: the actor’s name.'),
+  user: text.optional().describe('The user it writes as, instead of a ServiceAccount.'),
+  groups: z.array(text).optional().describe('The groups of that user.'),
+  identity: text.optional().describe('Its holder identity. Default: the name of its pod, or else its own.'),
+  clock: offset.optional().describe('How far its clock is ahead (`+20s`) or behind (`-20s`). Default: +0s.'),
+  leaseDuration: leaseDuration.optional().describe('The lease duration it writes. Default: the lock’s.'),
+  fieldManager: text.max(128).optional().describe('Its field manager. Default: its ServiceAccount or user.'),
 });
 
-const actors = (description: string): z.ZodOptional<z.ZodRecord<z.ZodString, z.ZodNullable<typeof actor>>> =>
-  z.record(z.string(), actor.nullable()).optional().describe(description);
+const actors = z.record(z.string(), actor.nullable()).optional();
 
-const expectationError =
-  'give `allow`, `audit`, `{ deny: REASON }`, `{ warn: REASON }` or `{ audit: REASON }`';
 const reason = z.enum(reportedReasons);
 const expectation = z
   .union(
@@ -119,110 +88,84 @@ const expectation = z
       z.strictObject({ warn: reason.describe('Allowed, with a warning for this reason among others.') }),
       z.strictObject({ audit: reason.describe('Allowed and recorded, for this reason.') }),
     ],
-    { error: expectationError },
+    'give `allow`, `audit`, `{ deny: REASON }`, `{ warn: REASON }` or `{ audit: REASON }`',
   )
   .describe(
-    'What must come of it; for all actions but crash and freeze. allow: without a warning or a record. What is only recorded cannot be seen on a cluster from outside, and counts as allowed there.',
-  );
+    'The expected result; required for all actions except crash and freeze. allow: without a warning or a record. On a cluster, a client cannot see records, so a write that is only recorded counts as allowed.',
+  )
+  .transform((given): Verdict => {
+    if (typeof given === 'string') return { kind: given, reasons: [] };
+    if ('deny' in given) return { kind: 'deny', reasons: [given.deny] };
+    if ('warn' in given) return { kind: 'warn', reasons: [given.warn] };
+    return { kind: 'audit', reasons: [given.audit] };
+  });
 
-export const actionNames = [
-  'acquire',
-  'renew',
-  'takeOver',
-  'release',
-  'delete',
-  'recreate',
-  'patch',
-  'crash',
-  'freeze',
-  'write',
-] as const;
+const lockWrites = ['acquire', 'renew', 'takeOver', 'release', 'delete', 'recreate', 'patch'] as const;
 
 const step = z.strictObject({
-  at: duration
-    .optional()
-    .describe(
-      'When, counted from time 0; never before the step above. Its time, if absent; 0s for the first.',
-    ),
-  actor: z.string().min(1).describe('Who.'),
+  at: duration.optional().describe('The time since time 0. Default and minimum: that of the previous step.'),
+  actor: text.describe('The name of the actor.'),
   action: z
-    .enum(actionNames)
+    .enum([...lockWrites, 'crash', 'freeze', 'write'])
     .describe(
-      'What, as client-go would write it. acquire: take the lock that nobody holds, or create it. renew: renew one’s own. takeOver: take it from its holder. release: write nobody as the holder. delete: delete the object. recreate: create it again after it was deleted. patch: send `patch`. crash: its container ends, which the kubelet reports within a second. freeze: it stops, and nobody is told. write: change an object that a fence of the suite protects.',
+      'What the actor does, as client-go would. acquire: take a free lock, or create it. renew: renew its own lock. takeOver: take the lock from its holder. release: clear the holder. delete: delete the object. recreate: create it again after a deletion. patch: send `patch`. crash: its container ends, which the kubelet reports within a second. freeze: it stops unnoticed. write: change an object that a fence of the suite protects.',
     ),
-  holder: z
-    .string()
-    .min(1)
-    .optional()
-    .describe('What to write as the holder. The actor’s identity, if absent.'),
-  leaseDuration: leaseDuration.optional().describe('For how long to take or renew the lock, this once.'),
-  patch: z
-    .record(z.string(), z.unknown())
+  holder: text.optional().describe('The holder identity to write. Default: the actor’s identity.'),
+  leaseDuration: leaseDuration.optional().describe('The lease duration to write in this step.'),
+  patch: anyObject
     .optional()
     .describe(
-      'For the action patch: a JSON merge patch. `$(now)`, `$(now-1h)` or `$(now+20s)` in a text stands for the time on the actor’s clock.',
+      'For the action patch: a JSON merge patch. `$(now)`, `$(now-1h)` or `$(now+20s)` in a string is a time on the actor’s clock.',
     ),
   expect: expectation.optional(),
 });
 
 const test = z.strictObject({
-  name: z.string().min(1).max(256).describe('What the test shows, as a sentence. Unique in its suite.'),
-  lock: lock.optional().describe('The lock, over what the suite says of it.'),
-  actors: actors('Who acts, besides the actors of the suite, or instead of those of the same name.'),
+  name: text.max(256).describe('What the test shows, as a sentence. Unique in its suite.'),
+  lock: lock.optional().describe('Overrides fields of the suite’s lock.'),
+  actors: actors.describe('Additional actors. They replace the suite’s actors of the same name.'),
   coveredBy: z
     .array(z.string())
     .optional()
     .describe(
-      'The policies that must cover the lock, as `clusterlockpolicy/NAME` or `lockpolicy/NAMESPACE/NAME`. If absent, any policy of the suite must, if it has any. Empty: none may.',
+      'The policies that must cover the lock, as `clusterlockpolicy/NAME` or `lockpolicy/NAMESPACE/NAME`. An empty list means that none may. Default: any policy of the suite, if it has policies.',
     ),
   steps: z.array(step).min(1).describe('What happens, in order.'),
 });
 
-/** Accepts any object. read.ts validates it as the API server would, with error messages specific to policies. */
-const inlinePolicy = z
-  .record(z.string(), z.unknown())
-  .meta({ anyOf: [embedded(lockPolicy), embedded(clusterLockPolicy)] });
+const namespace = z.strictObject({
+  name: namespaceName.describe('The name.'),
+  labels: z.record(z.string(), z.string()).optional().describe('Its labels.'),
+});
+
+/** Accepts any object. suite.ts validates it as the API server would, with error messages specific to policies. */
+const inlinePolicy = anyObject.meta({
+  anyOf: [lockPolicy, clusterLockPolicy].map((kind) => ({ ...editorSchemaOf(kind), $schema: undefined })),
+});
 
 export const suiteSchema = z.strictObject({
   apiVersion: z.literal(apiVersion).describe('The version of the format.'),
-  kind: z.literal(suiteKind).describe('LockTest.'),
+  kind: z.literal('LockTest').describe('LockTest.'),
   metadata: z
-    .strictObject({ name: z.string().min(1).max(253) })
+    .strictObject({ name: text.max(253) })
     .optional()
-    .describe('What the suite is called. The name of its folder or file, if absent.'),
+    .describe('The name of the suite. Default: the name of its folder or file.'),
   policies: z
-    .array(z.union([z.string().min(1), inlinePolicy]))
+    .array(z.union([text, inlinePolicy]))
     .optional()
     .describe(
-      'The policies under test: paths of files, relative to this one, or policies as they are. Files may have LockFences, too. A LockPolicy without a namespace covers the locks that name no namespace. None: the built-in defaults hold.',
+      'The policies under test: inline, or as paths relative to this file. Files may also contain LockFences. A LockPolicy without a namespace covers the locks without a namespace. Default: only the built-in defaults.',
     ),
-  namespaces: z
-    .array(
-      z.strictObject({
-        name: namespaceName.describe('The name.'),
-        labels: z.record(z.string(), z.string()).optional().describe('Its labels.'),
-      }),
-    )
-    .optional()
-    .describe('Namespaces that have labels; others need not be listed.'),
-  lock: lock.optional().describe('The lock of each test that says nothing else.'),
-  actors: actors('Who acts. Where neither the suite nor a test lists any, a name in a step is an actor.'),
+  namespaces: z.array(namespace).optional().describe('Namespaces with labels. Others need not be listed.'),
+  lock: lock.optional().describe('The default lock of all tests.'),
+  actors: actors.describe('The actors. If suite and test list none, every name in a step is an actor.'),
   tests: z.array(test).min(1).describe('The tests.'),
 });
 
 export type SuiteFile = z.infer<typeof suiteSchema>;
 export type TestEntry = z.infer<typeof test>;
-export type LockEntry = z.infer<typeof lock>;
 export type ActorEntry = z.infer<typeof actor>;
 export type StepEntry = z.infer<typeof step>;
-export type Expectation = z.infer<typeof expectation>;
-
-/** The schema of a policy, for embedding in another schema. */
-function embedded(kind: typeof lockPolicy | typeof clusterLockPolicy): object {
-  return Object.fromEntries(
-    Object.entries(editorSchemaOf(kind)).filter(([keyword]) => keyword !== '$schema'),
-  );
-}
 
 /** This schema forbids unknown fields. */
 export const suiteJsonSchema: JsonSchema = {

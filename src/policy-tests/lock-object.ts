@@ -2,7 +2,7 @@
 import type { LockKind, LockRef } from '../core/lock.ts';
 import { leaderAnnotation } from '../locks/annotation.ts';
 import { isObject, at, textAt, type JsonObject } from '../locks/json.ts';
-import { secondTime } from '../api-server/times.ts';
+import { microTime, secondTime } from '../api-server/times.ts';
 import { objectAt } from '../api-server/json.ts';
 
 /** The API group, version and resource of each lock kind. */
@@ -18,43 +18,51 @@ export function apiVersionOf(kind: LockKind): string {
   return group === '' ? version : `${group}/${version}`;
 }
 
-/** The election record that a client writes. Times are Unix milliseconds. An empty holder means that the lock is free. */
-export interface WrittenRecord {
+/** An election record as a client sees it. An empty holder means that the lock is free. */
+export interface ClientRecord {
   readonly holder: string;
   readonly leaseDurationMs: number;
-  readonly acquiredMs: number;
-  readonly renewedMs: number;
   readonly transitions: number;
+  /** Exactly as stored. Without this key, a write sets the current time. */
+  readonly acquireTime?: unknown;
 }
 
-/** The fields of a stored record that a client needs for its next write. */
-export interface StoredRecord {
-  readonly holder: string;
-  readonly leaseDurationMs: number;
-  readonly acquireTime: unknown;
-  readonly transitions: number;
-}
+/** LIMIT: the lease duration that client-go writes when it releases a lock. */
+const releasedLeaseMs = 1_000;
 
-/** A new lock object. Its record is empty if `written` is null. */
-export function newLock({ kind, namespace, name }: LockRef, written: WrittenRecord | null): JsonObject {
+/** A new lock object. Its record is empty if `record` is null. */
+export function newLock(lock: LockRef, record: ClientRecord | null, nowMs: number): JsonObject {
+  const { kind, namespace, name } = lock;
   const bare = { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };
-  return withRecord(kind, bare, written === null ? {} : recordOf(kind, written));
+  return record === null ? withRecord(kind, bare, {}) : changedLock(kind, bare, record, nowMs);
 }
 
-/** A copy of `object` with the record `written`. `keepsAcquireTime` preserves the stored `acquireTime`. */
+/** The fields are in client-go's order, because clients compare annotation records byte for byte. */
 export function changedLock(
   kind: LockKind,
-  object: JsonObject,
-  written: WrittenRecord,
-  keepsAcquireTime: boolean,
+  old: JsonObject,
+  record: ClientRecord,
+  nowMs: number,
 ): JsonObject {
-  const kept = keepsAcquireTime ? { acquireTime: storedRecordOf(kind, object)?.acquireTime } : {};
-  return withRecord(kind, object, { ...recordOf(kind, written), ...kept });
+  const now = kind === 'Lease' ? microTime(nowMs) : secondTime(nowMs);
+  return withRecord(kind, old, {
+    holderIdentity: record.holder,
+    leaseDurationSeconds: record.leaseDurationMs / 1_000,
+    acquireTime: 'acquireTime' in record ? record.acquireTime : now,
+    renewTime: now,
+    [transitionsKey(kind)]: record.transitions,
+  });
+}
+
+/** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release) */
+export function releasedLock(kind: LockKind, old: JsonObject, nowMs: number): JsonObject {
+  const transitions = storedRecordOf(kind, old)?.transitions ?? 0;
+  return changedLock(kind, old, { holder: '', leaseDurationMs: releasedLeaseMs, transitions }, nowMs);
 }
 
 /** The record in an object; null if it is missing or unreadable. */
-export function storedRecordOf(kind: LockKind, object: JsonObject): StoredRecord | null {
-  const record = kind === 'Lease' ? at(object, 'spec') : annotated(object);
+export function storedRecordOf(kind: LockKind, object: JsonObject): ClientRecord | null {
+  const record = kind === 'Lease' ? at(object, 'spec') : parseAnnotation(object);
   if (!isObject(record)) return null;
   const seconds = record['leaseDurationSeconds'];
   const transitions = record[transitionsKey(kind)];
@@ -66,25 +74,8 @@ export function storedRecordOf(kind: LockKind, object: JsonObject): StoredRecord
   };
 }
 
-/** Formats a time for a Lease, with exactly six fractional digits. */
-export function microTime(ms: number): string {
-  return new Date(Math.round(ms)).toISOString().replace('Z', '000Z');
-}
-
 function transitionsKey(kind: LockKind): string {
   return kind === 'Lease' ? 'leaseTransitions' : 'leaderTransitions';
-}
-
-/** The fields are in client-go's order, because clients compare annotation records byte for byte. */
-function recordOf(kind: LockKind, written: WrittenRecord): JsonObject {
-  const time = kind === 'Lease' ? microTime : secondTime;
-  return {
-    holderIdentity: written.holder,
-    leaseDurationSeconds: written.leaseDurationMs / 1_000,
-    acquireTime: time(written.acquiredMs),
-    renewTime: time(written.renewedMs),
-    [transitionsKey(kind)]: written.transitions,
-  };
 }
 
 function withRecord(kind: LockKind, object: JsonObject, record: JsonObject): JsonObject {
@@ -94,7 +85,7 @@ function withRecord(kind: LockKind, object: JsonObject, record: JsonObject): Jso
   return { ...object, metadata: { ...metadata, annotations } };
 }
 
-function annotated(object: JsonObject): unknown {
+function parseAnnotation(object: JsonObject): unknown {
   try {
     return JSON.parse(textAt(object, 'metadata', 'annotations', leaderAnnotation));
   } catch {

@@ -1,16 +1,38 @@
 /** Derives the outcome of a step from the writer's response, so that it works on any cluster. */
-import type { Answer } from './cluster.ts';
-import { reportedReasons, type Expectation, type ReportedReason } from './format.ts';
-import type { Step } from './suite.ts';
+import { reasons, type Reason } from '../core/reasons.ts';
 
-/** `message` is lockwarden's message, or the error for `failed`. */
-export type Outcome =
-  | { readonly kind: 'allow'; readonly asked: boolean | null }
-  | { readonly kind: 'audit'; readonly reason: ReportedReason }
-  | { readonly kind: 'warn'; readonly reasons: readonly ReportedReason[]; readonly message: string }
-  | { readonly kind: 'deny'; readonly reason: ReportedReason; readonly message: string }
-  /** The action was impossible, or was refused for an unrelated reason. This meets no expectation. */
-  | { readonly kind: 'failed'; readonly message: string };
+/** The reasons that lockwarden or a fence can give for a violation. */
+export const reportedReasons = [...(Object.keys(reasons) as Reason[]), 'NotTheHolder'] as const;
+
+/** The expected or actual result of a step. */
+export interface Verdict {
+  /** `failed`: the action was impossible, or was refused for an unrelated reason. No step can expect that. */
+  readonly kind: 'allow' | 'audit' | 'warn' | 'deny' | 'failed';
+  readonly reasons: readonly (typeof reportedReasons)[number][];
+}
+
+export interface Outcome extends Verdict {
+  /** lockwarden's message, or the error for `failed`. */
+  readonly message?: string;
+  readonly skippedWebhook?: boolean;
+}
+
+/** The API server's response to a write. */
+export interface Answer {
+  readonly status: number;
+  readonly message?: string;
+  readonly warnings?: readonly string[];
+  /** The reasons in the audit annotations. Known only offline. */
+  readonly audited?: readonly string[];
+  /** The API server did not call lockwarden. Known only offline. */
+  readonly skippedWebhook?: boolean;
+}
+
+export const allowed: Verdict = { kind: 'allow', reasons: [] };
+
+export function failed(message: string): Outcome {
+  return { kind: 'failed', reasons: [], message };
+}
 
 /** Matches the suffix of lockwarden's messages, and captures the reason. */
 const reasonSuffix = /\[(?:lockwarden \w+ )?(\w+)(?:, [^\]]*)?\]$/;
@@ -18,74 +40,28 @@ const reasonSuffix = /\[(?:lockwarden \w+ )?(\w+)(?:, [^\]]*)?\]$/;
 const prefix = /^.*denied the request: /s;
 
 export function outcomeOf(answer: Answer): Outcome {
-  const { status, message, warnings, audited, asked } = answer;
-  if (status >= 300) {
-    const reason = reasonIn(message);
-    if (status === 403 && reason !== null)
-      return { kind: 'deny', reason, message: message.replace(prefix, '') };
-    return { kind: 'failed', message: `the API server refused it (${String(status)}): ${message}` };
-  }
-  const told = warnings.flatMap((warning) => {
-    const reason = reasonIn(warning);
-    return reason === null ? [] : [{ reason, warning }];
-  });
-  const [first] = told;
-  if (first !== undefined) {
-    return { kind: 'warn', reasons: told.map(({ reason }) => reason), message: first.warning };
-  }
-  return audited === null ? { kind: 'allow', asked } : { kind: 'audit', reason: audited };
+  const { status, message = '', warnings = [], audited = [], skippedWebhook = false } = answer;
+  if (status === 403 && reasonsIn(message).length > 0)
+    return { kind: 'deny', reasons: reasonsIn(message), message: message.replace(prefix, '') };
+  if (status >= 300) return failed(`the API server refused it (${status}): ${message}`);
+  const warning = warnings.find((each) => reasonsIn(each).length > 0);
+  if (warning !== undefined) return { kind: 'warn', reasons: warnings.flatMap(reasonsIn), message: warning };
+  const recorded = reportedReasons.find((reason) => audited.includes(reason));
+  return recorded === undefined ? { ...allowed, skippedWebhook } : { kind: 'audit', reasons: [recorded] };
 }
 
-/**
- * Whether an outcome is what was expected.
- *
- * @param seesAudit whether audit records are observable; if not, `allow` meets an `audit` expectation
- */
-export function meets(outcome: Outcome, expected: Expectation, seesAudit: boolean): boolean {
-  if (expected === 'allow') return outcome.kind === 'allow';
-  if (expected === 'audit') return outcome.kind === 'audit' || (!seesAudit && outcome.kind === 'allow');
-  if ('deny' in expected) return outcome.kind === 'deny' && outcome.reason === expected.deny;
-  if ('warn' in expected) return outcome.kind === 'warn' && outcome.reasons.includes(expected.warn);
-  if (outcome.kind === 'audit') return outcome.reason === expected.audit;
-  return !seesAudit && outcome.kind === 'allow';
+function reasonsIn(message: string): Verdict['reasons'] {
+  const name = reasonSuffix.exec(message.trim())?.[1];
+  return reportedReasons.filter((reason) => reason === name);
 }
 
-/** An expectation in a few words: `deny PrematureTakeover`. */
-export function describeExpectation(expected: Expectation): string {
-  if (typeof expected === 'string') return expected;
-  if ('deny' in expected) return `deny ${expected.deny}`;
-  return 'warn' in expected ? `warn ${expected.warn}` : `audit ${expected.audit}`;
+/** @param seesAudit whether audit records are observable; if not, `allow` meets an `audit` expectation */
+export function meets(actual: Verdict, expected: Verdict, seesAudit: boolean): boolean {
+  if (actual.kind === 'allow' && expected.kind === 'audit') return !seesAudit;
+  return actual.kind === expected.kind && expected.reasons.every((reason) => actual.reasons.includes(reason));
 }
 
-export function describeOutcome(outcome: Outcome): string {
-  switch (outcome.kind) {
-    case 'allow':
-      return 'allow';
-    case 'audit':
-    case 'deny':
-      return `${outcome.kind} ${outcome.reason}`;
-    case 'warn':
-      return `warn ${outcome.reasons.join(', ')}`;
-    case 'failed':
-      return 'failed';
-  }
-}
-
-/** `5s`, `1m30s`, `250ms`. */
-export function describeMs(ms: number): string {
-  if (ms !== 0 && Math.abs(ms) < 1_000) return `${String(ms)}ms`;
-  const minutes = Math.floor(ms / 60_000);
-  const seconds = `${String((ms % 60_000) / 1_000)}s`;
-  if (minutes === 0) return seconds;
-  return seconds === '0s' ? `${String(minutes)}m` : `${String(minutes)}m${seconds}`;
-}
-
-/** `thief takeOver`. */
-export function describeStep({ actor, action }: Step): string {
-  return `${actor.name} ${action.kind}`;
-}
-
-function reasonIn(text: string): ReportedReason | null {
-  const name = reasonSuffix.exec(text.trim())?.[1];
-  return reportedReasons.find((reason) => reason === name) ?? null;
+/** `allow`, `deny PrematureTakeover`. */
+export function describeVerdict(verdict: Verdict): string {
+  return `${verdict.kind} ${verdict.reasons.join(', ')}`.trimEnd();
 }

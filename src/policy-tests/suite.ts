@@ -1,93 +1,204 @@
-/** A suite as it is run: checked, with its defaults filled in and durations in milliseconds. */
-import type { LockRef } from '../core/lock.ts';
+/** Parses a `*.locktest.yaml` file into a runnable suite, or into errors with line numbers. */
+import { readFileSync } from 'node:fs';
+import { basename, dirname, resolve } from 'node:path';
 import type { LockFence } from '../fence/api.ts';
-import type { PolicyRef } from '../policy/policy-ref.ts';
+import { readFences } from '../fence/parse.ts';
+import { textOf } from '../input/decode.ts';
+import { whyUnreadable } from '../input/files.ts';
+import { readManifests, type Manifest, type SourceFile } from '../input/manifests.ts';
+import { unknownFieldFaults } from '../input/unknown-fields.ts';
+import { faultsMax, readYaml, type Fault, type Path, type YamlDocument } from '../input/yaml.ts';
+import { isPolicy, readPolicy } from '../lint/read-policy.ts';
+import { textAt, type JsonObject } from '../locks/json.ts';
+import { describePolicy, type PolicyRef } from '../policy/policy-ref.ts';
 import type { Labels } from '../policy/selector.ts';
-import type { Expectation } from './format.ts';
+import { PolicyStore } from '../policy/store.ts';
+import { faultsOf } from './faults.ts';
+import { suiteJsonSchema, suiteSchema, type SuiteFile } from './format.ts';
+import { webhooksFor } from './model/webhooks.ts';
+import { defaultNamespace, resolveTest, type Test } from './test-case.ts';
 
-/** The identity that an actor authenticates as. */
-export type Identity =
-  | {
-      readonly kind: 'account';
-      readonly namespace: string;
-      readonly name: string;
-      /** The pod that the token is bound to, of the same namespace; null: none. */
-      readonly pod: string | null;
-    }
-  | { readonly kind: 'user'; readonly name: string; readonly groups: readonly string[] };
-
-export interface Actor {
-  readonly name: string;
-  readonly as: Identity;
-  readonly identity: string;
-  readonly clockMs: number;
-  readonly leaseDurationMs: number;
-  readonly fieldManager: string;
-}
-
-/** What an actor does, or what happens to its process. */
-export type Action =
-  Write | { readonly kind: 'crash' } | { readonly kind: 'freeze' } | { readonly kind: 'write' };
-
-/** A write to the lock. Lease durations are multiples of 1,000 ms; null keeps the lock's current duration. */
-export type Write =
-  | {
-      readonly kind: 'acquire' | 'takeOver' | 'recreate';
-      readonly holder: string;
-      readonly leaseDurationMs: number;
-    }
-  | { readonly kind: 'renew'; readonly holder: string; readonly leaseDurationMs: number | null }
-  | { readonly kind: 'release' }
-  | { readonly kind: 'delete' }
-  | { readonly kind: 'patch'; readonly body: Readonly<Record<string, unknown>> };
-
-/** An action and its expected outcome. */
-export interface Step {
-  readonly line: number;
-  readonly atMs: number;
-  readonly actor: Actor;
-  readonly action: Action;
-  readonly expect: Expectation;
-}
-
-/** The state of the lock at time 0. */
-export interface Start {
-  /** The actor that creates the lock: its holder, if it has one. */
-  readonly by: Actor;
-  /** False: the object exists, and nobody holds it. */
-  readonly held: boolean;
-  readonly leaseDurationMs: number;
-  readonly renewedMs: number;
-  readonly transitions: number;
-}
-
-export interface Test {
-  readonly name: string;
-  readonly line: number;
-  readonly lock: LockRef;
-  /** Null: there is no lock at the beginning. */
-  readonly start: Start | null;
-  readonly steps: readonly Step[];
-  /** The policies that must cover the lock; null: any, if the suite has any. */
-  readonly coveredBy: readonly string[] | null;
-}
-
-/** A policy under test. */
-export interface PolicyManifest {
+export interface SuitePolicy {
   readonly ref: PolicyRef;
-  /** Whether the manifest sets a namespace. If not, a LockPolicy applies to the tests that use the default namespace. */
-  readonly named: boolean;
+  /** A LockPolicy whose manifest has no namespace applies to the tests that use the default namespace. */
+  readonly hasNamespace: boolean;
   readonly spec: unknown;
 }
 
 export interface Suite {
   readonly name: string;
   readonly path: string;
-  readonly policies: readonly PolicyManifest[];
+  readonly policies: readonly SuitePolicy[];
   readonly fences: readonly LockFence[];
-  /** Labels of namespaces, by name. */
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly tests: readonly Test[];
-  /** Paths of the files that the suite was read from, its own first. */
+  /** The suite's policies and namespaces, as a replica would know them. */
+  readonly store: PolicyStore;
+  /** The webhooks that lockwarden would register for them. */
+  readonly webhooks: readonly JsonObject[];
+}
+
+type FileFault = Fault & { readonly file: string };
+
+export interface ReadSuite {
+  /** Null if there are faults. */
+  readonly suite: Suite | null;
+  readonly faults: readonly FileFault[];
+  /** The suite's file and the policy files that it names. */
   readonly files: readonly string[];
+}
+
+const ownNamespace = 'lockwarden-system';
+const firstLine = { line: 1, column: 1 };
+
+/** Never throws: any text gives a suite or at least one fault. Policy files are read relative to `path`. */
+export function readSuite(path: string, text: string): ReadSuite {
+  const invalid = (faults: readonly Fault[]): ReadSuite => failure(inFile(path, faults), [path]);
+  const yaml = readYaml(text);
+  if ('faults' in yaml) return invalid(yaml.faults);
+  const [document, second] = yaml.documents;
+  if (document === undefined) return invalid([{ ...firstLine, message: 'the file is empty' }]);
+  if (second !== undefined)
+    return invalid([{ ...second.placeOf([]), message: 'a file holds one suite; move this to its own file' }]);
+
+  const { value, placeOf } = document;
+  const parsed = suiteSchema.safeParse(value);
+  const faults = [
+    ...unknownFieldFaults(value, suiteJsonSchema),
+    ...faultsOf(parsed.error?.issues ?? [], value),
+  ];
+  if (parsed.success && faults.length === 0) return new SuiteReader(path, document).read(parsed.data);
+  return invalid(faults.map((fault) => ({ ...placeOf(fault.path), message: fault.message })));
+}
+
+/** Builds a suite from a file that matches the schema, and collects the remaining faults. */
+class SuiteReader {
+  readonly #path: string;
+  readonly #document: YamlDocument;
+  readonly #files: string[];
+  readonly #faults: FileFault[] = [];
+  readonly #policies: SuitePolicy[] = [];
+  readonly #fences: LockFence[] = [];
+
+  constructor(path: string, document: YamlDocument) {
+    this.#path = path;
+    this.#document = document;
+    this.#files = [path];
+  }
+
+  read(file: SuiteFile): ReadSuite {
+    file.policies?.forEach((entry, index) => this.#addEntry(entry, ['policies', index]));
+    const tests = file.tests.map((test, index) =>
+      resolveTest(file, test, {
+        lineOf: (path) => this.#document.placeOf(['tests', index, ...path]).line,
+        report: (path, message) => this.#report(['tests', index, ...path], message),
+      }),
+    );
+    this.#checkUniqueNames(file);
+    if (this.#faults.length > 0) return failure(this.#faults, this.#files);
+
+    const namespaces = new Map(file.namespaces?.map(({ name, labels = {} }) => [name, labels]));
+    const store = new PolicyStore(ownNamespace);
+    for (const { ref, spec } of this.#policies) store.put({ ref, generation: 1, spec });
+    for (const name of [...namespaces.keys(), ...tests.map(({ lock }) => lock.namespace)])
+      store.putNamespace(name, { ...namespaces.get(name), 'kubernetes.io/metadata.name': name });
+    const suite = {
+      name: file.metadata?.name ?? defaultName(this.#path),
+      path: this.#path,
+      policies: this.#policies,
+      fences: this.#fences,
+      namespaces,
+      tests,
+      store,
+      webhooks: webhooksFor(store, ownNamespace),
+    };
+    return { suite, faults: [], files: this.#files };
+  }
+
+  #checkUniqueNames({ namespaces = [], tests }: SuiteFile): void {
+    for (const [name] of duplicates(this.#policies.map(({ ref }) => describePolicy(ref))))
+      this.#report(['policies'], `the policy \`${name}\` appears twice`);
+    for (const [name, index] of duplicates(namespaces.map((each) => each.name)))
+      this.#report(['namespaces', index], `the namespace \`${name}\` appears twice`);
+    for (const [name, index] of duplicates(tests.map((each) => each.name)))
+      this.#report(['tests', index, 'name'], `the name \`${name}\` appears twice`);
+  }
+
+  /** Adds an item of `policies`: an inline policy, or the path of a file. */
+  #addEntry(entry: JsonObject | string, path: Path): void {
+    if (typeof entry !== 'string') {
+      const { placeOf } = this.#document;
+      this.#addPolicy({ file: this.#path, value: entry, placeOf: (inner) => placeOf([...path, ...inner]) });
+      return;
+    }
+    const name = resolve(dirname(this.#path), entry);
+    this.#files.push(name);
+    try {
+      this.#addFile({ name, text: textOf(readFileSync(name)) });
+    } catch (error) {
+      this.#report(path, `\`${entry}\` cannot be read: ${whyUnreadable(error)}`);
+    }
+  }
+
+  #addFile(file: SourceFile): void {
+    const read = readManifests(file);
+    if ('faults' in read) {
+      this.#faults.push(...inFile(file.name, read.faults));
+      return;
+    }
+    const policies = read.manifests.filter(isPolicy);
+    const found = readFences(file);
+    const fences = 'fences' in found ? found.fences : [];
+    if (policies.length + fences.length === 0)
+      this.#faults.push({ ...firstLine, file: file.name, message: 'there is no policy in it' });
+    for (const { manifest, parsed } of fences) {
+      if ('fence' in parsed) this.#fences.push(parsed.fence);
+      else for (const { path, message } of parsed.faults) this.#faults.push(faultIn(manifest, path, message));
+    }
+    for (const manifest of policies) this.#addPolicy(manifest);
+  }
+
+  #addPolicy(manifest: Manifest): void {
+    const { policy, remarks } = readPolicy(manifest, defaultNamespace);
+    for (const { path, message, suggestion } of remarks)
+      this.#faults.push(faultIn(manifest, path, `${message}; ${suggestion}`));
+    if (policy === null) return;
+    const { ref, spec } = policy;
+    const hasNamespace = ref.kind === 'LockPolicy' && textAt(manifest.value, 'metadata', 'namespace') !== '';
+    this.#policies.push({ ref, hasNamespace, spec });
+  }
+
+  /** Reports a fault of the suite's own file, once per line. */
+  #report(path: Path, message: string): void {
+    const place = this.#document.placeOf(path);
+    if (!this.#faults.some((known) => known.line === place.line && known.message === message))
+      this.#faults.push({ ...place, file: this.#path, message });
+  }
+}
+
+/** `policies/audit-only/suite.locktest.yaml` is called `audit-only`, and `x/orders.locktest.yaml` is called `orders`. */
+function defaultName(path: string): string {
+  const name = basename(path).replace(/\.locktest\.ya?ml$/, '');
+  return name === 'suite' ? basename(dirname(resolve(path))) : name;
+}
+
+function* duplicates(names: readonly string[]): Generator<[name: string, index: number]> {
+  const seen = new Set<string>();
+  for (const [index, name] of names.entries()) {
+    if (seen.has(name)) yield [name, index];
+    seen.add(name);
+  }
+}
+
+function faultIn({ file, placeOf }: Manifest, path: Path, message: string): FileFault {
+  return { ...placeOf(path), file, message };
+}
+
+function inFile(file: string, faults: readonly Fault[]): readonly FileFault[] {
+  return faults.map((fault) => ({ ...fault, file }));
+}
+
+function failure(faults: readonly FileFault[], files: readonly string[]): ReadSuite {
+  const sorted = faults.toSorted((a, b) => a.line - b.line || a.column - b.column);
+  return { suite: null, faults: sorted.slice(0, faultsMax), files };
 }

@@ -2,7 +2,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, inject, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
 import { test, type TestIo, type TestOptions } from '../../src/cli/policies/test.ts';
 import { systemClock } from '../../src/clock.ts';
@@ -10,11 +10,10 @@ import { createKubeClient, type KubeClient } from '../../src/api-server/client.t
 import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
-import type { LockRequest } from '../../src/policy-tests/cluster.ts';
-import { LiveCluster } from '../../src/policy-tests/live/live-cluster.ts';
-import { ServerTime } from '../../src/policy-tests/live/server-time.ts';
-import { ApiServerModel } from '../../src/policy-tests/model/api-server.ts';
-import type { Actor } from '../../src/policy-tests/suite.ts';
+import { LiveCluster } from '../../src/policy-tests/live/cluster.ts';
+import { Session } from '../../src/policy-tests/live/session.ts';
+import { ApiServerModel, type LockRequest } from '../../src/policy-tests/model/api-server.ts';
+import type { Actor } from '../../src/policy-tests/test-case.ts';
 import { files, read, root } from '../style/tree.ts';
 import { FaultyProxy } from '../support/faulty-proxy.ts';
 import { startGuarded, type Guarded } from './support/guarded.ts';
@@ -224,7 +223,7 @@ describe('a suite on a cluster', () => {
     try {
       const paths = await suite('mine', policyText('{ enforcement: Audit }') + early);
       await expect(onCluster(paths)).rejects.toThrow(
-        'clusterlockpolicy/mine is in the cluster already, and says something else than that of the suite',
+        'clusterlockpolicy/mine already exists with another spec',
       );
       const same = await suite(
         'same',
@@ -251,7 +250,7 @@ describe('a suite on a cluster', () => {
     await vi.waitFor(async () => expect(await names('/api/v1/pods')).toEqual(['a', 'b']), eventually);
     expect(await names(policies)).toEqual(['mine']);
     ending.abort();
-    expect(await running).toMatchObject({ code: 1, told: expect.stringContaining('called off') as string });
+    expect(await running).toMatchObject({ code: 1, told: expect.stringContaining('interrupted') as string });
     expect(await names(policies)).toEqual([]);
     expect(await names('/api/v1/pods')).toEqual([]);
     const { body } = await admin.request({ method: 'GET', path: '/api/v1/namespaces' });
@@ -284,7 +283,7 @@ const planted = (count: number): readonly JsonObject[] =>
   }));
 
 const time = (second: number): string => `2026-01-01T00:00:0${String(second)}.000000Z`;
-const merge = (patch: JsonObject): LockRequest => ({ verb: 'merge', patch });
+const merge = (patch: JsonObject): LockRequest => ({ method: 'PATCH', body: patch });
 
 /** Writes in order, each by a field manager. */
 const writes: readonly (readonly [what: string, manager: string, request: LockRequest])[] = [
@@ -293,14 +292,14 @@ const writes: readonly (readonly [what: string, manager: string, request: LockRe
     'a creation',
     'a',
     {
-      verb: 'create',
-      object: {
+      method: 'POST',
+      body: {
         ...bare,
         spec: { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime: time(0), leaseTransitions: 0 },
       },
     },
   ],
-  ['a second creation', 'b', { verb: 'create', object: bare }],
+  ['a second creation', 'b', { method: 'POST', body: bare }],
   ['a renewal', 'a', merge({ spec: { renewTime: time(1) } })],
   ['a takeover', 'b', merge({ spec: { holderIdentity: 'b', renewTime: time(2) } })],
   [
@@ -334,21 +333,21 @@ const writes: readonly (readonly [what: string, manager: string, request: LockRe
   ['no stamps', 'd', merge({ metadata: { managedFields: [] } })],
   ['a write without stamps', 'd', merge({ spec: { renewTime: time(5) } })],
   ['a finalizer', 'd', merge({ metadata: { finalizers: ['example.com/hold'] } })],
-  ['a deletion', 'd', { verb: 'delete' }],
+  ['a deletion', 'd', { method: 'DELETE' }],
   ['a change of what is being deleted', 'd', merge({ spec: { renewTime: time(6) } })],
   ['the end of the finalizer', 'd', merge({ metadata: { finalizers: null } })],
   [
     'a creation with an empty entry',
     'a',
     {
-      verb: 'create',
-      object: { ...bare, metadata: { ...bare.metadata, managedFields: [{}] }, spec: { holderIdentity: 'a' } },
+      method: 'POST',
+      body: { ...bare, metadata: { ...bare.metadata, managedFields: [{}] }, spec: { holderIdentity: 'a' } },
     },
   ],
-  ['another deletion', 'a', { verb: 'delete' }],
-  ['a creation of nothing', 'a', { verb: 'create', object: { ...bare, spec: {} } }],
+  ['another deletion', 'a', { method: 'DELETE' }],
+  ['a creation of nothing', 'a', { method: 'POST', body: { ...bare, spec: {} } }],
   ['a write to what was created empty', 'a', merge({ spec: { holderIdentity: 'a', renewTime: time(7) } })],
-  ['the last deletion', 'a', { verb: 'delete' }],
+  ['the last deletion', 'a', { method: 'DELETE' }],
 ];
 
 /** What differs from server to server, and from moment to moment, left out. */
@@ -374,18 +373,19 @@ function sorted(object: JsonObject): readonly unknown[] {
 
 describe('the model of the API server', () =>
   it('stores what a real one stores, stamps it alike, and refuses what it refuses', async () => {
-    const time = new ServerTime(systemClock());
     const { signal } = new AbortController();
-    await time.measure(admin, signal);
-    const live = new LiveCluster(lock, { admin, clientOf: () => admin, time, signal });
+    const session = new Session(loadKubeconfig({ file: plane.kubeconfig }), systemClock(), signal);
+    onTestFinished(() => session.admin.close());
+    await session.measureTime();
+    const live = new LiveCluster(lock, session, { clientOf: () => admin });
     const model = new ApiServerModel(lock, {
-      nowMs: () => time.nowMs(),
+      nowMs: () => session.nowMs(),
       admit: () => Promise.resolve([]),
       onEvent: () => undefined,
     });
     for (const [what, manager, request] of writes) {
       const { status } = await live.write(actorOf(manager), request);
-      const handled = await send(model, manager, request);
+      const handled = await model.handle(request, { userInfo: {}, fieldManager: manager });
       // A real one tells 400 from 422, and 201 from 200; which it is makes no difference to a test.
       expect([what, handled.status < 300]).toEqual([what, status < 300]);
       expect([what, lasting(model.object)]).toEqual([what, lasting(await live.read())]);
@@ -395,22 +395,4 @@ describe('the model of the API server', () =>
 function actorOf(fieldManager: string): Actor {
   const as = { kind: 'user', name: 'admin', groups: [] } as const;
   return { name: 'admin', as, identity: 'admin', clockMs: 0, leaseDurationMs: 15_000, fieldManager };
-}
-
-function send(
-  model: ApiServerModel,
-  fieldManager: string,
-  request: LockRequest,
-): Promise<{ status: number }> {
-  const caller = { userInfo: { username: 'admin', groups: [], extra: {} }, fieldManager };
-  switch (request.verb) {
-    case 'create':
-      return model.create(request.object, caller);
-    case 'replace':
-      return model.replace(request.object, caller);
-    case 'merge':
-      return model.merge(request.patch, caller);
-    case 'delete':
-      return model.delete(caller);
-  }
 }

@@ -1,41 +1,39 @@
-import { describe, expect, it } from 'vitest';
-import type { AdmissionReviewResponse } from '../../src/webhook/response.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
 import type { LockKind } from '../../src/core/lock.ts';
 import type { JsonObject } from '../../src/locks/json.ts';
-import { ApiServerModel, type Caller, type Review } from '../../src/policy-tests/model/api-server.ts';
+import { ApiServerModel, type Caller, type Responses } from '../../src/policy-tests/model/api-server.ts';
 import { mergePatch } from '../../src/policy-tests/model/merge-patch.ts';
+import type { Answer } from '../../src/policy-tests/outcome.ts';
 
-const t0 = Date.parse('2026-01-01T00:00:00.400Z');
-const caller: Caller = {
-  userInfo: { username: 'jane', groups: ['system:authenticated'], extra: {} },
-  fieldManager: 'kubectl',
-};
+const caller: Caller = { userInfo: { username: 'jane' }, fieldManager: 'kubectl' };
 
-type Response = AdmissionReviewResponse['response'];
+let nowMs: number;
+let responses: Responses;
+let reviews: JsonObject[];
+let events: [type: string, object: JsonObject][];
+let server: ApiServerModel;
 
-class Ground {
-  nowMs = t0;
-  answer: Response | null = null;
-  readonly reviews: Review[] = [];
-  readonly events: (readonly [type: string, object: JsonObject])[] = [];
-  readonly server: ApiServerModel;
-
-  constructor(kind: LockKind = 'Lease') {
-    this.server = new ApiServerModel(
-      { kind, namespace: 'team', name: 'x' },
-      {
-        nowMs: () => this.nowMs,
-        admit: (review) => {
-          this.reviews.push(review);
-          return Promise.resolve(this.answer === null ? [] : [this.answer]);
-        },
-        onEvent: (type, object) => {
-          this.events.push([type, object]);
-        },
-      },
-    );
-  }
+function start(kind: LockKind): void {
+  nowMs = Date.parse('2026-01-01T00:00:00.400Z');
+  [responses, reviews, events] = [[], [], []];
+  const lock = { kind, namespace: 'team', name: 'x' };
+  server = new ApiServerModel(lock, {
+    nowMs: () => nowMs,
+    admit: (review) => {
+      reviews.push(review);
+      return Promise.resolve(responses);
+    },
+    onEvent: (...event) => events.push(event),
+  });
 }
+
+beforeEach(() => start('Lease'));
+
+const send = (
+  method: 'POST' | 'PUT' | 'PATCH' | 'DELETE',
+  body: JsonObject = {},
+  sender = caller,
+): Promise<Answer> => server.handle({ method, body }, sender);
 
 const lease = (spec: JsonObject = {}, metadata: JsonObject = {}): JsonObject => ({
   apiVersion: 'coordination.k8s.io/v1',
@@ -44,16 +42,15 @@ const lease = (spec: JsonObject = {}, metadata: JsonObject = {}): JsonObject => 
   spec,
 });
 const renewTime = '2026-01-01T00:00:00.000000Z';
-const refusal: Response = {
+const refusal: Responses[number] = {
   uid: '1',
   allowed: false,
   status: { status: 'Failure', message: 'no', reason: 'Forbidden', code: 403 },
 };
 
 describe('the model of the API server', () => {
-  it('stores what is created with its own metadata, and tells the watch', async () => {
-    const { server, events, reviews } = new Ground();
-    expect(await server.create(lease({ holderIdentity: 'a' }, { uid: 'mine' }), caller)).toMatchObject({
+  it('adds its own metadata to a new object, and sends a watch event', async () => {
+    expect(await send('POST', lease({ holderIdentity: 'a' }, { uid: 'mine' }))).toMatchObject({
       status: 200,
     });
     expect(server.object).toMatchObject({
@@ -79,13 +76,12 @@ describe('the model of the API server', () => {
     ]);
   });
 
-  it('shows a webhook what is stored, and what would be', async () => {
-    const ground = new Ground();
-    await ground.server.create(lease({ holderIdentity: 'a' }), caller);
-    const before = ground.server.object;
-    ground.nowMs += 2_000;
-    await ground.server.merge({ spec: { holderIdentity: 'b' } }, { ...caller, fieldManager: 'other' });
-    expect(ground.reviews[1]).toMatchObject({
+  it('sends the old and the new object to a webhook', async () => {
+    await send('POST', lease({ holderIdentity: 'a' }));
+    const before = server.object;
+    nowMs += 2_000;
+    await send('PATCH', { spec: { holderIdentity: 'b' } }, { ...caller, fieldManager: 'other' });
+    expect(reviews[1]).toMatchObject({
       operation: 'UPDATE',
       oldObject: before,
       object: {
@@ -96,21 +92,19 @@ describe('the model of the API server', () => {
   });
 
   it('stores nothing that a webhook refuses', async () => {
-    const ground = new Ground();
-    await ground.server.create(lease({ holderIdentity: 'a' }), caller);
-    ground.answer = refusal;
-    const before = ground.server.object;
+    await send('POST', lease({ holderIdentity: 'a' }));
+    responses = [refusal];
+    const before = server.object;
     const refused = { status: 403, message: 'admission webhook denied the request: no' };
-    expect(await ground.server.merge({ spec: { holderIdentity: 'b' } }, caller)).toMatchObject(refused);
-    expect(await ground.server.delete(caller)).toMatchObject(refused);
-    expect(ground.server.object).toBe(before);
-    expect(ground.events).toHaveLength(1);
+    expect(await send('PATCH', { spec: { holderIdentity: 'b' } })).toMatchObject(refused);
+    expect(await send('DELETE')).toMatchObject(refused);
+    expect(server.object).toBe(before);
+    expect(events).toHaveLength(1);
   });
 
-  it('asks before it finds a name taken, and refuses then', async () => {
-    const { server, reviews, events } = new Ground();
-    await server.create(lease(), caller);
-    expect(await server.create(lease(), caller)).toMatchObject({ status: 409 });
+  it('calls webhooks before it refuses a name that is taken', async () => {
+    await send('POST', lease());
+    expect(await send('POST', lease())).toMatchObject({ status: 409 });
     expect([reviews.length, events.length]).toEqual([2, 1]);
   });
 
@@ -119,84 +113,77 @@ describe('the model of the API server', () => {
     ['another object', { uid: 'other' }, 409],
     ['another name', { name: 'y' }, 400],
   ])('refuses to replace %s', async (_, metadata, status) => {
-    const { server } = new Ground();
-    await server.create(lease(), caller);
-    expect(await server.replace(lease({}, metadata), caller)).toMatchObject({ status });
+    await send('POST', lease());
+    expect(await send('PUT', lease({}, metadata))).toMatchObject({ status });
   });
 
   it.each<[string, JsonObject, number]>([
-    ['a duration of no length', { leaseDurationSeconds: 0 }, 422],
-    ['a duration that is a text', { leaseDurationSeconds: '15' }, 400],
+    ['a duration of zero', { leaseDurationSeconds: 0 }, 422],
+    ['a duration that is a string', { leaseDurationSeconds: '15' }, 400],
     ['a holder that is a number', { holderIdentity: 5 }, 400],
     ['a time without a fraction', { renewTime: '2026-01-01T00:00:00Z' }, 400],
-    ['fewer transitions than none', { leaseTransitions: -1 }, 422],
+    ['negative transitions', { leaseTransitions: -1 }, 422],
   ])('refuses %s', async (_, spec, status) => {
-    const { server, reviews } = new Ground();
-    expect(await server.create(lease(spec), caller)).toMatchObject({ status });
+    expect(await send('POST', lease(spec))).toMatchObject({ status });
     expect(reviews).toEqual([]);
   });
 
   it('stores times in UTC, the zero time as null until the next write, and no field that a Lease does not have', async () => {
-    const { server } = new Ground();
     const spec = {
       renewTime: '2026-01-01T02:00:00.123456+02:00',
       acquireTime: '0001-01-01T00:00:00.000000Z',
       colour: 'red',
     };
-    await server.create(lease(spec), caller);
+    await send('POST', lease(spec));
     const renewTime = '2026-01-01T00:00:00.123456Z';
     expect(server.object?.['spec']).toEqual({ renewTime, acquireTime: null });
-    await server.merge({ metadata: { labels: { a: 'b' } } }, caller);
+    await send('PATCH', { metadata: { labels: { a: 'b' } } });
     expect(server.object?.['spec']).toEqual({ renewTime });
   });
 
-  it('finds nothing where nothing is', async () => {
-    const { server } = new Ground();
-    expect(await server.delete(caller)).toMatchObject({ status: 404 });
-    expect(await server.merge({}, caller)).toMatchObject({ status: 404 });
+  it('answers 404 for a missing object', async () => {
+    expect(await send('DELETE')).toMatchObject({ status: 404 });
+    expect(await send('PATCH', {})).toMatchObject({ status: 404 });
   });
 
-  it('takes a write that changes nothing, or only the time of a stamp, for none', async () => {
-    const ground = new Ground();
-    await ground.server.create(lease({ renewTime }), caller);
-    const before = ground.server.object;
-    ground.nowMs += 5_000;
-    await ground.server.merge({ spec: { renewTime } }, caller);
+  it('ignores a write that changes nothing, or only the time of a stamp', async () => {
+    await send('POST', lease({ renewTime }));
+    const before = server.object;
+    nowMs += 5_000;
+    await send('PATCH', { spec: { renewTime } });
     const [entry] = (before?.['metadata'] as { managedFields: readonly JsonObject[] }).managedFields;
     const backdated = [{ ...entry, time: '2020-01-01T00:00:00Z' }];
-    await ground.server.merge({ metadata: { managedFields: backdated } }, caller);
-    expect(ground.reviews).toHaveLength(3);
-    expect(ground.server.object).toBe(before);
-    expect(ground.events).toHaveLength(1);
+    await send('PATCH', { metadata: { managedFields: backdated } });
+    expect(reviews).toHaveLength(3);
+    expect(server.object).toBe(before);
+    expect(events).toHaveLength(1);
   });
 
   it('keeps an object with a finalizer until that is gone', async () => {
-    const { server, events } = new Ground();
-    await server.create(lease({}, { finalizers: ['a/b'] }), caller);
-    await server.delete(caller);
+    await send('POST', lease({}, { finalizers: ['a/b'] }));
+    await send('DELETE');
     expect(server.object).toMatchObject({ metadata: { deletionTimestamp: '2026-01-01T00:00:00Z' } });
-    await server.merge({ metadata: { finalizers: null } }, caller);
+    await send('PATCH', { metadata: { finalizers: null } });
     expect(server.object).toBeNull();
     expect(events.map(([type]) => type)).toEqual(['ADDED', 'MODIFIED', 'DELETED']);
   });
 
   it('gives a new object a new uid', async () => {
-    const { server } = new Ground();
-    await server.create(lease(), caller);
+    await send('POST', lease());
     const first = server.object;
-    await server.delete(caller);
-    await server.create(lease(), caller);
+    await send('DELETE');
+    await send('POST', lease());
     expect(server.object?.['metadata']).not.toMatchObject({
       uid: (first?.['metadata'] as JsonObject)['uid'],
     });
   });
 
   it('leaves the data of a ConfigMap alone', async () => {
-    const { server } = new Ground('ConfigMap');
+    start('ConfigMap');
     const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'x' }, data: { key: 'value' } };
-    await server.create(object, caller);
+    await send('POST', object);
     expect(server.object).toMatchObject({ data: { key: 'value' } });
-    expect(await server.replace(lease(), caller)).toMatchObject({ status: 400 });
+    expect(await send('PUT', lease())).toMatchObject({ status: 400 });
   });
 });
 

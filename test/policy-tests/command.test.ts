@@ -1,11 +1,11 @@
 /** `lockwarden test` as a function: paths in, text and exit codes out. */
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { test, type TestOptions } from '../../src/cli/policies/test.ts';
-import { monotonicMs } from '../../src/core/time.ts';
+import { root } from '../style/tree.ts';
+import { clock, folder, policy, put } from './suites.ts';
 
 const good = `apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
@@ -20,73 +20,35 @@ tests:
 const failing = good.replace('{ deny: PrematureTakeover }', 'allow');
 
 const plain: TestOptions = { paths: [], output: 'tree', watch: false, cluster: false, scale: '1' };
-const clock = { monotonicMs: () => monotonicMs(0) };
 
-let folder: string;
-
-beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'suites-'));
-});
-
-afterEach(() => rm(folder, { recursive: true, force: true }));
-
-async function put(path: string, text: string): Promise<string> {
-  const file = join(folder, path);
-  await mkdir(dirname(file), { recursive: true });
-  await writeFile(file, text);
-  return file;
+interface Output {
+  code?: number;
+  stdout: string;
+  stderr: string;
 }
 
-interface Ran {
-  readonly code: number;
-  readonly stdout: string;
-  readonly stderr: string;
-}
+/** The output of the latest run so far. */
+let output: Output;
 
-interface Surroundings {
-  readonly stdin?: string;
-  readonly isTTY?: boolean;
-  readonly env?: Readonly<Record<string, string>>;
-}
-
-/** What is written to a stream. */
-class Written {
-  text = '';
-  readonly isTTY: boolean;
-
-  constructor(isTTY = false) {
-    this.isTTY = isTTY;
-  }
-
-  write(text: string): void {
-    this.text += text;
-  }
-}
-
-async function run(options: Partial<TestOptions>, surroundings: Surroundings = {}): Promise<Ran> {
-  const { stdin = '', isTTY = false, env = {} } = surroundings;
-  const [stdout, stderr] = [new Written(isTTY), new Written()];
-  const code = await test(
-    { ...plain, paths: [folder], ...options },
-    {
-      stdin: Readable.from([stdin]),
-      stdout,
-      stderr,
-      env,
-      clock,
-      signal: new AbortController().signal,
-    },
-  );
-  return { code, stdout: stdout.text, stderr: stderr.text };
+async function run(
+  options: Partial<TestOptions>,
+  { stdin = '', isTTY = false, env = {}, signal = new AbortController().signal } = {},
+): Promise<Output> {
+  output = { stdout: '', stderr: '' };
+  const stdout = { isTTY, write: (text: string) => (output.stdout += text) };
+  const stderr = { write: (text: string) => (output.stderr += text) };
+  const io = { stdin: Readable.from([stdin]), stdout, stderr, env, clock, signal };
+  output.code = await test({ ...plain, paths: [folder], ...options }, io);
+  return output;
 }
 
 describe('lockwarden test', () => {
-  it('runs every suite below a folder, and is content when all pass', async () => {
-    await put('b/deep/orders.locktest.yml', good);
-    await put('a/suite.locktest.yaml', good);
-    await put('a/values.yaml', 'nothing: of interest');
-    await put('node_modules/x/suite.locktest.yaml', failing);
-    await put('.cache/suite.locktest.yaml', failing);
+  it('runs every suite below a folder, and succeeds if all pass', async () => {
+    put('b/deep/orders.locktest.yml', good);
+    put('a/suite.locktest.yaml', good);
+    put('a/values.yaml', 'nothing: of interest');
+    put('node_modules/x/suite.locktest.yaml', failing);
+    put('.cache/suite.locktest.yaml', failing);
     const { code, stdout } = await run({});
     expect(code).toBe(0);
     expect(stdout.match(/^\S+ .*locktest.*$/gm)).toEqual([
@@ -96,30 +58,35 @@ describe('lockwarden test', () => {
     expect(stdout).toMatch(/\n4 passed in 0 ms\n$/);
   });
 
-  it('fails when a test fails', async () => {
-    const file = await put('orders.locktest.yaml', failing);
+  it('passes the suites of the shipped policies', async () => {
+    const { code, stdout } = await run({ paths: [join(root, 'policies')] });
+    expect(code, stdout).toBe(0);
+  }, 30_000);
+
+  it('fails if a test fails', async () => {
+    const file = put('orders.locktest.yaml', failing);
     const { code, stdout } = await run({ paths: [file] });
     expect(code).toBe(1);
     expect(stdout).toContain('1 failed, 1 passed');
   });
 
-  it('says what is wrong with suites and their policies, where, and runs nothing', async () => {
-    await put('good.locktest.yaml', good);
-    const bad = await put(
+  it('reports errors in suites and policies with their positions, and runs nothing', async () => {
+    put('good.locktest.yaml', good);
+    const bad = put(
       'bad.locktest.yaml',
       good.replace('action', 'acton').replace('kind', 'policies: [p.yaml]\nkind'),
     );
-    const policy = await put('p.yaml', 'kind: LockPolicy\n');
+    const file = put('p.yaml', 'kind: LockPolicy\n');
     expect(await run({})).toEqual({
       code: 2,
       stdout: '',
       stderr: `${bad}:7:13: \`action\` is missing\n${bad}:7:33: the field \`acton\` is not known; did you mean \`action\`?\n`,
     });
-    await put('bad.locktest.yaml', good.replace('kind', 'policies: [p.yaml]\nkind'));
+    put('bad.locktest.yaml', good.replace('kind', 'policies: [p.yaml]\nkind'));
     expect(await run({})).toEqual({
       code: 2,
       stdout: '',
-      stderr: `${policy}:1:1: the \`apiVersion\` of a LockPolicy is missing; it is \`lockwarden.dev/v1alpha1\`\n`,
+      stderr: `${file}:1:1: the \`apiVersion\` of a LockPolicy is missing; it is \`lockwarden.dev/v1alpha1\`\n`,
     });
   });
 
@@ -131,8 +98,8 @@ describe('lockwarden test', () => {
     });
   });
 
-  it('runs only the tests that are asked for', async () => {
-    await put('orders.locktest.yaml', failing);
+  it('runs only the selected tests', async () => {
+    put('orders.locktest.yaml', failing);
     expect(await run({ run: 'late' })).toMatchObject({
       code: 0,
       stdout: expect.stringContaining('1 passed') as string,
@@ -140,8 +107,8 @@ describe('lockwarden test', () => {
     expect(await run({ run: '^orders/an ' })).toMatchObject({ code: 1 });
   });
 
-  it.each(['json', 'junit'])('writes %s', async (output) => {
-    await put('orders.locktest.yaml', good);
+  it.each(['json', 'junit'] as const)('writes %s', async (output) => {
+    put('orders.locktest.yaml', good);
     const { stdout } = await run({ output });
     expect(stdout).toMatch(output === 'json' ? /^{\n {2}"apiVersion"/ : /^<\?xml/);
   });
@@ -153,92 +120,66 @@ describe('lockwarden test', () => {
     [true, { TERM: 'dumb' }, false],
     [false, {}, false],
   ])('on a terminal (%s) with %j is coloured: %s', async (isTTY, env, isColoured) => {
-    await put('orders.locktest.yaml', good);
+    put('orders.locktest.yaml', good);
     const { stdout } = await run({}, { isTTY, env });
     expect(stdout.includes('\u001b[')).toBe(isColoured);
   });
 
-  it.each<[string, Partial<TestOptions>, RegExp]>([
-    ['a path where nothing is', { paths: ['/nowhere/x'] }, /^`\/nowhere\/x` does not exist/],
-    ['a folder without suites', {}, /^there is no suite in `/],
-    [
-      'an output that there is not',
-      { output: 'xml' },
-      /^--output does not take `xml`: give tree, json or junit$/,
-    ],
-    ['a regular expression that is none', { run: '(' }, /^--run does not take `\(`: /],
-    ['a cluster that is to be watched', { cluster: true, watch: true }, /^--watch cannot be used like this/],
-    [
-      'a scale of nothing',
-      { cluster: true, scale: '0' },
-      /^--scale does not take `0`: give a number above 0/,
-    ],
-    ['a scale beyond the full time', { cluster: true, scale: '1.5' }, /^--scale does not take `1.5`/],
-    [
-      'a scale where nothing waits',
-      { scale: '0.5' },
-      /^--scale cannot be used like this: it needs --cluster/,
-    ],
-    ['a kubeconfig without a cluster', { kubeconfig: 'x' }, /^--kubeconfig cannot be used like this/],
-    ['a context without a cluster', { context: 'x' }, /^--context cannot be used like this/],
-    [
-      'standard input that is to be watched',
-      { paths: ['-'], watch: true },
-      /^--watch cannot be used like this/,
-    ],
-  ])('does not take %s', async (_, options, message) => {
+  it.each<[Partial<TestOptions>, RegExp]>([
+    [{ paths: ['/nowhere/x'] }, /^`\/nowhere\/x` does not exist/],
+    [{ paths: [join(folder, 'other')] }, /^there is no suite in `/],
+    [{ run: '(' }, /^--run does not take `\(`: /],
+    [{ run: 'never' }, /^--run cannot be used like this: `never` matches no test name$/],
+    [{ cluster: true, watch: true }, /^--watch cannot be used like this/],
+    [{ paths: ['-'], watch: true }, /^--watch cannot be used like this/],
+    [{ scale: '0' }, /^--scale does not take `0`: give a number above 0/],
+    [{ scale: '1.5' }, /^--scale does not take `1.5`/],
+    [{ scale: '0.5' }, /^--scale cannot be used like this: it needs --cluster/],
+    [{ kubeconfig: 'x' }, /^--kubeconfig cannot be used like this/],
+    [{ context: 'x' }, /^--context cannot be used like this/],
+  ])('rejects %j', async (options, message) => {
+    put('orders.locktest.yaml', good);
+    put('other/values.yaml', '');
     await expect(run(options)).rejects.toMatchObject({
       name: 'LockwardenError',
       code: 'UsageInvalid',
       message: expect.stringMatching(message) as string,
     });
   });
-
-  it('does not take a selection of nothing', async () => {
-    await put('orders.locktest.yaml', good);
-    await expect(run({ run: 'never' })).rejects.toThrow(
-      '--run cannot be used like this: `never` finds nothing in the name of any test',
-    );
-  });
 });
 
-describe('lockwarden test --watch', () =>
-  it('runs again when a suite, a policy of one, or the folder changes, until it is ended', async () => {
-    const policy =
-      'apiVersion: lockwarden.dev/v1alpha1\nkind: ClusterLockPolicy\nmetadata: { name: p }\nspec: {}\n';
-    await put('policies/p.yaml', policy);
-    const file = await put(
-      'suites/a.locktest.yaml',
-      good.replace('tests:', 'policies: [../policies/p.yaml]\ntests:'),
+describe('lockwarden test --watch', () => {
+  const patience = { timeout: 10_000, interval: 20 };
+  const summaries = (): readonly string[] => output.stdout.match(/^.*(passed|failed) in .*$/gm) ?? [];
+  const untilRuns = (count: number): Promise<void> =>
+    vi.waitFor(() => expect(summaries()).toHaveLength(count), patience);
+  const withPolicy = `${good}policies: [../policies/p.yaml]`;
+
+  it('runs again if a suite, its policy or the folder changes, until it is stopped', async () => {
+    put('policies/p.yaml', policy('{}'));
+    const file = put('suites/a.locktest.yaml', withPolicy);
+    const stop = new AbortController();
+    const running = run({ paths: [join(folder, 'suites')], watch: true }, stop);
+    await untilRuns(1);
+    put('policies/p.yaml', policy('{ enforcement: Audit }'));
+    await untilRuns(2);
+    put('suites/b.locktest.yaml', good);
+    await untilRuns(3);
+    put('suites/b.locktest.yaml', 'kind: LockTest\n');
+    await vi.waitFor(
+      () => expect(output.stderr).toContain('b.locktest.yaml:1:1: `tests` is missing'),
+      patience,
     );
-    const [stdout, stderr] = [new Written(), new Written()];
-    const ending = new AbortController();
-    const over = test(
-      { ...plain, paths: [join(folder, 'suites')], watch: true },
-      { stdin: Readable.from([]), stdout, stderr, env: {}, clock, signal: ending.signal },
-    );
-    const summaries = (): readonly string[] => stdout.text.match(/^.*(passed|failed) in .*$/gm) ?? [];
-    const until = (count: number): Promise<void> =>
-      vi.waitFor(() => expect(summaries()).toHaveLength(count), { timeout: 10_000, interval: 20 });
-    await until(1);
-    await put('policies/p.yaml', policy.replace('{}', '{ enforcement: Audit }'));
-    await until(2);
-    await put('suites/b.locktest.yaml', good);
-    await until(3);
-    await put('suites/b.locktest.yaml', 'kind: LockTest\n');
-    await vi.waitFor(() => expect(stderr.text).toContain('b.locktest.yaml:1:1: `tests` is missing'), {
-      timeout: 10_000,
-      interval: 20,
-    });
     await rm(file);
-    await put('suites/b.locktest.yaml', good);
-    await until(4);
-    ending.abort();
-    expect(await over).toBe(0);
+    put('suites/b.locktest.yaml', good);
+    await untilRuns(4);
+    stop.abort();
+    expect(await running).toMatchObject({ code: 0 });
     expect(summaries()).toEqual([
       '2 passed in 0 ms',
       '1 failed, 1 passed in 0 ms',
       '1 failed, 3 passed in 0 ms',
       '2 passed in 0 ms',
     ]);
-  }));
+  });
+});

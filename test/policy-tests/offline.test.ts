@@ -1,300 +1,221 @@
-/** Tests played offline: what passes, what fails and why, and that the code behind it is the webhook's own. */
 import { describe, expect, it } from 'vitest';
-import { describeOutcome } from '../../src/policy-tests/outcome.ts';
-import type { TestResult } from '../../src/policy-tests/test-run.ts';
-import { resultOf, stepsText } from './suites.ts';
+import { describeVerdict } from '../../src/policy-tests/outcome.ts';
+import { faultsIn, policy, premature, put, resultOf, timeline } from './suites.ts';
 
-const got = ({ steps }: TestResult): readonly string[] =>
-  steps.map(({ outcome }) => describeOutcome(outcome));
+const passing = { passed: true, why: null };
 
-const clusterPolicy = (spec: string, name = 'p'): string =>
-  `policies:\n  - { apiVersion: lockwarden.dev/v1alpha1, kind: ClusterLockPolicy, metadata: { name: ${name} }, spec: ${spec} }\n`;
-
-describe('a whole election', () => {
-  it.each(['Lease', 'ConfigMap', 'Endpoints'])('on a %s is judged as on a cluster', async (kind) => {
-    const text = stepsText(
-      [
-        ['5s', 'b', 'takeOver', '{ deny: PrematureTakeover }'],
-        ['10s', 'a', 'renew', 'allow'],
-        ['12s', 'b', 'takeOver', '{ deny: PrematureTakeover }'],
-        ['26s', 'b', 'takeOver', 'allow'],
-        ['28s', 'a', 'release', '{ deny: ForeignRelease }'],
-        ['30s', 'b', 'release', 'allow'],
-        ['31s', 'a', 'acquire', 'allow'],
-        ['33s', 'b', 'delete', '{ audit: LiveLockDeleted }'],
-        ['34s', 'b', 'recreate', '{ deny: PrematureRecreation }'],
-        ['35s', 'a', 'recreate', 'allow'],
-      ],
-      `lock: { kind: ${kind} }\n`,
-    );
-    expect(await resultOf(text.replace('lock: { start', `lock: { kind: ${kind}, start`))).toMatchObject({
-      passed: true,
-      why: null,
-    });
-  });
-
-  it('is judged without lockwarden being asked about plain renewals', async () => {
-    const { steps } = await resultOf(
-      stepsText([
-        ['5s', 'a', 'renew', 'allow'],
-        ['25s', 'b', 'takeOver', 'allow'],
-      ]),
-    );
-    expect(steps.map(({ outcome }) => outcome)).toEqual([
-      { kind: 'allow', asked: false },
-      { kind: 'allow', asked: true },
-    ]);
-  });
-
-  it('is judged with renewals where a policy has them inspected', async () => {
-    const { steps } = await resultOf(
-      stepsText([['5s', 'a', 'renew', 'allow']], clusterPolicy('{ inspectRenewals: true }')),
-    );
-    expect(steps.map(({ outcome }) => outcome)).toEqual([{ kind: 'allow', asked: true }]);
-  });
+it.each(['Lease', 'ConfigMap', 'Endpoints'])('judges a whole election on a %s', async (kind) => {
+  const steps = [
+    `5s b takeOver ${premature}`,
+    '10s a renew allow',
+    `12s b takeOver ${premature}`,
+    '26s b takeOver allow',
+    '28s a release { deny: ForeignRelease }',
+    '30s b release allow',
+    '31s a acquire allow',
+    '33s b delete { audit: LiveLockDeleted }',
+    '34s b recreate { deny: PrematureRecreation }',
+    '35s a recreate allow',
+  ];
+  expect(await resultOf(timeline(steps, { lock: `kind: ${kind}` }))).toMatchObject(passing);
 });
 
-describe('what is expected', () => {
-  it.each<[string, string, string]>([
-    ['warn', '{ enforcement: Warn }', '{ warn: PrematureTakeover }'],
-    ['audit', '{ enforcement: Audit }', '{ audit: PrematureTakeover }'],
-    ['audit, whatever for', '{ enforcement: Audit }', 'audit'],
-    ['deny', '{ deletion: Deny }', '{ deny: PrematureTakeover }'],
-  ])('may be %s', async (_, spec, expected) => {
-    const text = stepsText([['5s', 'b', 'takeOver', expected]], clusterPolicy(spec));
-    expect(await resultOf(text)).toMatchObject({ passed: true, coveredBy: ['clusterlockpolicy/p'] });
-  });
-
-  it('is compared with what came of it, and what follows is not played', async () => {
-    const result = await resultOf(
-      stepsText([
-        ['1s', 'b', 'takeOver', 'allow'],
-        ['2s', 'a', 'renew', 'allow'],
-      ]),
-    );
-    expect(result).toMatchObject({ passed: false, why: null });
-    expect(result.steps).toHaveLength(1);
-    expect(result.steps[0]?.outcome).toMatchObject({
-      kind: 'deny',
-      reason: 'PrematureTakeover',
-      message: expect.stringMatching(
-        /^lease\/locktest\/lock: .* held by `a` for 15 s .*\[lockwarden U15 PrematureTakeover, built-in defaults\]$/,
-      ) as string,
-    });
-  });
-
-  it.each<[string, string, string]>([
-    ['allow', '{ enforcement: Warn }', 'warn PrematureTakeover'],
-    ['allow', '{ enforcement: Audit }', 'audit PrematureTakeover'],
-    ['{ deny: PrematureTakeover }', '{ enforcement: Warn }', 'warn PrematureTakeover'],
-    ['{ warn: UncertainExpiry }', '{ enforcement: Warn }', 'warn PrematureTakeover'],
-    ['{ deny: StaleRenewTime }', '{ enforcement: Deny }', 'deny PrematureTakeover'],
-    ['{ audit: StaleRenewTime }', '{ enforcement: Audit }', 'audit PrematureTakeover'],
-  ])('as %s is not met under %s', async (expected, spec, outcome) => {
-    const result = await resultOf(stepsText([['5s', 'b', 'takeOver', expected]], clusterPolicy(spec)));
-    expect(result.passed).toBe(false);
-    expect(got(result)).toEqual([outcome]);
-  });
+it.each([false, true])('calls the webhook for renewals only if they are inspected: %s', async (inspect) => {
+  const spec = `{ inspectRenewals: ${inspect} }`;
+  const result = await resultOf(timeline(['5s a renew allow', '25s b takeOver allow'], { spec }));
+  expect(result.steps.map(({ outcome }) => outcome.skippedWebhook)).toEqual([!inspect, false]);
 });
 
-describe('an action that cannot be done fails its test', () => {
-  it.each<[string, string, string]>([
-    ['acquire', 'b', '`a` holds the lock: `takeOver` takes it from its holder'],
-    ['takeOver', 'a', '`a` holds the lock already'],
-    ['renew', 'b', '`a` holds the lock, not `b`'],
-    ['recreate', 'a', 'the lock exists'],
-  ])('%s by %s', async (action, actor, message) => {
-    const { passed, steps } = await resultOf(stepsText([['1s', actor, action, 'allow']]));
-    expect([passed, steps[0]?.outcome]).toEqual([false, { kind: 'failed', message }]);
-  });
+it.each([
+  ['Warn', '{ warn: PrematureTakeover }', true],
+  ['Audit', '{ audit: PrematureTakeover }', true],
+  ['Audit', 'audit', true],
+  ['Deny', premature, true],
+  ['Warn', 'allow', false],
+  ['Audit', 'allow', false],
+  ['Warn', premature, false],
+  ['Warn', '{ warn: UncertainExpiry }', false],
+  ['Deny', '{ deny: StaleRenewTime }', false],
+  ['Audit', '{ audit: StaleRenewTime }', false],
+])('under %s, an early takeover meets %s: %s', async (enforcement, expected, passed) => {
+  const spec = `{ enforcement: ${enforcement} }`;
+  const result = await resultOf(timeline([`5s b takeOver ${expected}`], { spec }));
+  expect(result).toMatchObject({ passed, why: null, coveredBy: ['clusterlockpolicy/p'] });
+  expect(describeVerdict(result.steps[0]!.outcome)).toBe(`${enforcement.toLowerCase()} PrematureTakeover`);
+});
 
-  it.each<[string, string]>([
-    ['takeOver', 'there is no lock'],
-    ['renew', 'there is no lock'],
-    ['release', 'there is no lock'],
-    ['delete', 'there is no lock'],
-    ['recreate', 'the lock was not deleted before: `acquire` creates it'],
-  ])('%s of nothing', async (action, message) => {
-    const { steps } = await resultOf(
-      `tests: [{ name: t, steps: [{ actor: a, action: ${action}, expect: allow }] }]`,
-    );
-    expect(steps[0]?.outcome).toEqual({ kind: 'failed', message });
-  });
-
-  it.each<[string, string]>([
-    ['takeOver', 'nobody holds the lock: `acquire` takes it'],
-    ['renew', 'nobody holds the lock, not `b`'],
-    ['release', 'nobody holds the lock'],
-  ])('%s of what nobody holds', async (action, message) => {
-    const text = `tests: [{ name: t, lock: { start: {} }, steps: [{ actor: b, action: ${action}, expect: allow }] }]`;
-    expect((await resultOf(text)).steps[0]?.outcome).toEqual({ kind: 'failed', message });
-  });
-
-  it('a patch that the API server itself refuses', async () => {
-    const patch = 'patch: { spec: { leaseDurationSeconds: 0 } }';
-    const { steps } = await resultOf(stepsText([['1s', 'a', 'patch', 'allow', patch]]));
-    expect(steps[0]?.outcome).toEqual({
-      kind: 'failed',
-      message: 'the API server refused it (422): spec.leaseDurationSeconds: must be at least 1',
-    });
-  });
+it.each([
+  ['b acquire', '{ holder: a }', '`a` holds the lock: `takeOver` takes it from its holder'],
+  ['a takeOver', '{ holder: a }', '`a` holds the lock already'],
+  ['b renew', '{ holder: a }', '`a` holds the lock, not `b`'],
+  ['a recreate', '{ holder: a }', 'the lock exists'],
+  ['a takeOver', 'null', 'there is no lock'],
+  ['a renew', 'null', 'there is no lock'],
+  ['a release', 'null', 'there is no lock'],
+  ['a delete', 'null', 'there is no lock'],
+  ['a recreate', 'null', 'the lock was not deleted before: `acquire` creates it'],
+  ['b takeOver', '{}', 'nobody holds the lock: `acquire` takes it'],
+  ['b renew', '{}', 'nobody holds the lock, not `b`'],
+  ['b release', '{}', 'nobody holds the lock'],
+])('`%s` is impossible after `start: %s`', async (step, start, message) => {
+  const result = await resultOf(timeline([`1s ${step} allow`], { lock: `start: ${start}` }));
+  expect(result).toMatchObject({ passed: false, steps: [{ outcome: { kind: 'failed', message } }] });
 });
 
 describe('actors', () => {
-  it('may have clocks that are off', async () => {
-    const text = `
-actors: { late: { clock: -20s }, early: { clock: +2m } }
-tests:
-  - name: t
-    steps:
-      - { actor: late, action: acquire, expect: { warn: StaleRenewTime } }
-      - { at: 1s, actor: late, action: release, expect: allow }
-      - { at: 1s, actor: early, action: acquire, expect: { warn: RenewTimeSkewed } }
-`;
-    expect(await resultOf(text)).toMatchObject({ passed: true });
+  it('can have wrong clocks', async () => {
+    const actors = 'actors: { late: { clock: -20s }, early: { clock: +2m } }\n';
+    const steps = [
+      '0s late acquire { warn: StaleRenewTime }',
+      '1s late release allow',
+      '1s early acquire { warn: RenewTimeSkewed }',
+    ];
+    expect(await resultOf(actors + timeline(steps, { lock: 'start: null' }))).toMatchObject(passing);
   });
 
-  it('are known by the pods of their tokens, or are not', async () => {
-    const foreign = (actor: string): string => `
-actors: { a: {}, b: { identity: b }, unbound: { pod: null } }
-tests:
-  - name: t
-    lock: { start: { holder: ${actor === 'unbound' ? 'unbound' : 'a'} } }
-    steps: [{ at: 1s, actor: b, action: release, expect: ${actor === 'unbound' ? 'allow' : '{ deny: ForeignRelease }'} }]
-`;
-    expect(await resultOf(foreign('a'))).toMatchObject({ passed: true });
-    expect(await resultOf(foreign('unbound'))).toMatchObject({ passed: true });
+  it('cannot be told apart if the holder’s token has no pod', async () => {
+    const actors = 'actors: { a: { pod: null }, b: {} }\n';
+    expect(await resultOf(actors + timeline(['1s b release allow']))).toMatchObject(passing);
   });
 
-  it('are who policies let them be', async () => {
+  it('are subject to candidate rules and exemptions', async () => {
     const spec = `{ candidates: { serviceAccounts: [locktest/orders], holder: PodNamePrefix }, exempt: { groups: [ops] } }`;
-    const text = `${clusterPolicy(spec)}
-actors:
+    const actors = `actors:
   ours: { serviceAccount: orders, pod: orders-0, identity: orders-0_abc }
   named: { serviceAccount: orders, pod: orders-1, identity: someone }
   theirs: { serviceAccount: other }
-  jane: { user: jane, groups: [ops] }
-tests:
-  - name: t
-    steps:
-      - { actor: theirs, action: acquire, expect: { deny: CandidateNotAllowed } }
-      - { actor: named, action: acquire, expect: { deny: HolderMismatch } }
-      - { actor: ours, action: acquire, expect: allow }
-      - { at: 2s, actor: jane, action: takeOver, expect: { warn: PrematureTakeover } }
-`;
-    expect(await resultOf(text)).toMatchObject({ passed: true });
+  jane: { user: jane, groups: [ops] }\n`;
+    const steps = [
+      '0s theirs acquire { deny: CandidateNotAllowed }',
+      '0s named acquire { deny: HolderMismatch }',
+      '0s ours acquire allow',
+      '2s jane takeOver { warn: PrematureTakeover }',
+    ];
+    expect(await resultOf(actors + timeline(steps, { spec, lock: 'start: null' }))).toMatchObject(passing);
   });
 });
 
 describe('a patch', () => {
-  it.each<[string, string]>([
-    ['{ spec: { holderIdentity: b } }', '{ deny: PrematureTakeover }'],
-    ['{ spec: { renewTime: null } }', '{ deny: StrippedTiming }'],
-    ['{ metadata: { labels: { a: b } } }', 'allow'],
-    ['{ metadata: { managedFields: [] } }', '{ deny: EvidenceTampered }'],
-    ['{ spec: { renewTime: $(now-30s) } }', '{ warn: RenewTimeBackward }'],
-    ['{ spec: { renewTime: $(now+20s) } }', 'allow'],
-  ])('%s', async (patch, expected) => {
-    const result = await resultOf(stepsText([['2s', 'b', 'patch', expected, `patch: ${patch}`]]));
-    expect(got(result).join()).toBe(expected.replaceAll(/[{}:]/g, '').trim());
+  const noRecord = '{ metadata: { annotations: { control-plane.alpha.kubernetes.io/leader: null } } }';
+
+  it.each([
+    ['Lease', '{ spec: { holderIdentity: b } }', premature],
+    ['Lease', '{ spec: { renewTime: null } }', '{ deny: StrippedTiming }'],
+    ['Lease', '{ metadata: { labels: { a: b } } }', 'allow'],
+    ['Lease', '{ metadata: { managedFields: [] } }', '{ deny: EvidenceTampered }'],
+    ['Lease', '{ spec: { renewTime: $(now-30s) } }', '{ warn: RenewTimeBackward }'],
+    ['Lease', '{ spec: { renewTime: $(now+20s) } }', 'allow'],
+    ['ConfigMap', noRecord, '{ deny: StrippedRecord }'],
+  ])('of a %s with %s gives %s', async (kind, patch, expected) => {
+    const text = timeline([`2s b patch ${expected}, patch: ${patch}`], { lock: `kind: ${kind}` });
+    const result = await resultOf(text);
+    expect(result).toMatchObject({ ...passing, steps: [{ outcome: result.test.steps[0]?.expect }] });
   });
 
-  it('of a record in an annotation', async () => {
-    const stripped =
-      'patch: { metadata: { annotations: { control-plane.alpha.kubernetes.io/leader: null } } }';
-    const text = stepsText([['2s', 'b', 'patch', '{ deny: StrippedRecord }', stripped]]);
-    expect(await resultOf(text.replace('lock: {', 'lock: { kind: ConfigMap,'))).toMatchObject({
-      passed: true,
-    });
+  it('fails if the API server itself refuses it', async () => {
+    const { steps } = await resultOf(
+      timeline(['1s a patch allow, patch: { spec: { leaseDurationSeconds: 0 } }']),
+    );
+    const message = 'the API server refused it (422): spec.leaseDurationSeconds: must be at least 1';
+    expect(steps[0]?.outcome).toMatchObject({ kind: 'failed', message });
   });
 });
 
-describe('a test that tests nothing fails', () => {
-  const early = [['5s', 'b', 'takeOver', 'allow']] as const;
+describe('a test', () => {
+  const renewal = ['5s a renew allow'];
 
-  it('because lockwarden does not guard its lock', async () => {
-    const text = stepsText(early).replace('lock: {', 'lock: { namespace: kube-system,');
-    expect(await resultOf(text)).toMatchObject({
-      passed: false,
-      coveredBy: null,
-      why: 'lockwarden does not guard lease/kube-system/lock: nothing is tested (say `coveredBy: []` if that is meant)',
-    });
+  it.each([
+    [
+      /^no policy of the suite covers lease\/locktest\/lock/,
+      timeline(renewal, { spec: '{ match: { names: [other] } }' }),
+    ],
+    [
+      /^it should be covered by clusterlockpolicy\/q, and is by clusterlockpolicy\/p$/,
+      `${timeline(renewal, { spec: '{}' })}    coveredBy: [clusterlockpolicy/q]`,
+    ],
+    [
+      /^step 2 hangs on fractions of a second: warn UncertainExpiry, or deny PrematureTakeover; move it/,
+      timeline([...renewal, '18500ms b takeOver { warn: UncertainExpiry }']),
+    ],
+    [
+      /^the starting state is refused: .* LeaseDurationOutOfBounds, clusterlockpolicy\/p\]$/,
+      timeline(renewal, { spec: '{ leaseDuration: { min: 30s } }' }),
+    ],
+  ])('fails with %s', async (why, text) => {
+    expect(await resultOf(text)).toMatchObject({ passed: false, why: expect.stringMatching(why) as string });
   });
 
-  it('because no policy of its suite covers its lock', async () => {
-    const text = stepsText(
-      [['5s', 'b', 'takeOver', '{ deny: PrematureTakeover }']],
-      clusterPolicy('{ match: { names: [other] } }'),
-    );
-    expect(await resultOf(text)).toMatchObject({
-      passed: false,
-      coveredBy: [],
-      why: expect.stringContaining('no policy of the suite covers lease/locktest/lock') as string,
-    });
-  });
-
-  it('because another policy covers it than it says', async () => {
-    const text = stepsText(early, clusterPolicy('{ enforcement: Audit }')).replace(
-      'allow }',
-      'audit }\n    coveredBy: [clusterlockpolicy/q]',
-    );
-    expect(await resultOf(text)).toMatchObject({
-      passed: false,
-      why: 'it should be covered by clusterlockpolicy/q, and is by clusterlockpolicy/p',
-    });
-  });
-
-  it('unless it says so', async () => {
-    const text = stepsText(early).replace('lock: {', 'coveredBy: []\n    lock: { namespace: kube-system,');
+  it('may declare that its lock is not guarded', async () => {
+    const text = `${timeline(['5s b takeOver allow'], { lock: 'namespace: kube-system' })}    coveredBy: []`;
     expect(await resultOf(text)).toMatchObject({ passed: true, coveredBy: null });
   });
-});
 
-describe('a test that hangs on fractions of a second fails', () => {
-  it.each(['14s', '13900ms'])('such as a takeover after %s of a lease of fifteen', async (at) => {
-    const result = await resultOf(
-      stepsText([[at, 'b', 'takeOver', at === '14s' ? 'allow' : '{ deny: PrematureTakeover }']]),
-    );
-    expect(result.passed).toBe(false);
+  it.each([
+    [`13900ms b takeOver ${premature}`, false],
+    ['14s b takeOver allow', false],
+    ['15s b takeOver allow', true],
+  ])('with `%s` near the end of a lease passes: %s', async (step, passed) => {
+    expect(await resultOf(timeline([step]))).toMatchObject({ passed });
   });
 
-  it('and is told so', async () => {
-    const result = await resultOf(
-      stepsText([
-        ['5s', 'a', 'renew', 'allow'],
-        ['18500ms', 'b', 'takeOver', '{ warn: UncertainExpiry }'],
-      ]),
-    );
-    expect(result.why).toMatch(
-      /^step 2 hangs on fractions of a second: warn UncertainExpiry, or deny PrematureTakeover; move it/,
-    );
-  });
-
-  it('while a lease that has run out is steady', async () =>
-    expect(await resultOf(stepsText([['15s', 'b', 'takeOver', 'allow']]))).toMatchObject({ passed: true }));
-});
-
-it('fails when its starting state is refused', async () => {
-  const text = `${clusterPolicy('{ leaseDuration: { min: 30s } }')}tests: [{ name: t, lock: { start: { holder: a } }, steps: [{ actor: a, action: renew, expect: allow }] }]`;
-  expect(await resultOf(text)).toMatchObject({
-    passed: false,
-    steps: [],
-    why: expect.stringMatching(
-      /^the starting state is refused: .* LeaseDurationOutOfBounds, clusterlockpolicy\/p\]$/,
-    ) as string,
+  it.each([
+    ['lockpolicy/locktest/local', '', 'audit'],
+    ['clusterlockpolicy/p', 'namespace: shop', '{ warn: PrematureTakeover }'],
+  ])('is covered by %s with the lock { %s }', async (name, lock, expected) => {
+    const spec = '{ match: { namespaceSelector: { matchLabels: { tier: prod } } }, enforcement: Warn }';
+    const local = policy('{ enforcement: Audit }', 'local', 'LockPolicy');
+    const text = timeline([`5s b takeOver ${expected}`], { spec, lock }).replace('[', `[${local}, `);
+    const result = await resultOf(`${text}namespaces: [{ name: shop, labels: { tier: prod } }]`);
+    expect(result).toMatchObject({ passed: true, coveredBy: [name] });
   });
 });
 
-it('puts a policy without a namespace where the lock is, and gives namespaces their labels', async () => {
-  const policies = `policies:
-  - { apiVersion: lockwarden.dev/v1alpha1, kind: LockPolicy, metadata: { name: local }, spec: { enforcement: Audit } }
-  - { apiVersion: lockwarden.dev/v1alpha1, kind: ClusterLockPolicy, metadata: { name: prod }, spec: { match: { namespaceSelector: { matchLabels: { tier: prod } } }, enforcement: Warn } }
-namespaces: [{ name: shop, labels: { tier: prod } }]
-`;
-  const text = stepsText([['5s', 'b', 'takeOver', 'audit']], policies);
-  expect(await resultOf(text)).toMatchObject({ passed: true, coveredBy: ['lockpolicy/locktest/local'] });
-  const inShop = text
-    .replace('lock: {', 'lock: { namespace: shop,')
-    .replace('audit }', '{ warn: PrematureTakeover } }');
-  expect(await resultOf(inShop)).toMatchObject({ passed: true, coveredBy: ['clusterlockpolicy/prod'] });
+describe('the lock of a leader', () => {
+  const unique = 'a_6f1c1c9e-8a51-4a4e-9a0c-0f6c0a6d2b11';
+  const crash = { event: 'crash', action: 'Release', identity: unique, renewals: [4, 6, 8] };
+
+  it.each([
+    ['is released after a crash', crash, true],
+    ['is kept until its next renewal is late', { ...crash, renewals: [8] }, false],
+    ['is kept if it freezes', { ...crash, event: 'freeze' }, false],
+    ['is kept if the policy only records crashes', { ...crash, action: 'Record' }, false],
+    ['is kept if it may restart with the same identity', { ...crash, identity: 'a' }, false],
+  ])('%s', async (_, { event, action, identity, renewals }, isReleased) => {
+    const steps = [...renewals.map((at) => `${at}s a renew allow`), `9s a ${event} -`];
+    steps.push(isReleased ? '14s b acquire allow' : `14s b takeOver ${premature}`);
+    const text = timeline(steps, { spec: `{ deadHolder: { action: ${action} } }` }).replace(
+      ', expect: -',
+      '',
+    );
+    expect(await resultOf(`${text}actors: { a: { identity: ${identity} }, b: {} }`)).toMatchObject(passing);
+  });
+});
+
+describe('a fence', () => {
+  function fenced(steps: readonly string[], fields: string): string {
+    const spec = `{ candidates: { serviceAccount: candidate }, writes: [{ resources: [configmaps] }], ${fields} }`;
+    put('fence.yaml', `\n${policy(spec, 'candidate, namespace: team', 'LockFence')}`);
+    const text = timeline(steps, { lock: 'namespace: team' }).replace('[', '[fence.yaml');
+    return `${text}actors: { a: { pod: candidate-0 }, b: { pod: candidate-1 }, eve: { user: eve } }`;
+  }
+
+  it.each([
+    ['', '{ deny: NotTheHolder }'],
+    ['enforcement: Warn', '{ warn: NotTheHolder }'],
+    ['enforcement: Audit', '{ audit: NotTheHolder }'],
+  ])('with `%s` gives %s to candidates that do not hold the lock', async (fields, refusal) => {
+    const before = ['5s a write allow', `5s b write ${refusal}`, '20s b takeOver allow'];
+    const after = ['21s b write allow', `21s a write ${refusal}`, '21s eve write allow'];
+    expect(await resultOf(fenced([...before, ...after], `lock: lock, ${fields}`))).toMatchObject(passing);
+  });
+
+  it('of another lock does not count', async () => {
+    const { steps } = await resultOf(fenced(['5s a write allow'], 'lock: another'));
+    expect(steps[0]?.outcome.message).toContain('no fence of this lock');
+  });
+
+  it('has its errors reported with file and line', () => {
+    const text = fenced(['5s a write allow'], 'lock: lock, verbs: [get]');
+    expect(faultsIn(text)).toEqual([expect.stringMatching(/^fence\.yaml:2: /)]);
+  });
 });

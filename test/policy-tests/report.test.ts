@@ -2,8 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { jsonOf } from '../../src/policy-tests/report/json.ts';
 import { junitOf } from '../../src/policy-tests/report/junit.ts';
 import { treeOf } from '../../src/policy-tests/report/tree.ts';
-import { runSuiteOffline, type SuiteResult } from '../../src/policy-tests/suite-run.ts';
-import { suiteOf } from './suites.ts';
+import { runOffline } from '../../src/policy-tests/offline/run.ts';
+import { painter } from '../../src/print/terminal.ts';
+import { clock, suiteOf } from './suites.ts';
 
 const suite = suiteOf(
   `policies:
@@ -23,23 +24,17 @@ tests:
   - name: nothing
     lock: { namespace: kube-system }
     steps: [{ actor: b, action: takeOver, expect: allow }]
-`.replace('1m5s', '65s'),
+`,
 );
 
-const results = async (): Promise<readonly SuiteResult[]> => [
-  await runSuiteOffline(
-    suite,
-    () => true,
-    () => 0,
-  ),
-];
+const results = [await runOffline({ ...suite, path: '/suites/orders.locktest.yaml' }, clock)];
 
 const sentence =
   'lease/locktest/lock: a live lock is deleted by another than its holder; held by `a` for 15 s at a time; last renewed 0.3 s ago (as lockwarden observed); free in at most 15 s; [lockwarden D4 LiveLockDeleted, clusterlockpolicy/p]';
 
 describe('a report', () => {
-  it('is a tree for people, with what was expected and what came', async () =>
-    expect(treeOf(await results(), { colour: false, tookMs: 12 })).toBe(`orders /suites/orders.locktest.yaml
+  it('is a tree for people, with expected and actual results', () =>
+    expect(treeOf(results, 12, painter(false))).toBe(`orders /suites/orders.locktest.yaml
 ├─ ok an early takeover is refused (clusterlockpolicy/p)
 │         5s  b takeOver  deny PrematureTakeover
 │         6s  a renew     allow (lockwarden is not asked)
@@ -63,14 +58,14 @@ describe('a report', () => {
 3 failed, 1 passed in 12 ms
 `));
 
-  it('is coloured where that is asked for', async () => {
-    const tree = treeOf(await results(), { colour: true, tookMs: 1_250 });
+  it('is coloured on request', () => {
+    const tree = treeOf(results, 1_250, painter(true));
     expect(tree).toContain('\u001b[31mFAILED\u001b[39m');
     expect(tree).toContain('\u001b[31m3 failed\u001b[39m, 1 passed in 1.3 s');
   });
 
-  it('is JSON for programs', async () => {
-    const report = JSON.parse(jsonOf(await results(), 12.3)) as unknown;
+  it('is JSON for programs', () => {
+    const report = JSON.parse(jsonOf(results, 12.3)) as unknown;
     expect(report).toMatchObject({
       apiVersion: 'lockwarden.dev/v1alpha1',
       kind: 'LockTestReport',
@@ -113,9 +108,9 @@ describe('a report', () => {
     });
   });
 
-  it('is JUnit for CI systems, with everything escaped', async () => {
+  it('is JUnit for CI systems, with everything escaped', () => {
     const file = '/suites/orders.locktest.yaml';
-    expect(junitOf(await results(), 12)).toBe(`<?xml version="1.0" encoding="UTF-8"?>
+    expect(junitOf(results, 12)).toBe(`<?xml version="1.0" encoding="UTF-8"?>
 <testsuites name="lockwarden" tests="4" failures="3" time="0.012">
   <testsuite name="orders" file="${file}" tests="4" failures="3" time="0.000">
     <testcase name="an early takeover is refused" classname="orders" file="${file}" line="7" time="0.000"/>

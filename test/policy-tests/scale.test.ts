@@ -1,76 +1,41 @@
-import { describe, expect, it } from 'vitest';
-import { suiteSetupOf } from '../../src/policy-tests/suite-setup.ts';
-import { durationOf, fittingScale, scaled } from '../../src/policy-tests/scale.ts';
-import type { Suite, Test } from '../../src/policy-tests/suite.ts';
-import { stepsText, suiteOf } from './suites.ts';
+import { expect, it, vi } from 'vitest';
+import { OfflineCluster } from '../../src/policy-tests/offline/cluster.ts';
+import { fittingScale } from '../../src/policy-tests/offline/run.ts';
+import { Player } from '../../src/policy-tests/play.ts';
+import { premature, suiteOf, timeline } from './suites.ts';
 
-function firstOf({ tests }: Suite): Test {
-  return tests[0]!;
-}
-
-describe('a test in part of its time', () => {
-  const test = firstOf(
-    suiteOf(`
-actors: { a: { clock: -20s }, b: { leaseDuration: 30s } }
-tests:
-  - name: t
-    lock: { start: { holder: a, renewed: 10s } }
-    steps:
-      - { at: 5s, actor: a, action: renew, leaseDuration: 2s, expect: allow }
-      - { at: 20s, actor: b, action: takeOver, expect: allow }
-      - { at: 20s, actor: b, action: delete, expect: allow }
-`),
-  );
-
-  it('has every duration shortened, and leases in whole seconds', () => {
-    const short = scaled(test, 0.25);
-    expect(short.start).toMatchObject({ leaseDurationMs: 4_000, renewedMs: 2_500, by: { clockMs: -5_000 } });
-    expect(short.steps.map(({ atMs, actor }) => [atMs, actor.clockMs])).toEqual([
-      [1_250, -5_000],
-      [5_000, 0],
-      [5_000, 0],
-    ]);
-    expect(short.steps.map(({ action }) => action)).toMatchObject([
-      { kind: 'renew', leaseDurationMs: 1_000 },
-      { kind: 'takeOver', leaseDurationMs: 8_000 },
-      { kind: 'delete' },
-    ]);
-    expect([durationOf(test), durationOf(short)]).toEqual([30_000, 7_500]);
-  });
-
-  it('is the test itself in its full time', () => expect(scaled(test, 1)).toBe(test));
+it('scales times, clock offsets and leases, the latter in whole seconds', async () => {
+  const steps = ['5s a renew allow, leaseDuration: 2s', '20s b takeOver allow'];
+  const text = timeline(steps, { lock: 'namespace: kube-system, start: { holder: a, renewed: 10s }' });
+  const suite = suiteOf(`${text}actors: { a: { clock: -20s }, b: { leaseDuration: 30s } }`);
+  const cluster = new OfflineCluster(suite.tests[0]!.lock, suite, { phaseMs: 0, delaysMs: [0] });
+  const write = vi.spyOn(cluster, 'write');
+  await new Player(suite.tests[0]!, cluster, 0.25).play();
+  expect(write.mock.calls.map(([, request]) => request)).toMatchObject([
+    { body: { spec: { leaseDurationSeconds: 4, renewTime: '2025-12-31T23:59:55.000000Z' } } },
+    { body: { spec: { leaseDurationSeconds: 1, renewTime: '2025-12-31T23:59:58.750000Z' } } },
+    { body: { spec: { leaseDurationSeconds: 8, renewTime: '2026-01-01T00:00:07.500000Z' } } },
+  ]);
 });
 
-describe('the scale that fits a test', () => {
-  const fitting = (text: string, wanted: number): Promise<number> => {
-    const suite = suiteOf(text);
-    return fittingScale(firstOf(suite), suiteSetupOf(suite), wanted);
-  };
+const early = `5s b takeOver ${premature}`;
+const late = '15s b takeOver allow';
 
-  it('is the one that is wanted where nothing hangs on it', async () => {
-    const text = stepsText([['5s', 'b', 'takeOver', '{ deny: PrematureTakeover }']]);
-    expect(await fitting(text, 0.5)).toBe(0.5);
-  });
-
-  it('leaves a lease long enough to be protected', async () => {
-    const text = stepsText([
-      ['5s', 'b', 'takeOver', '{ deny: PrematureTakeover }'],
-      ['15s', 'b', 'takeOver', 'allow'],
-    ]);
-    const scale = await fitting(text, 0.01);
-    expect(scale).toBeGreaterThan(0.1);
-    expect(scale).toBeLessThan(0.5);
-  });
-
-  it('leaves room for a replica that has only whole seconds to go by', async () => {
-    const policy = `policies: [{ apiVersion: lockwarden.dev/v1alpha1, kind: ClusterLockPolicy, metadata: { name: p }, spec: { tolerance: 2s } }]\n`;
-    // Half of it would be refused for half a second more by the replica that let the holder in, and warned about by another.
-    const text = stepsText([['11s', 'b', 'takeOver', '{ deny: PrematureTakeover }']], policy);
-    expect(await fitting(text, 0.5)).toBeGreaterThan(0.7);
-  });
-
-  it('is the full time where the test is about times that do not shrink', async () => {
-    const policy = `policies: [{ apiVersion: lockwarden.dev/v1alpha1, kind: ClusterLockPolicy, metadata: { name: p }, spec: { leaseDuration: { min: 15s } } }]\n`;
-    expect(await fitting(stepsText([['15s', 'b', 'takeOver', 'allow']], policy), 0.2)).toBe(1);
-  });
+it.each([
+  ['is the requested one if the result stays the same', [early], '', 0.5, [0.5, 0.5]],
+  ['keeps a lease long enough to be protected', [early, late], '', 0.01, [0.11, 0.49]],
+  // At 0.5, the replica that saw the holder's write would refuse, and another one would only warn.
+  [
+    'suits a replica that has only stamps',
+    [`11s b takeOver ${premature}`],
+    '{ tolerance: 2s }',
+    0.5,
+    [0.71, 1],
+  ],
+  ['is 1 if the policy’s own durations matter', [late], '{ leaseDuration: { min: 15s } }', 0.2, [1, 1]],
+])('the fitting scale %s', async (_, steps, spec, requested, [min, max]) => {
+  const suite = suiteOf(timeline(steps, { spec }));
+  const scale = await fittingScale(suite.tests[0]!, suite, requested);
+  expect(scale).toBeGreaterThanOrEqual(min!);
+  expect(scale).toBeLessThanOrEqual(max!);
 });

@@ -1,47 +1,60 @@
-/** Suites for tests. */
-import { suiteSetupOf } from '../../src/policy-tests/suite-setup.ts';
-import { readSuite, type FileFault, type ReadFile } from '../../src/policy-tests/read.ts';
-import type { Suite } from '../../src/policy-tests/suite.ts';
-import { runOffline, type TestResult } from '../../src/policy-tests/test-run.ts';
+/** Builds and runs suites. Their texts omit `apiVersion` and `kind`, and so begin on line 3. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { afterEach } from 'vitest';
+import { monotonicMs, type MonotonicMs } from '../../src/core/time.ts';
+import { runOffline } from '../../src/policy-tests/offline/run.ts';
+import type { TestResult } from '../../src/policy-tests/result.ts';
+import { readSuite, type Suite } from '../../src/policy-tests/suite.ts';
 
-const head = 'apiVersion: lockwarden.dev/v1alpha1\nkind: LockTest\n';
-const noFiles: ReadFile = (path) => ({ why: `there is no ${path}` });
+export const header = 'apiVersion: lockwarden.dev/v1alpha1\nkind: LockTest\n';
+export const clock = { monotonicMs: (): MonotonicMs => monotonicMs(0) };
+export const folder = mkdtempSync(join(tmpdir(), 'suites-'));
+export const suitePath = join(folder, 'orders.locktest.yaml');
+export const premature = '{ deny: PrematureTakeover }';
 
-/** A suite of the text that follows its first two lines. */
-export function suiteOf(text: string, readFile: ReadFile = noFiles): Suite {
-  const read = readSuite('/suites/orders.locktest.yaml', `${head}${text}`, readFile);
-  if (!read.ok) throw new Error(told(read.faults).join('\n'));
-  return read.suite;
+afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+/** Writes a file next to the suite, for the current test. */
+export function put(path: string, text: string): string {
+  const file = join(folder, path);
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, text);
+  return file;
 }
 
-/** What is wrong with a suite, as `line: message`. The text begins on line 3. */
-export function faultsIn(text: string, readFile: ReadFile = noFiles): readonly string[] {
-  const read = readSuite('/suites/orders.locktest.yaml', `${head}${text}`, readFile);
-  return read.ok ? [] : told(read.faults);
+export function suiteOf(text: string): Suite {
+  const { suite, faults } = readSuite(suitePath, header + text);
+  if (suite === null) throw new Error(JSON.stringify(faults));
+  return suite;
 }
 
-/** What came of the one test of a suite. */
-export async function resultOf(text: string, readFile: ReadFile = noFiles): Promise<TestResult> {
-  const suite = suiteOf(text, readFile);
-  return runOffline(suite.tests[0]!, suite, suiteSetupOf(suite), () => 0);
-}
-
-/** A suite with one test of these steps, each `[at, actor, action, expect, more]`. */
-export function stepsText(
-  steps: readonly (readonly [at: string, actor: string, action: string, expect: string, more?: string])[],
-  more = '',
-): string {
-  const lines = steps.map(
-    ([at, actor, action, expect, also = '']) =>
-      `      - { at: ${at}, actor: ${actor}, action: ${action}, expect: ${expect}${also === '' ? '' : `, ${also}`} }`,
+/** `line: message`, or `file:line: message` for a policy file. */
+export function faultsIn(text: string): readonly string[] {
+  return readSuite(suitePath, header + text).faults.map(
+    ({ file, line, message }) => `${file === suitePath ? '' : `${basename(file)}:`}${line}: ${message}`,
   );
-  return `${more}tests:\n  - name: a test\n    lock: { start: { holder: a } }\n    steps:\n${lines.join('\n')}\n`;
 }
 
-function told(faults: readonly FileFault[]): readonly string[] {
-  return faults.map(({ file, line, message }) =>
-    file.endsWith('orders.locktest.yaml')
-      ? `${String(line)}: ${message}`
-      : `${file}:${String(line)}: ${message}`,
+export async function resultOf(text: string): Promise<TestResult> {
+  return (await runOffline(suiteOf(text), clock)).tests[0]!;
+}
+
+export function policy(spec: string, name = 'p', kind = 'ClusterLockPolicy'): string {
+  return `{ apiVersion: lockwarden.dev/v1alpha1, kind: ${kind}, metadata: { name: ${name} }, spec: ${spec} }`;
+}
+
+/** A suite with one test of a lock that `a` holds. A step is `AT ACTOR ACTION EXPECT[, more fields]`. */
+export function timeline(steps: readonly string[], { spec = '', lock = '' } = {}): string {
+  const items = steps.map((step) =>
+    step.replace(/^(\S+) (\S+) (\S+) (.*)/, '{ at: $1, actor: $2, action: $3, expect: $4 }'),
   );
+  return `policies: [${spec === '' ? '' : policy(spec)}]
+lock: { start: { holder: a } }
+tests:
+  - name: t
+    lock: { ${lock} }
+    steps: [${items.join(', ')}]
+`;
 }

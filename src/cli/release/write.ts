@@ -10,7 +10,7 @@ import { releasersGroup } from '../../core/identity.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { textAt } from '../../locks/json.ts';
 import { releaseManager, releaseReasonAnnotation } from '../../locks/write.ts';
-import { apiVersionOf, changedLock, storedRecordOf } from '../../policy-tests/lock-object.ts';
+import { apiVersionOf, releasedLock } from '../../policy-tests/lock-object.ts';
 import { mergePatch } from '../../policy-tests/model/merge-patch.ts';
 import { printable } from '../../print/text.ts';
 import { pathOfLock } from '../cluster/one-lock.ts';
@@ -33,8 +33,6 @@ export interface HeldLock {
   readonly atMs: number;
 }
 
-/** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release) */
-const leaseDurationMs = 1_000;
 /** LIMIT: an Event's note has 1,024 bytes. */
 const noteMax = 1_000;
 
@@ -67,10 +65,8 @@ export async function writeLock(release: Release, held: HeldLock): Promise<KubeR
  * acquire it again. The resource version is kept, so a concurrent write causes a conflict.
  */
 function released({ lock: { kind }, reason }: Release, { object, atMs }: HeldLock): JsonObject {
-  const transitions = storedRecordOf(kind, object)?.transitions ?? 0;
-  const record = { holder: '', leaseDurationMs, acquiredMs: atMs, renewedMs: atMs, transitions };
   const metadata = { annotations: { [releaseReasonAnnotation]: reason } };
-  return mergePatch(changedLock(kind, object, record, false), { metadata });
+  return mergePatch(releasedLock(kind, object, atMs), { metadata });
 }
 
 /** @throws KubeError */

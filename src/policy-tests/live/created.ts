@@ -10,17 +10,17 @@ export class CreatedObjects {
     this.#admin = admin;
   }
 
-  /** Registers a path for deletion. Only this run may use the path. The object need not ever exist. */
-  claim(path: string): void {
-    this.#paths.push(path);
+  /** Registers paths for deletion. Only this run may use them. The objects need not ever exist. */
+  track(...paths: readonly string[]): void {
+    this.#paths.push(...paths);
   }
 
   /** Creates an object and registers its path for deletion, unless the API server rejects the creation. */
-  async make<T>(path: string, work: () => Promise<T>): Promise<T> {
+  async create<T>(path: string, send: () => Promise<T>): Promise<T> {
     // Register the path first: the object may be created even if the response is lost.
     this.#paths.push(path);
     try {
-      return await work();
+      return await send();
     } catch (error) {
       if (error instanceof KubeError && error.status !== null)
         this.#paths.splice(this.#paths.lastIndexOf(path), 1);
@@ -28,10 +28,10 @@ export class CreatedObjects {
     }
   }
 
-  /** Like `make`, but leaves an existing object alone. Returns whether the object was created. */
-  async makeIfAbsent(path: string, work: () => Promise<unknown>): Promise<boolean> {
+  /** Like `create`, but leaves an existing object alone. Returns whether the object was created. */
+  async createIfAbsent(path: string, send: () => Promise<unknown>): Promise<boolean> {
     try {
-      await this.make(path, work);
+      await this.create(path, send);
       return true;
     } catch (error) {
       if (isKind(error, 'already-exists')) return false;
@@ -39,21 +39,17 @@ export class CreatedObjects {
     }
   }
 
-  /** Deletes all registered objects. Returns the paths that could not be deleted. */
+  /** Deletes all registered objects, the newest first. Returns the paths that could not be deleted. */
   async removeAll(): Promise<readonly string[]> {
-    const left: string[] = [];
+    const body = { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0 };
+    const leftovers: string[] = [];
     for (let path = this.#paths.pop(); path !== undefined; path = this.#paths.pop()) {
       try {
-        await this.#admin.request({
-          method: 'DELETE',
-          path,
-          body: { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0 },
-        });
+        await this.#admin.request({ method: 'DELETE', path, body });
       } catch (error) {
-        const isGone = isKind(error, 'not-found');
-        if (!isGone) left.push(path);
+        if (!isKind(error, 'not-found')) leftovers.push(path);
       }
     }
-    return left;
+    return leftovers;
   }
 }

@@ -3,114 +3,151 @@
  * Time is virtual, so nothing waits. test/conformance compares the model with a real API server.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { AdmissionRequest } from '../../webhook/review.ts';
-import type { AdmissionReviewResponse } from '../../webhook/response.ts';
+import { secondTime } from '../../api-server/times.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { at, listAt, textAt, isObject, type JsonObject } from '../../locks/json.ts';
+import { at, isObject, listAt, type JsonObject } from '../../locks/json.ts';
+import type { AdmissionReviewResponse } from '../../webhook/response.ts';
 import { apiVersionOf, kinds } from '../lock-object.ts';
+import type { Answer } from '../outcome.ts';
+import { withMetadata } from './json.ts';
 import { managedFieldsFor } from './managed-fields.ts';
 import { mergePatch } from './merge-patch.ts';
-import { ApiRejection, filtered, typedObject } from './typed.ts';
-import { secondTime } from '../../api-server/times.ts';
+import { ApiRejection, typedObject } from './typed.ts';
+
+/** The body of a PATCH is a JSON merge patch. */
+export type LockRequest =
+  { readonly method: 'POST' | 'PUT' | 'PATCH'; readonly body: JsonObject } | { readonly method: 'DELETE' };
 
 export interface Caller {
-  readonly userInfo: AdmissionRequest['userInfo'];
+  readonly userInfo: JsonObject;
   readonly fieldManager: string;
 }
 
-/** The `request` of an AdmissionReview. */
-export type Review = Readonly<Record<string, unknown>>;
+export type Responses = readonly AdmissionReviewResponse['response'][];
 
-export interface ApiServerPorts {
-  /** Unix milliseconds. */
+interface Environment {
   readonly nowMs: () => number;
-  /** Calls the webhooks that match the request. The list is empty if none does. */
-  readonly admit: (review: Review) => Promise<readonly AdmissionReviewResponse['response'][]>;
+  /** Calls the webhooks that match the `request` of an AdmissionReview. */
+  readonly admit: (review: JsonObject) => Promise<Responses>;
   /** Receives watch events. For a deletion, `object` is the last state. */
   readonly onEvent: (type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject) => void;
 }
 
-export interface Handled {
-  readonly status: number;
-  readonly message: string;
-  readonly responses: readonly AdmissionReviewResponse['response'][];
-}
+/** Metadata that a writer cannot change. */
+const serverFields = [
+  'uid',
+  'creationTimestamp',
+  'resourceVersion',
+  'deletionTimestamp',
+  'deletionGracePeriodSeconds',
+  'generation',
+  'selfLink',
+];
 
 export class ApiServerModel {
   readonly #lock: LockRef;
-  readonly #ports: ApiServerPorts;
+  readonly #environment: Environment;
   #stored: JsonObject | null = null;
   #revision = 0;
-  #created = 0;
-  #reviews = 0;
+  #uids = 0;
 
-  constructor(lock: LockRef, ports: ApiServerPorts) {
+  constructor(lock: LockRef, environment: Environment) {
     this.#lock = lock;
-    this.#ports = ports;
+    this.#environment = environment;
   }
 
-  /** The object as it is stored; null: there is none. */
   get object(): JsonObject | null {
     return this.#stored;
   }
 
-  create(body: JsonObject, caller: Caller): Promise<Handled> {
-    return this.#handle(async () => {
-      const object = this.#prepared(null, body, caller);
-      const responses = await this.#admit('CREATE', object, null, caller);
-      if (isRefused(responses)) return responses;
-      // The API server calls webhooks before it checks whether the name is taken.
-      if (this.#stored !== null) throw new ApiRejection(409, `${this.#name} already exists`);
-      this.#store('ADDED', object);
-      return responses;
-    });
-  }
-
-  replace(body: JsonObject, caller: Caller): Promise<Handled> {
-    return this.#update(() => body, caller);
-  }
-
-  /** PATCH with a JSON merge patch. */
-  merge(patch: JsonObject, caller: Caller): Promise<Handled> {
-    return this.#update((live) => mergePatch(live, patch), caller);
-  }
-
-  /** DELETE. An object with finalizers only gets a deletion timestamp. */
-  delete(caller: Caller): Promise<Handled> {
-    return this.#handle(async () => {
-      const live = this.#existing();
-      const responses = await this.#admit('DELETE', null, live, caller);
-      if (isRefused(responses)) return responses;
-      if (listAt(live, 'metadata', 'finalizers').length > 0) this.#begin(live);
-      else this.#remove(live);
-      return responses;
-    });
-  }
-
-  #update(change: (live: JsonObject) => JsonObject, caller: Caller): Promise<Handled> {
-    return this.#handle(async () => {
-      const live = this.#existing();
-      const object = this.#prepared(live, change(live), caller);
-      const responses = await this.#admit('UPDATE', object, live, caller);
-      if (isRefused(responses)) return responses;
-      const isTerminating = textAt(live, 'metadata', 'deletionTimestamp') !== '';
-      if (isTerminating && listAt(object, 'metadata', 'finalizers').length === 0) this.#remove(object);
-      else if (!isDeepStrictEqual(live, object)) this.#store('MODIFIED', object);
-      return responses;
-    });
-  }
-
-  async #handle(work: () => Promise<Handled['responses']>): Promise<Handled> {
+  async handle(request: LockRequest, caller: Caller): Promise<Answer> {
     try {
-      const responses = await work();
-      const refusal = responses.find(({ allowed }) => !allowed)?.status;
-      if (refusal === undefined) return { status: 200, message: '', responses };
-      const message = `admission webhook denied the request: ${refusal.message}`;
-      return { status: refusal.code, message, responses };
+      const old = request.method === 'POST' ? null : this.#existing();
+      const object = this.#prepare(request, old, caller);
+      const responses = await this.#admit(object, old, caller);
+      this.#commit(object, old);
+      return {
+        status: 200,
+        warnings: responses.flatMap(({ warnings }) => warnings ?? []),
+        audited: responses.flatMap(({ auditAnnotations }) => auditAnnotations?.['reason'] ?? []),
+        skippedWebhook: responses.length === 0,
+      };
     } catch (error) {
       if (!(error instanceof ApiRejection)) throw error;
-      return { status: error.status, message: error.message, responses: [] };
+      return { status: error.status, message: error.message };
     }
+  }
+
+  /** The object to store: typed, with the API server's own metadata, and stamped. Null for a deletion. */
+  #prepare(request: LockRequest, old: JsonObject | null, { fieldManager }: Caller): JsonObject | null {
+    if (request.method === 'DELETE') return null;
+    const { kind } = this.#lock;
+    const nowMs = this.#environment.nowMs();
+    const body = request.method === 'PATCH' ? mergePatch(this.#existing(), request.body) : request.body;
+    const typed = typedObject(kind, body);
+    if (old !== null) this.#checkPreconditions(typed, old);
+
+    const own = old?.['metadata'] ?? { uid: this.#newUid(), creationTimestamp: secondTime(nowMs) };
+    const object = withMetadata(typed, Object.fromEntries(serverFields.map((key) => [key, at(own, key)])));
+    const writer = { manager: fieldManager, apiVersion: apiVersionOf(kind), nowMs };
+    const stamps = managedFieldsFor(old, object, writer);
+    // An object without field tracking has no `managedFields` at all, not an empty list.
+    const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });
+    // A write that changes only the times of stamps is a no-op.
+    return old !== null && isDeepStrictEqual(withoutTimes(old), withoutTimes(stamped)) ? old : stamped;
+  }
+
+  #checkPreconditions(object: JsonObject, old: JsonObject): void {
+    const differs = (key: string): boolean =>
+      at(object, 'metadata', key) !== undefined && at(object, 'metadata', key) !== at(old, 'metadata', key);
+    if (differs('name')) throw new ApiRejection(400, 'the name of the object is not that of the request');
+    if (differs('uid') || differs('resourceVersion'))
+      throw new ApiRejection(409, `${this.#name}: the object has been modified`);
+  }
+
+  async #admit(object: JsonObject | null, oldObject: JsonObject | null, caller: Caller): Promise<Responses> {
+    const { kind, namespace, name } = this.#lock;
+    const { group, version, resource } = kinds[kind];
+    const verb = oldObject === null ? 'Create' : object === null ? 'Delete' : 'Update';
+    const responses = await this.#environment.admit({
+      uid: this.#newUid(),
+      kind: { group, version, kind },
+      resource: { group, version, resource },
+      name,
+      namespace,
+      operation: verb.toUpperCase(),
+      userInfo: caller.userInfo,
+      object,
+      oldObject,
+      dryRun: false,
+      options: { apiVersion: 'meta.k8s.io/v1', kind: `${verb}Options`, fieldManager: caller.fieldManager },
+    });
+    const refusal = responses.find(({ allowed }) => !allowed)?.status;
+    if (refusal === undefined) return responses;
+    throw new ApiRejection(refusal.code, `admission webhook denied the request: ${refusal.message}`);
+  }
+
+  #commit(object: JsonObject | null, old: JsonObject | null): void {
+    // The API server calls webhooks before it checks whether the name is taken.
+    if (old === null && this.#stored !== null) throw new ApiRejection(409, `${this.#name} already exists`);
+    const next = object ?? this.#existing();
+    const isTerminating = at(next, 'metadata', 'deletionTimestamp') !== undefined;
+    const hasFinalizers = listAt(next, 'metadata', 'finalizers').length > 0;
+    if ((object === null || isTerminating) && !hasFinalizers) {
+      this.#store('DELETED', next);
+    } else if (object === null && !isTerminating) {
+      const deletionTimestamp = secondTime(this.#environment.nowMs());
+      this.#store('MODIFIED', withMetadata(next, { deletionTimestamp, deletionGracePeriodSeconds: 0 }));
+    } else if (next !== old) {
+      this.#store(old === null ? 'ADDED' : 'MODIFIED', next);
+    }
+  }
+
+  #store(type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject): void {
+    this.#revision += 1;
+    const versioned = withMetadata(object, { resourceVersion: String(this.#revision) });
+    this.#stored = type === 'DELETED' ? null : versioned;
+    this.#environment.onEvent(type, versioned);
   }
 
   #existing(): JsonObject {
@@ -118,83 +155,9 @@ export class ApiServerModel {
     return this.#stored;
   }
 
-  /** The object as it is to be stored: typed, with the metadata that only the API server writes, and stamped. */
-  #prepared(live: JsonObject | null, body: JsonObject, { fieldManager }: Caller): JsonObject {
-    const { kind } = this.#lock;
-    const typed = typedObject(kind, body);
-    const given = metadataOf(typed);
-    if (live !== null) this.#requireSame(live, given);
-    const owned =
-      live === null ? this.#newMetadata() : filtered(metadataOf(live), (key) => keptFields.includes(key));
-    const object = { ...typed, metadata: { ...without(given, serverFields), ...owned } };
-    const writer = { manager: fieldManager, apiVersion: apiVersionOf(kind), nowMs: this.#ports.nowMs() };
-    const stamps = managedFieldsFor(live, withStamps(object, given['managedFields']), writer);
-    const stamped = withStamps(object, stamps.length === 0 ? undefined : stamps);
-    // A write that changes only the times of stamps is a no-op.
-    return live !== null && sameButForTimes(live, stamped)
-      ? withStamps(stamped, at(live, 'metadata', 'managedFields'))
-      : stamped;
-  }
-
-  #requireSame(live: JsonObject, given: JsonObject): void {
-    const { resourceVersion, uid, name } = given;
-    const conflict = (field: string, value: unknown): boolean =>
-      value !== undefined && value !== textAt(live, 'metadata', field);
-    if (name !== this.#lock.name)
-      throw new ApiRejection(400, 'the name of the object is not that of the request');
-    if (conflict('uid', uid) || conflict('resourceVersion', resourceVersion)) {
-      throw new ApiRejection(409, `${this.#name}: the object has been modified`);
-    }
-  }
-
-  #newMetadata(): JsonObject {
-    this.#created += 1;
-    return {
-      uid: `00000000-0000-4000-8000-${String(this.#created).padStart(12, '0')}`,
-      creationTimestamp: secondTime(this.#ports.nowMs()),
-    };
-  }
-
-  #store(type: 'ADDED' | 'MODIFIED', object: JsonObject): void {
-    this.#revision += 1;
-    this.#stored = withMetadata(object, { resourceVersion: String(this.#revision) });
-    this.#ports.onEvent(type, this.#stored);
-  }
-
-  #remove(object: JsonObject): void {
-    this.#stored = null;
-    this.#revision += 1;
-    this.#ports.onEvent('DELETED', withMetadata(object, { resourceVersion: String(this.#revision) }));
-  }
-
-  #begin(live: JsonObject): void {
-    if (textAt(live, 'metadata', 'deletionTimestamp') !== '') return;
-    const deletionTimestamp = secondTime(this.#ports.nowMs());
-    this.#store('MODIFIED', withMetadata(live, { deletionTimestamp, deletionGracePeriodSeconds: 0 }));
-  }
-
-  #admit(
-    operation: 'CREATE' | 'UPDATE' | 'DELETE',
-    object: JsonObject | null,
-    oldObject: JsonObject | null,
-    { userInfo, fieldManager }: Caller,
-  ): Promise<Handled['responses']> {
-    const { kind, namespace, name } = this.#lock;
-    const { group, version, resource } = kinds[kind];
-    this.#reviews += 1;
-    return this.#ports.admit({
-      uid: `10000000-0000-4000-8000-${String(this.#reviews).padStart(12, '0')}`,
-      kind: { group, version, kind },
-      resource: { group, version, resource },
-      name,
-      namespace,
-      operation,
-      userInfo,
-      object,
-      oldObject,
-      dryRun: false,
-      options: { apiVersion: 'meta.k8s.io/v1', kind: optionsKind[operation], fieldManager },
-    });
+  #newUid(): string {
+    this.#uids += 1;
+    return `00000000-0000-4000-8000-${String(this.#uids).padStart(12, '0')}`;
   }
 
   get #name(): string {
@@ -202,45 +165,7 @@ export class ApiServerModel {
   }
 }
 
-const optionsKind = { CREATE: 'CreateOptions', UPDATE: 'UpdateOptions', DELETE: 'DeleteOptions' };
-
-/** Metadata that a writer cannot change. `keptFields` are copied from the stored object; the rest is regenerated or dropped. */
-const keptFields = ['uid', 'creationTimestamp', 'resourceVersion', 'deletionTimestamp'].concat(
-  'deletionGracePeriodSeconds',
-);
-const serverFields = [...keptFields, 'generation', 'selfLink', 'managedFields'];
-
-function metadataOf(object: JsonObject): JsonObject {
-  const metadata = at(object, 'metadata');
-  return isObject(metadata) ? metadata : {};
-}
-
-function withMetadata(object: JsonObject, more: JsonObject): JsonObject {
-  return { ...object, metadata: { ...metadataOf(object), ...more } };
-}
-
-/** An object without field tracking has no `managedFields` at all, not an empty list. */
-function withStamps(object: JsonObject, managedFields: unknown): JsonObject {
-  const rest = without(metadataOf(object), ['managedFields']);
-  return { ...object, metadata: managedFields == null ? rest : { ...rest, managedFields } };
-}
-
-function without(object: JsonObject, keys: readonly string[]): JsonObject {
-  return filtered(object, (key) => !keys.includes(key));
-}
-
-function sameButForTimes(a: JsonObject, b: JsonObject): boolean {
-  return isDeepStrictEqual(timeless(a), timeless(b));
-}
-
-function timeless(object: JsonObject): JsonObject {
-  const entries = listAt(object, 'metadata', 'managedFields');
-  return withStamps(
-    object,
-    entries.map((entry) => (isObject(entry) ? without(entry, ['time']) : entry)),
-  );
-}
-
-function isRefused(responses: Handled['responses']): boolean {
-  return responses.some(({ allowed }) => !allowed);
+function withoutTimes(object: JsonObject): JsonObject {
+  const stamps = listAt(object, 'metadata', 'managedFields').filter(isObject);
+  return withMetadata(object, { managedFields: stamps.map((stamp) => ({ ...stamp, time: null })) });
 }

@@ -4,17 +4,8 @@
  * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-cel-libraries
  */
 import { Environment } from '@marcbachmann/cel-js';
-import { isObject } from '../../locks/json.ts';
-
-export interface Variables {
-  readonly request: unknown;
-  readonly object: unknown;
-  readonly oldObject: unknown;
-  /** The parameter of an admission policy. */
-  readonly params?: unknown;
-  /** The `variables` of an admission policy. */
-  readonly variables?: Readonly<Record<string, unknown>>;
-}
+import { listAt, textAt, type JsonObject } from '../../locks/json.ts';
+import { mapScalars } from './json.ts';
 
 /** LIMIT: the API server bounds expressions by their cost; lockwarden's own need no bound here. */
 const limits = { maxAstNodes: 100_000, maxDepth: 1_000, maxListElements: 1_000, maxCallArguments: 32 };
@@ -42,49 +33,27 @@ const environment = new Environment({ unlistedVariablesAreDyn: true, enableOptio
     (a: Optional, b: Optional) => a.orValue(null) === b.orValue(null),
   );
 
-type Program = (variables: Record<string, unknown>) => unknown;
-
-const programs = new Map<string, Program>();
+const programs = new Map<string, (variables: JsonObject) => unknown>();
 
 /** Throws if the evaluation fails, which must never happen for lockwarden's expressions. */
-export function evaluate(expression: string, variables: Variables): unknown {
-  const program: Program = programs.get(expression) ?? environment.parse(expression);
+export function evaluate(expression: string, variables: JsonObject): unknown {
+  const program = programs.get(expression) ?? environment.parse(expression);
   programs.set(expression, program);
-  return program({ ...variables });
+  return program(variables);
 }
 
-export function holds(expression: string, variables: Variables): boolean {
+export function holds(expression: string, variables: JsonObject): boolean {
   const value = evaluate(expression, variables);
   if (typeof value === 'boolean') return value;
   throw new Error(`the expression is not of type bool: ${expression}`);
 }
 
-/** Converts JSON for the CEL library: integers become bigints. */
-export function celValue(value: unknown): unknown {
-  if (!isObject(value)) return converted(value);
-  const known = conversions.get(value) ?? converted(value);
-  conversions.set(value, known);
-  return known;
+/** Whether all `matchConditions` of a webhook, or of an admission policy's spec, hold. */
+export function meetsConditions(owner: unknown, variables: JsonObject): boolean {
+  return listAt(owner, 'matchConditions').every((each) => holds(textAt(each, 'expression'), variables));
 }
 
-/** Cached, because the stored object is needed again for every write to it. */
-const conversions = new WeakMap<object, unknown>();
-
-/** Values that contain no integer are returned without copying. */
-function converted(value: unknown): unknown {
-  if (typeof value === 'number') return Number.isInteger(value) ? BigInt(value) : value;
-  if (Array.isArray(value)) {
-    const list: readonly unknown[] = value;
-    const items = list.map(converted);
-    return items.some((item, index) => item !== list[index]) ? items : list;
-  }
-  if (!isObject(value)) return value;
-  let changed: Record<string, unknown> | null = null;
-  for (const [key, child] of Object.entries(value)) {
-    const inner = converted(child);
-    if (inner === child) continue;
-    changed ??= { ...value };
-    changed[key] = inner;
-  }
-  return changed ?? value;
+/** Converts JSON for the CEL library: integers become bigints. */
+export function celVariables(json: JsonObject): JsonObject {
+  return mapScalars(json, (value) => (Number.isInteger(value) ? BigInt(Number(value)) : value)) as JsonObject;
 }

@@ -12,14 +12,13 @@ import { instantOf } from '../../locks/recorded-time.ts';
 import { secondTime } from '../../api-server/times.ts';
 
 /** Identifies the entry that records a write. `apiVersion` is the one that the writer sent. */
-export interface Writer {
+interface Writer {
   readonly manager: string;
   readonly apiVersion: string;
   readonly nowMs: number;
 }
 
-/** Paths of fields, each as its keys joined by a separator that no stored key contains. */
-type FieldSet = ReadonlySet<string>;
+/** Joins the keys of a field's path. No stored key contains it. */
 const separator = '\0';
 
 interface Entry {
@@ -29,92 +28,70 @@ interface Entry {
   readonly subresource: string;
   /** In whole seconds; empty: none. */
   readonly time: string;
-  readonly fields: FieldSet;
+  readonly fields: readonly string[];
 }
 
 /** LIMIT: the API server's own limit. Beyond it, the oldest update entries are merged. */
 const updateManagersMax = 10;
 
-/** Fields that never have an owner. */
-const unowned: FieldSet = new Set([
-  ...['apiVersion', 'kind', 'metadata'],
-  ...['name', 'namespace', 'creationTimestamp', 'selfLink', 'uid', 'clusterName', 'generation']
-    .concat('managedFields', 'resourceVersion')
-    .map((field) => `metadata${separator}${field}`),
-]);
+/** Fields that never have an owner. A Lease always has a `spec`, so only the fields inside it are owned. */
+const unowned = new RegExp(
+  `^(apiVersion|kind|spec|metadata|metadata${separator}(name|namespace|creationTimestamp|selfLink|uid|clusterName|generation|resourceVersion))$`,
+);
 
-/** The managed fields to store when `object` replaces `live` (null for a create). `object` may contain its own list. */
-export function managedFieldsFor(
-  live: JsonObject | null,
-  object: JsonObject,
-  writer: Writer,
-): readonly JsonObject[] {
-  const entries = entriesFor(live, object);
+/** The managed fields to store when `object` replaces `old` (null for a create). `object` may contain its own list. */
+export function managedFieldsFor(old: JsonObject | null, object: JsonObject, writer: Writer): JsonObject[] {
+  const entries = entriesFor(old, object);
   // An update never turns tracking back on.
-  if (entries.length === 0 && live !== null) return [];
-  return capped(written(entries, live ?? {}, object, writer))
-    .toSorted(byIdentity)
-    .map(encoded);
+  if (entries.length === 0 && old !== null) return [];
+  const updated = afterWrite(entries, old ?? {}, object, writer);
+  return capped(updated).toSorted(inStoredOrder).map(encoded);
 }
 
-function entriesFor(live: JsonObject | null, object: JsonObject): readonly Entry[] {
+function entriesFor(old: JsonObject | null, object: JsonObject): readonly Entry[] {
   const given = at(object, 'metadata', 'managedFields');
   // `[]` and `[{}]` turn tracking off.
   if (isDeepStrictEqual(given, []) || isDeepStrictEqual(given, [{}])) return [];
   const own = decoded(listAt(object, 'metadata', 'managedFields'));
-  return own.length > 0 ? own : decoded(listAt(live, 'metadata', 'managedFields'));
+  return own.length > 0 ? own : decoded(listAt(old, 'metadata', 'managedFields'));
 }
 
-function written(
-  entries: readonly Entry[],
-  live: JsonObject,
-  object: JsonObject,
-  { manager, apiVersion, nowMs }: Writer,
-): readonly Entry[] {
-  const { taken, removed } = compare(live, object);
-  const left = entries
-    .map((entry) => ({ ...entry, fields: without(entry.fields, taken, removed) }))
-    .filter(({ fields }) => fields.size > 0);
-  const mine = without(taken, unowned);
-  if (mine.size === 0) return left;
-  const entry = { manager, operation: 'Update', apiVersion, subresource: '', time: secondTime(nowMs) };
-  const before = left.find((each) => identityOf(each) === identityOf(entry));
-  const fields = new Set([...mine, ...(before?.fields ?? [])]);
-  return [...left.filter((each) => each !== before), { ...entry, fields }];
+function afterWrite(entries: readonly Entry[], old: JsonObject, object: JsonObject, writer: Writer): Entry[] {
+  const before = valuesByPath(old);
+  const after = valuesByPath(object);
+  const isUnchanged = (path: string): boolean => isDeepStrictEqual(before.get(path), after.get(path));
+  const kept = entries
+    .map((entry) => ({ ...entry, fields: entry.fields.filter(isUnchanged) }))
+    .filter(({ fields }) => fields.length > 0);
+  const taken = [...after.keys()].filter((path) => !isUnchanged(path) && !unowned.test(path));
+  if (taken.length === 0) return kept;
+
+  const { manager, apiVersion, nowMs } = writer;
+  const own = { manager, operation: 'Update', apiVersion, subresource: '', time: secondTime(nowMs) };
+  const previous = kept.find((entry) => identityOf(entry) === identityOf(own));
+  const fields = [...taken, ...(previous?.fields ?? [])];
+  return [...kept.filter((entry) => entry !== previous), { ...own, fields }];
 }
 
-/** The fields that are new or have another value, and those that are gone. */
-function compare(before: JsonObject, after: JsonObject): { taken: FieldSet; removed: FieldSet } {
-  const taken = new Set<string>();
-  const removed = new Set<string>();
-  const walk = (old: unknown, now: unknown, path: string): void => {
-    if (path === `metadata${separator}managedFields`) return;
-    if (now === undefined) removed.add(path);
-    if (isObject(old) || isObject(now)) {
-      if (old === undefined) taken.add(path);
-      const [then, next] = [isObject(old) ? old : {}, isObject(now) ? now : {}];
-      for (const key of new Set([...Object.keys(then), ...Object.keys(next)]))
-        walk(then[key], next[key], `${path}${separator}${key}`);
-    } else if (now !== undefined && !isDeepStrictEqual(old, now)) taken.add(path);
-  };
-  // A typed object always has metadata, and a Lease always has a spec, even if they are empty.
-  const empty: JsonObject = after['kind'] === 'Lease' ? { metadata: {}, spec: {} } : { metadata: {} };
-  const [then, next]: readonly JsonObject[] = [
-    { ...empty, ...before },
-    { ...empty, ...after },
-  ];
-  for (const key of Object.keys({ ...then, ...next })) walk(then?.[key], next?.[key], key);
-  return { taken, removed };
+/** A nested object has the value `{}`, because a change of its fields is not a change of the object itself. */
+function valuesByPath(object: JsonObject, prefix = '', values = new Map<string, unknown>()): typeof values {
+  for (const [key, value] of Object.entries(object)) {
+    const path = prefix + key;
+    if (value === undefined || path === `metadata${separator}managedFields`) continue;
+    values.set(path, isObject(value) ? {} : value);
+    if (isObject(value)) valuesByPath(value, path + separator, values);
+  }
+  return values;
 }
 
 function capped(entries: readonly Entry[]): readonly Entry[] {
-  const updaters = entries.filter(({ operation }) => operation !== 'Apply').sort(byIdentity);
+  const updaters = entries.filter(({ operation }) => operation !== 'Apply').sort(inStoredOrder);
   const surplus = updaters.length - updateManagersMax;
   // The merged entry counts towards the limit, so one more than the surplus is merged.
   const merged = updaters.slice(0, surplus + 1);
   const newest = merged.at(-1);
   if (surplus <= 0 || newest === undefined) return entries;
-  const fields = new Set(merged.flatMap((entry) => [...entry.fields]));
+  const fields = merged.flatMap((entry) => entry.fields);
   const bucket = { ...newest, manager: 'ancient-changes', subresource: '', fields };
   return [...entries.filter((entry) => !merged.includes(entry)), bucket];
 }
@@ -129,7 +106,7 @@ function decoded(list: readonly unknown[]): readonly Entry[] {
       apiVersion: textAt(item, 'apiVersion'),
       subresource: textAt(item, 'subresource'),
       time: instant === null ? '' : secondTime(instant),
-      fields: new Set(pathsIn(at(item, 'fieldsV1'), [])),
+      fields: pathsIn(at(item, 'fieldsV1'), []),
     };
   });
   if (entries.some(({ operation }) => operation !== 'Apply' && operation !== 'Update')) return [];
@@ -147,11 +124,10 @@ function identityOf({ manager, operation, apiVersion, subresource }: Omit<Entry,
 }
 
 /** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/managedfields/internal/managedfields.go (sortEncodedManagedFields) */
-function byIdentity(a: Entry, b: Entry): number {
-  const [left, right] = [a, b].map(({ operation, time, manager, apiVersion, subresource }) =>
-    [operation, time, manager, apiVersion, subresource].join(separator),
-  );
-  return (left ?? '') < (right ?? '') ? -1 : 1;
+function inStoredOrder(a: Entry, b: Entry): number {
+  const key = ({ operation, time, manager, apiVersion, subresource }: Entry): string =>
+    [operation, time, manager, apiVersion, subresource].join(separator);
+  return key(a) < key(b) ? -1 : 1;
 }
 
 /** `{"f:spec":{"f:renewTime":{}}}` as paths. An element of a list keeps its key as it is. */
@@ -165,12 +141,12 @@ function pathsIn(fields: unknown, path: readonly string[]): readonly string[] {
   });
 }
 
-function fieldsV1(fields: FieldSet): JsonObject {
+function fieldsV1(fields: readonly string[]): JsonObject {
   interface Branch {
     [key: string]: Branch;
   }
   const root: Branch = {};
-  const paths = [...fields].sort();
+  const paths = fields.toSorted();
   for (const path of paths) {
     let branch = root;
     for (const key of path.split(separator)) branch = branch[/^[kvi]:/.test(key) ? key : `f:${key}`] ??= {};
@@ -178,8 +154,4 @@ function fieldsV1(fields: FieldSet): JsonObject {
     if (paths.some((other) => other.startsWith(path + separator))) branch['.'] = {};
   }
   return root;
-}
-
-function without(fields: FieldSet, ...others: readonly FieldSet[]): FieldSet {
-  return new Set([...fields].filter((each) => !others.some((other) => other.has(each))));
 }

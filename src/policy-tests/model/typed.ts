@@ -6,8 +6,9 @@
 import { z } from 'zod';
 import type { LockKind } from '../../core/lock.ts';
 import { isObject, textAt, type JsonObject } from '../../locks/json.ts';
+import { filtered } from './json.ts';
 
-/** A refusal by the API server itself, before or after admission. */
+/** A refusal by the API server or by a webhook. */
 export class ApiRejection extends Error {
   override readonly name = 'ApiRejection';
   readonly status: number;
@@ -18,11 +19,8 @@ export class ApiRejection extends Error {
   }
 }
 
-const whole = (min: number): z.ZodType =>
-  z
-    .int32({ error: 'must be a whole number' })
-    .min(min, { error: `must be at least ${String(min)}` })
-    .optional();
+const integer = (min: number): z.ZodType =>
+  z.int32('must be a whole number').min(min, `must be at least ${min}`).optional();
 
 /** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/micro_time.go (RFC3339Micro: six digits) */
 const time = z.iso
@@ -33,10 +31,10 @@ const text = z.string({ error: 'must be a string' }).optional();
 
 const leaseSpec = z.object({
   holderIdentity: text,
-  leaseDurationSeconds: whole(1),
+  leaseDurationSeconds: integer(1),
   acquireTime: time,
   renewTime: time,
-  leaseTransitions: whole(0),
+  leaseTransitions: integer(0),
   strategy: text,
   preferredHolder: text,
 });
@@ -84,8 +82,4 @@ function inUtc(given: string): string | null {
 function isEmpty(value: unknown): boolean {
   if (value === null || value === undefined || value === '') return true;
   return typeof value === 'object' && Object.keys(value).length === 0;
-}
-
-export function filtered(object: JsonObject, keeps: (key: string, value: unknown) => boolean): JsonObject {
-  return Object.fromEntries(Object.entries(object).filter(([key, value]) => keeps(key, value)));
 }

@@ -1,47 +1,40 @@
 /** Selects the webhooks that an API server would call for a request. */
-import { at, isObject, listAt, textAt, type JsonObject } from '../../locks/json.ts';
+import { objectAt } from '../../api-server/json.ts';
+import { desiredConfiguration } from '../../cel/webhook-configuration.ts';
+import { at, listAt, type JsonObject } from '../../locks/json.ts';
+import { callClasses, unnamedNotLocks } from '../../policy/classes.ts';
 import { selects, type Labels } from '../../policy/selector.ts';
-import type { Review } from './api-server.ts';
-import { celValue, holds } from './expressions.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { celVariables, meetsConditions } from './expressions.ts';
 
-export type Webhook = JsonObject;
+/** The webhooks that lockwarden would register for the policies of `store`. `ownNamespace` is lockwarden's. */
+export function webhooksFor(store: PolicyStore, ownNamespace: string): readonly JsonObject[] {
+  return desiredConfiguration({
+    address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: '/validate' },
+    caBundle: '',
+    ownNamespace,
+    leases: { renewals: 'skip', ...callClasses(store, ['Lease'], ownNamespace) },
+    records: { renewals: 'skip', ...callClasses(store, ['ConfigMap', 'Endpoints'], ownNamespace) },
+    notLocks: unnamedNotLocks(store),
+  }).webhooks;
+}
 
+/** @param labels those of the request's namespace */
 export function webhooksAsked(
-  webhooks: readonly Webhook[],
-  review: Review,
-  namespaceLabels: Labels,
-): readonly Webhook[] {
-  const meant = webhooks.filter(
-    (webhook) => hasRule(webhook, review) && isSelected(webhook, namespaceLabels),
+  webhooks: readonly JsonObject[],
+  review: JsonObject,
+  labels: Labels,
+): JsonObject[] {
+  const { object, oldObject, ...request } = review;
+  const variables = celVariables({ request, object, oldObject });
+  const coversRequest = (rule: unknown): boolean =>
+    listAt(rule, 'apiGroups').includes(at(request, 'resource', 'group')) &&
+    listAt(rule, 'resources').includes(at(request, 'resource', 'resource')) &&
+    listAt(rule, 'operations').includes(request['operation']);
+  return webhooks.filter(
+    (webhook) =>
+      listAt(webhook, 'rules').some(coversRequest) &&
+      selects(objectAt(webhook, 'namespaceSelector'), labels) &&
+      meetsConditions(webhook, variables),
   );
-  if (meant.length === 0) return [];
-  const variables = {
-    request: celValue({ ...review, object: undefined, oldObject: undefined }),
-    object: celValue(review['object']),
-    oldObject: celValue(review['oldObject']),
-  };
-  return meant.filter((webhook) =>
-    listAt(webhook, 'matchConditions').every((condition) =>
-      holds(textAt(condition, 'expression'), variables),
-    ),
-  );
-}
-
-function hasRule(webhook: Webhook, review: Review): boolean {
-  const { group, resource } = resourceOf(review);
-  return listAt(webhook, 'rules').some(
-    (rule) =>
-      listAt(rule, 'apiGroups').includes(group) &&
-      listAt(rule, 'resources').includes(resource) &&
-      listAt(rule, 'operations').includes(review['operation']),
-  );
-}
-
-function resourceOf(review: Review): { readonly group: string; readonly resource: string } {
-  return { group: textAt(review, 'resource', 'group'), resource: textAt(review, 'resource', 'resource') };
-}
-
-function isSelected(webhook: Webhook, labels: Labels): boolean {
-  const selector = at(webhook, 'namespaceSelector');
-  return !isObject(selector) || selects(selector, labels);
 }

@@ -1,43 +1,32 @@
-/** Results as JSON for programs. */
+/** Results as JSON for programs. Times are in milliseconds; line numbers refer to the suite's file. */
 import { apiVersion } from '../../policy/api.ts';
-import { describeExpectation, describeOutcome } from '../outcome.ts';
 import { printData } from '../../print/data.ts';
-import { countOf, type SuiteResult } from '../suite-run.ts';
+import { describeVerdict } from '../outcome.ts';
+import type { StepResult } from '../play.ts';
+import { countOf, type SuiteResult, type TestResult } from '../result.ts';
+import type { Step } from '../test-case.ts';
 
-/** The report, with a trailing newline. Times are in milliseconds; line numbers refer to the suite's file. */
 export function jsonOf(results: readonly SuiteResult[], tookMs: number): string {
-  const report = {
-    apiVersion,
-    kind: 'LockTestReport',
-    ...countOf(results),
-    tookMs: Math.round(tookMs),
-    suites: results.map(({ suite, tests }) => ({
-      name: suite.name,
-      path: suite.path,
-      tests: tests.map(({ test, passed, why, steps, coveredBy, scale, tookMs: tested }) => ({
-        name: test.name,
-        line: test.line,
-        passed,
-        why,
-        lock: test.lock,
-        coveredBy,
-        scale,
-        tookMs: Math.round(tested),
-        steps: test.steps.map((step, index) => {
-          const played = steps[index];
-          return {
-            line: step.line,
-            atMs: step.atMs,
-            actor: step.actor.name,
-            action: step.action.kind,
-            expected: describeExpectation(step.expect),
-            got: played === undefined ? null : describeOutcome(played.outcome),
-            passed: played?.passed ?? null,
-            message: played !== undefined && 'message' in played.outcome ? played.outcome.message : null,
-          };
-        }),
-      })),
-    })),
+  const suites = results.map(({ name, path, tests }) => ({ name, path, tests: tests.map(testReport) }));
+  const totals = { ...countOf(results), tookMs: Math.round(tookMs) };
+  return printData({ apiVersion, kind: 'LockTestReport', ...totals, suites }, 'json');
+}
+
+function testReport({ test, passed, why, steps: played, coveredBy, scale, tookMs }: TestResult): object {
+  const { name, line, lock } = test;
+  const steps = test.steps.map((step, index) => stepReport(step, played[index]));
+  return { name, line, passed, why, lock, coveredBy, scale, tookMs: Math.round(tookMs), steps };
+}
+
+function stepReport(step: Step, played: StepResult | undefined): object {
+  return {
+    line: step.line,
+    atMs: step.at,
+    actor: step.actor.name,
+    action: step.action,
+    expected: describeVerdict(step.expect),
+    got: played === undefined ? null : describeVerdict(played.outcome),
+    passed: played?.passed ?? null,
+    message: played?.outcome.message ?? null,
   };
-  return printData(report, 'json');
 }

@@ -2,57 +2,49 @@
  * Results as JUnit XML, which CI systems show.
  * SOURCE: https://github.com/testmoapp/junitxml
  */
-import { describeExpectation, describeMs, describeOutcome, describeStep } from '../outcome.ts';
-import { countOf, type SuiteResult } from '../suite-run.ts';
-import type { TestResult } from '../test-run.ts';
+import { describeVerdict } from '../outcome.ts';
+import { countOf, type SuiteResult, type TestResult } from '../result.ts';
+import { describeMs } from './tree.ts';
 
-export function junitOf(results: readonly SuiteResult[], tookMs: number): string {
-  const { passed, failed } = countOf(results);
-  const counts = attributes({ tests: passed + failed, failures: failed, time: secondsOf(tookMs) });
+export function junitOf(suites: readonly SuiteResult[], tookMs: number): string {
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
-    `<testsuites name="lockwarden"${counts}>`,
-    ...results.flatMap(suiteLines),
-    '</testsuites>',
-    '',
+    `<testsuites name="lockwarden"${totals(suites, tookMs)}>`,
+    ...suites.flatMap((suite) => [...suiteLines(suite)]),
+    '</testsuites>\n',
   ].join('\n');
 }
 
-function suiteLines(result: SuiteResult): readonly string[] {
-  const { suite, tests } = result;
-  const { passed, failed } = countOf([result]);
-  const time = secondsOf(tests.reduce((sum, test) => sum + test.tookMs, 0));
-  const about = { name: suite.name, file: suite.path, tests: passed + failed, failures: failed, time };
-  return [
-    `  <testsuite${attributes(about)}>`,
-    ...tests.flatMap((test) => testLines(test, suite.name, suite.path)),
-    '  </testsuite>',
-  ];
+function* suiteLines(suite: SuiteResult): Generator<string> {
+  const { name, path: file, tests } = suite;
+  const totalMs = tests.reduce((sum, test) => sum + test.tookMs, 0);
+  yield `  <testsuite${attributes({ name, file })}${totals([suite], totalMs)}>`;
+  for (const result of tests) {
+    const { test, passed, tookMs } = result;
+    const values = { name: test.name, classname: name, file, line: test.line, time: secondsOf(tookMs) };
+    yield `    <testcase${attributes(values)}${passed ? '/' : ''}>`;
+    if (passed) continue;
+    const [message = '', ...details] = failureOf(result, file);
+    yield `      <failure${attributes({ message })}>${escaped(details.join('\n'))}</failure>`;
+    yield '    </testcase>';
+  }
+  yield '  </testsuite>';
 }
 
-function testLines(result: TestResult, suiteName: string, file: string): readonly string[] {
-  const { test, passed, tookMs } = result;
-  const about = { name: test.name, classname: suiteName, file, line: test.line, time: secondsOf(tookMs) };
-  if (passed) return [`    <testcase${attributes(about)}/>`];
-  const [message, ...details] = failureOf(result, file);
-  return [
-    `    <testcase${attributes(about)}>`,
-    `      <failure${attributes({ message: message ?? '' })}>${escaped(details.join('\n'))}</failure>`,
-    '    </testcase>',
-  ];
+function* failureOf({ why, steps, test }: TestResult, file: string): Generator<string> {
+  const step = steps.find(({ passed }) => !passed);
+  if (step !== undefined) {
+    const { at, actor, action, expect, outcome } = step;
+    yield `${describeMs(at)} ${actor.name} ${action}: expected ${describeVerdict(expect)}, got ${describeVerdict(outcome)}`;
+    if (outcome.message !== undefined) yield outcome.message;
+  }
+  if (why !== null) yield why;
+  yield `at ${file}:${(step ?? test).line}`;
 }
 
-function failureOf({ why, steps, test }: TestResult, file: string): readonly string[] {
-  const wrong = steps.find(({ passed }) => !passed);
-  if (wrong === undefined) return [why ?? '', `at ${file}:${String(test.line)}`];
-  const { step, outcome } = wrong;
-  const [expected, got] = [describeExpectation(step.expect), describeOutcome(outcome)];
-  return [
-    `${describeMs(step.atMs)} ${describeStep(step)}: expected ${expected}, got ${got}`,
-    ...('message' in outcome ? [outcome.message] : []),
-    ...(why === null ? [] : [why]),
-    `at ${file}:${String(step.line)}`,
-  ];
+function totals(suites: readonly SuiteResult[], tookMs: number): string {
+  const { passed, failed } = countOf(suites);
+  return attributes({ tests: passed + failed, failures: failed, time: secondsOf(tookMs) });
 }
 
 function attributes(values: Readonly<Record<string, string | number>>): string {

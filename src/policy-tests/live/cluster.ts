@@ -1,0 +1,106 @@
+/** A test's lock on a real API server, written by real identities, in real time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
+import { KubeError } from '../../api-server/errors.ts';
+import type { LockRef } from '../../core/lock.ts';
+import type { JsonObject } from '../../locks/json.ts';
+import { apiVersionOf, kinds, releasedLock, storedRecordOf } from '../lock-object.ts';
+import type { LockRequest } from '../model/api-server.ts';
+import type { Answer } from '../outcome.ts';
+import type { TestCluster } from '../play.ts';
+import type { Actor } from '../test-case.ts';
+import type { LiveActors } from './actors.ts';
+import type { Session } from './session.ts';
+
+const mergePatchType = 'application/merge-patch+json';
+
+export class LiveCluster implements TestCluster {
+  readonly seesAudit = false;
+  /** The longest delay from a write's scheduled time to its response. The API server processed the write somewhere in between. */
+  delayMs = 0;
+  readonly #lock: LockRef;
+  readonly #session: Session;
+  readonly #actors: Pick<LiveActors, 'clientOf'>;
+  readonly #container: string;
+  readonly #collection: string;
+  readonly #path: string;
+  #dueMs = Infinity;
+
+  /** @param container the container that runs the elector */
+  constructor(lock: LockRef, session: Session, actors: Pick<LiveActors, 'clientOf'>, container = 'main') {
+    const { group, resource } = kinds[lock.kind];
+    this.#lock = lock;
+    this.#session = session;
+    this.#actors = actors;
+    this.#container = container;
+    this.#collection = `/${group === '' ? 'api' : 'apis'}/${apiVersionOf(lock.kind)}/namespaces/${lock.namespace}/${resource}`;
+    this.#path = `${this.#collection}/${lock.name}`;
+  }
+
+  nowMs(): number {
+    return this.#session.nowMs();
+  }
+
+  until(ms: number): Promise<void> {
+    this.#dueMs = ms;
+    return this.#session.sleep(ms - this.nowMs());
+  }
+
+  read(): Promise<JsonObject | null> {
+    return this.#session.get(this.#path);
+  }
+
+  async write(actor: Actor, request: LockRequest): Promise<Answer> {
+    const answer = await send(this.#actors.clientOf(actor), {
+      ...request,
+      path: request.method === 'POST' ? this.#collection : this.#path,
+      query: request.method === 'DELETE' ? {} : { fieldManager: actor.fieldManager },
+      contentType: request.method === 'PATCH' ? mergePatchType : 'application/json',
+      signal: this.#session.signal,
+    });
+    this.delayMs = Math.max(this.delayMs, this.nowMs() - this.#dueMs);
+    return answer;
+  }
+
+  /** Test pods never run, so this writes the status that their kubelet would report. */
+  async crash({ as }: Actor): Promise<void> {
+    if (as.kind === 'user' || as.pod === null) return;
+    const { admin, signal } = this.#session;
+    const finishedAt = new Date(this.nowMs()).toISOString();
+    const terminated = { containerID: 'locktest://crashed', exitCode: 137, reason: 'Error', finishedAt };
+    const name = this.#container;
+    const status = { name, image: '', imageID: '', ready: false, restartCount: 0, state: { terminated } };
+    const path = `/api/v1/namespaces/${as.namespace}/pods/${as.pod}/status`;
+    const body = { status: { containerStatuses: [status] } };
+    await admin.request({ method: 'PATCH', path, contentType: mergePatchType, body, signal });
+  }
+
+  /**
+   * Releases the lock and then deletes it, so that no tombstone affects the next test of the same lock. If the release is refused,
+   * waits for the lease to run out before deleting. Also works after the run was aborted.
+   */
+  async removeLock(): Promise<void> {
+    const { admin } = this.#session;
+    const path = this.#path;
+    const object = await this.#session.get(path, new AbortController().signal);
+    if (object === null) return;
+    const record = storedRecordOf(this.#lock.kind, object);
+    if (record !== null && record.holder !== '') {
+      const body = releasedLock(this.#lock.kind, object, this.nowMs());
+      const query = { fieldManager: 'lockwarden-test' };
+      const { status } = await send(admin, { method: 'PUT', path, query, body });
+      if (status >= 300) await sleep(record.leaseDurationMs);
+    }
+    await send(admin, { method: 'DELETE', path });
+  }
+}
+
+/** Rejects only if there is no response. */
+async function send(client: KubeClient, request: KubeRequest): Promise<Answer> {
+  try {
+    return await client.request(request);
+  } catch (error) {
+    if (!(error instanceof KubeError) || error.status === null) throw error;
+    return { status: error.status, message: error.message };
+  }
+}

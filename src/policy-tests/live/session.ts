@@ -1,0 +1,72 @@
+/** The connection to the cluster that tests run on. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeConfig } from '@kubernetes/client-node';
+import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
+import { isKind } from '../../api-server/errors.ts';
+import { sampleServerTime } from '../../api-server/server-time.ts';
+import type { Clock } from '../../clock.ts';
+import { sampleDate, serverTimeAt, unknownClock } from '../../core/server-clock.ts';
+import { serverMs } from '../../core/time.ts';
+import { LockwardenError } from '../../errors.ts';
+import { isObject, type JsonObject } from '../../locks/json.ts';
+
+/** LIMIT: `Date` headers have whole seconds. Eight samples spread over a second reduce the uncertainty to an eighth of a second. */
+const samples = 8;
+const sampleIntervalMs = 130;
+
+export class Session {
+  readonly config: KubeConfig;
+  /** A client of the user who runs the tests. The caller closes it. */
+  readonly admin: KubeClient;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** Aborts the run. Created objects are still deleted. */
+  readonly signal: AbortSignal;
+  #serverClock = unknownClock;
+
+  constructor(config: KubeConfig, clock: Session['clock'], signal: AbortSignal) {
+    this.config = config;
+    this.admin = createKubeClient(config);
+    this.clock = clock;
+    this.signal = signal;
+  }
+
+  /** Samples the API server's clock. Takes about a second. */
+  async measureTime(): Promise<void> {
+    for (let count = 0; count < samples; count += 1) {
+      const sample = await sampleServerTime(this.admin, this.clock, { signal: this.signal });
+      if (sample !== null) {
+        const { sentAt, receivedAt, dateMs } = sample;
+        this.#serverClock = sampleDate(this.#serverClock, sentAt, receivedAt, serverMs(dateMs));
+      }
+      await this.sleep(sampleIntervalMs);
+    }
+  }
+
+  /** The API server's time, in Unix milliseconds. */
+  nowMs(): number {
+    const now = serverTimeAt(this.#serverClock, this.clock.monotonicMs());
+    if (now === null) throw new Error('the API server’s time has not been measured');
+    return (now.min + now.max) / 2;
+  }
+
+  async sleep(ms: number): Promise<void> {
+    this.signal.throwIfAborted();
+    if (ms > 0) await sleep(ms, undefined, { signal: this.signal });
+  }
+
+  /** Null if the object does not exist. */
+  async get(path: string, signal = this.signal): Promise<JsonObject | null> {
+    try {
+      const { body } = await this.admin.request({ method: 'GET', path, signal });
+      return isObject(body) ? body : null;
+    } catch (error) {
+      if (isKind(error, 'not-found')) return null;
+      throw error;
+    }
+  }
+}
+
+/** The cluster is not in a state in which the tests can run. */
+export function setupError(message: string): LockwardenError {
+  return new LockwardenError('ScenarioFailed', message);
+}
