@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 import { Backoff } from '../../src/api-server/backoff.ts';
@@ -18,18 +17,12 @@ describe('back-off', () => {
     expect(backoff.nextMs()).toBe(100);
   });
 
-  test('stays between half a step and the cap for any randomness and any number of attempts', () =>
-    fc.assert(
-      fc.property(
-        fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }),
-        fc.nat(3000),
-        (random, attempts) => {
-          const backoff = new Backoff({ baseMs: 100, capMs: 1000, random: () => random });
-          let delayMs = 0;
-          for (let each = 0; each <= attempts; each += 1) delayMs = backoff.nextMs();
-          return delayMs >= 50 && delayMs <= 1000 && Number.isInteger(delayMs);
-        },
-      ),
-      { numRuns: 50 },
-    ));
+  test.for([0, 0.333, 1 - Number.EPSILON])(
+    'stays whole and within its bounds at random value %d',
+    (value) => {
+      const backoff = new Backoff({ baseMs: 100, capMs: 1000, random: () => value });
+      const delays = Array.from({ length: 3000 }, () => backoff.nextMs());
+      expect(delays.filter((ms) => !Number.isInteger(ms) || ms < 50 || ms > 1000)).toEqual([]);
+    },
+  );
 });

@@ -9,11 +9,11 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-describe('which cluster this is', () => {
+describe('the cluster identity', () => {
   it.each([
     ['the uid of kube-system', 200, { items: [{ metadata: { uid: 'abc' } }] }, 'abc'],
     ['unknown while there is none', 200, { items: [] }, null],
-    ['unknown where that may not be seen', 403, failure(403, 'Forbidden'), null],
+    ['unknown if that is forbidden', 403, failure(403, 'Forbidden'), null],
   ] as const)('is %s', async (_, status, body, identity) => {
     const found = clusterIdentity(server.client, new AbortController().signal);
     const asked = await server.next();
@@ -24,7 +24,7 @@ describe('which cluster this is', () => {
     expect(await found).toBe(identity);
   });
 
-  it('is asked again by the caller when the API server fails', async () => {
+  it('rejects if the API server fails', async () => {
     const found = clusterIdentity(server.client, new AbortController().signal);
     (await server.next()).reply(500, failure(500, 'InternalError'));
     await expect(found).rejects.toMatchObject({ kind: 'server-error' });

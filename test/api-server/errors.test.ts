@@ -37,44 +37,29 @@ describe('errors of the API server', () => {
     },
   );
 
-  test('a missing permission is named: user, verb, resource, group and place', () => {
-    const inNamespace = errorOfStatus(
-      403,
-      failure(
-        403,
-        'Forbidden',
-        'pods "a" is forbidden: User "system:serviceaccount:lockwarden-system:lockwarden" cannot get resource "pods" in API group "" in the namespace "team": RBAC: role.rbac.authorization.k8s.io "x" not found',
-      ),
-    );
-    expect(inNamespace.missing).toEqual({
-      user: 'system:serviceaccount:lockwarden-system:lockwarden',
-      verb: 'get',
-      apiGroup: '',
-      resource: 'pods',
-      namespace: 'team',
-    });
-    expect(inNamespace.message).toBe(
-      '`system:serviceaccount:lockwarden-system:lockwarden` may not get pods in the namespace `team`; grant it the verb `get` on `pods` of the core API group',
-    );
-    const anywhere = errorOfStatus(
-      403,
-      failure(
-        403,
-        'Forbidden',
-        'leases.coordination.k8s.io is forbidden: User "u" cannot list resource "leases" in API group "coordination.k8s.io" at the cluster scope',
-      ),
-    );
-    expect(anywhere.missing?.namespace).toBeNull();
-    expect(anywhere.message).toBe(
-      '`u` may not list leases in the whole cluster; grant it the verb `list` on `leases` of the API group `coordination.k8s.io`',
-    );
-    expect(asLockwardenError(anywhere)).toMatchObject({
-      code: 'PermissionMissing',
-      message: anywhere.message,
-    });
+  test.for([
+    [
+      '',
+      'team',
+      'in the namespace "team": RBAC: role "x" not found',
+      'the namespace `team`',
+      'core API group',
+    ],
+    ['a.io', null, 'at the cluster scope', 'the whole cluster', 'API group `a.io`'],
+  ] as const)('names a missing permission in group %j', ([apiGroup, namespace, scope, place, group]) => {
+    const said = `pods "a" is forbidden: User "s:u" cannot get resource "pods" in API group "${apiGroup}" ${scope}`;
+    const error = errorOfStatus(403, failure(403, 'Forbidden', said));
+    expect(error.missing).toEqual({ user: 's:u', verb: 'get', apiGroup, resource: 'pods', namespace });
+    const message = `\`s:u\` may not get pods in ${place}; grant it the verb \`get\` on \`pods\` of the ${group}`;
+    expect(asLockwardenError(error)).toMatchObject({ code: 'PermissionMissing', message });
   });
 
-  test('a refusal by admission is no missing permission', () => {
+  test('hides the password of a proxy', () => {
+    const { message } = errorOfTransport(new Error('no'), 'https://host', 'http://jane:se@cret@proxy:3128');
+    expect(message).toContain('through the proxy `http://…@proxy:3128`: no');
+  });
+
+  test('an admission refusal is not a missing permission', () => {
     const said = 'admission webhook "leases.lockwarden.dev" denied the request: no';
     const error = errorOfStatus(403, failure(403, 'Forbidden', said));
     expect(error.missing).toBeNull();

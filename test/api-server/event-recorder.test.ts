@@ -37,7 +37,7 @@ afterEach(async () => {
   await server.close();
 });
 
-function happening(note = 'n', name = 'lock'): EventContent {
+function event(note = 'n', name = 'lock'): EventContent {
   const regarding = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', namespace: 'team', name };
   return { regarding, type: 'Normal', reason: 'LeaderElected', action: 'Elect', note };
 }
@@ -46,7 +46,7 @@ const nameOf = ({ body }: Asked): string => stringAt(body, 'metadata', 'name');
 
 /** Records an event, and accepts its creation. Resolves to the name of the Event. */
 async function create(): Promise<string> {
-  recorder.record(happening());
+  recorder.record(event());
   const request = await expectNext('POST', events, { note: 'n' });
   expect(request.body).not.toHaveProperty('series');
   request.reply(201, {});
@@ -60,10 +60,10 @@ async function expectNext(method: string, path: string, body: object): Promise<A
   return asked;
 }
 
-describe('a happening', () => {
-  test('is told of at once, and one after another', async () => {
-    recorder.record(happening('one'));
-    recorder.record(happening('two'));
+describe('an event', () => {
+  test('is written at once, one request at a time', async () => {
+    recorder.record(event('one'));
+    recorder.record(event('two'));
     const first = await expectNext('POST', events, {
       metadata: { name: expect.stringMatching(/^lock\.[0-9a-f]{16}$/) as string, namespace: 'team' },
       note: 'one',
@@ -77,27 +77,27 @@ describe('a happening', () => {
     expect([dropped, logger.lines]).toEqual([[], []]);
   });
 
-  test('that is repeated before it was told is told of once, with how often', async () => {
-    recorder.record(happening('first'));
+  test('that repeats while queued is written once, with its count', async () => {
+    recorder.record(event('first'));
     const held = await expectNext('POST', events, { note: 'first' });
     for (let count = 0; count < 3; count += 1) {
-      recorder.record(happening('again'));
+      recorder.record(event('again'));
       time.advance(1_000);
     }
     held.reply(201, {});
-    const told = await expectNext('POST', events, {
+    const request = await expectNext('POST', events, {
       note: 'again',
       eventTime: '2026-03-01T12:00:00.000000Z',
       series: { count: 3, lastObservedTime: '2026-03-01T12:00:02.000000Z' },
     });
-    told.reply(201, {});
+    request.reply(201, {});
   });
 
-  test('that is repeated later is counted in its Event, not more than twice a minute', async () => {
+  test('that repeats later updates its Event at most twice a minute', async () => {
     const name = await create();
     for (let count = 0; count < 3; count += 1) {
       time.advance(1_000);
-      recorder.record(happening());
+      recorder.record(event());
     }
     expect(server.waiting).toBe(0);
     await time.asleep(1, 30_000);
@@ -109,25 +109,25 @@ describe('a happening', () => {
     patched.reply(200, {});
   });
 
-  test('whose Event is gone is told of anew, with its count', async () => {
+  test('whose Event was deleted is created again, with its count', async () => {
     const name = await create();
-    recorder.record(happening());
+    recorder.record(event());
     await time.asleep(1, 30_000);
     time.advance(30_000);
     (await expectNext('PATCH', `${events}/${name}`, {})).reply(404, failure(404, 'NotFound'));
     (await expectNext('POST', events, { metadata: { name }, series: { count: 2 } })).reply(201, {});
   });
 
-  test('that is repeated after some minutes is another', async () => {
+  test('that repeats after six minutes gets a new Event', async () => {
     const name = await create();
     time.advance(360_000);
     expect(await create()).not.toBe(name);
   });
 });
 
-describe('an API server', () => {
-  test('that is away for a moment is asked again; an Event that it has after all is no failure', async () => {
-    recorder.record(happening());
+describe('a write', () => {
+  test('is retried after a transient error, and AlreadyExists counts as success', async () => {
+    recorder.record(event());
     (await expectNext('POST', events, {})).reply(503, failure(503, 'ServiceUnavailable'));
     time.advance(await time.asleep(250, 500));
     (await expectNext('POST', events, {})).reply(409, failure(409, 'AlreadyExists'));
@@ -135,23 +135,23 @@ describe('an API server', () => {
     expect([dropped, logger.lines]).toEqual([[], []]);
   });
 
-  test('that does not take Events is told of once, and what it does not take is counted', async () => {
+  test('that is refused is counted as dropped, and logged once', async () => {
     for (const note of ['one', 'two']) {
-      recorder.record(happening(note));
+      recorder.record(event(note));
       (await expectNext('POST', events, { note })).reply(403, failure(403, 'Forbidden', 'no'));
       await vi.waitFor(() => expect(dropped).toHaveLength(note === 'one' ? 1 : 2));
     }
     expect(dropped).toEqual(['notWritten', 'notWritten']);
     expect(logger.lines).toEqual(['warn events not written']);
-    recorder.record(happening('one'));
-    // As if it had never been: it is no series.
+    recorder.record(event('one'));
+    // The dropped event does not count towards a series.
     const again = await expectNext('POST', events, { note: 'one' });
     expect(again.body).not.toHaveProperty('series');
     again.reply(201, {});
   });
 
-  test('that stays away is given up after four attempts', async () => {
-    recorder.record(happening());
+  test('is dropped after four attempts', async () => {
+    recorder.record(event());
     for (let attempt = 0; attempt < 4; attempt += 1) {
       (await expectNext('POST', events, {})).reply(503, failure(503, 'ServiceUnavailable'));
       if (attempt < 3) time.advance(await time.asleep(250, 2_000));
@@ -160,23 +160,23 @@ describe('an API server', () => {
     expect(dropped).toEqual(['notWritten']);
   });
 
-  test('that is slower than what happens costs no memory without bound', async () => {
-    for (let index = 0; index < 300; index += 1) recorder.record(happening('n', `lock-${String(index)}`));
+  test('is dropped if the queue is full', async () => {
+    for (let index = 0; index < 300; index += 1) recorder.record(event('n', `lock-${String(index)}`));
     expect(dropped).toEqual(Array.from({ length: 44 }, () => 'noRoom'));
     for (let index = 0; index < 256; index += 1) (await expectNext('POST', events, {})).reply(201, {});
-    // What has been told makes room.
-    recorder.record(happening('n', 'late'));
+    // Written series make room.
+    recorder.record(event('n', 'late'));
     expect(dropped).toHaveLength(44);
     (await expectNext('POST', events, { regarding: { name: 'late' } })).reply(201, {});
   });
 });
 
-describe('the end', () => {
-  test('waits for what is still to be told, and takes nothing more', async () => {
-    recorder.record(happening('one'));
-    recorder.record(happening('two'));
+describe('stop', () => {
+  test('flushes the queue and drops new events', async () => {
+    recorder.record(event('one'));
+    recorder.record(event('two'));
     const stopping = recorder.stop();
-    recorder.record(happening('late'));
+    recorder.record(event('late'));
     expect(dropped).toEqual(['noRoom']);
     (await expectNext('POST', events, { note: 'one' })).reply(201, {});
     (await expectNext('POST', events, { note: 'two' })).reply(201, {});
@@ -184,9 +184,9 @@ describe('the end', () => {
     expect(server.waiting).toBe(0);
   });
 
-  test('tells a count that was not due yet', async () => {
+  test('writes a count that was not due yet', async () => {
     const name = await create();
-    recorder.record(happening());
+    recorder.record(event());
     await time.asleep(1, 30_000);
     const stopping = recorder.stop();
     (await expectNext('PATCH', `${events}/${name}`, { series: { count: 2 } })).reply(200, {});
@@ -194,7 +194,7 @@ describe('the end', () => {
   });
 
   test('does not wait longer than a second', async () => {
-    recorder.record(happening());
+    recorder.record(event());
     await server.next();
     const stopping = recorder.stop();
     await time.asleep(1_000, 1_000);
@@ -203,7 +203,7 @@ describe('the end', () => {
     expect(dropped).toEqual(['notWritten']);
   });
 
-  test('of one that has nothing to tell comes at once', async () => {
+  test('returns at once if the queue is empty', async () => {
     await recorder.stop();
     expect(server.waiting).toBe(0);
   });

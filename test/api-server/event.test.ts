@@ -50,11 +50,11 @@ describe('an Event', () => {
       note: 'lockwarden-0 leads',
     }));
 
-  test('of what has happened more than once says how often, and when last', () => {
+  test('that repeats has a count and a last time', () => {
     const often = { ...series, count: 3, lastMs: series.firstMs + 1_000 };
-    const told = { series: { count: 3, lastObservedTime: '2026-03-01T12:00:01.250000Z' } };
-    expect(seriesOf(often)).toEqual(told);
-    expect(eventOf(often, 'x')).toMatchObject({ ...told, eventTime: '2026-03-01T12:00:00.250000Z' });
+    const patch = { series: { count: 3, lastObservedTime: '2026-03-01T12:00:01.250000Z' } };
+    expect(seriesOf(often)).toEqual(patch);
+    expect(eventOf(often, 'x')).toMatchObject({ ...patch, eventTime: '2026-03-01T12:00:00.250000Z' });
   });
 
   test('about an object of the whole cluster goes into the namespace `default`', () => {
@@ -77,7 +77,7 @@ describe('an Event', () => {
     expect(Buffer.byteLength(kept)).toBeLessThanOrEqual(1024);
   });
 
-  test('has words no longer than the API server takes', () => {
+  test('truncates reason, action and instance', () => {
     const long = { ...happening, reason: 'R'.repeat(200), action: 'A'.repeat(200) };
     expect(eventOf({ ...series, happening: long }, 'i'.repeat(200))).toMatchObject({
       reason: 'R'.repeat(128),
@@ -92,11 +92,11 @@ describe('an Event', () => {
     ['-a-.-b.', 'a.b.s'],
     [':::', 'lockwarden.s'],
     ['x'.repeat(253), `${'x'.repeat(236)}.s`],
-  ] as const)('about %s has a name that the API server takes', ([name, expected]) =>
+  ] as const)('about %s has a valid name', ([name, expected]) =>
     expect(eventName(about(name), 's')).toBe(expected),
   );
 
-  test('is the same only where nothing differs', () => {
+  test('has the same key only if all fields are equal', () => {
     expect(keyOf(happening)).toBe(keyOf({ ...happening, regarding: { ...happening.regarding } }));
     const others: readonly EventContent[] = [
       about('lock'),

@@ -26,11 +26,11 @@ const pod = (uid: string, state: object = running): object => ({
   status: { phase: 'Running', containerStatuses: [{ name: 'main', state }] },
 });
 const notFound = failure(404, 'NotFound', 'pods "a" not found');
-const patient = 15_000;
+const longDeadlineMs = 15_000;
 
 describe('the process that holds a lock', () => {
   test('runs while its pod is there', async () => {
-    const { soon } = new HolderProcesses(server.client, patient).ask(about());
+    const { soon } = new HolderProcesses(server.client, longDeadlineMs).ask(about());
     const asked = await server.next();
     expect(asked.url.pathname).toBe('/api/v1/namespaces/ns/pods/a');
     asked.reply(200, pod('uid-1'));
@@ -38,22 +38,22 @@ describe('the process that holds a lock', () => {
   });
 
   test.for([
-    ['ended where its containers had', terminated, 'ended'],
-    ['may run on where the pod was deleted by force', running, 'abandoned'],
-  ] as const)('of a pod that is gone %s: the API server remembers', async ([, state, found]) => {
+    ['has ended if its containers had', terminated, 'ended'],
+    ['may still run if the pod was deleted by force', running, 'abandoned'],
+  ] as const)('of a deleted pod %s', async ([, state, found]) => {
     for (const [status, body] of [
       [404, notFound],
       [200, pod('uid-of-the-next')],
     ] as const) {
-      const { soon } = new HolderProcesses(server.client, patient).ask(about());
+      const { soon } = new HolderProcesses(server.client, longDeadlineMs).ask(about());
       (await server.next()).reply(status, body);
-      const lookingBack = await server.next();
-      expect(Object.fromEntries(lookingBack.url.searchParams)).toEqual({
+      const replay = await server.next();
+      expect(Object.fromEntries(replay.url.searchParams)).toEqual({
         watch: 'true',
         fieldSelector: 'metadata.name=a',
         resourceVersion: '42',
       });
-      const stream = lookingBack.stream();
+      const stream = replay.stream();
       stream.event('MODIFIED', pod('uid-1'));
       stream.event('DELETED', pod('uid-1', state));
       expect(await soon).toBe(found);
@@ -61,14 +61,14 @@ describe('the process that holds a lock', () => {
     }
   });
 
-  test('is unknown where the API server does not remember, or does not let one look', async () => {
-    const forgotten = new HolderProcesses(server.client, patient).ask(about());
+  test('is unknown if the watch history has expired or is forbidden', async () => {
+    const forgotten = new HolderProcesses(server.client, longDeadlineMs).ask(about());
     (await server.next()).reply(404, notFound);
     const stream = (await server.next()).stream();
     stream.event('ERROR', failure(410, 'Expired'));
     stream.end();
     expect(await forgotten.soon).toBe('unknown');
-    const forbidden = new HolderProcesses(server.client, patient).ask(about());
+    const forbidden = new HolderProcesses(server.client, longDeadlineMs).ask(about());
     (await server.next()).reply(404, notFound);
     (await server.next()).reply(403, failure(403, 'Forbidden'));
     expect(await forbidden.soon).toBe('unknown');
@@ -82,7 +82,7 @@ describe('the process that holds a lock', () => {
     [200, { kind: 'PodList', items: [] }],
     [200, 'garbage'],
   ] as const)('is unknown after an answer of %d %j', async ([status, body]) => {
-    const { soon, late } = new HolderProcesses(server.client, patient).ask(about());
+    const { soon, late } = new HolderProcesses(server.client, longDeadlineMs).ask(about());
     (await server.next()).reply(status, body);
     expect(await Promise.all([soon, late])).toEqual(['unknown', 'unknown']);
   });
@@ -94,8 +94,8 @@ describe('the process that holds a lock', () => {
     expect(await late).toBe('running');
   });
 
-  test('is never asked for under an empty name, and names are data, not paths', async () => {
-    const processes = new HolderProcesses(server.client, patient);
+  test('is not looked up under an empty name, and names are escaped', async () => {
+    const processes = new HolderProcesses(server.client, longDeadlineMs);
     for (const question of [about('uid-1', ''), about('uid-1', 'a', ''), about('')])
       expect(await processes.ask(question).soon).toBe('unknown');
     expect(server.waiting).toBe(0);
@@ -106,16 +106,16 @@ describe('the process that holds a lock', () => {
     await odd.late;
   });
 
-  test('is asked for once by all who want to know at the same time', async () => {
-    const processes = new HolderProcesses(server.client, patient);
+  test('is looked up once for concurrent callers', async () => {
+    const processes = new HolderProcesses(server.client, longDeadlineMs);
     const asking = [about(), about()].map((question) => processes.ask(question).soon);
     (await server.next()).reply(200, pod('uid-1'));
     expect(await Promise.all(asking)).toEqual(['running', 'running']);
     expect(server.waiting).toBe(0);
   });
 
-  test('is unknown at once beyond the bound, and what was under way frees its place', async () => {
-    const processes = new HolderProcesses(server.client, patient);
+  test('is unknown while 64 lookups are in flight', async () => {
+    const processes = new HolderProcesses(server.client, longDeadlineMs);
     const pending = Array.from({ length: 64 }, (_, index) => processes.ask(about(`uid-${index}`)).soon);
     expect(await processes.ask(about('uid-64')).soon).toBe('unknown');
     for (let answers = 0; answers < 64; answers += 1) (await server.next()).reply(500, {});

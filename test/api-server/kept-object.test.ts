@@ -45,12 +45,12 @@ function edit(size: number): void {
 }
 
 describe('an object that is kept', () => {
-  test('is created where there is none', async () => {
+  test('is created if it is missing', async () => {
     expect(await keep()).toEqual({ kind: 'kept', changed: ['the whole object'], wasEdited: false });
     expect(store.object).toMatchObject(wanted());
   });
 
-  test('is left alone when it is as desired, and not asked for again without a reason', async () => {
+  test('is neither written nor read again if nothing has changed', async () => {
     store.set(wanted());
     expect(await keep()).toEqual(unchanged);
     store.hangs = true;
@@ -58,7 +58,7 @@ describe('an object that is kept', () => {
     expect(store.writes.lines).toEqual([]);
   });
 
-  test('is replaced in the version that was compared, and keeps what others have in its metadata', async () => {
+  test('is replaced by compare-and-swap, and keeps foreign metadata', async () => {
     store.set({ metadata: { labels: { theirs: 'x' }, annotations: { a: 'b' } }, spec: { size: 5 } });
     expect(await keep()).toEqual({ ...written, changed: ['metadata.labels[ours]', 'spec.size'] });
     expect(store.writes.lines).toEqual(['PUT 2']);
@@ -68,14 +68,14 @@ describe('an object that is kept', () => {
     });
   });
 
-  test('is compared again when somebody else was faster', async () => {
+  test('is compared again after a conflict', async () => {
     store.set(wanted(5));
     store.refusal = { status: 409, body: failure(409, 'Conflict') };
     expect(await keep()).toEqual(written);
     expect(store.writes.lines).toEqual(['PUT 2']);
   });
 
-  test('is written again after a failure, without a new reason', async () => {
+  test('is written again after a failure', async () => {
     await keep();
     store.refusal = { status: 500, body: failure(500, 'InternalError') };
     await expect(keep(wanted(2))).rejects.toMatchObject({ kind: 'server-error' });
@@ -83,7 +83,7 @@ describe('an object that is kept', () => {
     expect(await keep(wanted(2))).toEqual(written);
   });
 
-  test('is written only while that is allowed, and for no longer', async () => {
+  test('is written only within the caller’s permission and timeout', async () => {
     const notLeading = new Error('not leading');
     const writeTimeoutMs = (): number => {
       throw notLeading;
@@ -108,7 +108,7 @@ describe('an edit by somebody else', () => {
     expect(store.object).toMatchObject(wanted());
   });
 
-  test('that is repeated is undone later each time, until there has been quiet', async () => {
+  test('that repeats is undone with a back-off, which resets after a quiet minute', async () => {
     const waits: number[] = [];
     for (let round = 0; round < 5; round += 1) {
       edit(7);
@@ -125,7 +125,7 @@ describe('an edit by somebody else', () => {
     expect(await keep()).toEqual(repaired);
   });
 
-  test('does not hold up another desired state', async () => {
+  test('does not delay a new desired state', async () => {
     edit(7);
     await keep();
     edit(7);
@@ -137,10 +137,10 @@ describe('an object that does not exist', () => {
   const said =
     'things is forbidden: User "u" cannot create resource "things" in API group "" at the cluster scope';
 
-  test('is missing where it is not to be created', async () =>
+  test('stays missing if it may not be created', async () =>
     expect(await keep(wanted(), { mayCreate: false })).toEqual({ kind: 'missing', refusal: null }));
 
-  test('is missing where RBAC has it not created, which is tried again every ten seconds', async () => {
+  test('stays missing if RBAC forbids creating it, with a retry every ten seconds', async () => {
     store.refusal = { status: 403, body: failure(403, 'Forbidden', said) };
     const refused = { kind: 'missing', refusal: { missing: { verb: 'create' } } };
     expect(await keep()).toMatchObject(refused);
@@ -151,14 +151,14 @@ describe('an object that does not exist', () => {
     expect(await keep()).toMatchObject({ kind: 'kept' });
   });
 
-  test('is filled in as soon as somebody has applied it', async () => {
+  test('is updated as soon as somebody creates it', async () => {
     store.refusal = { status: 403, body: failure(403, 'Forbidden', said) };
     await keep();
     store.set({ metadata: {} });
     expect(await keep()).toMatchObject({ kind: 'kept', wasEdited: false });
   });
 
-  test('is a failure like any other where RBAC has nothing against it', async () => {
+  test('causes an error if its creation is refused for another reason', async () => {
     store.refusal = {
       status: 403,
       body: failure(403, 'Forbidden', 'admission webhook "x" denied the request'),
@@ -179,7 +179,7 @@ describe('removing', () => {
     expect(await kept.remove(() => true, signal)).toBe(false);
   });
 
-  test('leaves alone what is somebody else’s', async () => {
+  test('spares an object that is not ours', async () => {
     await keep();
     expect(await kept.remove(() => false, signal)).toBe(false);
     expect(store.object).not.toBeNull();

@@ -59,7 +59,7 @@ function refusal(source: KubeconfigSource): string {
   throw new Error('it was not refused');
 }
 
-describe('which cluster', () => {
+describe('choosing a cluster', () => {
   test('an explicit file goes before the environment, and that before the home directory', () => {
     const given = kubeconfig({ name: 'given' });
     const environment = { KUBECONFIG: kubeconfig({ name: 'environment' }) };
@@ -77,10 +77,10 @@ describe('which cluster', () => {
     expect(other.getCurrentCluster()?.server).toBe('https://third:1');
   });
 
-  test('nothing is guessed where nothing is given', () =>
+  test('no cluster is guessed', () =>
     expect(refusal({})).toMatch(/^KubeconfigMissing: no cluster is given: .*give --kubeconfig$/u));
 
-  test('a file that is missing, unreadable, or no kubeconfig is named', () => {
+  test('a missing, unreadable or invalid file is named', () => {
     expect(refusal({ file: '/nonexistent/f' })).toBe(
       'KubeconfigMissing: the kubeconfig `/nonexistent/f` does not exist; check --kubeconfig',
     );
@@ -144,14 +144,14 @@ test.for([
   expect(loadKubeconfig({ ...nowhere, file }).getCurrentCluster()?.server).toBe(server);
 });
 
-test('a certificate authority that an exec plugin is to be told, and that is missing, is named', () => {
+test('a missing certificate authority for an exec plugin is named', () => {
   const exec = { apiVersion: 'client.authentication.k8s.io/v1', command: 'true', provideClusterInfo: true };
   const cluster = { server: 'https://host:1', 'certificate-authority': '/nonexistent/ca.crt' };
   const file = kubeconfig({ user: { exec }, more: { clusters: [{ name: 'one', cluster }] } });
   expect(refusal({ file })).toContain('the certificate authority `/nonexistent/ca.crt` cannot be read');
 });
 
-describe('as whom', () => {
+describe('choosing a user', () => {
   test('groups without a user are refused, not silently left out', () =>
     expect(refusal({ file: kubeconfig({ user: { token: 't', 'as-groups': ['viewers'] } }) })).toBe(
       'KubeconfigUnsupported: the user `one` has groups or extra fields to impersonate, but no `as`; name a user there',
@@ -173,7 +173,7 @@ describe('as whom', () => {
     { token: 't' },
     { username: 'u', password: 'p' },
     {},
-  ])('the user %j is taken', (user) =>
+  ])('the user %j is accepted', (user) =>
     expect(loadKubeconfig({ file: kubeconfig({ user }) }).getCurrentUser()?.name).toBe('one'),
   );
 });
@@ -227,14 +227,14 @@ describe('a proxy', () => {
   });
 });
 
-test('a proxy of the environment that is no URL is refused without showing its password', () => {
+test('an invalid proxy from the environment is refused without showing its password', () => {
   const environment = { HTTPS_PROXY: 'http://me:pass#word@other:3128' };
   expect(refusal({ file: kubeconfig(), environment })).toBe(
     'KubeconfigUnsupported: the environment has the proxy `http://…@other:3128`; write http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT',
   );
 });
 
-test('a pod reaches the API server that is named, not the one that it is told of', () => {
+test('an explicit server overrides the pod’s environment', () => {
   expect(podConfig('https://10.0.0.2:6443').getCurrentCluster()?.server).toBe('https://10.0.0.2:6443');
 });
 
@@ -275,7 +275,7 @@ echo "{\\"status\\":{\\"token\\":\\"$(wc -l < ${name}.log | tr -d ' ')\\"}}"\n`;
     return { exec: { apiVersion, command: `./${name}`, interactiveMode: 'Never', provideClusterInfo: true } };
   }
 
-  test('has the token of a file beside the kubeconfig, and acts as another', async () => {
+  test('uses a token file next to the kubeconfig, and impersonation', async () => {
     writeFileSync(join(folder, 'token.txt'), 'from-a-file\n');
     const as = { as: 'jane', 'as-uid': '7', 'as-groups': ['ops', 'dev'], 'as-user-extra': { 'a/b': ['c'] } };
     const [asked] = await requests({ tokenFile: 'token.txt', ...as });
@@ -294,7 +294,7 @@ echo "{\\"status\\":{\\"token\\":\\"$(wc -l < ${name}.log | tr -d ' ')\\"}}"\n`;
     expect(await requests(undefined, { insecure: false })).toHaveLength(1);
   });
 
-  test('runs an exec plugin once, beside the kubeconfig, and tells it the cluster', async () => {
+  test('runs an exec plugin once, relative to the kubeconfig, and passes it the cluster', async () => {
     const asked = await requests(plugin('once'), { clients: 3, statuses: [200, 200, 200] });
     expect(asked.map(({ headers }) => headers.authorization)).toEqual(['Bearer 1', 'Bearer 1', 'Bearer 1']);
     expect(JSON.parse(readFileSync(join(folder, 'once.log'), 'utf8'))).toMatchObject({
@@ -307,7 +307,7 @@ echo "{\\"status\\":{\\"token\\":\\"$(wc -l < ${name}.log | tr -d ' ')\\"}}"\n`;
     });
   });
 
-  test('is made again with new credentials if an API server does not accept those it knows', async () => {
+  test('is retried with new credentials after a 401', async () => {
     const asked = await requests(plugin('again'), { statuses: [401, 200] });
     expect(asked.map(({ headers }) => headers.authorization)).toEqual(['Bearer 1', 'Bearer 2']);
   });

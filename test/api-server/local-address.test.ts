@@ -1,48 +1,16 @@
-import { createServer, type AddressInfo, type Server } from 'node:net';
-import { KubeConfig } from '@kubernetes/client-node';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { localAddress } from '../../src/api-server/local-address.ts';
+import { configFor, startFakeApiServer } from './support/fake-api-server.ts';
 
-let server: Server;
-
-beforeEach(async () => {
-  server = createServer((socket) => socket.destroy());
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+it('is the local end of a connection to the API server, and fails without one', async () => {
+  const server = await startFakeApiServer();
+  expect(await localAddress(configFor(server.url)).finally(() => server.close())).toBe('127.0.0.1');
+  await expect(localAddress(configFor(server.url))).rejects.toMatchObject({ kind: 'unreachable' });
 });
 
-afterEach(() => {
-  server.close();
-});
-
-function clusterAt(url: string, proxyUrl?: string): KubeConfig {
-  const config = new KubeConfig();
-  config.loadFromOptions({
-    clusters: [{ name: 'c', server: url, proxyUrl }],
-    users: [{ name: 'u' }],
-    contexts: [{ name: 'x', cluster: 'c', user: 'u' }],
-    currentContext: 'x',
-  });
-  return config;
-}
-
-function url(): string {
-  return `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
-describe('localAddress', () => {
-  it('is this end of a connection to the API server', async () =>
-    expect(await localAddress(clusterAt(url()))).toBe('127.0.0.1'));
-
-  it('is not known behind a proxy, whose password is not shown', async () => {
-    await expect(localAddress(clusterAt(url(), 'http://jane:secret@proxy:3128'))).rejects.toMatchObject({
-      code: 'UsageInvalid',
-      message: expect.stringMatching(/`http:\/\/…@proxy:3128`.*give --webhook-url/) as unknown,
-    });
-  });
-
-  it('tells that nobody listens', async () => {
-    const nobody = url();
-    await new Promise((resolve) => server.close(resolve));
-    await expect(localAddress(clusterAt(nobody))).rejects.toMatchObject({ kind: 'unreachable' });
-  });
+it('is unknown behind a proxy, whose password is not shown', async () => {
+  const config = configFor('');
+  config.clusters = config.clusters.map((each) => ({ ...each, proxyUrl: 'http://jane:secret@proxy:3128' }));
+  const message: unknown = expect.stringMatching(/`http:\/\/…@proxy:3128`.*give --webhook-url/);
+  await expect(localAddress(config)).rejects.toMatchObject({ code: 'UsageInvalid', message });
 });

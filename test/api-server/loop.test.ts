@@ -76,7 +76,7 @@ test('waits longer after each error, whatever changes meanwhile, until a check s
   await time.asleep(200, 200);
 });
 
-test('waits no longer each time where that is not wanted, and until something changes at most', async () => {
+test('with `retryMs`, waits a fixed time after an error, or until it is woken', async () => {
   const steady = new Loop({
     check: () => {
       checks += 1;
@@ -102,7 +102,7 @@ test('waits for as long as the API server asks', async () => {
   expect(errors).toEqual([{ error: busy, retryInMs: 20_000 }]);
 });
 
-test('stops after the check under way, and does not report what was cut off', async () => {
+test('stops after the running check, and does not report its abort', async () => {
   const underWay = Promise.withResolvers<number>();
   check = () => underWay.promise;
   loop.start();

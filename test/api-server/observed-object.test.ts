@@ -7,7 +7,7 @@ import { Recorded, RecordingLogger } from './support/recorder.ts';
 let server: FakeApiServer;
 let time: ManualTime;
 let logger: RecordingLogger;
-let told: Recorded;
+let changes: Recorded;
 let observed: ObservedObject;
 
 const object = (version: string, uid = 'u'): object => ({
@@ -18,12 +18,16 @@ beforeEach(async () => {
   server = await startFakeApiServer();
   time = new ManualTime();
   logger = new RecordingLogger();
-  told = new Recorded();
+  changes = new Recorded();
   observed = new ObservedObject(
     { collection: '/api/v1/namespaces/guards/secrets', name: 'it' },
     {
-      ...{ client: server.client, clock: time, logger, what: 'secret/it', sleep: time.sleep },
-      onChange: () => told.add(observed.known ? observed.resourceVersion || 'none' : 'unknown'),
+      client: server.client,
+      clock: time,
+      logger,
+      what: 'secret/it',
+      sleep: time.sleep,
+      onChange: () => changes.add(observed.known ? observed.resourceVersion || 'none' : 'unknown'),
     },
   );
   observed.start();
@@ -42,24 +46,24 @@ async function list(...items: readonly object[]): Promise<void> {
 }
 
 describe('an observed object', () => {
-  it('is not known until a list has told, and then as it is', async () => {
+  it('is unknown until the first list', async () => {
     expect([observed.known, observed.object]).toEqual([false, null]);
     await list();
-    await told.until('none');
+    await changes.until('none');
     expect([observed.known, observed.object]).toEqual([true, null]);
   });
 
   it('follows what happens to it', async () => {
     await list(object('5'));
     const stream = (await server.next()).stream();
-    await told.until('5');
+    await changes.until('5');
     stream.event('MODIFIED', object('6'));
-    await told.until('6');
+    await changes.until('6');
     stream.event('DELETED', object('7'));
-    await told.until('none');
+    await changes.until('none');
     stream.event('ADDED', object('8', 'another'));
-    await told.until('8');
-    expect(told.take()).toEqual(['5', '6', 'none', '8']);
+    await changes.until('8');
+    expect(changes.take()).toEqual(['5', '6', 'none', '8']);
   });
 
   it('stays as it was last seen while the watch is lost', async () => {
@@ -73,14 +77,14 @@ describe('an observed object', () => {
   it.each([
     ['was replaced by another of its name', [object('9', 'another')], '9'],
     ['was deleted', [], 'none'],
-  ] as const)('that %s unseen is told as it is now, and never as gone in between', async (_, items, now) => {
+  ] as const)('that %s during an interruption changes in one step', async (_, items, now) => {
     await list(object('5'));
-    await told.until('5');
+    await changes.until('5');
     (await server.next()).reply(410, { kind: 'Status', code: 410, reason: 'Expired' });
     time.advance(await time.asleep(1, 10_000));
     await list(...items);
-    await told.until(now);
-    expect(told.take()).toEqual(['5', now]);
+    await changes.until(now);
+    expect(changes.take()).toEqual(['5', now]);
   });
 
   describe('that is written here', () => {
@@ -98,13 +102,13 @@ describe('an observed object', () => {
     it.each([
       ['changed', 'MODIFIED', '7'],
       ['deleted', 'DELETED', ''],
-    ])('stays %s where the watch shows that before the answer arrives', async (_, type, version) => {
+    ])('stays %s if the watch shows that before the response arrives', async (_, type, version) => {
       await list(object('5'));
       const stream = (await server.next()).stream();
       const writing = observed.write({ method: 'PUT', path });
       const asked = await server.next();
       stream.event(type, object('7'));
-      await told.until(version || 'none');
+      await changes.until(version || 'none');
       asked.reply(200, object('6'));
       await writing;
       expect(observed.resourceVersion).toBe(version);

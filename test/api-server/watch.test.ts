@@ -43,45 +43,34 @@ function list(version: number, items: readonly object[], next = ''): object {
 }
 
 /** Answers a list and takes the watch that follows. */
-async function listed(version: number, items: readonly object[]): Promise<ReturnType<typeof watching>> {
+async function listed(version: number, items: readonly object[]) {
   (await server.next()).reply(200, list(version, items));
   return watching();
 }
 
 /** Answers the question for the present version that follows an interruption, and takes the watch. */
-async function resumed(version: number): Promise<ReturnType<typeof watching>> {
-  await asksForVersion(version);
+async function resumed(version: number) {
+  await answerVersionCheck(version);
   return watching();
 }
 
-async function asksForVersion(version: number): Promise<void> {
+async function answerVersionCheck(version: number): Promise<void> {
   const asked = await server.next();
   expect(Object.fromEntries(asked.url.searchParams)).toEqual({ limit: '1' });
   asked.reply(200, list(version, [object('any', 1)], 'more'));
 }
 
-async function watching(): Promise<{
-  version: string | null;
-  query: URLSearchParams;
-  accept: string | undefined;
-  stream: ReturnType<Awaited<ReturnType<FakeApiServer['next']>>['stream']>;
-  destroy: () => void;
-}> {
+async function watching() {
   const asked = await server.next();
   const query = asked.url.searchParams;
   expect(query.get('watch')).toBe('true');
   const stream = asked.stream();
-  return {
-    version: query.get('resourceVersion'),
-    query,
-    accept: asked.headers.accept,
-    stream,
-    destroy: () => asked.destroy(),
-  };
+  const version = query.get('resourceVersion');
+  return { version, query, accept: asked.headers.accept, stream, destroy: () => asked.destroy() };
 }
 
 describe('list and watch', () => {
-  test('what is listed, in pages, comes before what happens, and is told apart from it', async () => {
+  test('delivers the pages of the list, and then the events', async () => {
     start();
     const first = await server.next();
     expect(Object.fromEntries(first.url.searchParams)).toEqual({ limit: '500' });
@@ -115,7 +104,7 @@ describe('list and watch', () => {
     });
   });
 
-  test('a page that is too large is asked for again in smaller pieces', async () => {
+  test('requests smaller pages if one is too large', async () => {
     start();
     const huge = 'x'.repeat(65 * 1024 * 1024);
     (await server.next()).reply(200, list(10, [{ ...object('a', 1), huge }], 'page-2'));
@@ -127,7 +116,7 @@ describe('list and watch', () => {
     expect(sink.lines).toEqual(['synced', 'connected']);
   });
 
-  test('metadata alone is asked for where that is enough', async () => {
+  test('can request metadata only', async () => {
     start({
       path: '/api/v1/configmaps',
       metadataOnly: true,
@@ -142,7 +131,7 @@ describe('list and watch', () => {
     expect(query.get('fieldSelector')).toBe('metadata.namespace!=kube-system');
   });
 
-  test('a watch that the server ends in good order continues from the last version, and nothing is listed', async () => {
+  test('resumes from the last version after a normal end, without a list', async () => {
     start();
     const { stream } = await listed(10, []);
     stream.event('ADDED', object('a', 11));
@@ -160,7 +149,7 @@ describe('list and watch', () => {
     expect(watch.status()).toMatchObject({ lists: 1, restarts: 1 });
   });
 
-  test('bookmarks move on the version and the time of the last event, and nothing else', async () => {
+  test('a bookmark updates only the version and the time of the last event', async () => {
     start();
     const { stream } = await listed(10, [object('a', 5)]);
     await sink.until('connected');
@@ -214,7 +203,7 @@ describe('filter', () => {
     expect(sink.lines.slice(2)).toEqual(['modified ns/late@11', 'deleted ns/late@12']);
   });
 
-  test('one that a new list shows without passing is delivered by that list', async () => {
+  test('an object that no longer passes in a new list is delivered by that list', async () => {
     start(passing);
     const { stream } = await listed(10, [object('lock', 2, carried)]);
     stream.event('ERROR', failure(410, 'Expired'));
@@ -233,7 +222,7 @@ describe('interruptions', () => {
     time.advance(10_000);
   }
 
-  test('a version that is too old leads to a new list, which also tells what was deleted unseen', async () => {
+  test('an expired version causes a new list, which reports missed deletions', async () => {
     start();
     const { stream } = await listed(10, [object('a', 1), object('b', 2), object('c', 3)]);
     stream.event('MODIFIED', object('a', 11));
@@ -253,7 +242,7 @@ describe('interruptions', () => {
     expect(watch.status()).toMatchObject({ lists: 2, restarts: 1, tracked: 2 });
   });
 
-  test('a refusal of the version by status is the same as by event', async () => {
+  test('a 410 response has the same effect as a 410 event', async () => {
     start();
     (await server.next()).reply(200, list(10, []));
     (await server.next()).reply(410, failure(410, 'Gone'));
@@ -307,7 +296,7 @@ describe('interruptions', () => {
     ]);
   });
 
-  test('an event beyond every bound is not read to its end', async () => {
+  test('an oversized event is not read to its end', async () => {
     start();
     const { stream } = await listed(10, []);
     stream.send(`{"type":"ADDED","object":"${'x'.repeat(11 * 1024 * 1024)}`);
@@ -317,7 +306,7 @@ describe('interruptions', () => {
     await sink.until('connected');
   });
 
-  test('a present version lower than one that was seen is that of a restored etcd: all is listed anew', async () => {
+  test('a version lower than one already seen means a restored etcd, and causes a new list', async () => {
     start();
     const { stream, destroy } = await listed(1000, [object('kept', 5), object('lost', 900)]);
     stream.event('MODIFIED', object('kept', 1001));
@@ -325,7 +314,7 @@ describe('interruptions', () => {
     sink.take();
     destroy();
     await retried();
-    await asksForVersion(800);
+    await answerVersionCheck(800);
     expect((await listed(801, [object('kept', 5)])).version).toBe('801');
     await sink.until('connected');
     expect(sink.lines).toEqual([
@@ -339,7 +328,7 @@ describe('interruptions', () => {
     expect(logger.lines).toEqual(['warn etcd was restored from a backup']);
   });
 
-  test('an etcd that was restored while the watch had to list anyway is noticed by the list, once', async () => {
+  test('a list notices a restored etcd, once', async () => {
     start();
     const { stream } = await listed(1000, []);
     stream.event('ERROR', failure(410, 'Expired'));
@@ -357,13 +346,13 @@ describe('interruptions', () => {
     ]);
   });
 
-  test('an API server that lags behind the one before is no restored etcd: its watch begins later, and goes on', async () => {
+  test('a lagging API server is not mistaken for a restored etcd', async () => {
     start();
     const { destroy } = await listed(1000, []);
     destroy();
     await retried();
     // The present version is etcd's, whoever is asked. The cache behind the watch may be older: then it refuses, or waits.
-    await asksForVersion(1000);
+    await answerVersionCheck(1000);
     (await server.next()).reply(504, failure(504, 'Timeout', 'Too large resource version'));
     await retried();
     const { stream, version } = await resumed(1002);
@@ -374,7 +363,7 @@ describe('interruptions', () => {
     expect(watch.status().lists).toBe(1);
   });
 
-  test('an API server that fails is asked again after delays that grow up to the cap', async () => {
+  test('retries back off up to the cap', async () => {
     start();
     for (let attempt = 0; attempt < 8; attempt += 1) {
       (await server.next()).reply(500, failure(500, 'InternalError'));
@@ -386,7 +375,7 @@ describe('interruptions', () => {
     expect(sink.lines.filter((line) => line === 'disconnected server-error')).toHaveLength(8);
   });
 
-  test('the API server decides how long to wait at least', async () => {
+  test('retries respect Retry-After', async () => {
     start();
     (await server.next()).reply(429, failure(429, 'TooManyRequests'), { 'retry-after': '9' });
     expect(await time.asleep(1, 10_000)).toBe(9000);
@@ -394,7 +383,7 @@ describe('interruptions', () => {
     await listed(10, []);
   });
 
-  test('a watch that ends as soon as it has begun is not repeated in a hurry', async () => {
+  test('a watch that ends immediately is retried after a delay', async () => {
     start();
     const { stream } = await listed(10, []);
     stream.end();
@@ -420,7 +409,7 @@ describe('interruptions', () => {
     expect((await resumed(21)).version).toBe('21');
   });
 
-  test('after a silence the watch counts as connected once something has come, be it a bookmark', async () => {
+  test('after an idle timeout, the watch counts as connected only with the next event or bookmark', async () => {
     start();
     await listed(10, []);
     for (let silences = 0; silences < 2; silences += 1) {

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { Authorizer, type Caller } from '../../src/read-api/authorizer.ts';
 import { readLimits } from '../../src/read-api/limits.ts';
 import { unauthorized, type Refusal } from '../../src/read-api/refusal.ts';
-import { countsOf } from '../webhook/edge.ts';
+import { countsOf } from '../webhook/support.ts';
 import { audience, issuer, signingKey, type FakeCluster } from './support/fake-cluster.ts';
 import { createContext, t0, type TestContext } from './support/serving.ts';
 
@@ -40,7 +40,7 @@ async function warm(): Promise<void> {
 const list = { resource: 'rejections', verb: 'list', namespace: 'team' } as const;
 
 describe('a token', () => {
-  it('that the cluster has signed for lockwarden, and still knows, opens; the API server is asked by it and by the audience', async () => {
+  it('that is valid is accepted after a TokenReview for lockwarden’s audience', async () => {
     const caller = await authorizer.authenticate(`Bearer ${token}`);
     expect(caller).toMatchObject({
       user: {
@@ -72,22 +72,22 @@ describe('a token', () => {
   const bad: readonly (readonly [string, string, () => Promise<string> | string])[] = [
     ['is garbage', 'malformed', () => 'garbage'],
     ['is three parts of garbage', 'malformed', () => 'a.b.c'],
-    ['is longer than any', 'malformed', () => `${'a'.repeat(9_000)}.b.c`],
+    ['is too long', 'malformed', () => `${'a'.repeat(9_000)}.b.c`],
     ['has a bare string for its claims', 'malformed', () => jws({ alg: 'ES256' }, '"x"')],
     ['is not signed', 'malformed', () => new UnsecuredJWT({}).setIssuer(issuer).encode()],
     ['says that it needs no signature', 'malformed', () => jws({ alg: 'none' }, JSON.stringify(claims))],
     ['is signed by a shared secret', 'malformed', hmac],
-    ['is of another issuer', 'issuer', () => cluster.mint('x:y', { iss: 'https://evil.example' })],
+    ['has another issuer', 'issuer', () => cluster.mint('x:y', { iss: 'https://evil.example' })],
     ['is for the API server', 'audience', () => cluster.mint('x:y', { aud: [issuer] })],
-    ['is for nobody', 'audience', () => cluster.mint('x:y', { aud: [] })],
+    ['has no audience', 'audience', () => cluster.mint('x:y', { aud: [] })],
     ['has expired', 'expired', () => cluster.mint('x:y', { exp: seconds - 10 })],
-    ['is of the future', 'notYetValid', () => cluster.mint('x:y', { nbf: seconds + 60 })],
-    ['never ends', 'malformed', () => cluster.mint('x:y', { exp: undefined })],
-    ['is of nobody', 'malformed', () => cluster.mint('x:y', { sub: undefined })],
-    ['has another’s signature', 'signature', forged],
+    ['is not valid yet', 'notYetValid', () => cluster.mint('x:y', { nbf: seconds + 60 })],
+    ['has no expiry', 'malformed', () => cluster.mint('x:y', { exp: undefined })],
+    ['has no subject', 'malformed', () => cluster.mint('x:y', { sub: undefined })],
+    ['is signed with another key', 'signature', forged],
     ['was changed', 'signature', changed],
     [
-      'demands what is not understood',
+      'has an unknown critical header',
       'signature',
       () => jws({ alg: 'ES256', kid: 'key-1', crit: ['x'], x: 1 }, JSON.stringify(claims)),
     ],
@@ -115,7 +115,7 @@ describe('a token', () => {
   }
 
   it.each(bad)(
-    'that %s is refused, with the same words as all, and the API server is not asked',
+    'that %s gets the common refusal, without a request to the API server',
     async (_what, outcome, make) => {
       const token = await make();
       await warm();
@@ -125,7 +125,7 @@ describe('a token', () => {
     },
   );
 
-  it('that is garbage costs the API server nothing, however many there are', async () => {
+  it('that is invalid causes no request, even in large numbers', async () => {
     await warm();
     const evil = await signingKey('key-1');
     const forgeries = await Promise.all(
@@ -140,7 +140,7 @@ describe('a token', () => {
     expect(cluster.asked).toEqual([tokenReview]);
   });
 
-  it('that names a key nobody knows has keys looked for once in a while, and only if it is meant for lockwarden', async () => {
+  it('with an unknown key refreshes the keys once per cooldown, and only if it is for lockwarden', async () => {
     await warm();
     const stranger = await signingKey('key-9');
     const flood = async (change: object): Promise<void> => {
@@ -158,7 +158,7 @@ describe('a token', () => {
     expect(cluster.asked).toHaveLength(4);
   });
 
-  it('that is signed by a new key opens as soon as it is asked with, and by an old one no longer than keys count', async () => {
+  it('with a new key is accepted at once, and one with a removed key is refused', async () => {
     const next = await signingKey('key-2');
     await warm();
     cluster.published = [next];
@@ -166,7 +166,7 @@ describe('a token', () => {
     expect(await login(token)).toBe(401);
   });
 
-  it('that was revoked is refused, and asked about again only after a while', async () => {
+  it('that was revoked is refused, and the refusal is cached', async () => {
     await warm();
     cluster.users.delete(token);
     for (let times = 0; times < 5; times += 1) expect(await login(token)).toBe(401);
@@ -186,14 +186,14 @@ describe('a token', () => {
   );
 
   it.each([[{}], [{ username: '' }], [{ username: 'system:anonymous' }]])(
-    'that is of the user %j is refused',
+    'of the user %j is refused',
     async (user) => {
       cluster.users.set(token, user);
       expect(await login(token)).toBe(401);
     },
   );
 
-  it('is asked about once by all who show it at once, and again when its answer is old', async () => {
+  it('is reviewed once for concurrent callers, and again when the cache expires', async () => {
     await warm();
     await Promise.all(Array.from({ length: 20 }, () => login(token)));
     expect(cluster.asked).toEqual([tokenReview]);
@@ -206,10 +206,10 @@ describe('a token', () => {
     expect(cluster.asked).toHaveLength(2);
   });
 
-  it('that ends meanwhile is refused from then on, whatever is remembered', async () => {
+  it('is not cached beyond its expiry', async () => {
     const token = await cluster.mint('team:reader', { exp: seconds + 2 });
     expect(await login(token)).toBe(200);
-    // The tolerance for clocks, which the API server has the last word on: nothing is remembered over the end.
+    // Within the clock tolerance, the API server decides.
     context.time.advance(3_000);
     cluster.users.delete(token);
     expect(await login(token)).toBe(401);
@@ -219,12 +219,12 @@ describe('a token', () => {
   });
 });
 
-describe('where the API server cannot be asked', () => {
+describe('if the API server fails', () => {
   it.each([
     ['its keys', '/openid/v1/jwks'],
-    ['who issues', '/.well-known/openid-configuration'],
-    ['whose token it is', '/apis/authentication.k8s.io/v1/tokenreviews'],
-  ])('for %s, nobody is let in', async (_what, path) => {
+    ['its issuer', '/.well-known/openid-configuration'],
+    ['a TokenReview', '/apis/authentication.k8s.io/v1/tokenreviews'],
+  ])('to provide %s, nobody is authenticated', async (_what, path) => {
     cluster.broken.add(path);
     expect([await login(), await login()]).toEqual([503, 503]);
     await expect(authorizer.authenticate(`Bearer ${token}`)).rejects.toMatchObject({ retryAfterSeconds: 1 });
@@ -233,7 +233,7 @@ describe('where the API server cannot be asked', () => {
     expect(JSON.stringify(context.logged.fields)).not.toContain(token);
   });
 
-  it('nobody is let in by keys that are old, nor may see anything', async () => {
+  it('nobody is authorized, and expired keys are not used', async () => {
     const caller = await authorizer.authenticate(`Bearer ${token}`);
     for (const path of ['/openid/v1/jwks', '/apis/authorization.k8s.io/v1/subjectaccessreviews'])
       cluster.broken.add(path);
@@ -242,7 +242,7 @@ describe('where the API server cannot be asked', () => {
     expect(await login(token)).toBe(503);
   });
 
-  it('its failure is not asked after by everybody', async () => {
+  it('the keys are requested at most once a second', async () => {
     cluster.broken.add('/openid/v1/jwks');
     for (let times = 0; times < 20; times += 1) await login(token);
     expect(cluster.asked.length).toBeLessThanOrEqual(2);
@@ -251,7 +251,7 @@ describe('where the API server cannot be asked', () => {
     expect(await login(token)).toBe(200);
   });
 
-  it('keys of no use, and answers of any size, let nobody in', async () => {
+  it('with an empty or oversized key set, nobody is authenticated', async () => {
     cluster.published = [];
     expect(await login()).toBe(503);
     context.time.advance(2_000);
@@ -260,7 +260,7 @@ describe('where the API server cannot be asked', () => {
     expect(await login()).toBe(503);
   });
 
-  it('more questions than may be under way are not put', async () => {
+  it('to keep up, reviews beyond the limit are refused', async () => {
     await warm();
     const held = Promise.withResolvers<undefined>();
     cluster.holding = held.promise;
@@ -273,7 +273,7 @@ describe('where the API server cannot be asked', () => {
   });
 });
 
-describe('a right', () => {
+describe('a permission', () => {
   async function newCaller() {
     const caller = await authorizer.authenticate(`Bearer ${await cluster.mint('team:reader')}`);
     cluster.asked.length = 0;
@@ -281,7 +281,7 @@ describe('a right', () => {
     return caller;
   }
 
-  it('is asked for as a verb on a virtual resource of one namespace, for the whole user', async () => {
+  it('is checked with a SubjectAccessReview for a virtual resource', async () => {
     cluster.rights.add('reader list rejections team');
     expect(await access(await newCaller())).toBe(200);
     expect(cluster.reviews).toEqual([
@@ -305,7 +305,7 @@ describe('a right', () => {
     ]);
   });
 
-  it('in one namespace is none in another, nor in all, nor to another verb or resource', async () => {
+  it('applies to one namespace, verb and resource', async () => {
     cluster.rights.add('reader list rejections team');
     const caller = await newCaller();
     const others = [{ namespace: 'other' }, { namespace: null }, { verb: 'watch' }, { resource: 'locks' }];
@@ -313,14 +313,14 @@ describe('a right', () => {
     expect(await access(caller)).toBe(200);
   });
 
-  it('of one user is not another’s', async () => {
+  it('applies to one user', async () => {
     cluster.rights.add('reader list rejections team');
     expect(await access(await newCaller())).toBe(200);
     const other = await authorizer.authenticate(`Bearer ${await cluster.mint('team:other')}`);
     expect(await access(other)).toBe(403);
   });
 
-  it('is remembered for a while, and a refusal for less', async () => {
+  it('is cached, and a denial for a shorter time', async () => {
     const caller = await newCaller();
     await access(caller);
     cluster.rights.add('reader list rejections team');
@@ -335,12 +335,12 @@ describe('a right', () => {
     expect(cluster.asked).toEqual([accessReview, accessReview, accessReview]);
   });
 
-  it('counts no longer than a minute, from the answers to its last use', () => {
+  it('stops working within a minute of its revocation', () => {
     const { allowedTtlMs, reauthorizeMs, reviewTimeoutMs } = readLimits;
     expect(allowedTtlMs + reauthorizeMs + 1_000 + 2 * reviewTimeoutMs).toBeLessThanOrEqual(60_000);
   });
 
-  it('takes bounded room', async () => {
+  it('is evicted from a full cache', async () => {
     const caller = await newCaller();
     const { cacheEntriesMax } = readLimits;
     for (let index = 0; index <= cacheEntriesMax; index += 1)

@@ -32,7 +32,7 @@ function viewAt(memories: LockMemories, ref: LockRef, at: number): LockView | nu
 }
 
 describe('a lock', () => {
-  it('that was seen written is as old as that, live first and then expired', () => {
+  it('has the age of its last observed write, and expires', () => {
     const memories = new LockMemories();
     memories.dated(monotonicMs(0), monotonicMs(0), serverMs(Date.parse('2026-03-01T03:12:00Z')));
     memories.stored(lock, stateOf('a-0'), monotonicMs(1_000), false);

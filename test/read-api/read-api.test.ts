@@ -2,7 +2,7 @@ import { Agent } from 'node:https';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { LockRef } from '../../src/core/lock.ts';
 import { readLimits } from '../../src/read-api/limits.ts';
-import { countsOf, valueOf } from '../webhook/edge.ts';
+import { countsOf, valueOf } from '../webhook/support.ts';
 import { recordOf, report } from './support/records.ts';
 import { startServing, type Reply, type Serving } from './support/serving.ts';
 
@@ -32,7 +32,7 @@ function continued({ body }: Reply): string {
 }
 
 describe('a list of rejections', () => {
-  it('is in the form of Kubernetes, has the very records, and names the replica whose they are', async () => {
+  it('is a Kubernetes list of the records, and names the replica', async () => {
     const reply = await serving.get(ours, token);
     expect(reply.status).toBe(200);
     expect(reply.body).toEqual({
@@ -47,7 +47,7 @@ describe('a list of rejections', () => {
     expect(await countsOf(serving.metrics.requests)).toEqual({ 'rejections 200': 1 });
   });
 
-  it('of all namespaces needs the right to all of them', async () => {
+  it('of all namespaces needs a cluster-wide permission', async () => {
     const refused = await serving.get(rejections, token);
     expect(refused).toMatchObject({ status: 403, body: { kind: 'Status', reason: 'Forbidden', code: 403 } });
     expect(await serving.get(`${rejections}?namespace=`, token)).toMatchObject({ status: 403 });
@@ -56,7 +56,7 @@ describe('a list of rejections', () => {
     expect(uids(await serving.get(rejections, token))).toEqual(['ours-2', 'theirs-1', 'ours-1']);
   });
 
-  it('comes in pages that stay as they are while there is more', async () => {
+  it('has pages that new records do not shift', async () => {
     for (let index = 0; index < 5; index += 1) report(serving.recent, 'team', `more-${String(index)}`);
     const first = await serving.get(`${ours}&limit=3`, token);
     expect(uids(first)).toEqual(['more-4', 'more-3', 'more-2']);
@@ -68,7 +68,7 @@ describe('a list of rejections', () => {
     expect(continued(last)).toBe('');
   });
 
-  it('has what happened since a time', async () => {
+  it('can start at a time', async () => {
     const late = '2026-03-01T04:00:00.000Z';
     report(serving.recent, 'team', 'late', { firstSeen: late, lastSeen: late });
     const reply = await serving.get(`${ours}&since=2026-03-01T03:30:00Z`, token);
@@ -83,7 +83,7 @@ describe('a list of locks', () => {
     name,
   });
 
-  it('is of the namespace that was asked for, in order and in pages', async () => {
+  it('is filtered by namespace, sorted and paginated', async () => {
     serving.locks.push(
       refOf('team', 'c'),
       refOf('secret', 'b'),
@@ -104,7 +104,7 @@ describe('a list of locks', () => {
     expect((await serving.get(`${locks}?namespace=secret`, token)).status).toBe(403);
   });
 
-  it('of a large cluster takes as long as one look at each', async () => {
+  it('is fast and sorted with 100,000 locks', async () => {
     for (let index = 0; index < 100_000; index += 1)
       serving.locks.push(refOf('team', `lock-${(index * 7_919) % 100_000}`));
     const begun = performance.now();
@@ -116,8 +116,8 @@ describe('a list of locks', () => {
   });
 });
 
-describe('nothing of another namespace', () => {
-  it('is in any answer, whether it exists or not', async () => {
+describe('isolation of namespaces', () => {
+  it('responses reveal nothing about other namespaces, not even whether they exist', async () => {
     const [there, nowhere] = [
       await serving.get(`${rejections}?namespace=secret`, token),
       await serving.get(`${rejections}?namespace=nowhere`, token),
@@ -129,7 +129,7 @@ describe('nothing of another namespace', () => {
     }
   });
 
-  it('is in a continue token: it is sealed, as long whatever there is, and opens no other question', async () => {
+  it('a continue token is encrypted, and valid only for its query', async () => {
     for (let index = 0; index < 900; index += 1) report(serving.recent, 'secret', `t-${String(index)}`);
     report(serving.recent, 'team', 'ours-3');
     const first = await serving.get(`${ours}&limit=1`, token);
@@ -152,7 +152,7 @@ describe('nothing of another namespace', () => {
     });
   });
 
-  it('comes by more than one `namespace`, by its encoding, or by a second Authorization', async () => {
+  it('two Authorization headers are refused', async () => {
     const other = await serving.cluster.mint('team:nobody');
     const headers = { authorization: [`Bearer ${token}`, `Bearer ${other}`] };
     expect((await serving.get(ours, undefined, { headers })).status).toBe(401);
@@ -160,7 +160,7 @@ describe('nothing of another namespace', () => {
 });
 
 describe('a request', () => {
-  it('without a token is refused before anything is looked at', async () => {
+  it('without a token is refused before its query is parsed', async () => {
     const reply = await serving.get(`${rejections}?nonsense`);
     expect(reply).toMatchObject({ status: 401, body: { kind: 'Status', reason: 'Unauthorized', code: 401 } });
     expect(reply.headers['www-authenticate']).toBe('Bearer realm="lockwarden"');
@@ -194,7 +194,7 @@ describe('a request', () => {
     }
   });
 
-  it.each(['HEAD', 'POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])('by %s is none', async (method) => {
+  it.each(['HEAD', 'POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])('with %s gets 405', async (method) => {
     const reply = await serving.get(rejections, token, { method });
     expect(reply.status).toBe(405);
     expect(reply.headers).toMatchObject({ allow: 'GET' });
@@ -213,7 +213,7 @@ describe('a request', () => {
     expect(serving.cluster.asked).toEqual([]);
   });
 
-  it('that meets a defect is answered, logged without the token, and ends nothing', async () => {
+  it('that hits a bug gets 500, and is logged without the token', async () => {
     serving.recent.list = () => {
       throw new Error('a defect');
     };
@@ -224,7 +224,7 @@ describe('a request', () => {
   });
 });
 
-describe('requests in quick succession', () => {
+describe('rate limits', () => {
   const status = async (of?: string, options: object = {}): Promise<number> =>
     (await serving.get(ours, of, options)).status;
 
@@ -237,7 +237,7 @@ describe('requests in quick succession', () => {
     serving.cluster.rights.add('reader list rejections team');
   });
 
-  it('are too many for one connection', async () => {
+  it('apply to each connection', async () => {
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     const own = [];
     for (let index = 0; index < 4; index += 1) own.push(await status(undefined, { agent }));
@@ -245,7 +245,7 @@ describe('requests in quick succession', () => {
     agent.destroy();
   });
 
-  it('are too many for all whom the cluster knows, and strangers do not count', async () => {
+  it('apply to all authenticated callers together, and others do not count', async () => {
     const forged = `${token.slice(0, -8)}AAAAAAAA`;
     for (const stranger of [undefined, 'garbage', forged])
       for (let index = 0; index < 5; index += 1) expect(await status(stranger)).toBe(401);
@@ -268,7 +268,7 @@ describe('a watch', () => {
       `${String(type)} ${(object as { reviewUid?: string }).reviewUid ?? ''}`.trim(),
     );
 
-  it('tell of the namespace that was asked for and of no other', async () => {
+  it('has only the requested namespace', async () => {
     const { response, lines } = await serving.follow(path, token);
     expect(response.headers).toMatchObject({
       'content-type': 'application/jsonl',
@@ -284,7 +284,7 @@ describe('a watch', () => {
     await expect.poll(streams).toBe(0);
   });
 
-  it('need a right of their own', async () => {
+  it('needs its own permission', async () => {
     serving.cluster.rights.clear();
     serving.cluster.rights.add('reader list rejections team');
     expect(await serving.get(path, token)).toMatchObject({
@@ -292,7 +292,7 @@ describe('a watch', () => {
     });
   });
 
-  it('are few for one user, and for all', async () => {
+  it('is limited per user and in total', async () => {
     const { streamsPerUserMax, streamsMax } = readLimits;
     const follow = (own: string) => serving.follow(path, own);
     for (let index = 0; index < streamsPerUserMax; index += 1) await follow(token);
@@ -311,7 +311,7 @@ describe('a watch', () => {
     expect(await serving.get(path, await serving.cluster.mint('team:late'))).toMatchObject({ status: 429 });
   });
 
-  it('end when the token was revoked, the right taken away, or the API server cannot be asked', async () => {
+  it('ends if the token or permission is revoked, or the API server fails', async () => {
     const { users, rights, broken } = serving.cluster;
     const endings: [string, () => unknown, number][] = [
       ['revoked', users.clear.bind(users), 401],
@@ -330,7 +330,7 @@ describe('a watch', () => {
     }
   });
 
-  it('end before their token does', async () => {
+  it('ends when its token expires', async () => {
     const own = await serving.cluster.mint('team:reader', {
       exp: Date.parse('2026-03-01T03:12:10Z') / 1_000,
     });
@@ -352,7 +352,7 @@ describe('a watch', () => {
     expect(await streams()).toBe(0);
   });
 
-  it('to a reader that reads nothing hold neither memory nor anybody up', async () => {
+  it('disconnects a client that does not read', async () => {
     const { response } = await serving.follow(path, token);
     response.pause();
     const detail = 'x'.repeat(1_000);

@@ -6,7 +6,7 @@ import { createWebhookServer } from '../../src/serve/webhook-server.ts';
 import type { HttpsListener } from '../../src/webhook/https.ts';
 import { leaseReviewBody } from '../support/admission-review.ts';
 import { issueServingCertificate } from '../support/serving-certificate.ts';
-import { converse, parseAnswers } from '../webhook/edge.ts';
+import { converse, parseAnswers } from '../webhook/support.ts';
 import { context, logger } from './fixture.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 

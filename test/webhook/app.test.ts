@@ -10,7 +10,7 @@ import type { ReviewHandler } from '../../src/webhook/handler.ts';
 import { allowed, denied, type AdmissionReviewResponse } from '../../src/webhook/response.ts';
 import type { AdmissionRequest } from '../../src/webhook/review.ts';
 import { leaseReviewBody, parsedLeaseRequest, reviewUid } from '../support/admission-review.ts';
-import { certificate, converse, head, parseAnswers, soon, startWebhook, valueOf } from './edge.ts';
+import { certificate, converse, head, parseAnswers, soon, startWebhook, valueOf } from './support.ts';
 
 const json = { 'content-type': 'application/json' };
 const chunked = { headers: { ...json, 'transfer-encoding': 'chunked' } };
@@ -63,7 +63,7 @@ describe('a review', () => {
     expect((await post(leaseReviewBody(), options)).review).toEqual(allowed(reviewUid));
   });
 
-  it('is the last on its connection where the caller is to connect anew', async () => {
+  it('closes its connection if `closesAfter` selects it', async () => {
     const { raw } = await start(undefined, {}, ({ name }) => name === 'last');
     const [one, two] = [leaseReviewBody({ name: 'first' }), leaseReviewBody({ name: 'last' })];
     const { socket, until, ended } = raw(head(one.length) + one);
@@ -73,7 +73,7 @@ describe('a review', () => {
   });
 
   it.each(['/validate', '/validate?timeout=2s', '/validate/'])(
-    'that a defect keeps from being answered gets a 500, and the process serves on (%s)',
+    'that hits a bug gets 500, and the server keeps running (%s)',
     async (path) => {
       const { post, log } = await start(undefined, {}, defect);
       const replies = [await post(leaseReviewBody(), { path }), await post(leaseReviewBody(), { path })];
@@ -91,7 +91,7 @@ describe('a review', () => {
     expect((await post(body)).review).toEqual(allowed(reviewUid));
   });
 
-  it('after review on one connection is answered in order, also when they are sent ahead', async () => {
+  it('is answered in order if requests are pipelined', async () => {
     const { raw } = await start(async (request) => {
       // The first is judged last: order is the connection's business.
       if (request.name === 'first') await new Promise((resolve) => setTimeout(resolve, 5));
@@ -111,7 +111,7 @@ describe('a review', () => {
   });
 });
 
-describe('what is no review', () => {
+describe('a malformed request', () => {
   it.each([
     ['an empty body', '', 400, ''],
     ['text', 'hello', 400, ''],
@@ -133,7 +133,7 @@ describe('what is no review', () => {
   );
 
   it.each(['text/plain', 'application/jsonp', 'application/vnd.kubernetes.protobuf', ''])(
-    'because it is sent as `%s` is refused with 415',
+    'sent as `%s` gets 415',
     async (contentType) => {
       const { post, malformed } = await start();
       const headers: Record<string, string> = contentType === '' ? {} : { 'content-type': contentType };
@@ -147,20 +147,17 @@ describe('what is no review', () => {
     },
   );
 
-  it.each(['GET', 'PUT', 'PATCH', 'DELETE', 'OPTIONS', 'REPORT'])(
-    'because of %s is refused with 405',
-    async (method) => {
-      const { post, malformed } = await start();
-      const reply = await post('', { method });
-      expect(reply.status).toBe(405);
-      expect(reply.headers.allow).toBe('POST');
-      expect(reply.review.response).toMatchObject({ uid: '', allowed: false, status: { code: 405 } });
-      expect(await malformed('method')).toBe(1);
-    },
-  );
+  it.each(['GET', 'PUT', 'PATCH', 'DELETE', 'OPTIONS', 'REPORT'])('with %s gets 405', async (method) => {
+    const { post, malformed } = await start();
+    const reply = await post('', { method });
+    expect(reply.status).toBe(405);
+    expect(reply.headers.allow).toBe('POST');
+    expect(reply.review.response).toMatchObject({ uid: '', allowed: false, status: { code: 405 } });
+    expect(await malformed('method')).toBe(1);
+  });
 
   it.each(['/', '/validate/x', '/mutate', '/metrics', '/%', '/..//', '/validate%00'])(
-    'because it is sent to %s is refused with 404',
+    'sent to %s gets 404',
     async (path) => {
       const { post } = await start();
       const reply = await post(leaseReviewBody(), { path });
@@ -169,14 +166,14 @@ describe('what is no review', () => {
     },
   );
 
-  it('because it is compressed is refused, not inflated', async () => {
+  it('that is compressed is refused, not inflated', async () => {
     const { post } = await start();
     const headers = { 'content-type': 'application/json', 'content-encoding': 'gzip' };
     expect((await post(Buffer.from('1f8b0800', 'hex'), { headers })).review.response.status?.code).toBe(400);
   });
 });
 
-describe('a body out of bounds', () => {
+describe('a body', () => {
   it('that says it is too large is refused at its first bytes, with its uid', async () => {
     const { raw, malformed } = await start(undefined, { bodyBytesMax: 4096 });
     const [answer] = parseAnswers(await raw(head(1_000_000) + leaseReviewBody().slice(0, 300)).ended);
@@ -234,8 +231,8 @@ describe('a body out of bounds', () => {
   });
 });
 
-describe('more reviews than there is room for', () => {
-  it('are answered 503 at once, to be tried again, and room is given back', async () => {
+describe('reviews beyond the memory limit', () => {
+  it('get 503 with Retry-After until memory is released', async () => {
     const held = Promise.withResolvers<undefined>();
     const judge: ReviewHandler = ({ uid }) => held.promise.then(() => allowed(uid));
     const { post, malformed, inFlight } = await start(judge, { bytesInFlightMax: 2 * 16 * 1024 });
@@ -294,7 +291,7 @@ describe('a judge', () => {
     expect(reply.review.response.warnings?.[0]).toContain('took too long');
   });
 
-  it('whose caller goes away is waited for no longer', async () => {
+  it('is abandoned if the caller disconnects', async () => {
     const { raw, malformed, inFlight } = await start(() => new Promise(() => undefined), {
       judgeTimeoutMs: 60_000,
     });

@@ -6,6 +6,7 @@ import type { AdmissionRequest } from '../../src/webhook/review.ts';
 import { canaryIn } from '../../src/core/canary.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { builtInSettings } from '../../src/policy/built-in.ts';
+import { parsedLeaseRequest } from '../support/admission-review.ts';
 
 const lease = (holder: string, renewTime: string, more: object = {}) => ({
   apiVersion: 'coordination.k8s.io/v1',
@@ -35,13 +36,10 @@ const lease = (holder: string, renewTime: string, more: object = {}) => ({
 const renewedAt = '2026-03-01T12:00:00.250000Z';
 
 const takeover: AdmissionRequest = {
+  ...parsedLeaseRequest,
   uid: 'review-1',
-  kind: { group: 'coordination.k8s.io', version: 'v1', kind: 'Lease' },
-  resource: { group: 'coordination.k8s.io', version: 'v1', resource: 'leases' },
-  subResource: '',
   namespace: 'team',
   name: 'election',
-  operation: 'UPDATE',
   userInfo: {
     username: 'system:serviceaccount:team:candidate',
     groups: [],
@@ -52,12 +50,12 @@ const takeover: AdmissionRequest = {
   },
   oldObject: lease('a', renewedAt),
   object: lease('b', '2026-03-01T12:00:03.250000Z', { leaseTransitions: 2 }),
-  dryRun: false,
   fieldManager: null,
 };
 
 function handler(ownNamespace = 'lockwarden-system') {
-  const told: { reason: string | undefined; transition: string; requester: string; reviewUid: string }[] = [];
+  const reported: { reason: string | undefined; transition: string; requester: string; reviewUid: string }[] =
+    [];
   const counted: string[] = [];
   const answered: string[] = [];
   const isCanary = canaryIn(ownNamespace);
@@ -73,7 +71,7 @@ function handler(ownNamespace = 'lockwarden-system') {
     }),
     countDecision: (kind, outcome, reason) => void counted.push(`${kind} ${outcome} ${reason}`),
     tell: ({ requester }, { violations, transition }, reviewUid) =>
-      void told.push({
+      void reported.push({
         reason: violations[0]?.reason,
         transition,
         requester: requester.username,
@@ -81,12 +79,12 @@ function handler(ownNamespace = 'lockwarden-system') {
       }),
     canary: { isCanary, count: (outcome) => void answered.push(outcome) },
   });
-  return { handle, told, counted, answered };
+  return { handle, reported, counted, answered };
 }
 
 describe('an admission request', () => {
-  it('that takes a live lock is answered 403 with a sentence, and told of', async () => {
-    const { handle, told, counted } = handler();
+  it('that takes a live lock gets 403, and is reported', async () => {
+    const { handle, reported, counted } = handler();
     const { response } = await handle(takeover);
     expect(response).toMatchObject({
       uid: 'review-1',
@@ -98,7 +96,7 @@ describe('an admission request', () => {
     );
     expect(response.auditAnnotations).toMatchObject({ reason: 'PrematureTakeover', clause: 'U15' });
     const requester = 'system:serviceaccount:team:candidate';
-    expect(told).toEqual([
+    expect(reported).toEqual([
       { reason: 'PrematureTakeover', transition: 'takeover', requester, reviewUid: 'review-1' },
     ]);
     expect(counted).toEqual(['Lease Deny PrematureTakeover']);
@@ -118,28 +116,28 @@ describe('an admission request', () => {
     expect(response).toEqual({ uid: 'review-1', allowed: true, warnings });
   });
 
-  it('that renews is allowed, and has nothing in it to object to', async () => {
-    const { handle, told, counted } = handler();
+  it('that renews is allowed without violations', async () => {
+    const { handle, reported, counted } = handler();
     const object = lease('a', '2026-03-01T12:00:03.250000Z', { acquireTime: renewedAt });
     const { response } = await handle({ ...takeover, object });
     expect(response).toEqual({ uid: 'review-1', allowed: true });
-    expect(told).toMatchObject([{ reason: undefined, transition: 'renew' }]);
+    expect(reported).toMatchObject([{ reason: undefined, transition: 'renew' }]);
     expect(counted).toEqual(['Lease Allow None']);
   });
 
-  it('that renews oddly is warned about', async () => {
-    const { handle, told } = handler();
+  it('that moves the renewal time backward gets a warning', async () => {
+    const { handle, reported } = handler();
     const { response } = await handle({
       ...takeover,
       object: lease('a', '2026-03-01T11:59:59.250000Z', { acquireTime: renewedAt }),
     });
     expect(response.allowed).toBe(true);
     expect(response.warnings?.[0]).toContain('RenewTimeBackward');
-    expect(told).toMatchObject([{ reason: 'RenewTimeBackward', transition: 'renew' }]);
+    expect(reported).toMatchObject([{ reason: 'RenewTimeBackward', transition: 'renew' }]);
   });
 
-  it('that takes a lock in doubt is allowed with a warning, and the doubt is told of', async () => {
-    const { handle, told, counted } = handler();
+  it('that takes a lock of uncertain age is allowed with a warning, and reported', async () => {
+    const { handle, reported, counted } = handler();
     const oldObject = lease('a', '2026-03-01T13:00:00.250000Z');
     const stamped = {
       ...oldObject,
@@ -147,21 +145,21 @@ describe('an admission request', () => {
     };
     const { response } = await handle({ ...takeover, oldObject: stamped });
     expect(response).toMatchObject({ allowed: true, auditAnnotations: { reason: 'UncertainExpiry' } });
-    expect(told).toMatchObject([{ reason: 'UncertainExpiry', reviewUid: 'review-1' }]);
+    expect(reported).toMatchObject([{ reason: 'UncertainExpiry', reviewUid: 'review-1' }]);
     expect(counted).toEqual(['Lease Warn UncertainExpiry']);
   });
 
-  it('about something that is no lock is allowed with a warning', async () => {
+  it('for another kind of object is allowed with a warning', async () => {
     const { handle } = handler();
     const { response } = await handle({ ...takeover, kind: { group: '', version: 'v1', kind: 'Secret' } });
     expect(response).toMatchObject({ allowed: true, auditAnnotations: { reason: 'CouldNotJudge' } });
   });
 
-  it('about a lock that is not guarded is allowed without a word', async () => {
-    const { handle, told } = handler();
+  it('for an unguarded lock is allowed silently', async () => {
+    const { handle, reported } = handler();
     const { response } = await handle({ ...takeover, namespace: 'kube-system' });
     expect(response).toEqual({ uid: 'review-1', allowed: true });
-    expect(told).toEqual([]);
+    expect(reported).toEqual([]);
   });
 });
 
@@ -169,20 +167,20 @@ describe('an attempt on the canary', () => {
   const attempt = { ...takeover, name: 'lockwarden-canary', dryRun: true };
 
   it.each(['team', 'kube-system'])(
-    'in the own namespace %s is refused, and told to nobody',
+    'in lockwarden’s namespace %s is refused, and not reported',
     async (namespace) => {
-      const { handle, told, counted, answered } = handler(namespace);
+      const { handle, reported, counted, answered } = handler(namespace);
       const { response } = await handle({ ...attempt, namespace });
       expect(response.status).toMatchObject({
         code: 403,
         message: expect.stringContaining('[lockwarden U15 PrematureTakeover, built-in canary]') as string,
       });
-      expect([told, counted, answered]).toEqual([[], [], ['Deny']]);
+      expect([reported, counted, answered]).toEqual([[], [], ['Deny']]);
     },
   );
 
-  it('that is not refused passes with a warning, so that it is not taken for one that nobody was asked about', async () => {
-    const { handle, told, answered } = handler('team');
+  it('that is allowed gets a warning, which shows that it reached lockwarden', async () => {
+    const { handle, reported, answered } = handler('team');
     const freed = lease('a', renewedAt, { holderIdentity: '' });
     const { response } = await handle({ ...attempt, oldObject: freed });
     expect(response).toEqual({
@@ -190,10 +188,10 @@ describe('an attempt on the canary', () => {
       allowed: true,
       warnings: ['lockwarden did not refuse an attempt on its canary: it found nothing wrong'],
     });
-    expect([told, answered]).toEqual([[], ['Allow']]);
+    expect([reported, answered]).toEqual([[], ['Allow']]);
   });
 
-  it('that is to be stored is none: the own namespace is nobody’s to judge', async () => {
+  it('must be a dry run, or else it is not judged', async () => {
     const { handle, answered } = handler('team');
     expect((await handle({ ...attempt, dryRun: false })).response).toEqual({
       uid: 'review-1',

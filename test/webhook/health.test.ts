@@ -24,9 +24,12 @@ async function get(path: string, init: RequestInit = {}): Promise<[number, strin
   return [response.status, await response.text()];
 }
 
+function addCounter(collect = () => Promise.resolve()): Counter {
+  return new Counter({ name: 'lockwarden_test_total', help: 'A test.', registers: [registry], collect });
+}
+
 describe('the health port', () => {
-  it('says that the process lives, ready or not', async () =>
-    expect(await get('/livez')).toEqual([200, 'ok\n']));
+  it('is live even if it is not ready', async () => expect(await get('/livez')).toEqual([200, 'ok\n']));
 
   it('says what is missing as long as it is not ready', async () => {
     readiness.set('certificate', true);
@@ -48,7 +51,7 @@ describe('the health port', () => {
     expect(await get('/readyz')).toMatchObject([503, expect.stringContaining('[-]caches not ready\n')]);
   });
 
-  it('shows details that are worth a look, and is as ready with them as without', async () => {
+  it('shows details, which do not affect readiness', async () => {
     for (const condition of ['certificate', 'caches', 'webhook'] as const) readiness.set(condition, true);
     readiness.tell('canary', false, 'not proven: timeout: look for a NetworkPolicy');
     expect(await get('/readyz?verbose')).toEqual([
@@ -61,23 +64,16 @@ describe('the health port', () => {
   });
 
   it('serves the metrics of its registry', async () => {
-    new Counter({ name: 'lockwarden_test_total', help: 'A test.', registers: [registry] }).inc();
+    addCounter().inc();
     expect(await get('/metrics')).toMatchObject([200, expect.stringContaining('lockwarden_test_total 1')]);
   });
 
   it('answers when metrics cannot be collected', async () => {
-    new Counter({
-      name: 'lockwarden_test_total',
-      help: 'A test.',
-      registers: [registry],
-      collect: () => {
-        throw new Error('a defect');
-      },
-    });
+    addCounter(() => Promise.reject(new Error('a defect')));
     expect(await get('/metrics')).toEqual([500, 'the metrics could not be collected\n']);
   });
 
-  it('knows nothing else', async () => {
+  it('refuses other paths and methods', async () => {
     expect((await get('/'))[0]).toBe(404);
     expect((await get('/readyz/x'))[0]).toBe(404);
     expect((await get('/livez', { method: 'POST' }))[0]).toBe(405);
@@ -94,7 +90,7 @@ describe('the health port', () => {
     await second.close();
   });
 
-  it('answers probes whoever holds connections, or does not read the metrics', async () => {
+  it('answers probes despite idle connections and stalled scrapes', async () => {
     const port = Number(new URL(base).port);
     const hold = async (request: string): Promise<Socket> => {
       const socket = connect(port, '127.0.0.1').on('error', () => undefined);
@@ -102,21 +98,15 @@ describe('the health port', () => {
       socket.write(request);
       return socket;
     };
-    let finish: () => void = () => undefined;
-    const collected = new Promise<void>((resolve) => {
-      finish = resolve;
-    });
-    new Counter({
-      ...{ name: 'lockwarden_test_total', help: 'A test.', registers: [registry] },
-      collect: () => collected,
-    });
+    const collected = Promise.withResolvers<undefined>();
+    addCounter(() => collected.promise);
     const held: Socket[] = [];
     for (let each = 0; each < 80; each += 1)
       held.push(await hold('GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n'));
     for (let each = 0; each < 80; each += 1) held.push(await hold(''));
     expect(await get('/livez')).toEqual([200, 'ok\n']);
     expect((await get('/metrics'))[0]).toBe(503);
-    finish();
+    collected.resolve(undefined);
     await expect.poll(async () => (await get('/metrics'))[0]).toBe(200);
     for (const socket of held) socket.destroy();
   });

@@ -22,7 +22,7 @@ import {
   startWebhook,
   valueOf,
   type Conversation,
-} from './edge.ts';
+} from './support.ts';
 
 const another = await issueCertificate();
 
@@ -51,7 +51,7 @@ async function answerHeaders(conversation: Conversation, count = 1): Promise<str
 }
 
 describe('the listener', () => {
-  it('answers reviews over TLS 1.3, and over 1.2 where the caller knows no better', async () => {
+  it('answers reviews over TLS 1.3 and 1.2', async () => {
     const { port, readiness } = await startWebhook();
     expect(readiness.ready).toBe(true);
     for (const [version, options] of [
@@ -70,7 +70,7 @@ describe('the listener', () => {
     await expect(open(port)).rejects.toThrow(/disconnected|ECONNRESET/);
   });
 
-  it('turns new callers away while it has no certificate that may be served, and lets those it has finish', async () => {
+  it('refuses new connections while the certificate is withheld, and answers existing ones', async () => {
     const { port, listener } = await startWebhook();
     const before = converse(await open(port), review);
     await answerHeaders(before);
@@ -98,7 +98,7 @@ describe('the listener', () => {
     expect(await answerHeaders(converse(socket, review))).toContain('keep-alive: timeout=120');
   });
 
-  it('keeps connections as long that API servers opened for later', () => {
+  it('keeps unused connections longer than API servers do', () => {
     // To node:http their first request is under way ("sending nothing after the handshake", below).
     expect(connectionLimits.headersTimeout).toBeGreaterThan(90_000);
     expect(connectionLimits.requestTimeout).toBeGreaterThan(90_000);
@@ -114,7 +114,7 @@ describe('the listener', () => {
     expect(readiness.ready).toBe(false);
   });
 
-  it('says so when an address is not of this machine', async () => {
+  it('reports an address that is not local', async () => {
     await expect(createWebhook().listener.listen(0, '192.0.2.1')).rejects.toMatchObject({
       code: 'ListenFailed',
       message: expect.stringContaining('no such address on this machine') as string,
@@ -122,7 +122,7 @@ describe('the listener', () => {
   });
 });
 
-describe('whoever does not speak HTTP', () => {
+describe('a misbehaving client', () => {
   const impatient = { headersTimeout: 30, requestTimeout: 60, connectionsCheckingInterval: 10 };
 
   it.each([
@@ -139,7 +139,7 @@ describe('whoever does not speak HTTP', () => {
     expect(await countsOf(metrics.malformed)).toEqual({ [cause]: 1 });
   });
 
-  it('may expect what nobody provides, and is answered all the same', async () => {
+  it('is answered despite an unknown Expect header', async () => {
     const { port } = await startWebhook();
     const conversation = converse(await open(port), review.replace('Host: x', 'Host: x\r\nExpect: wonders'));
     expect(await answerHeaders(conversation)).toContain('200 ok');
@@ -188,7 +188,7 @@ describe('whoever does not speak HTTP', () => {
 });
 
 describe('a new certificate', () => {
-  it('is served to new connections, while those of before are answered and closed', async () => {
+  it('is served to new connections, while existing ones are answered and closed', async () => {
     const { port, listener } = await startWebhook();
     const before = await open(port);
     const conversation = converse(before, review);
@@ -208,7 +208,7 @@ describe('a new certificate', () => {
   it.each([
     ['another came', (listener: HttpsListener) => listener.reload(another)],
     ['it was withheld', (listener: HttpsListener) => listener.withhold()],
-  ])('is not kept by a connection that was shaking hands when %s', async (_, change) => {
+  ])('closes a connection that was in its handshake when %s', async (_, change) => {
     const { port, listener } = await startWebhook();
     const plain = connectPlain({ port, host: '127.0.0.1' });
     await once(plain, 'connect');
@@ -220,7 +220,7 @@ describe('a new certificate', () => {
     expect(answer?.headers).toContain('connection: close');
   });
 
-  it('that cannot be used is refused in one sentence, and the old one is served on', async () => {
+  it('that is invalid is refused, and the old one stays in use', async () => {
     const { port, listener } = await startWebhook();
     for (const bad of [
       { certPem: certificate.certPem, keyPem: another.keyPem },
@@ -277,7 +277,7 @@ describe('draining', () => {
     await expect(open(port)).rejects.toThrow(/ECONNREFUSED/);
   });
 
-  it('cuts off who is still connected when the grace period is over', async () => {
+  it('closes the remaining connections after the grace period', async () => {
     const { port, listener } = await startWebhook();
     const idle = converse(await open(port), '');
     const handshaking = connectPlain(port, '127.0.0.1');
@@ -350,7 +350,7 @@ describe('callers under load while a replica leaves', () => {
     }
   }
 
-  it('see not one failed call: it drains, and they move to the other replica', async () => {
+  it('move to the other replica without a failed call', async () => {
     const [leaving, staying] = [await startWebhook(), await startWebhook()];
     const load = new Load(leaving.port);
     load.run(20);
@@ -363,7 +363,7 @@ describe('callers under load while a replica leaves', () => {
     expect(load.failures).toEqual([]);
   });
 
-  it('who send on an idle connection in the very moment are answered', async () => {
+  it('are answered on an idle connection just after the drain starts', async () => {
     const { port, listener } = await startWebhook();
     const load = new Load(port);
     await load.once();
@@ -373,7 +373,7 @@ describe('callers under load while a replica leaves', () => {
     await load.stop();
   });
 
-  it('would have failed in that moment, had the connection been closed', async () => {
+  it('would fail if the server closed idle connections', async () => {
     // The control for the test above: what server.close() does to connections that are idle.
     const server = createServerTls(
       { cert: certificate.certPem, key: certificate.keyPem },

@@ -30,7 +30,7 @@ describe('the memories of all locks', () => {
     expect(['1', '2', '3', '4'].filter(known)).toEqual(['1', '3', '4']);
   });
 
-  it('do not take what has just changed for quiet because others were deleted meanwhile', () => {
+  it('do not evict a lock that has just changed after others were deleted', () => {
     const memories = new LockMemories({ locksMax: 2 });
     memories.stored(named('1'), heldByA, ms(0), true);
     for (const name of ['2', '3']) memories.deleted(named(name), heldByA, ms(1));
@@ -38,7 +38,7 @@ describe('the memories of all locks', () => {
     expect(memories.shown(named('1'), ms(3))).not.toBeNull();
   });
 
-  it('call a lock gone that was deleted, and none that had to be forgotten', () => {
+  it('report a deleted lock as gone, but not an evicted one', () => {
     const memories = new LockMemories({ locksMax: 2 });
     const gone = (): readonly string[] => ['1', '2', '3'].filter((name) => memories.isGone(named(name)));
     for (const name of ['1', '2']) memories.stored(named(name), heldByA, ms(0), true);
@@ -53,7 +53,7 @@ describe('the memories of all locks', () => {
     expect(gone()).toEqual([]);
   });
 
-  it('call no lock gone that is listed apart before that has been done', () => {
+  it('report no lock of the separate group as gone before that is listed', () => {
     const memories = new LockMemories({ isApart: ({ name }) => name === 'apart' });
     const gone = (): readonly string[] => ['1', 'apart'].filter((name) => memories.isGone(named(name)));
     memories.listed('Lease');
@@ -64,7 +64,7 @@ describe('the memories of all locks', () => {
     expect(gone()).toEqual(['1']);
   });
 
-  it('guard a deleted lock’s name for as long as its lease, remember it for a minute, and then let go', () => {
+  it('keep a deleted lock for its lease duration, and for at least a minute', () => {
     const memories = new LockMemories();
     memories.stored(lock, heldByA, ms(0), true);
     memories.admitted(lock, { kind: 'deleted', state: heldByA, attribution: 'other' }, ms(1000));
@@ -84,14 +84,14 @@ describe('the memories of all locks', () => {
     expect(memories.size).toBe(0);
   });
 
-  it('let go at once of a lock that was deleted while nobody held it', () => {
+  it('forget a deleted lock at once if nobody held it', () => {
     const memories = new LockMemories();
     memories.stored(lock, stored(record({ holder: null }), t0), ms(0), true);
     memories.deleted(lock, null, ms(1));
     expect(memories.size).toBe(0);
   });
 
-  it('let go of writes that were admitted and never stored', () => {
+  it('forget writes that were admitted but never stored', () => {
     const memories = new LockMemories();
     memories.admitted(lock, { kind: 'asserted', holder: 'b', renewTime: null, pod: null }, ms(0));
     memories.sweep(ms(60_000));
@@ -109,10 +109,10 @@ describe('the memories of all locks', () => {
     expect(shared).toMatchObject([{ asserted: [{ holder: 'b', version: 6 }] }]);
   });
 
-  it('tell what was judged here once it has come about, and only that', () => {
-    const told: unknown[] = [];
+  it('share only writes that were judged here and then stored', () => {
+    const reported: unknown[] = [];
     const memories = new LockMemories();
-    memories.onFacts((ref, facts) => void told.push([ref, facts]));
+    memories.onFacts((ref, facts) => void reported.push([ref, facts]));
     const asserted = {
       kind: 'asserted',
       holder: 'a',
@@ -120,14 +120,14 @@ describe('the memories of all locks', () => {
       pod: null,
     } as const;
     memories.admitted(lock, asserted, ms(0));
-    expect(told).toEqual([]);
+    expect(reported).toEqual([]);
     memories.stored(lock, { ...heldByA, version: 5 }, ms(1), true);
-    expect(told).toMatchObject([
+    expect(reported).toMatchObject([
       [lock, { asserted: [{ version: 5, holder: 'a', pod: null }], deleted: null }],
     ]);
     memories.stored(lock, { ...taken, version: 6 }, ms(2), true);
     memories.told(lock, { asserted: [], deleted: null }, ms(3));
-    expect(told).toHaveLength(1);
+    expect(reported).toHaveLength(1);
     memories.dated(ms(3), ms(3), serverMs(t0));
     memories.admitted(
       lock,
@@ -135,10 +135,10 @@ describe('the memories of all locks', () => {
       ms(4),
     );
     memories.deleted(lock, { ...taken, version: 7 }, ms(5));
-    expect(told[1]).toMatchObject([lock, { deleted: { version: 7, attribution: 'other', holder: 'b' } }]);
+    expect(reported[1]).toMatchObject([lock, { deleted: { version: 7, attribution: 'other', holder: 'b' } }]);
   });
 
-  it('keep what they were told of a lock that has not been shown, until it must have been', () => {
+  it('keep shared facts about an unknown lock until it is listed and a minute has passed', () => {
     const memories = new LockMemories();
     const says = { uid: 'uid-1', version: 5, holder: 'a', acquireTime: null, transitions: null, pod: null };
     memories.told(lock, { asserted: [says], deleted: null }, ms(0));
@@ -155,7 +155,7 @@ describe('the memories of all locks', () => {
     expect(memories.isGone(lock)).toBe(false);
   });
 
-  it('forget of a restored etcd’s locks what is newer, and nothing of other kinds', () => {
+  it('forget newer states after an etcd restore, only in that group', () => {
     const memories = new LockMemories({ isApart: ({ name }) => name === 'apart' });
     const others = [named('apart'), { ...lock, kind: 'ConfigMap' }] as const;
     for (const ref of [lock, ...others]) memories.stored(ref, { ...heldByA, version: 9 }, ms(0), true);
@@ -167,7 +167,7 @@ describe('the memories of all locks', () => {
     expect(memories.isGone(lock)).toBe(true);
   });
 
-  it('count on the stamps, and on what was admitted here, where the watch is silent', () => {
+  it('use only stamps and admitted writes while the watch is stale', () => {
     const memories = new LockMemories();
     const seen = () => memories.factsFor(update(heldByA, taken), ms(10)).observation;
     memories.stored(lock, heldByA, ms(0), true);

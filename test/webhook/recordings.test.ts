@@ -25,7 +25,7 @@ async function judge(
 ) {
   let nowMs = 0;
   let memories = new LockMemories();
-  const told: RejectionRecord[] = [];
+  const reported: RejectionRecord[] = [];
   const transitions: string[] = [];
   for (const { atMs, stored, request } of writes) {
     nowMs = atMs;
@@ -42,7 +42,7 @@ async function judge(
       countDecision: (_kind, outcome, reason) => void transitions.push(`${outcome} ${reason}`),
       tell: (write, decision, reviewUid) => {
         const record = rejectionRecord(write, decision, { reviewUid, instance: 'replica-0', atMs: nowMs });
-        if (record !== null) told.push(record);
+        if (record !== null) reported.push(record);
       },
     });
     const answer = await handle(request);
@@ -54,7 +54,7 @@ async function judge(
     if (watches && stored && 'after' in write && write.after !== null)
       memories.stored(write.lock, write.after, at, true);
   }
-  return { told, transitions };
+  return { reported, transitions };
 }
 
 describe('every write that was recorded of a real client is allowed', () => {
@@ -64,10 +64,10 @@ describe('every write that was recorded of a real client is allowed', () => {
     it.each(recordings())(`by a replica ${replica}: %s`, async (name) => {
       const writes = writesOf(name);
       expect(writes.length).toBeGreaterThan(20);
-      const { told } = await judge(writes, behaviour);
-      expect(told.filter(({ enforcement }) => enforcement === 'Deny')).toEqual([]);
+      const { reported } = await judge(writes, behaviour);
+      expect(reported.filter(({ enforcement }) => enforcement === 'Deny')).toEqual([]);
       // A client in step with its own clock is not even warned, but for what it really does oddly.
-      const surprising = told.filter(
+      const surprising = reported.filter(
         ({ reason, transition }) =>
           !['TransitionsOdd', 'UncertainExpiry'].includes(reason) &&
           !['renew', 'unchanged'].includes(transition),

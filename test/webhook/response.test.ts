@@ -39,7 +39,7 @@ describe('an answer', () => {
     [418, 'BadRequest'],
     [500, 'InternalError'],
     [503, 'ServiceUnavailable'],
-  ])('to what is no review names %i %s', (code, reason) =>
+  ])('to a malformed request has the status %i %s', (code, reason) =>
     expect(errored('', code, 'm').response).toEqual({
       uid: '',
       allowed: false,
@@ -47,7 +47,7 @@ describe('an answer', () => {
     }),
   );
 
-  it('to what could not be judged lets it pass and says so', () =>
+  it('to an unjudged write allows it with a warning', () =>
     expect(couldNotJudge('u1', 'it took too long').response).toEqual({
       uid: 'u1',
       allowed: true,

@@ -11,42 +11,21 @@ describe('a review', () => {
     expect(parseReview(Buffer.from(leaseReviewBody()))).toEqual(expected);
   });
 
-  it('may leave out what is empty', () => {
-    const parsed = parseReview(
-      leaseReviewBody({
-        name: undefined,
-        userInfo: {},
-        options: null,
-        dryRun: undefined,
-        operation: 'CREATE',
-        oldObject: null,
-      }),
-    );
-    expect(parsed).toEqual({
-      ok: true,
-      request: {
-        ...parsedLeaseRequest,
-        name: '',
-        operation: 'CREATE',
-        userInfo: { username: '', groups: [], extra: {} },
-        oldObject: null,
-        fieldManager: null,
-      },
-    });
+  it.each([
+    [
+      { name: undefined, options: null, dryRun: undefined },
+      { name: '', fieldManager: null, dryRun: false },
+    ],
+    [{ userInfo: {} }, { userInfo: { username: '', groups: [], extra: {} } }],
+    [{ operation: 'CREATE', oldObject: null }, {}],
+    [{ kind: { group: 'apps', version: 'v9', kind: 'Surprise' } }, {}],
+    [{ dryRun: true }, {}],
+  ])('with %j is read', (change, defaults) => {
+    const request = { ...parsedLeaseRequest, ...change, options: undefined, ...defaults };
+    expect(parseReview(leaseReviewBody(change))).toEqual({ ok: true, request });
   });
 
-  it('of a kind lockwarden does not know is read all the same', () => {
-    const parsed = parseReview(leaseReviewBody({ kind: { group: 'apps', version: 'v9', kind: 'Surprise' } }));
-    expect(parsed).toMatchObject({
-      ok: true,
-      request: { kind: { group: 'apps', version: 'v9', kind: 'Surprise' } },
-    });
-  });
-
-  it('of a dry run says so', () =>
-    expect(parseReview(leaseReviewBody({ dryRun: true }))).toMatchObject({ request: { dryRun: true } }));
-
-  it('takes user extras named like members of Object.prototype for plain keys', () => {
+  it('treats user extras such as `__proto__` as plain keys', () => {
     const body = leaseReviewBody().replace('"extra":{', '"extra":{"__proto__":["x"],"constructor":["y", 7],');
     const parsed = parseReview(body);
     if (!parsed.ok) throw new Error(parsed.message);
@@ -60,88 +39,38 @@ describe('a review', () => {
   });
 });
 
-describe('what is no review', () => {
-  const malformed: readonly [string, string | Buffer, string, string][] = [
-    ['an empty body', '', '', 'the body is empty'],
-    ['text', 'hello', '', 'the body is not JSON'],
-    ['a truncated review', leaseReviewBody().slice(0, -20), reviewUid, 'the body is not JSON'],
-    ['bytes that are not UTF-8', Buffer.from([0x22, 0xff, 0x22]), '', 'the body is not UTF-8'],
-    ['null', 'null', '', 'the body is not an AdmissionReview of admission.k8s.io/v1'],
-    ['a list', '[]', '', 'the body is not an AdmissionReview of admission.k8s.io/v1'],
-    ['a Lease', '{"kind":"Lease"}', '', 'the body is not an AdmissionReview of admission.k8s.io/v1'],
-    [
-      'a review of another version',
-      JSON.stringify({ ...leaseReview(), apiVersion: 'admission.k8s.io/v1beta1' }),
-      reviewUid,
-      'the body is not an AdmissionReview of admission.k8s.io/v1',
-    ],
-    [
-      'a review without request',
-      '{"kind":"AdmissionReview","apiVersion":"admission.k8s.io/v1"}',
-      '',
-      'the review has no request',
-    ],
-    ['a request without uid', leaseReviewBody({ uid: undefined }), '', 'the request has no uid'],
-    ['a request with a uid of odd type', leaseReviewBody({ uid: 7 }), '', 'the request has no uid'],
-    [
-      'a request with a uid too long to echo',
-      leaseReviewBody({ uid: 'x'.repeat(129) }),
-      '',
-      'the request has no uid',
-    ],
-    [
-      'an unknown operation',
-      leaseReviewBody({ operation: 'PATCH' }),
-      reviewUid,
-      'the operation is not one of CREATE, UPDATE, DELETE, CONNECT',
-    ],
-    [
-      'an update without object',
-      leaseReviewBody({ object: null }),
-      reviewUid,
-      'the UPDATE carries no object',
-    ],
-    [
-      'an update with a list for an object',
-      leaseReviewBody({ object: [] }),
-      reviewUid,
-      'the UPDATE carries no object',
-    ],
-    [
-      'an update without old object',
-      leaseReviewBody({ oldObject: 3 }),
-      reviewUid,
-      'the UPDATE carries no oldObject',
-    ],
-    [
-      'a create without object',
-      leaseReviewBody({ operation: 'CREATE', object: undefined }),
-      reviewUid,
-      'the CREATE carries no object',
-    ],
-    [
-      'a delete without old object',
-      leaseReviewBody({ operation: 'DELETE', oldObject: undefined }),
-      reviewUid,
-      'the DELETE carries no oldObject',
-    ],
-    ['a request without kind', leaseReviewBody({ kind: undefined }), reviewUid, 'the kind is missing'],
-    [
-      'a kind without version',
-      leaseReviewBody({ kind: { kind: 'Lease' } }),
-      reviewUid,
-      'the kind is missing',
-    ],
-    [
-      'a request without resource',
-      leaseReviewBody({ resource: 'leases' }),
-      reviewUid,
-      'the resource is missing',
-    ],
-  ];
+describe('a malformed review', () => {
+  const notAReview = 'the body is not an AdmissionReview of admission.k8s.io/v1';
 
-  it.each(malformed)('%s is refused with 400, and the uid where there is one', (_what, body, uid, message) =>
+  it.each([
+    ['', '', 'the body is empty'],
+    ['hello', '', 'the body is not JSON'],
+    [leaseReviewBody().slice(0, -20), reviewUid, 'the body is not JSON'],
+    [Buffer.from([0x22, 0xff, 0x22]), '', 'the body is not UTF-8'],
+    ['null', '', notAReview],
+    ['[]', '', notAReview],
+    [JSON.stringify({ ...leaseReview(), kind: 'TokenReview' }), reviewUid, notAReview],
+    [JSON.stringify({ ...leaseReview(), apiVersion: 'admission.k8s.io/v1beta1' }), reviewUid, notAReview],
+    ['{"kind":"AdmissionReview","apiVersion":"admission.k8s.io/v1"}', '', 'the review has no request'],
+    [leaseReviewBody({ uid: undefined }), '', 'the request has no uid'],
+    [leaseReviewBody({ uid: 7 }), '', 'the request has no uid'],
+    [leaseReviewBody({ uid: 'x'.repeat(129) }), '', 'the request has no uid'],
+  ])('gets 400, with its uid if it has one (%#)', (body, uid, message) =>
     expect(parseReview(body)).toEqual({ ok: false, uid, status: 400, message }),
+  );
+
+  it.each([
+    [{ operation: 'PATCH' }, 'the operation is not one of CREATE, UPDATE, DELETE, CONNECT'],
+    [{ object: null }, 'the UPDATE carries no object'],
+    [{ object: [] }, 'the UPDATE carries no object'],
+    [{ oldObject: 3 }, 'the UPDATE carries no oldObject'],
+    [{ operation: 'CREATE', object: undefined }, 'the CREATE carries no object'],
+    [{ operation: 'DELETE', oldObject: undefined }, 'the DELETE carries no oldObject'],
+    [{ kind: undefined }, 'the kind is missing'],
+    [{ kind: { kind: 'Lease' } }, 'the kind is missing'],
+    [{ resource: 'leases' }, 'the resource is missing'],
+  ])('with %j gets 400: %s', (change, message) =>
+    expect(parseReview(leaseReviewBody(change))).toEqual({ ok: false, uid: reviewUid, status: 400, message }),
   );
 
   it('never makes the parser throw: any text, any bytes, any JSON, any damage to a review', () => {
@@ -149,26 +78,15 @@ describe('what is no review', () => {
       const parsed = parseReview(body);
       if (!parsed.ok) expect(parsed.status).toBeGreaterThanOrEqual(400);
     };
-    fc.assert(fc.property(fc.string({ unit: 'binary' }), total));
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-        total(Buffer.from(bytes));
-      }),
-    );
-    fc.assert(fc.property(fc.json(), total));
-    fc.assert(
-      fc.property(
-        fc.constantFrom(...Object.keys(parsedLeaseRequest), 'options'),
-        fc.jsonValue(),
-        (key, value) => {
-          total(leaseReviewBody({ [key]: value }));
-        },
-      ),
-    );
+    const bytes = fc.uint8Array({ maxLength: 200 }).map((each) => Buffer.from(each));
+    const keys = fc.constantFrom(...Object.keys(parsedLeaseRequest), 'options');
+    const damaged = fc.tuple(keys, fc.jsonValue()).map(([key, value]) => leaseReviewBody({ [key]: value }));
+    const bodies = fc.oneof(fc.string({ unit: 'binary' }), bytes, fc.json(), damaged);
+    fc.assert(fc.property(bodies, total), { numRuns: 400 });
   });
 });
 
-describe('a review beyond measure', () => {
+describe('a large review', () => {
   const padded = (bytes: number): string => {
     const frame = leaseReviewBody({ object: { padding: '' } });
     return leaseReviewBody({ object: { padding: 'x'.repeat(bytes - frame.length) } });
@@ -250,22 +168,11 @@ describe('the number of values', () => {
     return values;
   };
   // Long enough for strings to be searched, and full of what ends, continues and escapes them.
-  const piece = fc.constantFrom(
-    '"',
-    '\\',
-    '\\"',
-    '\\\\"',
-    ',',
-    '[',
-    '{',
-    ':',
-    'x'.repeat(63),
-    'x'.repeat(64),
-    'y'.repeat(200),
-  );
+  const runs = [63, 64, 200].map((length) => 'x'.repeat(length));
+  const piece = fc.constantFrom('"', '\\', '\\"', '\\\\"', ',', '[', '{', ':', ...runs);
   const text = fc.array(piece, { maxLength: 60 }).map((pieces) => Buffer.from(pieces.join('')));
 
-  it('is the same whether strings are searched or looked through', () =>
+  it('equals a byte-by-byte count', () =>
     fc.assert(
       fc.property(text, (json) => {
         const values = counted(json);
@@ -276,7 +183,7 @@ describe('the number of values', () => {
     ));
 });
 
-describe('the uid of what cannot be parsed', () => {
+describe('the uid of an unparsable review', () => {
   it('is found where the API server writes it', () => {
     expect(findUid(Buffer.from(leaseReviewBody().slice(0, 200)))).toBe(reviewUid);
     expect(findUid(Buffer.from(`{"request" : {\n "uid" : "a-b.c_1", "x`))).toBe('a-b.c_1');

@@ -3,21 +3,9 @@ import type { AdmissionRequest } from '../../src/webhook/review.ts';
 import { answerUnjudged } from '../../src/webhook/unjudged.ts';
 import type { Enforcement } from '../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
+import { parsedLeaseRequest } from '../support/admission-review.ts';
 
-const request: AdmissionRequest = {
-  uid: 'review-1',
-  kind: { group: 'coordination.k8s.io', version: 'v1', kind: 'Lease' },
-  resource: { group: 'coordination.k8s.io', version: 'v1', resource: 'leases' },
-  subResource: '',
-  namespace: 'team',
-  name: 'orders',
-  operation: 'UPDATE',
-  userInfo: { username: 'jane', groups: [], extra: {} },
-  oldObject: null,
-  object: null,
-  dryRun: false,
-  fieldManager: null,
-};
+const request = { ...parsedLeaseRequest, uid: 'review-1', namespace: 'team', name: 'orders', object: null };
 
 function under(enforcement: Enforcement): Settings {
   return {
@@ -35,7 +23,7 @@ describe('a write that could not be judged', () => {
     expect(response.warnings?.join()).toContain('it took too long [CouldNotJudge]');
   });
 
-  it('is refused where the policy says so, in its name', () => {
+  it('is refused if the policy says so, and names the policy', () => {
     const { response } = answerUnjudged(request, 'it took too long', () => under('Deny'));
     expect(response).toMatchObject({
       uid: 'review-1',
@@ -72,7 +60,7 @@ describe('a write that could not be judged', () => {
     expect(response.allowed).toBe(false);
   });
 
-  it('passes without a word where the policy only records', () => {
+  it('passes silently if the policy only audits', () => {
     const { response } = answerUnjudged(request, 'x', () => under('Audit'));
     expect(response).toEqual({
       uid: 'review-1',

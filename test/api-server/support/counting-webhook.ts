@@ -1,7 +1,10 @@
 /** A webhook that counts and allows, for tests of what reaches it. */
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
 
+import { stringAt } from '../../../src/api-server/json.ts';
+import { allowed } from '../../../src/webhook/response.ts';
 import { issueServingCertificate } from '../../support/serving-certificate.ts';
 
 /** What one call was about. */
@@ -14,21 +17,11 @@ export interface Call {
 
 export interface CountingWebhook {
   readonly url: string;
-  /** PEM text of the authority that vouches for it. */
+  /** PEM text of its certificate authority. */
   readonly caBundle: string;
   /** Every call since the last `take`, and forgets them. */
   take(): readonly Call[];
   close(): Promise<void>;
-}
-
-interface Review {
-  readonly request: {
-    readonly uid: string;
-    readonly operation: string;
-    readonly namespace?: string;
-    readonly name?: string;
-    readonly oldObject?: { readonly metadata?: { readonly name?: string } } | null;
-  };
 }
 
 export async function startCountingWebhook(): Promise<CountingWebhook> {
@@ -38,22 +31,20 @@ export async function startCountingWebhook(): Promise<CountingWebhook> {
     validityMs: 3_600_000,
     backdateMs: 3_600_000,
   });
-  let calls: Call[] = [];
+  const calls: Call[] = [];
   const server = createServer({ key: certificate.keyPem, cert: certificate.certPem }, (request, response) => {
-    const chunks: Buffer[] = [];
-    request.on('data', (chunk: Buffer) => chunks.push(chunk));
-    request.on('end', () => {
-      const { request: asked } = JSON.parse(Buffer.concat(chunks).toString('utf8')) as Review;
-      const { uid, operation, namespace = '' } = asked;
-      const name = asked.name ?? asked.oldObject?.metadata?.name ?? '';
-      calls.push({ path: request.url ?? '', operation, namespace, name });
-      const review = {
-        apiVersion: 'admission.k8s.io/v1',
-        kind: 'AdmissionReview',
-        response: { uid, allowed: true },
-      };
-      response.setHeader('content-type', 'application/json').end(JSON.stringify(review));
-    });
+    const answer = (review: unknown): void => {
+      const field = (...path: string[]): string => stringAt(review, 'request', ...path);
+      const name = field('name') || field('oldObject', 'metadata', 'name');
+      calls.push({
+        path: request.url ?? '',
+        operation: field('operation'),
+        namespace: field('namespace'),
+        name,
+      });
+      response.setHeader('content-type', 'application/json').end(JSON.stringify(allowed(field('uid'))));
+    };
+    json(request).then(answer, () => response.destroy());
   });
   server.keepAliveTimeout = 120_000;
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -61,11 +52,7 @@ export async function startCountingWebhook(): Promise<CountingWebhook> {
   return {
     url: `https://127.0.0.1:${String(port)}`,
     caBundle: certificate.caPem,
-    take: () => {
-      const taken = calls;
-      calls = [];
-      return taken;
-    },
+    take: () => calls.splice(0),
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());

@@ -1,6 +1,7 @@
 /** An API server that answers what the test tells it to, one request at a time. */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { text as readText } from 'node:stream/consumers';
 
 import { KubeConfig } from '@kubernetes/client-node';
 
@@ -36,7 +37,7 @@ export async function startFakeApiServer(): Promise<FakeApiServer> {
   const queue: Asked[] = [];
   const takers: ((asked: Asked) => void)[] = [];
   const server = createServer((request, response) => {
-    void asked(request, response).then((each) => {
+    void receive(request, response).then((each) => {
       const taker = takers.shift();
       if (taker === undefined) queue.push(each);
       else taker(each);
@@ -88,10 +89,8 @@ export function failure(code: number, reason: string, message = ''): object {
   return { kind: 'Status', apiVersion: 'v1', status: 'Failure', code, reason, message };
 }
 
-async function asked(request: IncomingMessage, response: ServerResponse): Promise<Asked> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of request) chunks.push(chunk as Buffer);
-  const text = Buffer.concat(chunks).toString('utf8');
+async function receive(request: IncomingMessage, response: ServerResponse): Promise<Asked> {
+  const text = await readText(request);
   return {
     method: request.method ?? '',
     url: new URL(request.url ?? '', 'http://fake'),

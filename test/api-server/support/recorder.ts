@@ -1,4 +1,4 @@
-/** Ears for what the code under test reports. */
+/** Records what the code under test reports. */
 import type { Logger } from '../../../src/api-server/ports.ts';
 import type { WatchedObject } from '../../../src/api-server/resource.ts';
 import type { WatchSink } from '../../../src/api-server/watch.ts';

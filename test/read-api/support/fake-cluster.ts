@@ -1,4 +1,4 @@
-/** A cluster that issues tokens, knows users and rights, and writes down each question it is asked. */
+/** A cluster that issues tokens, knows users and permissions, and records each request. */
 import { exportJWK, generateKeyPair, SignJWT, type CryptoKey, type JWK } from 'jose';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { objectAt, stringAt } from '../../../src/api-server/json.ts';
@@ -45,7 +45,6 @@ export interface FakeCluster {
 export async function startFakeCluster(nowMs: () => number): Promise<FakeCluster> {
   const server = await startFakeApiServer();
   const key = await signingKey('key-1');
-  const ending = new AbortController();
   const cluster: FakeCluster = {
     client: server.client,
     asked: [],
@@ -75,17 +74,10 @@ export async function startFakeCluster(nowMs: () => number): Promise<FakeCluster
       cluster.users.set(token, { username, uid: 'u', groups: ['g'], extra: { 'a/b': ['c'] } });
       return token;
     },
-    close: async () => {
-      ending.abort();
-      await server.close();
-    },
+    close: () => server.close(),
   };
   void (async () => {
-    for (;;) {
-      const asked = await server.next();
-      if (ending.signal.aborted) return;
-      void answer(cluster, asked);
-    }
+    for (;;) void answer(cluster, await server.next());
   })();
   return cluster;
 }

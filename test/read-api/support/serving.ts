@@ -16,7 +16,7 @@ import { ReadApi } from '../../../src/read-api/read-api.ts';
 import { RecentRejections } from '../../../src/records/recent-rejections.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../../api-server/support/recorder.ts';
-import { certificate, converse } from '../../webhook/edge.ts';
+import { certificate, converse } from '../../webhook/support.ts';
 import { startFakeCluster, type FakeCluster } from './fake-cluster.ts';
 
 export interface TestContext extends ReadContext {

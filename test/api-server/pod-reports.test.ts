@@ -12,7 +12,7 @@ const containerOf = (state: object, lastState: object = {}) =>
   podReportOf(podWith({ containerStatuses: [{ name: 'main', state, lastState }] }), false)?.containers[0];
 
 describe('the report of a pod', () => {
-  it('tells since when a container runs, and when its last run ended', () => {
+  it('has the start of a running container, and the end of its last run', () => {
     expect(containerOf({ running: { startedAt: at(31) } }, { terminated })).toEqual({
       name: 'main',
       endedAt: Date.parse(at(30)),
@@ -27,7 +27,7 @@ describe('the report of a pod', () => {
     ['the same with an id', { ...terminated, reason: 'ContainerStatusUnknown' }],
     ['an end without a time', { ...terminated, finishedAt: null }],
     ['an end without a container', { ...terminated, containerID: '' }],
-  ])('takes no end from %s', (_, state) =>
+  ])('ignores %s', (_, state) =>
     expect(containerOf({ terminated: state })).toMatchObject({ endedAt: null, isOver: false }),
   );
 
@@ -40,7 +40,7 @@ describe('the report of a pod', () => {
     expect(podReportOf(podWith(status, more), isDeleted)).toMatchObject({ isDeleted, isLast }),
   );
 
-  it('counts sidecars and ephemeral containers, and no init container that is over by design', () => {
+  it('includes sidecars and ephemeral containers, but no other init containers', () => {
     const initContainers = [{ name: 'setup' }, { name: 'mesh', restartPolicy: 'Always' }];
     const named = (...names: readonly string[]) => names.map((name) => ({ name, state: {} }));
     const report = podReportOf(
@@ -57,13 +57,13 @@ describe('the report of a pod', () => {
     expect(report?.containers.map(({ name }) => name)).toEqual(['main', 'mesh', 'debug']);
   });
 
-  it('has every UUID of the object, by which an identity may come back', () => {
+  it('has every UUID in the object', () => {
     const uuid = 'bbbbbbbb-0000-4000-8000-000000000002';
     const containers = [{ env: [{ name: 'ID', value: uuid.toUpperCase() }] }];
     expect(podReportOf(podWith({}, { spec: { containers } }), false)?.uuids).toEqual([uuid]);
   });
 
-  it.each([undefined, 'garbage', {}, { kind: 'PodList', items: [] }])('is none of %j', (body) =>
+  it.each([undefined, 'garbage', {}, { kind: 'PodList', items: [] }])('is null for %j', (body) =>
     expect(podReportOf(body, false)).toBeNull(),
   );
 });
