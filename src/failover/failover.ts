@@ -236,19 +236,20 @@ export class Failover implements LeaderTask {
     // The policy may have changed since the last renewal.
     if (action === 'Wait') return true;
     const isRecord = action === 'Record';
+    let obstacle: string | null;
     try {
-      holding.why = isRecord ? null : await this.#obstacles.current(lock);
-      if (!isRecord && holding.why === null) await patchLease(client, lock, releasePatch(version, nowMs()));
+      obstacle = isRecord ? null : await this.#obstacles.current(lock);
+      if (!isRecord && obstacle === null) await patchLease(client, lock, releasePatch(version, nowMs()));
     } catch (error) {
       if (isKind(error, 'conflict')) {
         holding.isSettled = false;
         count('conflict');
         return false;
       }
-      holding.why = messageOf(error);
+      obstacle = messageOf(error);
     }
-    if (holding.why !== null) {
-      this.#notReleased(holding, 'prevented');
+    if (obstacle !== null) {
+      this.#notReleased(holding, 'prevented', obstacle);
       return true;
     }
     const tenancy = this.#tenancyOf(lock, holding.stored);
@@ -282,13 +283,12 @@ export class Failover implements LeaderTask {
     const wasWatching = holding.isWatchingPod;
     holding.stopPodWatch();
     holding.isSettled = true;
-    if (wasWatching) this.#notReleased(holding, 'unproven');
+    if (wasWatching) this.#notReleased(holding, 'unproven', holding.why);
   }
 
-  #notReleased(holding: Holding, outcome: DeadHolderOutcome): void {
+  #notReleased(holding: Holding, outcome: DeadHolderOutcome, why: string | null): void {
     const { count, logger } = this.#options;
     count(outcome);
-    const { why } = holding;
     if (why !== null) logger.info({ ...this.#logFields(holding), why }, 'silent holder not released');
   }
 

@@ -1,4 +1,6 @@
 /** The component on an API server that answers what the test says: whom it looks at, when, and what it writes. */
+import { basename } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { PodRef } from '../../src/core/facts.ts';
 import type { LockRef } from '../../src/core/lock.ts';
@@ -71,8 +73,8 @@ class Scene {
   }
 
   /** The holder has led for ten seconds, and renewed every two. */
-  lead(): void {
-    for (const atMs of [0, 2_000, 4_000, 6_000, 8_000, 10_000]) this.write(atMs);
+  lead(by = holder): void {
+    for (const atMs of [0, 2_000, 4_000, 6_000, 8_000, 10_000]) this.write(atMs, by);
   }
 
   pass(toMs: number): void {
@@ -235,57 +237,52 @@ describe('a leader that lives', () => {
   });
 });
 
-describe('a silent leader whose lock is released without proof', () => {
-  const fenceFor = (workload: string): readonly object[] =>
-    fenceObjects({
-      ...{ name: 'fence', namespace: 'team', lock: 'orders', writes: [{ resources: ['configmaps'] }] },
-      candidates: { serviceAccount: 'op', workload },
-    });
-
-  /** Answers what lockwarden asks until it releases the lock, or asks no more. Resolves to whether it has released it. */
-  async function isReleasedWith(
-    [policy, ...bindings]: readonly object[],
-    serviceAccountName: string,
-  ): Promise<boolean> {
-    scene.deadHolder = { action: 'ReleaseSilent', container: null };
-    scene.lead();
-    scene.pass(14_900);
+describe('a silent leader under ReleaseSilent', () => {
+  /** Lets the leader miss two renewals, and answers the requests for its pod and its fence. Returns the watch of the pod. */
+  async function fallSilent({
+    workload = 'op',
+    serviceAccountName = 'op',
+    uid = pod.uid,
+    identity = holder,
+  }): Promise<Asked> {
+    const candidates = { serviceAccount: 'op', workload };
+    const [policy, binding] = fenceObjects({ ...lock, lock: lock.name, candidates, writes: [] });
     const answers: Readonly<Record<string, object>> = {
-      'op-0': { metadata: { name: 'op-0', uid: 'uid-1' }, spec: { serviceAccountName } },
+      'op-0': { metadata: { uid }, spec: { serviceAccountName } },
       validatingadmissionpolicies: { items: [policy] },
-      validatingadmissionpolicybindings: { items: bindings },
+      validatingadmissionpolicybindings: { items: [binding] },
     };
-    const asked = new Set<string>();
-    for (let quiet = 0; asked.size < 3 || quiet < 10; quiet += 1) {
-      if (server.waiting === 0) {
-        await new Promise((resolve) => setTimeout(resolve, 50));
-        continue;
-      }
-      quiet = 0;
-      const request = await server.next();
-      const last = request.url.pathname.split('/').at(-1) ?? '';
-      const answer = answers[last];
-      if (request.method === 'PATCH') {
-        request.reply(200, {});
-        return true;
-      }
-      if (request.url.searchParams.has('watch')) request.stream();
-      else if (answer === undefined) request.reply(404, failure(404, 'NotFound'));
-      else request.reply(200, answer);
-      if (answer !== undefined) asked.add(last);
-    }
-    return false;
+    scene.deadHolder = { action: 'ReleaseSilent', container: null };
+    scene.lead(identity);
+    scene.pass(14_900);
+    const requests = [await server.next(), await server.next(), await server.next(), await server.next()];
+    const watch = requests.find(({ url }) => url.searchParams.has('watch'))!;
+    for (const request of requests)
+      if (request !== watch) request.reply(200, answers[basename(request.url.pathname)]);
+    return watch;
   }
 
-  it('has a fence that refuses this very pod', async () =>
-    expect(await isReleasedWith(fenceFor('op'), 'op')).toBe(true));
+  it('is released if a fence refuses its pod, also if the pod reports during the release', async () => {
+    const watch = await fallSilent({});
+    const release = await nextRelease();
+    watch.stream().event('MODIFIED', podObject(running));
+    await sleep(200);
+    release.reply(200, {});
+    await vi.waitFor(() => expect(scene.outcomes).toEqual(['released']));
+    expect(scene.events).toEqual([expect.stringContaining('has missed two renewals')]);
+  });
 
   it.each([
-    ['the fence is for another workload', fenceFor('other'), 'op'],
-    ['the pod has another ServiceAccount', fenceFor('op'), 'default'],
-  ])('keeps it where %s', async (_, objects, serviceAccountName) =>
-    expect(await isReleasedWith(objects, serviceAccountName)).toBe(false),
-  );
+    ['the fence is for another workload', { workload: 'other' }],
+    ['the pod has another ServiceAccount', { serviceAccountName: 'default' }],
+    ['the pod has been replaced', { uid: 'uid-2' }],
+    ['its identity names another pod of the workload', { identity: `op-1_${uuid}` }],
+    ['its identity names a pod with a longer name', { identity: `op-01_${uuid}` }],
+  ])('keeps its lock if %s', async (_, difference) => {
+    await fallSilent(difference);
+    await sleep(500);
+    expect(server.waiting).toBe(0);
+  });
 });
 
 it('while early releases are stopped, a dead leader keeps its lock', async () => {
