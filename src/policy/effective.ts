@@ -163,7 +163,8 @@ export class SettingsBuilder {
   }
 }
 
-/** Compiled conditions are compared by name and message, because each compilation creates new functions. */
+/** Holder expressions are compared by their text, which is their message. Their name is left out, because it names the policy. */
 function isSame(a: unknown, b: unknown): boolean {
-  return a === b || JSON.stringify(a) === JSON.stringify(b);
+  const withoutName = (key: string, value: unknown): unknown => (key === 'name' ? undefined : value);
+  return a === b || JSON.stringify(a, withoutName) === JSON.stringify(b, withoutName);
 }

@@ -225,6 +225,17 @@ describe('enforcement', () => {
 });
 
 describe('two that are equally specific', () => {
+  it('conflict only if their holder expressions differ', () => {
+    const conflicts = (...expressions: string[]) =>
+      covered(
+        expressions.map((holderExpression, index) =>
+          local('team', `p${index}`, { candidates: { holderExpression } }),
+        ),
+      ).conflicts;
+    expect(conflicts('after.held', 'after.held')).toEqual([]);
+    expect(conflicts('after.held', 'before.held')).toMatchObject([{ field: 'candidates' }]);
+  });
+
   it('and agree are no conflict', () => {
     const same = [local('team', 'a', { tolerance: '2s' }), local('team', 'b', { tolerance: '2000ms' })];
     expect(covered(same).conflicts).toEqual([]);
