@@ -89,7 +89,9 @@ export class PolicyStore {
   delete(ref: PolicyRef): void {
     const key = describePolicy(ref);
     if (!this.#policies.delete(key)) return;
-    this.#groupOf(ref.namespace).delete(key);
+    const group = this.#groupOf(ref.namespace);
+    group.delete(key);
+    if (group.size === 0) this.#inForce.delete(ref.namespace);
     this.#changed(ref.namespace);
   }
 

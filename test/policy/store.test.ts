@@ -143,6 +143,12 @@ describe('PolicyStore', () => {
     expect([...store.policies]).toEqual([]);
   });
 
+  it('forgets a namespace with its last policy', () => {
+    const store = storeWith([ofTeam, {}]);
+    store.delete(ofTeam);
+    expect([...store.namespaces]).toEqual([]);
+  });
+
   it('forgets all of a kind with their CRD', () => {
     const store = storeWith([ofTeam, { enforcement: 'Warn' }], [ofCluster('c'), { tolerance: '2s' }]);
     expect(store.deleteAll('LockPolicy')).toEqual([ofTeam]);
