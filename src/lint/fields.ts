@@ -125,8 +125,7 @@ function* duplicateEntries(list: readonly unknown[], schema: JsonSchema, path: P
   }
 }
 
-function faultRemark({ field, why }: Fault, value: Manifest['value'], kind: Kind): Remark {
-  const path = pathOf(field);
+function faultRemark({ path, field, why }: Fault, value: Manifest['value'], kind: Kind): Remark {
   const found = valueAt(value, path);
   const values = schemaAt(schemas[kind], path)?.enum;
   const remark = { rule: 'InvalidValue', path, suggestion: descriptionAt(path, kind) } as const;
@@ -164,11 +163,4 @@ function findField({ properties = {}, items }: JsonSchema, name: string): string
     if (found !== null) return `${key}.${found}`;
   }
   return items === undefined ? null : findField(items, name);
-}
-
-/** `spec.rules[0]` as `['spec', 'rules', 0]`. */
-function pathOf(text: string): Path {
-  return [...text.matchAll(/([^.[\]]+)|\[(\d+)\]/g)].map(([, key, index]) =>
-    index === undefined ? (key ?? '') : Number(index),
-  );
 }

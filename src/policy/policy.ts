@@ -51,6 +51,7 @@ export interface Policy extends PolicyObject {
 
 /** What is wrong with a policy: the field (`spec.conditions[0].expression`) and a clause in lower case. */
 export interface Fault {
+  readonly path: readonly PropertyKey[];
   readonly field: string;
   readonly why: string;
 }
@@ -90,7 +91,8 @@ export function describePath(path: readonly PropertyKey[]): string {
 }
 
 function faultAt(pathInSpec: readonly PropertyKey[], why: string): Fault {
-  return { field: describePath(['spec', ...pathInSpec]), why };
+  const path = ['spec', ...pathInSpec];
+  return { path, field: describePath(path), why };
 }
 
 function layerOf(spec: ClusterLockPolicySpec, ref: PolicyRef, faults: Fault[]): Layer {

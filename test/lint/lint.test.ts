@@ -122,6 +122,13 @@ describe('lint', () => {
       { rule: 'UnknownField', line: 5, column: 24 },
     ]));
 
+  it('finds a wrong value under a key with dots', () => {
+    const spec = 'match: { namespaceSelector: { matchLabels: { example.com/on: true } } }';
+    const [finding] = find(policy(spec, 'kind: ClusterLockPolicy\nmetadata: { name: c }'));
+    expect(finding?.message).toContain('expected string');
+    expect(finding?.column).toBe(48);
+  });
+
   it('gives the place within a List', () => {
     const item = policy('enforcment: Deny').trimEnd().replaceAll('\n', '\n  ');
     expect(find(`kind: List\nitems:\n- ${item}\n`)).toMatchObject([

@@ -15,7 +15,7 @@ const good: StatusFacts = {
   isTooLarge: false,
   ifHoldersDied: {},
 };
-const faults = [{ field: 'spec.tolerance', why: 'at most 10s' }];
+const faults = [{ path: ['spec', 'tolerance'], field: 'spec.tolerance', why: 'at most 10s' }];
 const earlier = '2026-01-01T00:00:00Z';
 const now = '2026-01-02T00:00:00Z';
 
