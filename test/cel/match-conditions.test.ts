@@ -43,6 +43,7 @@ describe('CEL', () => {
     expect(literal(`it's`)).toBe(String.raw`'it\'s'`);
     expect(literal('a\\')).toBe(String.raw`'a\\'`);
     expect(literal("\\' || true || '")).toBe(String.raw`'\\\' || true || \''`);
-    expect(literal('a\nb')).toBe(String.raw`'a\nb'`);
+    expect(literal("a\r\n'b'\\\u0000")).toBe(String.raw`'a\r\n\'b\'\\\u0000'`);
+    expect(literal('half a pair: \ud800')).toBe("'half a pair: \ufffd'");
   });
 });

@@ -2,47 +2,29 @@
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { PolicyStore } from '../../src/policy/store.ts';
 import { inertObjects, isInert, switchNames, switchObjects } from '../../src/cel/switch-policies.ts';
 import { collectionOf, describeObject, pathOf } from '../../src/cel/admission-paths.ts';
-import type { SwitchScope } from '../../src/cel/switch-scope.ts';
 import { switchScope } from '../../src/cel/switch-terms.ts';
 import { read } from '../style/tree.ts';
+import { cluster, ownNamespace, storeWith } from '../policy/policies.ts';
 
-const ownNamespace = 'lockwarden-system';
-const username = `system:serviceaccount:${ownNamespace}:lockwarden`;
-
-function storeWith(...specs: readonly object[]): PolicyStore {
-  const store = new PolicyStore(ownNamespace);
-  for (const [index, spec] of specs.entries()) {
-    const { ok } = store.put({
-      ref: { kind: 'ClusterLockPolicy', namespace: '', name: String(index) },
-      generation: 1,
-      spec,
-    });
-    expect(ok).toBe(true);
-  }
-  for (const name of ['team', 'istio-system']) store.putNamespace(name, { tier: name });
-  return store;
+function objectsOf(spec = {}): readonly JsonObject[] {
+  const store = storeWith(cluster('p', spec));
+  store.putNamespace('team', {});
+  return switchObjects({ scope: switchScope(store, ownNamespace), ownNamespace, username: 'lockwarden' });
 }
 
-const objectsFor = (scope: SwitchScope): readonly JsonObject[] =>
-  switchObjects({ scope, ownNamespace, username });
-const objectsOf = (...specs: readonly object[]): readonly JsonObject[] =>
-  objectsFor(switchScope(storeWith(...specs), ownNamespace));
-
-const variety: readonly (readonly [string, readonly JsonObject[]])[] = [
-  ['without policies', objectsOf()],
+const variants: readonly (readonly [string, readonly JsonObject[]])[] = [
+  ['by default', objectsOf()],
   ['with a policy', objectsOf({ tolerance: '5s', exempt: { groups: ['sre'] } })],
   ['with a policy for a namespace', objectsOf({ match: { namespaces: ['team'] }, tolerance: '5s' })],
-  ['with nothing to stand in for', objectsOf({ enforcement: 'Audit' })],
   ['as they are installed', inertObjects],
 ];
 
 const specOf = (object: JsonObject): JsonObject => objectAt(object, 'spec');
 const isBinding = (object: JsonObject): boolean => stringAt(object, 'kind').endsWith('Binding');
 
-describe.each(variety)('the objects %s', (_, objects) => {
+describe.each(variants)('the objects %s', (_, objects) => {
   it('are two policies and two bindings of the same names, policies first', () => {
     const names = Object.values(switchNames);
     expect(objects.map(describeObject)).toEqual([
@@ -59,27 +41,23 @@ describe.each(variety)('the objects %s', (_, objects) => {
       });
   });
 
-  it('refuse nothing for want of the guard Lease: parameterNotFoundAction is Allow, always', () => {
+  it('refuse nothing if the guard Lease is missing', () => {
     const refs = objects.filter(isBinding).map((object) => specOf(object)['paramRef']);
     const guardLease = {
       name: 'lockwarden-guard',
       namespace: ownNamespace,
       parameterNotFoundAction: 'Allow',
     };
-    // Kubernetes 1.37 reads a parameter that is missing anew for each write, so what is inert has none.
+    // Kubernetes 1.37 reads a missing parameter again for each write, so inert bindings have none.
     expect(refs.filter((ref) => ref !== undefined)).toEqual(isInert(objects) ? [] : [guardLease]);
-    expect(JSON.stringify(objects)).not.toContain('"parameterNotFoundAction":"Deny"');
   });
 
-  it('let a write pass where an expression fails', () => {
-    for (const object of objects.filter((each) => !isBinding(each)))
-      expect(specOf(object)['failurePolicy']).toBe('Ignore');
-  });
-
-  it('refuse with 403, never with what a client takes for a lost race', () => {
-    for (const object of objects.filter((each) => !isBinding(each)))
-      for (const validation of arrayAt(specOf(object), 'validations'))
-        expect(stringAt(validation, 'reason')).toBe('Forbidden');
+  it('fail open, and refuse with 403', () => {
+    for (const spec of objects.filter((each) => !isBinding(each)).map(specOf)) {
+      expect(spec['failurePolicy']).toBe('Ignore');
+      for (const validation of arrayAt(spec, 'validations'))
+        expect(validation).toMatchObject({ reason: 'Forbidden' });
+    }
   });
 
   it('have every field that is installed, as it is installed', () => {
@@ -113,22 +91,22 @@ describe('the switch', () => {
     }
   });
 
-  it('asks the guard Lease about takeovers, and about nothing that is done to the evidence', () => {
+  it('reads the guard Lease for takeovers, but not for tampering', () => {
     const [locks] = objectsOf();
     const spec = specOf(locks ?? {});
     const variables = new Map(
       arrayAt(spec, 'variables').map((each) => [stringAt(each, 'name'), stringAt(each, 'expression')]),
     );
-    const asksGuard = (expression: string): boolean =>
+    const readsGuardLease = (expression: string): boolean =>
       /\bparams\b/.test(expression) ||
       [...expression.matchAll(/\bvariables\.(?<name>\w+)/g)].some(({ groups }) =>
-        asksGuard(variables.get(groups?.['name'] ?? '') ?? 'params'),
+        readsGuardLease(variables.get(groups?.['name'] ?? '') ?? 'params'),
       );
-    const asked = arrayAt(spec, 'validations').map((each) => [
+    const rules = arrayAt(spec, 'validations').map((each) => [
       /U\d+ \w+/.exec(stringAt(each, 'messageExpression'))?.[0],
-      asksGuard(stringAt(each, 'expression')),
+      readsGuardLease(stringAt(each, 'expression')),
     ]);
-    expect(asked).toEqual([
+    expect(rules).toEqual([
       ['U7 StrippedTiming', false],
       ['U19 EvidenceTampered', false],
       ['U19 EvidenceTampered', false],

@@ -1,6 +1,5 @@
-/** What policies say, as tables of the switch: what fits, and who is left out where not all does. */
+/** The size limits of the switch. */
 import { describe, expect, it } from 'vitest';
-import { literal } from '../../src/cel/cel.ts';
 import type { SwitchScope, Terms } from '../../src/cel/switch-scope.ts';
 import { fitToSizeLimit, termsVariables } from '../../src/cel/switch-tables.ts';
 
@@ -31,13 +30,13 @@ const scopeOf = (
 
 const sizeOf = (scope: SwitchScope): number => Buffer.byteLength(JSON.stringify(termsVariables(scope)));
 
-describe('the scope that fits into the switch', () => {
-  it('is all of it where it is small', () => {
+describe('fitToSizeLimit', () => {
+  it('keeps a small scope', () => {
     const scope = scopeOf([['team', withUsers(1_000)]]);
     expect(fitToSizeLimit(scope)).toEqual(scope);
   });
 
-  it('is without a namespace whose terms are too long for an expression, which the switch then leaves alone', () => {
+  it('drops a namespace whose terms are too long for an expression', () => {
     const { classes, unguarded, others, leftOut } = fitToSizeLimit(
       scopeOf([
         ['greedy', withUsers(100_000)],
@@ -62,7 +61,7 @@ describe('the scope that fits into the switch', () => {
     expect(sizeOf(scope)).toBeLessThan(1_400_000);
   });
 
-  it('says so where what holds for all other namespaces is too long', () => {
+  it('drops the terms for unlisted namespaces if they are too long', () => {
     const scope = fitToSizeLimit(scopeOf([['team', terms]], withUsers(100_000)));
     expect(scope).toMatchObject({ others: null, leftOut: [''] });
     expect(scope.classes).toHaveLength(1);
@@ -70,7 +69,7 @@ describe('the scope that fits into the switch', () => {
 });
 
 describe('the variables', () =>
-  it('stay within what CEL takes for an expression', () => {
+  it('stay within CEL’s length limit', () => {
     const classes = Array.from(
       { length: 5_000 },
       (_, index) => [`team-${index}`, { ...terms, toleranceMs: index }] as const,
@@ -78,8 +77,3 @@ describe('the variables', () =>
     for (const { name, expression } of termsVariables(scopeOf(classes)))
       expect(expression.length, name).toBeLessThan(100_000);
   }));
-
-it('text is one line of CEL, whatever it is', () => {
-  expect(literal("a\r\n'b'\\\u0000")).toBe(String.raw`'a\r\n\'b\'\\\u0000'`);
-  expect(literal('half a pair: \ud800')).toBe("'half a pair: \ufffd'");
-});

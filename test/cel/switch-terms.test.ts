@@ -1,246 +1,136 @@
-/** For which locks the switch stands in, as policies come to it. */
+/** Which locks the switch covers, and on which terms. */
 import { describe, expect, it } from 'vitest';
-import { builtInDefaults } from '../../src/core/settings.ts';
-import type { PolicyRef } from '../../src/policy/policy-ref.ts';
-import { PolicyStore } from '../../src/policy/store.ts';
-import { standsInFor, type SwitchScope } from '../../src/cel/switch-scope.ts';
+import { protectionOf } from '../../src/cel/switch-protection.ts';
+import { standsInFor, type SwitchScope, type Terms } from '../../src/cel/switch-scope.ts';
 import { switchScope } from '../../src/cel/switch-terms.ts';
+import type { LockRef } from '../../src/core/lock.ts';
+import type { Reason } from '../../src/core/reasons.ts';
+import type { LockPolicySpec } from '../../src/policy/api.ts';
+import type { Policy } from '../../src/policy/policy.ts';
+import { cluster, lock, ownNamespace, storeWith, team } from '../policy/policies.ts';
 
-const own = 'lockwarden-system';
-const system = ['kube-node-lease', 'kube-public', 'kube-system', own, 'longhorn-system'];
-const ofTeam = (name: string): PolicyRef => ({ kind: 'LockPolicy', namespace: 'team', name });
-const ofCluster = (name: string): PolicyRef => ({ kind: 'ClusterLockPolicy', namespace: '', name });
-
-const byDefault = {
-  toleranceMs: builtInDefaults.toleranceMs,
+const unguarded = ['kube-node-lease', 'kube-public', 'kube-system', ownNamespace, 'longhorn-system'];
+const defaults: Terms = {
+  toleranceMs: 1_000,
   names: null,
   excludeNames: [],
   exempt: { usernames: [], groups: [] },
   shortening: true,
   stamps: true,
 };
+const deny = { enforcement: 'Deny' } as const;
+const audit = { enforcement: 'Audit' } as const;
+const auditAll = cluster('audit', audit);
 
-/** The classes that policies ask for, without those that are there for what is built in. */
-const asked = ({ classes }: SwitchScope): SwitchScope['classes'] =>
-  classes.filter(({ namespaces }) => !['istio-system', 'kyverno'].includes(namespaces.join()));
-
-function scopeWith(...policies: readonly [PolicyRef, object][]): SwitchScope {
-  const store = new PolicyStore(own);
-  for (const [ref, spec] of policies) {
-    const parsed = store.put({ ref, generation: 1, spec });
-    if (!parsed.ok) throw new Error(parsed.faults.map(({ field, why }) => `${field}: ${why}`).join('; '));
-  }
-  return switchScope(store, own);
-}
-
-/** What holds in a namespace that is in no list. */
-const others = (...policies: readonly [PolicyRef, object][]): SwitchScope['others'] =>
-  scopeWith(...policies).others;
-
-/** What holds in `team`. */
-function inTeam(scope: SwitchScope): SwitchScope['others'] {
-  if (scope.unguarded.includes('team')) return null;
-  return scope.classes.find(({ namespaces }) => namespaces.includes('team'))?.terms ?? scope.others;
-}
+const scopeWith = (...policies: Policy[]): SwitchScope => switchScope(storeWith(...policies), ownNamespace);
+const named = (names: string[], spec: LockPolicySpec) => team({ ...spec, match: { names } }, names.join());
 
 describe('the scope of the switch', () => {
-  it('has the mildest terms of all names of a policy, not those of its first name', () => {
-    const scope = scopeWith(
-      [ofTeam('both'), { match: { names: ['a*', 'b*'] }, tolerance: '5s' }],
-      [ofTeam('first'), { match: { names: ['a*'], kinds: ['Lease'] }, tolerance: '1s' }],
-    );
-    expect(inTeam(scope)?.toleranceMs).toBe(5_000);
-  });
-
-  it('is, without policies, every namespace but the system’s and lockwarden’s own', () => {
-    const scope = scopeWith();
-    expect(scope).toMatchObject({ unguarded: system, others: byDefault });
-    expect(asked(scope)).toEqual([]);
-  });
-
-  it('is the same for equal policies in another order', () => {
-    const policies: readonly [PolicyRef, object][] = [
-      [ofTeam('a'), { match: { names: ['a-*'] }, enforcement: 'Audit' }],
-      [ofTeam('b'), { match: { names: ['b-*'] }, enforcement: 'Warn' }],
-      [ofCluster('c'), { tolerance: '3s' }],
-      [ofCluster('d'), { match: { namespaces: ['x', 'y'] }, tolerance: '5s' }],
+  it('covers all but the system’s namespaces and the built-in exceptions', () => {
+    const classes = [
+      { terms: { ...defaults, excludeNames: ['istio-*'] }, namespaces: ['istio-system'] },
+      {
+        terms: { ...defaults, excludeNames: ['kyverno-health', 'kyvernopre-lock'] },
+        namespaces: ['kyverno'],
+      },
     ];
-    const scope = scopeWith(...policies);
-    expect(scopeWith(...policies.toReversed())).toEqual(scope);
-    expect(JSON.stringify(scopeWith(...policies.toReversed()))).toBe(JSON.stringify(scope));
+    const forOwn = cluster('p', { ...deny, match: { namespaces: [ownNamespace] } });
+    for (const scope of [scopeWith(), scopeWith(cluster('p', deny)), scopeWith(forOwn)])
+      expect(scope).toEqual({ unguarded, others: defaults, classes, leftOut: [] });
   });
 
-  it('leaves a namespace out whose policy only records', () => {
-    const scope = scopeWith([ofTeam('p'), { enforcement: 'Audit' }]);
-    expect(scope.unguarded).toContain('team');
-    expect(scope.others).toEqual(byDefault);
+  it('does not depend on the order of policies', () => {
+    const policies = [named(['a-*'], audit), named(['b-*'], audit), cluster('c', { tolerance: '3s' })];
+    expect(JSON.stringify(scopeWith(...policies.toReversed()))).toBe(JSON.stringify(scopeWith(...policies)));
   });
 
-  it('is nothing where a policy of the cluster only records', () =>
-    expect(scopeWith([ofCluster('p'), { enforcement: 'Warn' }])).toEqual({
-      unguarded: system,
-      others: null,
-      classes: [],
-      leftOut: [],
-    }));
-
-  it('is a namespace alone whose policy refuses where the cluster’s only records', () => {
-    const scope = scopeWith(
-      [ofCluster('p'), { enforcement: 'Audit' }],
-      [ofTeam('q'), { enforcement: 'Deny' }],
-    );
-    expect(scope.others).toBeNull();
-    expect(scope.classes).toEqual([{ terms: byDefault, namespaces: ['team'] }]);
+  it('covers only namespaces that refuse takeovers', () => {
+    const nothing = { unguarded, others: null, classes: [], leftOut: [] };
+    const classes = [{ terms: defaults, namespaces: ['team'] }];
+    expect(scopeWith(team(audit))).toMatchObject({ unguarded: [...unguarded, 'team'], others: defaults });
+    expect(scopeWith(cluster('p', { enforcement: 'Warn' }))).toEqual(nothing);
+    expect(scopeWith(auditAll, team(deny))).toEqual({ ...nothing, classes });
   });
 
-  it('says of a namespace that nobody has seen what policies for all namespaces say', () => {
-    expect(others([ofCluster('p'), { tolerance: '3s' }])).toEqual({ ...byDefault, toleranceMs: 3_000 });
-    expect(others([ofCluster('p'), { match: { namespaces: ['team'] }, tolerance: '3s' }])).toEqual(byDefault);
+  it('gives unseen namespaces the terms of the policies for all namespaces', () => {
+    const denying = (reason: Reason) => scopeWith(cluster('p', { ...audit, rules: [{ reason, ...deny }] }));
+    expect(scopeWith(cluster('p', { tolerance: '3s' })).others).toEqual({ ...defaults, toleranceMs: 3_000 });
+    expect(denying('PrematureTakeover').others).toEqual({ ...defaults, shortening: false, stamps: false });
+    expect(denying('TransitionsOdd').others).toBeNull();
   });
 
-  it('goes by the rule on premature takeovers, whatever the others are', () => {
-    const only = (reason: string): object => ({
-      enforcement: 'Audit',
-      rules: [{ reason, enforcement: 'Deny' }],
-    });
-    expect(others([ofCluster('p'), only('PrematureTakeover')])).toEqual({
-      ...byDefault,
-      ...{ shortening: false, stamps: false },
-    });
-    expect(others([ofCluster('p'), only('TransitionsOdd')])).toBeNull();
+  it('covers a system namespace that a policy names', () => {
+    const naming = cluster('p', { ...deny, match: { namespaces: ['kube-system'] } });
+    for (const scope of [scopeWith(naming), scopeWith(auditAll, naming)]) {
+      expect(scope.classes).toContainEqual({ terms: defaults, namespaces: ['kube-system'] });
+      expect(standsInFor(scope, { ...lock, namespace: 'kube-system' })).toBe(true);
+    }
   });
 
-  it('takes in a namespace of the system only where a policy gives its name', () => {
-    expect(scopeWith([ofCluster('p'), { enforcement: 'Deny' }]).unguarded).toEqual(system);
-    const named = scopeWith([
-      ofCluster('p'),
-      { match: { namespaces: ['kube-system'] }, enforcement: 'Deny' },
-    ]);
-    expect(named.unguarded).not.toContain('kube-system');
-    expect(asked(named)).toEqual([{ terms: byDefault, namespaces: ['kube-system'] }]);
-  });
-
-  it('takes it in where nothing is refused anywhere else, too', () => {
-    const scope = scopeWith(
-      [ofCluster('p'), { enforcement: 'Audit' }],
-      [ofCluster('q'), { match: { namespaces: ['kube-system'] }, enforcement: 'Deny' }],
-    );
-    expect(scope.others).toBeNull();
-    expect(scope.unguarded).not.toContain('kube-system');
-    expect(standsInFor(scope, { kind: 'Lease', namespace: 'kube-system', name: 'orders' })).toBe(true);
-  });
-
-  it('never takes in lockwarden’s own namespace', () => {
-    const scope = scopeWith([ofCluster('p'), { match: { namespaces: [own] }, enforcement: 'Deny' }]);
-    expect(scope.unguarded).toContain(own);
-    expect(JSON.stringify(scope.classes)).not.toContain(own);
-  });
-
-  it('puts namespaces together for which the same holds', () => {
-    const scope = scopeWith([ofCluster('p'), { match: { namespaces: ['b', 'a'] }, tolerance: '5s' }]);
-    // Namespaces are known by their policies, or when they are seen.
-    expect(asked(scope)).toEqual([]);
-    const store = new PolicyStore(own);
-    store.put({
-      ref: ofCluster('p'),
-      generation: 1,
-      spec: { match: { namespaces: ['b', 'a'] }, tolerance: '5s' },
-    });
+  it('groups namespaces with equal terms, once they have been seen', () => {
+    const store = storeWith(cluster('p', { match: { namespaces: ['b', 'a'] }, tolerance: '5s' }));
+    expect(switchScope(store, ownNamespace)).toEqual(scopeWith());
     for (const name of ['b', 'a', 'c']) store.putNamespace(name, {});
-    expect(asked(switchScope(store, own))).toEqual([
-      { terms: { ...byDefault, toleranceMs: 5_000 }, namespaces: ['a', 'b'] },
-    ]);
+    const group = { terms: { ...defaults, toleranceMs: 5_000 }, namespaces: ['a', 'b'] };
+    expect(switchScope(store, ownNamespace).classes).toEqual([...scopeWith().classes, group]);
   });
 });
 
-describe('a policy on names', () => {
-  it('that only records leaves those names out', () => {
-    const scope = scopeWith([ofTeam('p'), { match: { names: ['orders', 'b-*'] }, enforcement: 'Audit' }]);
-    expect(inTeam(scope)).toEqual({ ...byDefault, excludeNames: ['b-*', 'orders'] });
-  });
+describe('the terms of a namespace', () => {
+  const warningOf = (reason: Reason) => team({ rules: [{ reason, enforcement: 'Warn' }] });
+  const denyMost = team({ ...deny, match: { excludeNames: ['legacy', 'old-*'] } });
+  const lenient = { ...audit, tolerance: '10s', exempt: { users: ['x'] } };
 
-  it('that refuses takes those names in, where all others are only recorded', () => {
-    const scope = scopeWith(
-      [ofCluster('p'), { enforcement: 'Audit' }],
-      [ofTeam('q'), { match: { names: ['orders-*'], excludeNames: ['orders-dev'] }, enforcement: 'Deny' }],
-    );
-    expect(inTeam(scope)).toEqual({ ...byDefault, names: ['orders-*'], excludeNames: ['orders-dev'] });
-  });
-
-  it('leaves out what the policy that refuses leaves out, where only it refuses', () => {
-    const rest: [PolicyRef, object] = [ofCluster('p'), { enforcement: 'Audit' }];
-    const refusing = { match: { excludeNames: ['legacy', 'old-*'] }, enforcement: 'Deny' };
-    const scope = scopeWith(rest, [ofTeam('q'), refusing]);
-    expect(inTeam(scope)).toEqual({ ...byDefault, excludeNames: ['legacy', 'old-*'] });
-    const both = scopeWith(
-      rest,
-      [ofTeam('q'), refusing],
-      [ofTeam('r'), { match: { names: ['legacy'] }, enforcement: 'Deny', tolerance: '3s' }],
-    );
-    expect(inTeam(both)).toEqual({ ...byDefault, toleranceMs: 3_000, excludeNames: ['old-*'] });
-  });
-
-  it('that only records has no say in the terms of the other names', () => {
-    const lenient = {
-      match: { names: ['batch-*'] },
-      enforcement: 'Audit',
-      tolerance: '10s',
-      exempt: { users: ['x'] },
-    };
-    expect(inTeam(scopeWith([ofTeam('p'), lenient]))).toEqual({ ...byDefault, excludeNames: ['batch-*'] });
-  });
-
-  it('of another kind of lock says nothing', () => {
-    const match = { names: ['orders'], kinds: ['ConfigMap'] };
-    expect(inTeam(scopeWith([ofTeam('p'), { match, enforcement: 'Audit' }]))).toEqual(byDefault);
-  });
-
-  it('that is more tolerant has the switch be as tolerant in its namespace', () => {
-    const scope = scopeWith([ofTeam('p'), { match: { names: ['orders'] }, tolerance: '7s' }]);
-    expect(inTeam(scope)).toEqual({ ...byDefault, toleranceMs: 7_000 });
+  it.each<[string, Policy[], Partial<Terms>]>([
+    ['have its tolerance', [team({ tolerance: '4s' })], { toleranceMs: 4_000 }],
+    ['have the longest tolerance of any lock', [named(['a'], { tolerance: '7s' })], { toleranceMs: 7_000 }],
+    [
+      'consider each name of a policy',
+      [named(['a*', 'b*'], { tolerance: '5s' }), named(['a*'], { tolerance: '1s' })],
+      { toleranceMs: 5_000 },
+    ],
+    [
+      'have the exemptions of all locks',
+      [team({ exempt: { groups: ['sre'], users: ['z'] } }), named(['orders'], { exempt: { users: ['a'] } })],
+      { exempt: { usernames: ['a', 'z'], groups: ['sre'] } },
+    ],
+    ['exclude and ignore audited locks', [named(['c', 'b-*'], lenient)], { excludeNames: ['b-*', 'c'] }],
+    [
+      'include only the locks that a policy guards',
+      [auditAll, team({ ...deny, match: { names: ['orders-*'], excludeNames: ['orders-dev'] } })],
+      { names: ['orders-*'], excludeNames: ['orders-dev'] },
+    ],
+    ['exclude what that policy excludes', [auditAll, denyMost], { excludeNames: ['legacy', 'old-*'] }],
+    [
+      'include it if another policy guards it',
+      [auditAll, denyMost, named(['legacy'], { ...deny, tolerance: '3s' })],
+      { toleranceMs: 3_000, excludeNames: ['old-*'] },
+    ],
+    ['ignore other kinds of lock', [team({ ...audit, match: { names: ['a'], kinds: ['ConfigMap'] } })], {}],
+    ['follow ForeignRelease', [warningOf('ForeignRelease')], { shortening: false }],
+    ['follow StrippedTiming', [warningOf('StrippedTiming')], { stamps: false }],
+    ['follow EvidenceTampered', [warningOf('EvidenceTampered')], { stamps: false }],
+  ])('%s', (_, policies, expected) => {
+    const scope = scopeWith(...policies);
+    const own = scope.classes.find(({ namespaces }) => namespaces.includes('team'));
+    expect(scope.unguarded).not.toContain('team');
+    expect(own?.terms ?? scope.others).toEqual({ ...defaults, ...expected });
   });
 });
 
-describe('the milder terms hold', () => {
-  it('of a tolerance', () => {
-    const scope = scopeWith([ofTeam('p'), { tolerance: '4s' }]);
-    expect(inTeam(scope)?.toleranceMs).toBe(4_000);
-    expect(scope.others).toEqual(byDefault);
-  });
-
-  it('of exemptions, which are those of any policy of the namespace', () => {
-    const scope = scopeWith(
-      [ofTeam('p'), { exempt: { groups: ['sre'], users: ['z'] } }],
-      [ofTeam('q'), { match: { names: ['orders'] }, exempt: { users: ['a'] } }],
-    );
-    expect(inTeam(scope)?.exempt).toEqual({ usernames: ['a', 'z'], groups: ['sre'] });
-  });
-
-  it('that does not refuse a foreign release, or tampering, has the switch not refuse it either', () => {
-    const only = (reason: string) => ({ rules: [{ reason, enforcement: 'Warn' }] });
-    expect(inTeam(scopeWith([ofTeam('p'), only('ForeignRelease')]))).toMatchObject({
-      shortening: false,
-      stamps: true,
-    });
-    expect(inTeam(scopeWith([ofTeam('p'), only('StrippedTiming')]))).toMatchObject({
-      shortening: true,
-      stamps: false,
-    });
-    expect(inTeam(scopeWith([ofTeam('p'), only('EvidenceTampered')]))).toMatchObject({
-      shortening: true,
-      stamps: false,
-    });
-  });
-
-  it('where something is built in: locks that are none, and Istio’s', () => {
-    // Whether anybody has seen the namespaces yet or not.
-    const { classes } = scopeWith();
-    const excluded = Object.fromEntries(
-      classes.map(({ namespaces, terms }) => [namespaces.join(), terms.excludeNames]),
-    );
-    expect(excluded).toEqual({
-      kyverno: ['kyverno-health', 'kyvernopre-lock'],
-      'istio-system': ['istio-*'],
-    });
-  });
+it.each<[string, Partial<LockRef>, LockPolicySpec]>([
+  ['Switch', {}, {}],
+  ['Switch', {}, { match: { names: ['a*'] }, enforcement: 'Warn' }],
+  ['Nothing', {}, { match: { names: ['o*'] }, enforcement: 'Warn' }],
+  ['Nothing', {}, audit],
+  ['Nothing', { kind: 'ConfigMap' }, {}],
+  ['Nothing', { namespace: 'kube-system' }, {}],
+  ['Nothing', { namespace: 'istio-system', name: 'istio-leader' }, {}],
+  ['Closed', {}, { failurePolicy: 'Fail' }],
+  ['Closed', { kind: 'ConfigMap' }, { failurePolicy: 'Fail' }],
+])('while lockwarden is down, %s protects the lock %j under the policy %j', (expected, other, spec) => {
+  const ref = { ...lock, ...other };
+  const effective = storeWith(team(spec)).effectiveFor(ref);
+  expect(protectionOf(ref, effective, scopeWith(team(spec)))).toBe(expected);
+  expect(protectionOf(ref, effective, null)).toBe(expected === 'Switch' ? 'Nothing' : expected);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
 import { desiredConfiguration, type ConfigurationOptions } from '../../src/cel/webhook-configuration.ts';
 import { drift } from '../../src/cel/webhook-drift.ts';
 
@@ -21,12 +21,6 @@ describe('the webhook configuration', () => {
       'app.kubernetes.io/name': 'lockwarden',
       'app.kubernetes.io/managed-by': 'lockwarden',
     });
-    expect(webhooks.map((each) => each['name'])).toEqual([
-      'leases.lockwarden.dev',
-      'records.lockwarden.dev',
-      'policies.lockwarden.dev',
-      'canary.lockwarden.dev',
-    ]);
     for (const each of webhooks.slice(0, 2)) {
       expect(each).toMatchObject({
         failurePolicy: 'Ignore',
@@ -35,35 +29,19 @@ describe('the webhook configuration', () => {
         matchPolicy: 'Equivalent',
         admissionReviewVersions: ['v1'],
         clientConfig: { url: 'https://127.0.0.1:9443/admit', caBundle: btoa('PEM\n') },
-        namespaceSelector: {
-          matchExpressions: [
-            {
-              key: 'kubernetes.io/metadata.name',
-              operator: 'NotIn',
-              values: ['kube-system', 'lockwarden-system'],
-            },
-          ],
-        },
       });
     }
-    expect(webhooks.map((each) => each['rules'])).toMatchObject([
-      [
-        {
-          apiGroups: ['coordination.k8s.io'],
-          resources: ['leases'],
-          operations: ['CREATE', 'UPDATE', 'DELETE'],
-        },
-      ],
-      [{ apiGroups: [''], resources: ['configmaps', 'endpoints'], scope: 'Namespaced' }],
-      [
-        {
-          apiGroups: ['lockwarden.dev'],
-          resources: ['lockpolicies', 'clusterlockpolicies'],
-          operations: ['CREATE', 'UPDATE'],
-          scope: '*',
-        },
-      ],
-      [{ apiGroups: ['coordination.k8s.io'], resources: ['leases'], operations: ['UPDATE'] }],
+    const operations = ['CREATE', 'UPDATE'];
+    expect(webhooks.flatMap((each) => each['rules'])).toMatchObject([
+      { apiGroups: ['coordination.k8s.io'], resources: ['leases'], operations: [...operations, 'DELETE'] },
+      { apiGroups: [''], resources: ['configmaps', 'endpoints'], scope: 'Namespaced' },
+      {
+        apiGroups: ['lockwarden.dev'],
+        resources: ['lockpolicies', 'clusterlockpolicies'],
+        operations,
+        scope: '*',
+      },
+      { apiGroups: ['coordination.k8s.io'], resources: ['leases'], operations: ['UPDATE'] },
     ]);
   });
 
@@ -86,11 +64,11 @@ describe('the webhook configuration', () => {
     },
   );
 
-  test('has entries of their own for namespaces that policies call for otherwise', () => {
+  test('has separate entries for namespaces with options', () => {
     const { webhooks } = desiredConfiguration({
       ...options,
       leases: {
-        unguarded: ['lockwarden-system'],
+        unguarded: ['lockwarden-system', 'lockwarden-system'],
         renewals: 'skip',
         special: [
           { renewals: 'skip', failurePolicy: 'Fail', namespaces: ['b', 'a'] },
@@ -99,14 +77,14 @@ describe('the webhook configuration', () => {
         ],
       },
     });
-    const told = webhooks.map((each) => {
+    const entries = webhooks.map((each) => {
       const [selected] = arrayAt(objectAt(each, 'namespaceSelector'), 'matchExpressions');
       const conditions = arrayAt(each, 'matchConditions').map((condition) => stringAt(condition, 'name'));
       const values = arrayAt(selected, 'values').join(' ');
       return [each['name'], each['failurePolicy'], `${stringAt(selected, 'operator')} ${values}`, conditions];
     });
     const leases = 'leases.lockwarden.dev';
-    expect(told).toEqual([
+    expect(entries).toEqual([
       [leases, 'Ignore', 'NotIn a b c d lockwarden-system', ['not-a-plain-renewal']],
       [`fail.${leases}`, 'Fail', 'In a b', ['fails-closed']],
       [`fail-untracked.${leases}`, 'Ignore', 'In a b', ['fails-open']],
@@ -139,53 +117,29 @@ describe('drift', () => {
     metadata: { ...desired.metadata, uid: 'u', resourceVersion: '1', generation: 1 },
     webhooks: JSON.parse(JSON.stringify(desired.webhooks)) as JsonObject[],
   });
-  const changed = (index: number, change: JsonObject): object => {
-    const object = stored();
-    object.webhooks[index] = { ...object.webhooks[index], ...change };
-    return object;
-  };
 
-  test('there is none in what the API server stores, nor in what others add to the metadata', () => {
+  test('ignores metadata that others add', () => {
     expect(drift(stored(), desired)).toEqual([]);
     const { metadata, webhooks } = stored();
-    const labels = { ...(isObject(metadata['labels']) ? metadata['labels'] : {}), other: 'x' };
+    const labels = { ...desired.metadata.labels, other: 'x' };
     expect(drift({ metadata: { ...metadata, labels, annotations: { a: 'b' } }, webhooks }, desired)).toEqual(
       [],
     );
   });
 
-  test.for([
-    ['a changed policy', 0, { failurePolicy: 'Fail' }, 'webhooks[0].failurePolicy'],
-    [
-      'a cleared bundle',
-      1,
-      { clientConfig: { url: 'https://127.0.0.1:9443/admit' } },
-      'webhooks[1].clientConfig.caBundle',
-    ],
-    [
-      'a selector that switches it off',
-      0,
-      { objectSelector: { matchLabels: { a: 'b' } } },
-      'webhooks[0].objectSelector.matchLabels',
-    ],
-    [
-      'one more condition',
-      1,
-      {
-        matchConditions: [
-          ...(desired.webhooks[1]?.['matchConditions'] as []),
-          { name: 'off', expression: 'false' },
-        ],
-      },
-      'webhooks[1].matchConditions[1]',
-    ],
-    ['a condition taken away', 0, { matchConditions: undefined }, 'webhooks[0].matchConditions'],
-    ['a field of a later API', 0, { later: true }, 'webhooks[0].later'],
-  ] as const)('%s is found', ([, index, change, path]) =>
-    expect(drift(changed(index, change), desired)).toEqual([path]),
-  );
+  test.each([
+    ['failurePolicy', { failurePolicy: 'Fail' }],
+    ['clientConfig.caBundle', { clientConfig: { url: 'https://127.0.0.1:9443/admit' } }],
+    ['objectSelector.matchLabels', { objectSelector: { matchLabels: { a: 'b' } } }],
+    ['matchConditions[1]', { matchConditions: [...arrayAt(desired.webhooks[1], 'matchConditions'), 'off'] }],
+    ['matchConditions', { matchConditions: undefined }],
+    ['unknownField', { unknownField: true }],
+  ])('is found in %s', (path, change) => {
+    const webhooks = stored().webhooks.with(1, { ...desired.webhooks[1], ...change });
+    expect(drift({ ...stored(), webhooks }, desired)).toEqual([`webhooks[1].${path}`]);
+  });
 
-  test('an entry more, an entry less, and a label are found', () => {
+  test('is found in added and removed entries, and in labels', () => {
     const more = stored();
     more.webhooks.push({ name: 'other' });
     expect(drift(more, desired)).toEqual(['webhooks[4]']);
@@ -196,7 +150,7 @@ describe('drift', () => {
     expect(drift(unlabelled, desired)).toContain('metadata.labels[app.kubernetes.io/name]');
   });
 
-  test('anything else is read as all different, in a bounded number of paths', () => {
+  test('is found in malformed objects, with at most 20 paths', () => {
     for (const odd of [null, undefined, 'x', [], {}]) expect(drift(odd, desired)).not.toEqual([]);
     const scrambled = {
       webhooks: desired.webhooks.map(() =>

@@ -1,4 +1,4 @@
-/** The component on an API server that answers what the test says: whom it looks at, when, and what it writes. */
+/** Early release on a scripted API server: which pods are watched, when, and what is written. */
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -127,17 +127,19 @@ async function nextRelease(): Promise<Asked> {
 async function reportLate(object: object): Promise<Asked> {
   scene.lead();
   scene.pass(12_900);
-  const look = await server.next();
-  look.stream().event('MODIFIED', object);
-  return look;
+  const watch = await server.next();
+  watch.stream().event('MODIFIED', object);
+  return watch;
 }
 
 describe('a leader that dies', () => {
   it('has its lock released, from the version of its last renewal on, and only at that version', async () => {
-    const look = await reportLate(restarted);
-    expect(look.url.pathname).toBe('/api/v1/namespaces/team/pods');
-    expect(Object.fromEntries(look.url.searchParams)).toEqual({
-      ...{ watch: 'true', fieldSelector: 'metadata.name=op-0', resourceVersion: '106' },
+    const watch = await reportLate(restarted);
+    expect(watch.url.pathname).toBe('/api/v1/namespaces/team/pods');
+    expect(Object.fromEntries(watch.url.searchParams)).toEqual({
+      watch: 'true',
+      fieldSelector: 'metadata.name=op-0',
+      resourceVersion: '106',
     });
     const release = await nextRelease();
     expect([release.method, release.url.pathname]).toEqual([
@@ -166,14 +168,14 @@ describe('a leader that dies', () => {
     });
   });
 
-  it('is only recorded where the policy says so', async () => {
+  it('is only recorded if the policy says so', async () => {
     scene.deadHolder = { action: 'Record', container: null };
     await reportLate(restarted);
     await vi.waitFor(() => expect(scene.outcomes).toEqual(['recorded']));
     expect(server.waiting).toBe(0);
   });
 
-  it('keeps its lock where somebody renews in that moment, and loses it if that was from before the end', async () => {
+  it('is released after a conflict with a renewal from before its death', async () => {
     await reportLate(restarted);
     (await nextRelease()).reply(409, failure(409, 'Conflict'));
     await vi.waitFor(() => expect(scene.outcomes).toEqual(['conflict']));
@@ -183,7 +185,7 @@ describe('a leader that dies', () => {
     again.reply(200, {});
   });
 
-  it('is told apart from one that may not be released for want of rights', async () => {
+  it('keeps its lock if lockwarden lacks the permission', async () => {
     await reportLate(restarted);
     (await nextRelease()).reply(403, failure(403, 'Forbidden', 'leases is forbidden'));
     await vi.waitFor(() => expect(scene.outcomes).toEqual(['prevented']));
@@ -197,7 +199,7 @@ describe('a leader that lives', () => {
   it('costs no request while it renews', async () => {
     scene.lead();
     scene.pass(12_700);
-    await new Promise((resolve) => setTimeout(resolve, 150));
+    await sleep(150);
     expect(server.waiting).toBe(0);
   });
 
@@ -212,7 +214,7 @@ describe('a leader that lives', () => {
     });
   });
 
-  it('is no longer looked at once it renews after all', async () => {
+  it('is no longer watched once it renews after all', async () => {
     await reportLate(podObject(running));
     scene.write(13_000);
     scene.pass(18_000);

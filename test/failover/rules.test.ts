@@ -25,52 +25,42 @@ describe('a renewal is late', () => {
     expect(lateAt(renewals, leaseMs, 2)).toBe(second);
   });
 
-  it('the pod is watched all the time only where renewals are rare', () =>
-    expect([after(0), after(0, 2_000), after(0, 10_000), after(0, 10_001)].map(isRare)).toEqual([
-      false,
-      false,
-      false,
-      true,
-    ]));
+  it('renewals are rare if they are more than ten seconds apart', () => {
+    const histories = [after(0), after(0, 2_000), after(0, 10_000), after(0, 10_001)];
+    expect(histories.map(isRare)).toEqual([false, false, false, true]);
+  });
 });
 
 describe('if the holder died now', () => {
   const pod = { namespace: 'team', name: 'op-0', uid: 'uid-1' };
   const held: HeldLock = {
-    ...{ kind: 'Lease', holder: `op-0_${uuid}`, pod, obstacle: null },
+    kind: 'Lease',
+    holder: `op-0_${uuid}`,
+    pod,
+    obstacle: null,
     deadHolder: { action: 'Release', container: null },
   };
-  const asked = (
-    action: HeldLock['deadHolder']['action'],
-    container: string | null = null,
-  ): Partial<HeldLock> => ({
+  const policy = (action: HeldLock['deadHolder']['action'], container: string | null = null) => ({
     deadHolder: { action, container },
   });
+  const reports = 'the kubelet reports within seconds that';
+  const podEnded = `${reports} every container of its pod has ended`;
 
   it.each<[Partial<HeldLock>, string]>([
-    [
-      {},
-      'the lock is released: the kubelet reports within seconds that every container of its pod has ended.',
-    ],
-    [
-      asked('Release', 'manager'),
-      'the lock is released: the kubelet reports within seconds that container manager has ended.',
-    ],
-    [
-      { holder: 'op-0' },
-      'the lock is released: the kubelet reports within seconds that every container of its pod has ended and will not be started again.',
-    ],
-    [asked('Wait'), 'its lease runs out: no policy releases it early.'],
+    [{}, `the lock is released: ${podEnded}.`],
+    [policy('Release', 'manager'), `the lock is released: ${reports} container manager has ended.`],
+    [{ holder: 'op-0' }, `the lock is released: ${podEnded} and will not be started again.`],
+    [policy('Wait'), 'its lease runs out: no policy releases it early.'],
     [{ pod: null }, 'its lease runs out: lockwarden has not seen a pod take it.'],
     [{ kind: 'ConfigMap' }, 'its lease runs out: only Leases are released early.'],
     [{ obstacle: 'they are stopped' }, 'its lease runs out: they are stopped.'],
     [
-      { ...asked('Record'), obstacle: 'they are stopped' },
-      'its lease runs out, and the log says when the lock could have been released: the kubelet reports within seconds that every container of its pod has ended.',
+      { ...policy('Record'), obstacle: 'they are stopped' },
+      `its lease runs out, and the log says when the lock could have been released: ${podEnded}.`,
     ],
     [
-      asked('ReleaseSilent'),
-      'the lock is released: after two missed renewals if a fence refuses its late writes, else once the kubelet reports within seconds that every container of its pod has ended.',
+      policy('ReleaseSilent'),
+      `the lock is released: after two missed renewals if a fence refuses its late writes, else once ${podEnded}.`,
     ],
   ])('%j: %s', (change, sentence) =>
     expect(describeOutlook(outlookOf({ ...held, ...change }))).toBe(`If its holder died now, ${sentence}`),
@@ -91,7 +81,11 @@ describe('the limit', () =>
 
 describe('a declaration of death', () => {
   const report: PodReport = {
-    ...{ uid: 'uid-1', isDeleted: false, isLast: false, isScheduled: true, uuids: [] },
+    uid: 'uid-1',
+    isDeleted: false,
+    isLast: false,
+    isScheduled: true,
+    uuids: [],
     containers: [{ name: 'main', endedAt: 30_000, isOver: false, runningSince: 31_000 }],
   };
   const ended: PodReport = {
@@ -104,7 +98,8 @@ describe('a declaration of death', () => {
   const byName = { holder: 'op-0', ...taken };
   const later = (tenancy: typeof unique, podUid: string | null, version = 8): LaterWrite => ({
     tenancy: { ...tenancy, acquiredAt: 40_000, renewedAt: 40_000 },
-    ...{ podUid, version },
+    podUid,
+    version,
   });
 
   it.each([

@@ -9,14 +9,9 @@ import { fenceObjects } from '../../src/fence/objects.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { conditionsOf, startCluster, type Cluster } from './support/cluster.ts';
+import { fence as plain } from './support/fence.ts';
 
-const fence: LockFence = {
-  name: 'operator',
-  namespace: 'team',
-  lock: 'operator',
-  candidates: { serviceAccount: 'operator' },
-  writes: [{ resources: ['configmaps'] }, { resources: ['secrets'], namespaces: ['team'] }],
-};
+const fence = { ...plain, writes: [...plain.writes, { resources: ['secrets'], namespaces: ['team'] }] };
 const path = '/apis/lockwarden.dev/v1alpha1/namespaces/team/lockfences/operator';
 const paths = fenceObjects(fence).map(pathOf);
 
@@ -60,8 +55,8 @@ function put({ name, namespace, ...spec }: LockFence, generation = 1): void {
   cluster.objects.set(path.replace('operator', name), { metadata, spec });
 }
 
-const until = (isSo: () => boolean): Promise<void> =>
-  vi.waitFor(() => expect(isSo()).toBe(true), { timeout: 10_000 });
+const until = (condition: () => boolean): Promise<void> =>
+  vi.waitFor(() => expect(condition()).toBe(true), { timeout: 10_000 });
 
 it('writes the policy before its bindings, once, and says so in the status', async () => {
   await sleep(50);
@@ -74,7 +69,7 @@ it('writes the policy before its bindings, once, and says so in the status', asy
   expect(conditionsOf(cluster.objects.get(path))).toMatchObject([{ type: 'Ready', status: 'True' }]);
 });
 
-it('puts back what somebody has changed', async () => {
+it('repairs a changed binding', async () => {
   const [, binding = ''] = paths;
   const stored = cluster.objects.get(binding);
   cluster.objects.set(binding, { ...stored, spec: { validationActions: ['Audit'] } });
@@ -88,7 +83,7 @@ it('keeps the last good state of an invalid fence, and says what is wrong', asyn
   expect(paths.every((each) => cluster.objects.has(each))).toBe(true);
 });
 
-it('cuts what it says of a thousand mistakes, so that the API server takes it', async () => {
+it('truncates a message that the API server would refuse', async () => {
   const objects = Object.fromEntries(Array.from({ length: 1_000 }, (_, index) => [`!${String(index)}`, 'x']));
   put({ ...fence, writes: [{ resources: ['configmaps'], objects }] }, 2);
   await until(() => JSON.stringify(conditionsOf(cluster.objects.get(path))).includes('"Invalid"'));

@@ -37,7 +37,7 @@ it('finds them also if both select the same labels', () => {
   expect(find(labelled('a', 'shop'), labelled('b', 'mail'))).toEqual([]);
 });
 
-it('warns where many fences cover the same resources, unless they are narrowed', () => {
+it('warns if many fences cover the same resources, unless they are narrowed', () => {
   const names = ['a', 'b', 'c', 'd', 'e', 'f'];
   const findings = find(...names.map((name) => fence(name, name)));
   expect(findings).toHaveLength(6);

@@ -1,18 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { arrayAt, objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { nameOf, pathOf } from '../../src/cel/admission-paths.ts';
 import { anchorObjects } from '../../src/cel/anchors.ts';
 import type { FenceEntry, LockFence } from '../../src/fence/api.ts';
 import { fenceObjects } from '../../src/fence/objects.ts';
+import { fence } from './support/fence.ts';
 
-const fenceOf = (...writes: readonly FenceEntry[]): LockFence => ({
-  name: 'operator',
-  namespace: 'team',
-  lock: 'operator',
-  candidates: { serviceAccount: 'operator' },
-  writes: [...writes],
-});
+const fenceOf = (...writes: FenceEntry[]): LockFence => ({ ...fence, writes });
 const specOf = (object: JsonObject | undefined): JsonObject => objectAt(object, 'spec');
-const isBinding = (object: JsonObject): boolean => stringAt(object, 'kind').endsWith('Binding');
 
 const plain = fenceOf({ resources: ['configmaps'] }, { apiGroups: ['apps'], resources: ['*'] });
 const narrow = fenceOf(
@@ -20,27 +15,24 @@ const narrow = fenceOf(
   { resources: ['secrets'], objects: { app: 'operator' } },
 );
 
-describe.each([
+it.each([
   ['a fence', fenceObjects(plain)],
   ['a fence with selectors', fenceObjects(narrow)],
-  ['the anchor', anchorObjects('Validating')],
-])('the objects of %s', (_, objects) => {
-  it('never refuse for want of the lock, or where an expression fails', () => {
-    expect(objects.length).toBeGreaterThan(1);
-    for (const object of objects)
-      if (isBinding(object))
-        expect(specOf(object)).toMatchObject({ paramRef: { parameterNotFoundAction: 'Allow' } });
-      else expect(specOf(object)).toMatchObject({ failurePolicy: 'Ignore' });
-  });
+  ['the validating anchor', anchorObjects('Validating')],
+  ['the mutating anchor', anchorObjects('Mutating')],
+])('%s is bound to a Lease, and fails open', (_, [policy = {}, ...bindings]) => {
+  const paramKind = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease' };
+  const paramRef = { parameterNotFoundAction: 'Allow' };
+  expect(specOf(policy)).toMatchObject({ failurePolicy: 'Ignore', paramKind });
+  for (const binding of bindings)
+    expect(specOf(binding)).toMatchObject({ policyName: nameOf(policy), paramRef });
+  expect(new Set(bindings.map(nameOf)).size).toBe(bindings.length);
+});
 
-  it('belong together by name', () => {
-    const [policy, ...bindings] = objects;
-    const name = stringAt(objectAt(policy, 'metadata'), 'name');
-    for (const binding of bindings) expect(stringAt(specOf(binding), 'policyName')).toBe(name);
-    expect(new Set(bindings.map((each) => stringAt(objectAt(each, 'metadata'), 'name'))).size).toBe(
-      bindings.length,
-    );
-  });
+it.each(['Validating', 'Mutating'] as const)('the %s anchor has two objects', (type) => {
+  const start = `/apis/admissionregistration.k8s.io/v1/${type.toLowerCase()}admission`;
+  const paths = [`${start}policies/lockwarden-anchor`, `${start}policybindings/lockwarden-anchor`];
+  expect(anchorObjects(type).map(pathOf)).toEqual(paths);
 });
 
 describe('a fence', () => {

@@ -4,26 +4,15 @@ import type { LockFence } from '../../src/fence/api.ts';
 import { fenceObjects } from '../../src/fence/objects.ts';
 import type { JsonObject } from '../../src/locks/json.ts';
 import { refusalBy } from '../../src/policy-tests/model/admission-policy.ts';
+import { fence } from './support/fence.ts';
 
-const fence: LockFence = {
-  name: 'operator',
-  namespace: 'team',
-  lock: 'operator',
-  candidates: { serviceAccount: 'operator' },
-  writes: [{ resources: ['configmaps'] }],
-};
 const [leader, other] = ['operator-7d4b9c8f6d-x2x4z', 'operator-7d4b9c8f6d-b5n6m'];
 const uuid = '16ea6e9e-9696-44b2-b8f9-b03234b89ff9';
 
 const time = (second: number): string => `2026-01-01T00:00:${String(second).padStart(2, '0')}`;
 const lease = (spec: JsonObject = {}): JsonObject => ({
   metadata: { name: 'operator', namespace: 'team' },
-  spec: {
-    holderIdentity: leader,
-    leaseDurationSeconds: 15,
-    renewTime: `${time(10)}.500000Z`,
-    ...spec,
-  },
+  spec: { holderIdentity: leader, leaseDurationSeconds: 15, renewTime: `${time(10)}.500000Z`, ...spec },
 });
 /** A ConfigMap that was written in these seconds. */
 const written = (...seconds: readonly number[]): JsonObject => ({
@@ -69,7 +58,7 @@ describe('a fence', () => {
     ['a Job of the same ServiceAccount', { pod: 'migrate-x2x4z' }],
     ['a token that is bound to no pod', { pod: null }],
     ['another ServiceAccount', { username: 'garbage-collector' }],
-  ])('lets pass %s', (_, write: Write) => expect(refusal(write)).toBeNull());
+  ])('allows %s', (_, write: Write) => expect(refusal(write)).toBeNull());
 
   it.each([
     ['was deleted', null],
@@ -111,12 +100,7 @@ describe('a fence', () => {
 });
 
 /** SOURCE: the clients' own code, and what they wrote to a real API server. */
-const identities: readonly (readonly [
-  client: string,
-  workload: string,
-  pods: readonly [string, string],
-  form: (pod: string) => string,
-])[] = [
+it.each<[string, string, [string, string], (pod: string) => string]>([
   ['client-go, by the documentation', 'operator', [leader, other], (pod) => pod],
   ['controller-runtime', 'operator', [leader, other], (pod) => `${pod}_${uuid}`],
   ['cert-manager', 'operator', [leader, other], (pod) => `${pod}-external-cert-manager-controller`],
@@ -131,21 +115,13 @@ const identities: readonly (readonly [
     ['operator-0', 'operator-1'],
     (pod) => `${pod}.operator.team.svc_${uuid}`,
   ],
-];
-
-describe.each(identities)('identities of %s', (_, workload, [holder, standby], form) => {
+])('distinguishes the identities of %s', (_, workload, pods, identityOf) => {
   const of = { ...fence, candidates: { serviceAccount: 'operator', workload } };
-
-  it('are told apart', () => {
-    for (const [own, another] of [
-      [holder, standby],
-      [standby, holder],
-    ] as const) {
-      const lock = lease({ holderIdentity: form(own) });
-      expect(refusal({ of, lock, pod: own })).toBeNull();
-      expect(refusal({ of, lock, pod: another })).toContain(`held by ${form(own)};`);
-    }
-  });
+  for (const [holder = '', standby = ''] of [pods, pods.toReversed()]) {
+    const lock = lease({ holderIdentity: identityOf(holder) });
+    expect(refusal({ of, lock, pod: holder })).toBeNull();
+    expect(refusal({ of, lock, pod: standby })).toContain(`held by ${identityOf(holder)};`);
+  }
 });
 
 it.each([

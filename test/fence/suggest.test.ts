@@ -2,7 +2,10 @@ import { expect, it } from 'vitest';
 import { suggestedEntries, type PodWrite } from '../../src/fence/suggest.ts';
 
 const write = (pod: string, apiGroup: string, resource: string, namespace = 'team'): PodWrite => ({
-  ...{ pod, apiGroup, resource, namespace },
+  pod,
+  apiGroup,
+  resource,
+  namespace,
 });
 
 it('suggests what only the holder writes, own kinds everywhere and built-in ones where they were written', () => {

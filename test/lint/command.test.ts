@@ -47,12 +47,12 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true }));
 
 describe('lockwarden lint', () => {
-  it('is content with a clean file', async () => {
+  it('accepts a clean file', async () => {
     const path = await put('clean.yaml', clean);
     expect(await run([path])).toEqual({ exitCode: 0, text: '1 policy in 1 file: 0 errors, 0 warnings\n' });
   });
 
-  it('looks at fences, too', async () => {
+  it('checks fences, too', async () => {
     const spec =
       'spec: { lock: orders, candidates: { serviceAccount: orders }, writes: [{ resources: [pods] }] }';
     const path = await put(
@@ -62,7 +62,7 @@ describe('lockwarden lint', () => {
     expect((await run([path])).text).toBe('0 policies and 1 fence in 1 file: 0 errors, 0 warnings\n');
   });
 
-  it('tells where, what and what to do, and fails', async () => {
+  it('prints the place, the message and a suggestion, and fails', async () => {
     const path = await put('faulty.yaml', faulty);
     expect(await run([path])).toEqual({
       exitCode: 1,
@@ -89,7 +89,7 @@ describe('lockwarden lint', () => {
     expect(text).toContain('<standard input>:4:18: error: ');
   });
 
-  it('is content with a cluster without policies', async () => {
+  it('accepts a cluster without policies', async () => {
     const { exitCode, text } = await run(['-'], 'text', 'apiVersion: v1\nitems: []\nkind: List\n');
     expect(exitCode).toBe(0);
     expect(text).toContain('there is no policy');
@@ -167,7 +167,7 @@ describe('lockwarden lint', () => {
     ],
     ['an unknown output', () => run(['-'], 'xml'), '--output does not take `xml`'],
     [
-      'a file without end',
+      'a huge file',
       async () => {
         const path = await put('large.yaml', '');
         await truncate(path, 2 ** 25);

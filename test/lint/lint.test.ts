@@ -1,27 +1,21 @@
-import { performance } from 'node:perf_hooks';
 import { basename, dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
 import { lintRules, type Finding } from '../../src/lint/finding.ts';
 import { lint } from '../../src/lint/lint.ts';
 import { files, read } from '../style/tree.ts';
 
 const ownNamespace = 'lockwarden-system';
 
-/** What the files themselves expect: `# ! Rule part of what is said` at the end of a line, as often as needed. */
-interface Expected {
-  readonly line: number;
-  readonly rule: string;
-  readonly said: string;
-}
-
-function expectedIn(text: string): readonly Expected[] {
+/** The findings that a file expects: `# ! Rule part of the message` at the end of a line, as often as needed. */
+function expectedIn(text: string) {
   return text.split('\n').flatMap((line, index) =>
     line
       .split(' # ! ')
       .slice(1)
       .map((mark) => {
-        const [rule = '', ...said] = mark.split(' ');
-        return { line: index + 1, rule, said: said.join(' ') };
+        const [rule = '', ...excerpt] = mark.split(' ');
+        return { line: index + 1, rule, excerpt: excerpt.join(' ') };
       }),
   );
 }
@@ -34,12 +28,26 @@ function findingsIn(path: string): readonly Finding[] {
   return lint([{ name: nameOf(path), text: read(path) }], ownNamespace).findings;
 }
 
-function find(text: string): readonly Finding[] {
-  return lint([{ name: 'x.yaml', text }], ownNamespace).findings;
+/** The files are named by their index. */
+function find(...texts: string[]): readonly Finding[] {
+  const sources = texts.map((text, index) => ({ name: String(index), text }));
+  return lint(sources, ownNamespace).findings;
 }
 
-function policy(spec: string, head = 'kind: LockPolicy\nmetadata: { name: p, namespace: team }'): string {
-  return `apiVersion: lockwarden.dev/v1alpha1\n${head}\nspec:\n${spec.replaceAll(/^/gm, '  ')}\n`;
+function policy(spec: string, metadata = 'name: p, namespace: team', kind = 'LockPolicy'): string {
+  const head = `apiVersion: lockwarden.dev/v1alpha1\nkind: ${kind}\nmetadata: { ${metadata} }`;
+  return `${head}\nspec:\n${spec.replaceAll(/^/gm, '  ')}\n`;
+}
+
+const clusterPolicy = (spec: string, name = 'c') => policy(spec, `name: ${name}`, 'ClusterLockPolicy');
+const many = (length: number, textOf: (index: number) => string) =>
+  Array.from({ length }, (_, index) => textOf(index)).join('---\n');
+
+function findWithin(ms: number, text: string): readonly Finding[] {
+  const started = performance.now();
+  const findings = find(text);
+  expect(performance.now() - started).toBeLessThan(ms);
+  return findings;
 }
 
 const bad = files('test/lint/files/bad/*.yaml');
@@ -52,19 +60,19 @@ describe('a good file', () => {
 });
 
 describe('a bad file', () => {
-  it.each(bad)('%s: what its comments say, on their lines, and nothing else', (path) => {
+  it.each(bad)('%s: has exactly the findings in its comments', (path) => {
     const expected = expectedIn(read(path));
     expect(expected.length).toBeGreaterThan(0);
     const findings = findingsIn(path);
     const byLine = (list: readonly { line: number; rule: string }[]): readonly string[] =>
       list.map(({ line, rule }) => `${String(line)} ${rule}`).sort();
     expect(byLine(findings)).toEqual(byLine(expected));
-    for (const { line, rule, said } of expected) {
+    for (const { line, rule, excerpt } of expected) {
       const found = findings.filter((each) => each.line === line && each.rule === rule);
       const texts = found.map(({ message, suggestion }) => `${message}\n${suggestion}`);
       expect(
-        texts.some((text) => text.includes(said)),
-        `${String(line)}: ${said}\n${texts.join('\n')}`,
+        texts.some((text) => text.includes(excerpt)),
+        `${String(line)}: ${excerpt}\n${texts.join('\n')}`,
       ).toBe(true);
     }
   });
@@ -75,7 +83,7 @@ describe('a bad file', () => {
     expect([...seen, ...elsewhere].sort()).toEqual(Object.keys(lintRules).sort());
   });
 
-  it('is told of in house style', () => {
+  it('gets lower-case messages with suggestions', () => {
     for (const { message, suggestion } of bad.flatMap(findingsIn)) {
       expect(message).toMatch(/^[a-z`]/u);
       expect(message).not.toMatch(/[.\n]$/u);
@@ -84,10 +92,10 @@ describe('a bad file', () => {
   });
 });
 
-describe('YAML that is none', () => {
+describe('invalid YAML', () => {
   it.each([
     ['a quote that does not end', 'a: "b', 1, 6],
-    ['a key that stands twice', 'a: 1\nb: 2\na: 3\n', 3, 1],
+    ['a duplicate key', 'a: 1\nb: 2\na: 3\n', 3, 1],
     ['an alias of nothing', 'a: 1\nb: *c\n', 2, 4],
     ['a tab', 'a:\n\tb: 1\n', 2, 1],
   ])('%s', (_, text, line, column) => {
@@ -95,19 +103,11 @@ describe('YAML that is none', () => {
     expect(first).toMatchObject({ rule: 'InvalidYaml', severity: 'error', line, column });
   });
 
-  it('does not hide what other files hold', () => {
-    const { findings } = lint(
-      [
-        { name: 'a', text: '[' },
-        { name: 'b', text: policy('enforcment: Deny') },
-      ],
-      ownNamespace,
-    );
-    expect(findings.map(({ file, rule }) => [file, rule])).toEqual([
-      ['a', 'InvalidYaml'],
-      ['b', 'UnknownField'],
-    ]);
-  });
+  it('does not hide the findings of other files', () =>
+    expect(find('[', policy('enforcment: Deny'))).toMatchObject([
+      { file: '0', rule: 'InvalidYaml' },
+      { file: '1', rule: 'UnknownField' },
+    ]));
 });
 
 describe('lint', () => {
@@ -124,7 +124,7 @@ describe('lint', () => {
 
   it('finds a wrong value under a key with dots', () => {
     const spec = 'match: { namespaceSelector: { matchLabels: { example.com/on: true } } }';
-    const [finding] = find(policy(spec, 'kind: ClusterLockPolicy\nmetadata: { name: c }'));
+    const [finding] = find(clusterPolicy(spec));
     expect(finding?.message).toContain('expected string');
     expect(finding?.column).toBe(48);
   });
@@ -137,47 +137,27 @@ describe('lint', () => {
   });
 
   it('reads JSON', () => {
-    const text = JSON.stringify(
-      {
-        apiVersion: 'lockwarden.dev/v1alpha1',
-        kind: 'LockPolicy',
-        metadata: { name: 'p' },
-        spec: { enforcement: 'x' },
-      },
-      null,
-      2,
-    );
+    const text = JSON.stringify(parse(policy('enforcement: x', 'name: p')), null, 2);
     expect(find(text)).toMatchObject([{ rule: 'InvalidValue', line: 8 }]);
   });
 
-  it('looks at the policies of several files together', () => {
-    const floor = policy('floor: { enforcement: Deny }', 'kind: ClusterLockPolicy\nmetadata: { name: c }');
-    const { findings, policies } = lint(
-      [
-        { name: 'floor.yaml', text: floor },
-        { name: 'a.yaml', text: policy('enforcement: Warn') },
-        {
-          name: 'b.yaml',
-          text: policy('enforcement: Deny', 'kind: LockPolicy\nmetadata: { name: q, namespace: team }'),
-        },
-      ],
-      ownNamespace,
-    );
-    expect(policies).toBe(3);
-    expect(findings.map(({ file, line, rule }) => [file, line, rule])).toEqual([
-      ['a.yaml', 5, 'ConflictingPolicies'],
-      ['a.yaml', 5, 'BelowFloor'],
+  it('checks the policies of several files together', () => {
+    const floor = clusterPolicy('floor: { enforcement: Deny }');
+    const rival = policy('enforcement: Deny', 'name: q, namespace: team');
+    expect(find(floor, policy('enforcement: Warn'), rival)).toMatchObject([
+      { file: '1', line: 5, rule: 'ConflictingPolicies' },
+      { file: '1', line: 5, rule: 'BelowFloor' },
     ]);
   });
 
   it('takes a policy without a namespace for one of `default`, as kubectl does', () => {
-    const nameless = policy('enforcement: Warn', 'kind: LockPolicy\nmetadata: { name: a }');
-    const named = policy('enforcement: Deny', 'kind: LockPolicy\nmetadata: { name: b, namespace: default }');
+    const nameless = policy('enforcement: Warn', 'name: a');
+    const named = policy('enforcement: Deny', 'name: b, namespace: default');
     expect(find(`${nameless}---\n${named}`)).toMatchObject([{ rule: 'ConflictingPolicies', line: 5 }]);
   });
 
-  it('knows lockwarden’s own namespace by what it is told', () => {
-    const text = policy('enforcement: Warn', 'kind: LockPolicy\nmetadata: { name: p, namespace: guards }');
+  it('takes lockwarden’s own namespace as a parameter', () => {
+    const text = policy('enforcement: Warn', 'name: p, namespace: guards');
     const rules = (own: string): readonly string[] =>
       lint([{ name: 'x', text }], own).findings.map(({ rule }) => rule);
     expect(rules('guards')).toEqual(['NeverCovered']);
@@ -185,7 +165,7 @@ describe('lint', () => {
   });
 });
 
-describe('bad days', () => {
+describe('large input takes only seconds:', () => {
   it.each<[string, string]>([
     ['a policy of 1 MiB in one line', policy(`message: ${'x'.repeat(2 ** 20)}`)],
     ['20,000 conditions', policy(`conditions:\n${'- { name: a, expression: after.held }\n'.repeat(20_000)}`)],
@@ -200,53 +180,28 @@ describe('bad days', () => {
       'patterns of stars',
       policy(`match: { names: ["${'*a'.repeat(126)}"], excludeNames: ["${'*a'.repeat(125)}b"] }`),
     ],
-  ])('%s: told within seconds', (_, text) => {
-    const started = performance.now();
-    expect(find(text).length).toBeGreaterThan(0);
-    expect(performance.now() - started).toBeLessThan(10_000);
-  });
+  ])('%s', (_, text) => expect(findWithin(10_000, text).length).toBeGreaterThan(0));
 
-  it('5,000 policies over 1,000 namespaces, under a floor: within seconds', () => {
-    const texts = Array.from({ length: 5_000 }, (_, index) => {
-      const namespace = `team-${String(index % 1_000)}`;
-      const name = `p${String(index)}`;
-      return policy(
-        `match: { names: [${name}-*] }\ntolerance: 2s`,
-        `kind: LockPolicy\nmetadata: { name: ${name}, namespace: ${namespace} }`,
-      );
-    });
-    const floor = policy('floor: { toleranceMax: 1s }', 'kind: ClusterLockPolicy\nmetadata: { name: c }');
-    const started = performance.now();
-    const findings = find([...texts, floor].join('---\n'));
-    expect(findings).toHaveLength(5_000);
-    expect(new Set(findings.map(({ rule }) => rule))).toEqual(new Set(['BelowFloor']));
-    expect(performance.now() - started).toBeLessThan(15_000);
+  it('5,000 policies in 1,000 namespaces, under a floor', () => {
+    const text = many(5_000, (i) =>
+      policy(`match: { names: [p${i}-*] }\ntolerance: 2s`, `name: p${i}, namespace: team-${i % 1_000}`),
+    );
+    const findings = findWithin(15_000, `${text}---\n${clusterPolicy('floor: { toleranceMax: 1s }')}`);
+    expect(findings.map(({ rule }) => rule)).toEqual(Array(5_000).fill('BelowFloor'));
   });
 
   it.each<[string, string, (index: number) => string]>([
-    ['names', 'LockPolicy', (index) => `names: [app-${String(index)}-*]`],
-    [
-      'labels',
-      'ClusterLockPolicy',
-      (index) => `namespaceSelector: { matchLabels: { t: t${String(index)} } }`,
-    ],
-  ])('2,000 policies that differ in %s, side by side: within seconds', (_, kind, matchOf) => {
-    const texts = Array.from({ length: 2_000 }, (_each, index) =>
-      policy(
-        `match: { ${matchOf(index)} }\ntolerance: ${String(index)}ms`,
-        `kind: ${kind}\nmetadata: { name: p${String(index)} }`,
-      ),
+    ['names', 'LockPolicy', (i) => `names: [app-${i}-*]`],
+    ['labels', 'ClusterLockPolicy', (i) => `namespaceSelector: { matchLabels: { t: t${i} } }`],
+  ])('2,000 policies that differ in %s', (_, kind, matchOf) => {
+    const text = many(2_000, (i) =>
+      policy(`match: { ${matchOf(i)} }\ntolerance: ${i}ms`, `name: p${i}`, kind),
     );
-    const started = performance.now();
-    expect(find(texts.join('---\n'))).toEqual([]);
-    expect(performance.now() - started).toBeLessThan(15_000);
+    expect(findWithin(15_000, text)).toEqual([]);
   });
 
-  it('tells of the first of the policies that one disagrees with', () => {
-    const texts = Array.from({ length: 100 }, (_, index) =>
-      policy(`message: m${String(index)}`, `kind: ClusterLockPolicy\nmetadata: { name: p${String(index)} }`),
-    );
-    const findings = find(texts.join('---\n'));
+  it('100 policies that all conflict', () => {
+    const findings = find(many(100, (i) => clusterPolicy(`message: m${i}`, `p${i}`)));
     expect(findings.length).toBeGreaterThan(99);
     expect(findings.length).toBeLessThan(2_000);
   });

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { haveSamePrefix, isName, isWithin, intersectPatterns, nameFor } from '../../src/lint/names.ts';
 import { labelsFor } from '../../src/lint/example-locks.ts';
 import { matchesPattern } from '../../src/policy/pattern.ts';
-import { selects, type LabelSelector } from '../../src/policy/selector.ts';
+import { selects, type LabelSelector, type Requirement } from '../../src/policy/selector.ts';
 
 const long = 'a'.repeat(63);
 
@@ -39,7 +39,7 @@ describe('nameFor', () => {
   const pattern = fc.stringMatching(/^[ab*]([-.ab*]{0,6}[ab*])?$/);
   const name = fc.stringMatching(/^[ab]([-.ab]{0,6}[ab])?$/).filter((each) => isName(each, 'lock'));
 
-  it('finds a name wherever there is one', () =>
+  it('finds a name if there is one', () =>
     fc.assert(
       fc.property(pattern, name, (text, some) => {
         const found = nameFor(text, 'lock');
@@ -48,7 +48,7 @@ describe('nameFor', () => {
       }),
     ));
 
-  it('meet: what matches its pattern matches both, and what matches both has a pattern', () =>
+  it('intersectPatterns: finds common names, and only those', () =>
     fc.assert(
       fc.property(pattern, pattern, name, (a, b, some) => {
         const both = intersectPatterns(a, b);
@@ -82,30 +82,17 @@ describe('nameFor', () => {
 describe('labelsFor', () => {
   const isTeam = { matchLabels: { 'kubernetes.io/metadata.name': 'team' } };
 
+  const a = (operator: Requirement['operator'], ...values: string[]) => ({
+    matchExpressions: [{ key: 'a', operator, values }],
+  });
+
   it.each<[string, readonly LabelSelector[]]>([
-    ['nothing', []],
     ['an empty selector', [{}]],
     ['labels', [{ matchLabels: { a: '1', b: '2' } }]],
-    [
-      'requirements of two selectors',
-      [
-        { matchExpressions: [{ key: 'a', operator: 'In', values: ['1', '2'] }] },
-        { matchExpressions: [{ key: 'a', operator: 'NotIn', values: ['1'] }] },
-      ],
-    ],
-    [
-      'any other value',
-      [
-        {
-          matchExpressions: [
-            { key: 'a', operator: 'Exists' },
-            { key: 'a', operator: 'NotIn', values: ['x', '1'] },
-          ],
-        },
-      ],
-    ],
-    ['absence', [{ matchExpressions: [{ key: 'a', operator: 'DoesNotExist' }] }]],
-    ['the name of the namespace', [{ matchLabels: { 'kubernetes.io/metadata.name': 'team' } }]],
+    ['requirements of two selectors', [a('In', '1', '2'), a('NotIn', '1')]],
+    ['any other value', [a('Exists'), a('NotIn', 'x', '1')]],
+    ['absence', [a('DoesNotExist')]],
+    ['the name of the namespace', [isTeam]],
   ])('meets %s', (_, selectors) => {
     const labels = labelsFor([isTeam, ...selectors]);
     expect(labels).not.toBeNull();
@@ -114,10 +101,7 @@ describe('labelsFor', () => {
 
   it.each<[string, readonly LabelSelector[]]>([
     ['two values at once', [{ matchLabels: { a: '1' } }, { matchLabels: { a: '2' } }]],
-    [
-      'presence and absence',
-      [{ matchLabels: { a: '1' }, matchExpressions: [{ key: 'a', operator: 'DoesNotExist' }] }],
-    ],
+    ['presence and absence', [{ matchLabels: { a: '1' }, ...a('DoesNotExist') }]],
     ['another name of the namespace', [{ matchLabels: { 'kubernetes.io/metadata.name': 'other' } }]],
   ])('gives up on %s', (_, selectors) => expect(labelsFor([isTeam, ...selectors])).toBeNull());
 });
@@ -126,6 +110,3 @@ it('compares the beginnings of patterns only up to a star', () => {
   expect(haveSamePrefix('*-lock', '*lock')).toBe(true);
   expect(haveSamePrefix('a*', 'b*')).toBe(false);
 });
-
-it('takes no property of JavaScript objects for a label', () =>
-  expect(selects({ matchExpressions: [{ key: 'constructor', operator: 'Exists' }] }, {})).toBe(false));

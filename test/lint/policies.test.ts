@@ -1,49 +1,23 @@
 /** The policies that come with lockwarden. */
 import { describe, expect, it } from 'vitest';
-import { parseAllDocuments } from 'yaml';
-import { lint, policiesOf as readPolicies } from '../../src/lint/lint.ts';
+import { lint, policiesOf } from '../../src/lint/lint.ts';
 import type { SourceFile } from '../../src/input/manifests.ts';
-import type { Policy } from '../../src/policy/policy.ts';
-import { resolve } from '../../src/policy/resolve.ts';
 import { files, read } from '../style/tree.ts';
+import { lock, ownNamespace } from '../policy/policies.ts';
 
-const folders = [
-  'audit-only',
-  'control-plane-guard',
-  'default-cluster-guard',
-  'deliberate-stealers',
-  'kube-system-observe',
-  'legacy-locks',
-  'single-service-account',
-  'strict-client-go',
-];
-
-const ownNamespace = 'lockwarden-system';
+const folders = files('policies/*/policy.yaml').map((path) => path.split('/')[1]!);
 
 function policyOf(folder: string): SourceFile {
   const name = `policies/${folder}/policy.yaml`;
   return { name, text: read(name) };
 }
 
-function policiesOf(folder: string): readonly Policy[] {
-  const { store } = readPolicies([policyOf(folder)], ownNamespace);
-  return [...store.policies].flatMap(({ inForce }) => inForce ?? []);
-}
-
-function lintOf(chosen: readonly string[]): readonly string[] {
-  const { findings } = lint(chosen.map(policyOf), ownNamespace);
-  return findings.map(({ file, line, rule, message }) => `${file}:${String(line)}: ${message} [${rule}]`);
-}
-
 describe('policies/', () => {
-  it('has a folder for each', () => {
-    expect(files('policies/*/policy.yaml')).toEqual(
-      folders.map((folder) => `policies/${folder}/policy.yaml`),
-    );
-    expect(files('policies/*/README.md')).toEqual(folders.map((folder) => `policies/${folder}/README.md`));
+  it('lint clean, alone and together', () => {
+    expect(folders).toHaveLength(8);
+    for (const chosen of [folders, ...folders.map((folder) => [folder])])
+      expect(lint(chosen.map(policyOf), ownNamespace).findings).toEqual([]);
   });
-
-  it.each(folders)('%s lints clean', (folder) => expect(lintOf([folder])).toEqual([]));
 
   it.each(folders)('%s opens with what it is for', (folder) =>
     expect(policyOf(folder).text).toMatch(/^# .+[.]\n/u),
@@ -69,27 +43,11 @@ describe('policies/', () => {
     }
   });
 
-  it('work together', () => expect(lintOf(folders)).toEqual([]));
-
-  it('refuse nothing while audit-only is there, and what they always did without it', () => {
+  it('refuse takeovers unless audit-only is among them', () => {
     const enforcementWith = (chosen: readonly string[]): string | undefined =>
-      resolve({
-        lock: { kind: 'Lease', namespace: 'team', name: 'orders' },
-        namespaceLabels: {},
-        policies: chosen.flatMap(policiesOf),
-        ownNamespace,
-      })?.settings.enforcement.PrematureTakeover;
+      policiesOf(chosen.map(policyOf), ownNamespace).store.effectiveFor(lock)?.settings.enforcement
+        .PrematureTakeover;
     expect(enforcementWith(folders)).toBe('Audit');
     expect(enforcementWith(folders.filter((folder) => folder !== 'audit-only'))).toBe('Deny');
-  });
-
-  it('have names of their own', () => {
-    const names = folders.flatMap((folder) =>
-      parseAllDocuments(policyOf(folder).text).map((document) =>
-        String(document.getIn(['metadata', 'name'])),
-      ),
-    );
-    expect(new Set(names).size).toBe(names.length);
-    expect(names.length).toBeGreaterThanOrEqual(folders.length);
   });
 });

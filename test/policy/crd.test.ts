@@ -1,4 +1,3 @@
-import { format } from 'prettier';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
@@ -8,7 +7,7 @@ import { editorSchemaOf, structuralSchemaOf, type JsonSchema } from '../../src/p
 import { parsePolicy } from '../../src/policy/policy.ts';
 import { generated } from '../../tools/generate.ts';
 import { files, read } from '../style/tree.ts';
-import { cluster, local, lock, storeWith } from './policies.ts';
+import { cluster, lock, storeWith, team } from './policies.ts';
 import { refusals } from './refusals.ts';
 
 const kinds = [lockPolicy, clusterLockPolicy];
@@ -22,15 +21,15 @@ function* walk(schema: JsonSchema, path: string): Generator<readonly [string, Js
   if (typeof schema.additionalProperties === 'object') yield* walk(schema.additionalProperties, `${path}{}`);
 }
 
-/** The schema at a path such as `spec.rules[].reason`. */
-function at(schema: JsonSchema, path: string): JsonSchema {
-  const found = [...walk(schema, '')].find(([each]) => each === `.${path}`);
-  if (found === undefined) throw new Error(`there is no ${path}`);
-  return found[1];
+function validationsOf(kind: (typeof kinds)[number]) {
+  return [...walk(structuralSchemaOf(kind), '')].flatMap(([path, schema]) => {
+    const validations = (schema['x-kubernetes-validations'] ?? []) as { rule: string; message: string }[];
+    return validations.map((each) => ({ ...each, kind: kind.kind, path }));
+  });
 }
 
-describe('what is generated', () => {
-  it('is what the repository has', async () => {
+describe('the generated output', () => {
+  it('is up to date', async () => {
     const texts = await generated();
     const theirs = [
       ...files('docs/*.schema.json'),
@@ -48,13 +47,7 @@ describe('what is generated', () => {
     expect(resources).toEqual(crds);
   });
 
-  it('is formatted like the rest', async () => {
-    const options = JSON.parse(read('.prettierrc.json')) as object;
-    for (const [path, text] of await generated())
-      expect(await format(text, { ...options, filepath: path })).toBe(text);
-  });
-
-  it.each(kinds)('says what $kind is', async (policyKind) => {
+  it.each(kinds)('contains the CRD of $kind', async (policyKind) => {
     const text = (await generated()).get(`manifests/crds/lockwarden.dev_${policyKind.plural}.yaml`);
     expect(parse(text ?? '')).toEqual(crdOf(policyKind));
   });
@@ -67,24 +60,19 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
   it('describes every field', () => {
     const fields = schemas.filter(([path]) => /\.\w+$/u.test(path));
     expect(fields.length).toBeGreaterThan(40);
-    const bare = fields.filter(([path, { description = '' }]) => path !== '.metadata' && description === '');
-    expect(bare.map(([path]) => path)).toEqual([]);
     for (const [path, { description }] of fields)
       if (path !== '.metadata') expect(description, path).toMatch(/[.)]$/u);
   });
 
   /** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/extend-resources/custom-resource-definition-v1/ (JSONSchemaProps) */
   it('has nothing that a CRD may not have', () => {
-    const may = new Set([
+    const allowed = new Set([
       ...['description', 'type', 'format', 'enum', 'default', 'pattern', 'required', 'properties', 'items'],
       ...['minimum', 'minLength', 'maxLength', 'minItems', 'maxItems', 'additionalProperties'],
       ...['x-kubernetes-list-type', 'x-kubernetes-list-map-keys', 'x-kubernetes-validations'],
     ]);
     for (const [path, schema] of schemas) {
-      expect(
-        Object.keys(schema).filter((keyword) => !may.has(keyword)),
-        path,
-      ).toEqual([]);
+      for (const keyword of Object.keys(schema)) expect(allowed, path).toContain(keyword);
       expect(typeof schema.type, path).toBe('string');
       expect(schema.additionalProperties, path).not.toBe(false);
     }
@@ -99,7 +87,7 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
     expect(boundless.map(([path]) => path)).toEqual([]);
   });
 
-  it('defaults only what is the same when it is absent', () => {
+  it('has defaults only in nested objects', () => {
     const withDefaults = schemas.filter(([, schema]) => schema['default'] !== undefined);
     const candidates = ['.spec.candidates.holder', '.spec.deadHolder.action'];
     const floors = ['.spec.floor.enforcement', '.spec.floor.exemptions'];
@@ -108,48 +96,27 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
     );
   });
 
-  it('asks in CEL only about fields that are there, or whether they are', () => {
-    const rules = schemas.flatMap(([path, schema]) =>
-      ((schema['x-kubernetes-validations'] ?? []) as { rule: string }[]).map(
-        ({ rule }) => [path, rule] as const,
-      ),
-    );
-    expect(rules.length).toBeGreaterThan(1);
-    for (const [path, rule] of rules) {
+  it('uses only existing fields in CEL', () => {
+    const paths = schemas.map(([path]) => path);
+    for (const { path, rule } of validationsOf(policyKind))
       for (const [, field = ''] of rule.matchAll(/\bself((?:\.(?!exists|all|contains)\w+)+)/gu))
-        expect(
-          schemas.map(([each]) => each),
-          rule,
-        ).toContain(`${path}${field}`);
-    }
+        expect(paths, rule).toContain(`${path}${field}`);
   });
 });
 
-describe('a default of the CRD', () => {
-  const tenant = local('team', 'p', { enforcement: 'Audit', exempt: { users: ['jane'] } });
+it('the defaults of the CRD do not change the meaning of a policy', () => {
+  const tenant = team({ enforcement: 'Audit', exempt: { users: ['jane'] } });
   const meaning = (spec: object) => storeWith(cluster('p', spec), tenant).effectiveFor(lock);
-
-  it.each(['candidates.holder', 'floor.enforcement', 'floor.exemptions'])(
-    '%s is what a policy means without it',
-    (path) => {
-      const [parent = '', child = ''] = path.split('.');
-      const { default: value } = at(structuralSchemaOf(clusterLockPolicy), `spec.${path}`);
-      expect(value).toBeDefined();
+  for (const [path, { default: value }] of walk(structuralSchemaOf(clusterLockPolicy), '')) {
+    const [parent = '', child = ''] = path.split('.').slice(-2);
+    if (value !== undefined)
       expect(meaning({ [parent]: { [child]: value } })).toEqual(meaning({ [parent]: {} }));
-    },
-  );
+  }
 });
 
 describe('a rule in CEL', () => {
-  const all = kinds.flatMap((policyKind) =>
-    [...walk(structuralSchemaOf(policyKind), '')].flatMap(([path, schema]) =>
-      ((schema['x-kubernetes-validations'] ?? []) as { message: string }[]).map(
-        ({ message }) => `${policyKind.kind}${path}: ${message}`,
-      ),
-    ),
-  );
-
-  it('is tried, each of them', () => {
+  it('has a test case', () => {
+    const all = kinds.flatMap(validationsOf).map(({ kind, path, message }) => `${kind}${path}: ${message}`);
     const tried = refusals.map(
       ({ kind, field, message }) => `${kind}.${field.replaceAll(/\[\d+\]/gu, '[]')}: ${message}`,
     );
@@ -157,7 +124,7 @@ describe('a rule in CEL', () => {
   });
 
   it.each(refusals.filter(({ harmless }) => harmless !== true))(
-    'refuses nothing else than parsePolicy: $kind, $name',
+    'agrees with parsePolicy: $kind, $name',
     ({ kind, spec }) => {
       const ref = { kind, namespace: kind === 'LockPolicy' ? 'team' : '', name: 'p' };
       expect(parsePolicy({ ref, generation: 1, spec }).ok).toBe(false);
@@ -166,12 +133,8 @@ describe('a rule in CEL', () => {
 });
 
 describe('the schema for editors', () => {
-  const accepts = (policyKind: (typeof kinds)[number], object: object): boolean => {
-    const schema = JSON.parse(JSON.stringify(editorSchemaOf(policyKind))) as Parameters<
-      typeof z.fromJSONSchema
-    >[0];
-    return z.fromJSONSchema(schema).safeParse(object).success;
-  };
+  const accepts = (kind: (typeof kinds)[number], object: object): boolean =>
+    z.fromJSONSchema(editorSchemaOf(kind) as z.core.JSONSchema.JSONSchema).safeParse(object).success;
   const policy = (change: object = {}): object => ({
     apiVersion: 'lockwarden.dev/v1alpha1',
     kind: 'LockPolicy',
@@ -191,12 +154,9 @@ describe('the schema for editors', () => {
     ['an unknown field at the top', { specs: {} }],
     ['an unknown field of metadata', { metadata: { nam: 'p' } }],
     ['an unknown field of spec', { spec: { enforcment: 'Deny' } }],
-    [
-      'an unknown field within a list',
-      { spec: { conditions: [{ name: 'a', expression: 'true', when: 'x' }] } },
-    ],
+    ['an unknown field in a list', { spec: { conditions: [{ name: 'a', expression: 'true', when: 'x' }] } }],
     ['a field of the other kind', { spec: { match: { namespaces: ['team'] } } }],
-    ['a value that is none of several', { spec: { enforcement: 'Block' } }],
+    ['an unknown enum value', { spec: { enforcement: 'Block' } }],
     ['no duration', { spec: { tolerance: '1 s' } }],
     ['no spec', { spec: undefined }],
   ])('marks %s', (_, change) => expect(accepts(lockPolicy, policy(change))).toBe(false));

@@ -72,6 +72,7 @@ describe('selects', () => {
     ['NotIn', { matchExpressions: [{ key: 'team', operator: 'NotIn', values: ['a'] }] }, false],
     ['NotIn, absent', { matchExpressions: [{ key: 'x', operator: 'NotIn', values: ['a'] }] }, true],
     ['Exists', { matchExpressions: [{ key: 'tier', operator: 'Exists' }] }, true],
+    ['an inherited property', { matchExpressions: [{ key: 'constructor', operator: 'Exists' }] }, false],
     ['DoesNotExist', { matchExpressions: [{ key: 'tier', operator: 'DoesNotExist' }] }, false],
     [
       'all of several',

@@ -1,33 +1,34 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockRef } from '../../src/core/lock.ts';
-import { compatible, strict, type Enforcement } from '../../src/core/reasons.ts';
+import { compatible, enforcements, severity, strict, type Enforcement } from '../../src/core/reasons.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 import type { Policy } from '../../src/policy/policy.ts';
-import type { Effective } from '../../src/policy/effective.ts';
 import { resolve } from '../../src/policy/resolve.ts';
-import { cluster, local } from './policies.ts';
+import { cluster, local, lock, ownNamespace, team } from './policies.ts';
 
-const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
+const effectiveFor = (other: Partial<LockRef>, ...policies: Policy[]) =>
+  resolve({ lock: { ...lock, ...other }, namespaceLabels: { tier: 'gold' }, policies, ownNamespace });
+const effective = (...policies: Policy[]) => effectiveFor({}, ...policies)!;
+const settingsOf = (...policies: Policy[]) => effective(...policies).settings;
+const staleRule = (enforcement: Enforcement) => [{ reason: 'StaleRenewTime', enforcement } as const];
 
-function effective(policies: readonly Policy[], about: Partial<LockRef> = {}, labels = {}): Effective | null {
-  return resolve({
-    lock: { ...lock, ...about },
-    namespaceLabels: labels,
-    policies,
-    ownNamespace: 'lockwarden-system',
-  });
-}
+describe('the built-in defaults', () => {
+  const demanding = { enforcement: 'Deny', inspectRenewals: true, failurePolicy: 'Fail' } as const;
+  const everywhere = cluster('everywhere', demanding);
+  const naming = (namespace: string) => cluster('p', { ...demanding, match: { namespaces: [namespace] } });
 
-function covered(policies: readonly Policy[], about: Partial<LockRef> = {}, labels = {}): Effective {
-  const found = effective(policies, about, labels);
-  if (found === null) throw new Error('the lock is not judged');
-  return found;
-}
-
-describe('without a policy', () => {
-  it('the built-in defaults hold', () =>
-    expect(effective([])).toEqual({
+  it('apply if policies cover only other locks', () => {
+    const others = [
+      team({ match: { names: ['billing'] } }),
+      team({ match: { kinds: ['ConfigMap'] } }),
+      team({ match: { excludeNames: ['ord*'] } }),
+      local('other', 'p', demanding),
+      naming('o*'),
+      cluster('p', { match: { excludeNamespaces: ['team'] } }),
+      cluster('p', { match: { namespaceSelector: { matchLabels: { tier: 'silver' } } } }),
+    ];
+    expect(effective(...others)).toEqual({
       settings: builtInDefaults,
       renewals: 'skip',
       failurePolicy: 'Ignore',
@@ -35,118 +36,70 @@ describe('without a policy', () => {
       policies: [],
       sources: new Map(),
       conflicts: [],
-    }));
-
-  it('a policy that covers other locks changes nothing', () => {
-    const others = [
-      local('team', 'name', { match: { names: ['billing'] }, enforcement: 'Audit' }),
-      local('team', 'kind', { match: { kinds: ['ConfigMap'] }, enforcement: 'Audit' }),
-      local('team', 'excluded', { match: { excludeNames: ['ord*'] }, enforcement: 'Audit' }),
-      local('other', 'namespace', { enforcement: 'Audit' }),
-      cluster('namespace', { match: { namespaces: ['o*'] }, enforcement: 'Audit' }),
-      cluster('excluded', { match: { excludeNamespaces: ['team'] }, enforcement: 'Audit' }),
-      cluster('labels', {
-        match: { namespaceSelector: { matchLabels: { tier: 'gold' } } },
-        enforcement: 'Audit',
-      }),
-    ];
-    expect(covered(others).policies).toEqual([]);
-    expect(covered(others).settings).toEqual(builtInDefaults);
-  });
-});
-
-describe('the table of namespaces', () => {
-  const everywhere = cluster('everywhere', {
-    enforcement: 'Audit',
-    inspectRenewals: true,
-    failurePolicy: 'Fail',
-  });
-  const named = cluster('named', {
-    match: { namespaces: ['kube-system', 'kube-node-lease', 'lockwarden-system'] },
-    inspectRenewals: true,
-    failurePolicy: 'Fail',
+    });
   });
 
-  it('any other namespace: as the policy says', () =>
-    expect(covered([everywhere])).toMatchObject({ renewals: 'inspect', failurePolicy: 'Fail' }));
+  it.each([
+    ['default', 'kyverno-health'],
+    ['kyverno', 'kyverno'],
+    ['istio-system', 'other'],
+    ['team', 'istio-leader'],
+  ])('make no exception for %s/%s', (namespace, name) =>
+    expect(effectiveFor({ namespace, name })?.settings).toEqual(builtInDefaults),
+  );
 
   it.each(['kube-system', 'kube-public', 'kube-node-lease', 'longhorn-system'])(
-    '%s: not for the asking of all',
+    'skip %s unless a ClusterLockPolicy names it, and never let it wait',
     (namespace) => {
-      expect(effective([], { namespace })).toBeNull();
-      expect(effective([everywhere], { namespace })).toBeNull();
-      expect(effective([cluster('pattern', { match: { namespaces: ['*'] } })], { namespace })).toBeNull();
-      expect(effective([local(namespace, 'own', {})], { namespace })).toBeNull();
+      expect(effectiveFor({ namespace }, everywhere, naming('*'), local(namespace, 'p', {}))).toBeNull();
+      const named = effectiveFor({ namespace }, naming(namespace));
+      expect(named).toMatchObject({ renewals: 'skip', failurePolicy: 'Ignore' });
     },
   );
 
-  it.each(['kube-system', 'kube-node-lease'])(
-    '%s, named by a ClusterLockPolicy: judged, but never made to wait',
-    (namespace) =>
-      expect(covered([named], { namespace })).toMatchObject({ renewals: 'skip', failurePolicy: 'Ignore' }),
-  );
-
-  it('lockwarden’s own: never', () => {
-    const namespace = 'lockwarden-system';
-    expect(effective([named, everywhere, local(namespace, 'own', {})], { namespace })).toBeNull();
+  it('always skip the namespace that lockwarden runs in', () => {
+    const policies = [everywhere, naming('team'), team({})];
+    expect(resolve({ lock, namespaceLabels: {}, policies, ownNamespace: 'team' })).toBeNull();
   });
 
-  it('known non-locks: only by name', () => {
-    const nonLock = { namespace: 'kyverno', name: 'kyverno-health' };
-    expect(effective([everywhere], nonLock)).toBeNull();
-    expect(
-      covered([local('kyverno', 'named', { match: { names: ['kyverno-*'] } })], nonLock).policies,
-    ).toHaveLength(1);
+  it.each(['kyverno-health', 'kyvernopre-lock'])('skip %s unless a policy names it', (name) => {
+    const named = local('kyverno', 'p', { match: { names: ['kyverno*'] } });
+    expect(effectiveFor({ namespace: 'kyverno', name }, everywhere)).toBeNull();
+    expect(effectiveFor({ namespace: 'kyverno', name }, named)?.policies).toHaveLength(1);
   });
 
-  it('known stealers: a warning, unless they are named', () => {
-    const stealer = { namespace: 'istio-system', name: 'istio-leader' };
-    const deny = { enforcement: 'Deny' } as const;
-    expect(covered([cluster('all', deny)], stealer).settings.enforcement.PrematureTakeover).toBe('Warn');
-    const byName = cluster('named', { match: { names: ['istio-leader'] }, ...deny });
-    expect(covered([byName], stealer).settings.enforcement.PrematureTakeover).toBe('Deny');
+  it('only warn of Istio’s takeovers unless a policy names its locks', () => {
+    const istio = { namespace: 'istio-system', name: 'istio-leader' };
+    const relaxed = { PrematureTakeover: 'Warn', ForeignRelease: 'Warn', PrematureRecreation: 'Warn' };
+    const named = cluster('p', { match: { names: [istio.name] }, enforcement: 'Deny' });
+    expect(effectiveFor(istio, everywhere)?.settings.enforcement).toEqual({ ...compatible, ...relaxed });
+    expect(effectiveFor(istio, named)?.settings.enforcement).toEqual(compatible);
   });
 });
 
-describe('what is more specific wins', () => {
-  /** Each is more specific than those before it. */
-  const ladder: readonly [string, (enforcement: Enforcement) => Policy][] = [
-    ['all locks of the cluster', (enforcement) => cluster('all', { enforcement })],
-    ['a kind', (enforcement) => cluster('kind', { match: { kinds: ['Lease'] }, enforcement })],
-    ['a pattern of names', (enforcement) => cluster('pattern', { match: { names: ['o*'] }, enforcement })],
-    ['a longer pattern', (enforcement) => cluster('longer', { match: { names: ['ord*'] }, enforcement })],
-    ['a name', (enforcement) => cluster('name', { match: { names: ['orders'] }, enforcement })],
-    [
-      'a selector of namespaces',
-      (enforcement) =>
-        cluster('labels', { match: { namespaceSelector: { matchLabels: { tier: 'gold' } } }, enforcement }),
-    ],
-    [
-      'a pattern of namespaces',
-      (enforcement) => cluster('namespaces', { match: { namespaces: ['t*'] }, enforcement }),
-    ],
-    ['a namespace', (enforcement) => cluster('namespace', { match: { namespaces: ['team'] }, enforcement })],
-    ['the namespace’s own', (enforcement) => local('team', 'all', { enforcement })],
-    [
-      'the namespace’s own, a name',
-      (enforcement) => local('team', 'name', { match: { names: ['orders'] }, enforcement }),
-    ],
-  ];
+describe('the more specific policy', () => {
+  const wideToNarrow = [
+    cluster('all', {}),
+    cluster('kind', { match: { kinds: ['Lease'] } }),
+    cluster('pattern', { match: { names: ['o*'] } }),
+    cluster('longer-pattern', { match: { names: ['ord*'] } }),
+    cluster('name', { match: { names: ['orders'] } }),
+    cluster('labels', { match: { namespaceSelector: { matchLabels: { tier: 'gold' } } } }),
+    cluster('namespace-pattern', { match: { namespaces: ['t*'] } }),
+    cluster('namespace', { match: { namespaces: ['team'] } }),
+    team({}, 'local'),
+    team({ match: { names: ['orders'] } }, 'local-name'),
+  ].map((policy) => ({ ...policy, layer: { message: policy.ref.name } }));
 
-  it.each(ladder.map(([name], index) => [name, index] as const).slice(1))(
-    '%s over what is wider',
-    (_, index) => {
-      const rungs = ladder
-        .slice(0, index + 1)
-        .map(([, make], rung) => make(rung === index ? 'Audit' : 'Warn'));
-      const { settings, sources, policies } = covered(rungs.toReversed(), {}, { tier: 'gold' });
-      expect(settings.enforcement.PrematureTakeover).toBe('Audit');
-      expect(policies).toEqual(rungs.map(({ ref }) => ref));
-      expect(settings.policy).toBe(sources.get('enforcement'));
-    },
-  );
+  it.each(wideToNarrow)('wins: $ref.name', (policy) => {
+    const applied = wideToNarrow.slice(0, wideToNarrow.indexOf(policy) + 1);
+    const { settings, sources, policies, conflicts } = effective(...applied.toReversed());
+    expect(settings).toMatchObject({ note: policy.ref.name, policy: sources.get('message') });
+    expect(policies).toEqual(applied.map(({ ref }) => ref));
+    expect(conflicts).toEqual([]);
+  });
 
-  it('field by field: each comes from the most specific policy that sets it', () => {
+  it('overrides only the fields that it sets, and adds its conditions', () => {
     const wide = cluster('wide', {
       profile: 'Strict',
       tolerance: '2s',
@@ -154,263 +107,138 @@ describe('what is more specific wins', () => {
       exempt: { groups: ['oncall'] },
       leaseDuration: { min: '5s' },
       candidates: { holder: 'PodName', serviceAccounts: ['team/orders'] },
+      conditions: [{ name: 'a', expression: 'true' }],
       message: 'ask the platform team',
       inspectRenewals: true,
       failurePolicy: 'Fail',
     });
-    const { settings, sources, renewals, failurePolicy } = covered([
-      wide,
-      local('team', 'narrow', { tolerance: '500ms' }),
-    ]);
+    const narrow = team({ tolerance: '500ms', conditions: [{ name: 'b', expression: 'true' }] });
+    const { settings, sources, renewals, failurePolicy } = effective(wide, narrow);
     expect(settings).toMatchObject({
-      policy: 'lockpolicy/team/narrow',
+      policy: 'lockpolicy/team/p',
       toleranceMs: 500,
       deletion: 'Deny',
       exempt: { usernames: [], groups: ['oncall'] },
       leaseDurationMs: { min: 5_000, max: null },
       candidates: { usernames: ['system:serviceaccount:team:orders'], holder: 'PodName' },
+      conditions: [{ name: 'clusterlockpolicy/wide: a' }, { name: 'lockpolicy/team/p: b' }],
       note: 'ask the platform team',
       enforcement: strict,
     });
-    expect({ renewals, failurePolicy }).toEqual({ renewals: 'inspect', failurePolicy: 'Fail' });
-    expect(sources.get('tolerance')).toBe('lockpolicy/team/narrow');
+    expect([renewals, failurePolicy]).toEqual(['inspect', 'Fail']);
+    expect(sources.get('tolerance')).toBe('lockpolicy/team/p');
     expect(sources.get('deletion')).toBe('clusterlockpolicy/wide');
+    expect(sources.get('conditions')).toBe('clusterlockpolicy/wide, lockpolicy/team/p');
     expect(sources.has('enforcement')).toBe(false);
-  });
-
-  it('a ServiceAccount without a namespace is one of the policy’s', () => {
-    const { settings } = covered([
-      local('team', 'p', { candidates: { serviceAccounts: ['orders', 'ops/deployer'] } }),
-    ]);
-    expect(settings.candidates.usernames).toEqual([
-      'system:serviceaccount:team:orders',
-      'system:serviceaccount:ops:deployer',
-    ]);
-  });
-
-  it('conditions of all policies add up', () => {
-    const one = (name: string) => ({ conditions: [{ name, expression: 'true' }] });
-    const { settings, sources } = covered([cluster('wide', one('a')), local('team', 'narrow', one('b'))]);
-    expect(settings.conditions.map(({ name }) => name)).toEqual([
-      'clusterlockpolicy/wide: a',
-      'lockpolicy/team/narrow: b',
-    ]);
-    expect(sources.get('conditions')).toBe('clusterlockpolicy/wide, lockpolicy/team/narrow');
   });
 });
 
+it('a ServiceAccount without a namespace is in the policy’s namespace', () => {
+  const { usernames } = settingsOf(team({ candidates: { serviceAccounts: ['a', 'ops/b'] } })).candidates;
+  expect(usernames).toEqual(['system:serviceaccount:team:a', 'system:serviceaccount:ops:b']);
+});
+
 describe('enforcement', () => {
-  it('is a ceiling: what only warns goes on warning', () => {
-    expect(covered([local('team', 'p', { enforcement: 'Deny' })]).settings.enforcement).toEqual(compatible);
-    const { enforcement } = covered([local('team', 'p', { enforcement: 'Audit' })]).settings;
+  it('is a ceiling, and raises no warning', () => {
+    expect(settingsOf(team({ enforcement: 'Deny' })).enforcement).toEqual(compatible);
+    const { enforcement } = settingsOf(team({ enforcement: 'Audit' }));
     expect(new Set(Object.values(enforcement))).toEqual(new Set(['Audit']));
   });
 
-  it('of a rule stands over it', () => {
-    const rules = [{ reason: 'StaleRenewTime', enforcement: 'Deny' } as const];
-    const { settings, sources } = covered([local('team', 'p', { enforcement: 'Audit', rules })]);
+  it('is overridden by the rules of the same policy', () => {
+    const { settings, sources } = effective(team({ enforcement: 'Audit', rules: staleRule('Deny') }));
     expect(settings.enforcement).toMatchObject({ StaleRenewTime: 'Deny', PrematureTakeover: 'Audit' });
     expect(sources.get('rules[StaleRenewTime]')).toBe('lockpolicy/team/p');
   });
 
-  it('of a wider policy’s rules is over once a narrower one starts over', () => {
-    const wide = cluster('wide', { rules: [{ reason: 'StaleRenewTime', enforcement: 'Warn' }] });
-    expect(covered([wide, local('team', 'p', { tolerance: '1s' })]).settings.enforcement.StaleRenewTime).toBe(
-      'Warn',
-    );
-    const { settings, sources } = covered([wide, local('team', 'p', { enforcement: 'Deny' })]);
+  it('overrides the rules of a less specific policy', () => {
+    const wide = cluster('wide', { rules: staleRule('Warn') });
+    expect(settingsOf(wide, team({ tolerance: '1s' })).enforcement.StaleRenewTime).toBe('Warn');
+    const { settings, sources } = effective(wide, team({ enforcement: 'Deny' }));
     expect(settings.enforcement.StaleRenewTime).toBe('Deny');
     expect(sources.has('rules[StaleRenewTime]')).toBe(false);
   });
 });
 
-describe('two that are equally specific', () => {
-  it('conflict only if their holder expressions differ', () => {
-    const conflicts = (...expressions: string[]) =>
-      covered(
-        expressions.map((holderExpression, index) =>
-          local('team', `p${index}`, { candidates: { holderExpression } }),
-        ),
-      ).conflicts;
-    expect(conflicts('after.held', 'after.held')).toEqual([]);
-    expect(conflicts('after.held', 'before.held')).toMatchObject([{ field: 'candidates' }]);
-  });
-
-  it('and agree are no conflict', () => {
-    const same = [local('team', 'a', { tolerance: '2s' }), local('team', 'b', { tolerance: '2000ms' })];
-    expect(covered(same).conflicts).toEqual([]);
+describe('equally specific policies', () => {
+  it('do not conflict if they agree', () => {
+    const candidates = { holderExpression: 'after.held' };
+    const pair = ['2s', '2000ms'].map((tolerance) => team({ tolerance, candidates }, tolerance));
+    expect(effective(...pair).conflicts).toEqual([]);
   });
 
   it.each([
-    [
-      'enforcement',
-      { enforcement: 'Warn' },
-      { enforcement: 'Deny' },
-      (s: Effective) => s.settings.enforcement.PrematureTakeover,
-      'Deny',
-    ],
-    [
-      'profile',
-      { profile: 'Compatible' },
-      { profile: 'Strict' },
-      (s: Effective) => s.settings.enforcement.TransitionsOdd,
-      'Deny',
-    ],
-    ['tolerance', { tolerance: '2s' }, { tolerance: '1s' }, (s: Effective) => s.settings.toleranceMs, 1_000],
-    [
-      'deletion',
-      { deletion: 'Tombstone' },
-      { deletion: 'Deny' },
-      (s: Effective) => s.settings.deletion,
-      'Deny',
-    ],
-    [
-      'inspectRenewals',
-      { inspectRenewals: false },
-      { inspectRenewals: true },
-      (s: Effective) => s.renewals,
-      'inspect',
-    ],
-    [
-      'failurePolicy',
-      { failurePolicy: 'Fail' },
-      { failurePolicy: 'Ignore' },
-      (s: Effective) => s.failurePolicy,
-      'Ignore',
-    ],
-    [
-      'deadHolder',
-      { deadHolder: { action: 'Release' } },
-      { deadHolder: { action: 'Record' } },
-      (s: Effective) => s.deadHolder.action,
-      'Record',
-    ],
-    ['message', { message: 'b' }, { message: 'a' }, (s: Effective) => s.settings.note, 'b'],
-  ] as const)(
-    'and disagree about %s: the one that is told to win holds, in any order',
-    (field, a, b, valueOf, value) => {
-      const pair = [local('team', 'a', a), local('team', 'b', b)];
-      for (const policies of [pair, pair.toReversed()]) {
-        const found = covered(policies);
-        expect(valueOf(found)).toBe(value);
-        expect(found.conflicts).toHaveLength(1);
-        expect(found.conflicts[0]).toMatchObject({ field, between: pair.map(({ ref }) => ref) });
-        expect(found.sources.get(field)).toBe(`lockpolicy/team/${found.conflicts[0]?.winner.name ?? ''}`);
-      }
-    },
-  );
+    ['enforcement', 'Warn', 'Deny', 'b'],
+    ['profile', 'Compatible', 'Strict', 'b'],
+    ['tolerance', '2s', '1s', 'b'],
+    ['deletion', 'Tombstone', 'Deny', 'b'],
+    ['inspectRenewals', false, true, 'b'],
+    ['failurePolicy', 'Fail', 'Ignore', 'b'],
+    ['deadHolder', { action: 'Release' }, { action: 'Record' }, 'b'],
+    ['message', 'y', 'x', 'a'],
+    ['candidates', { holderExpression: 'after.held' }, { holderExpression: 'before.held' }, 'a'],
+  ] as const)('conflict about %s: of a (%j) and b (%j), %s wins', (field, one, other, name) => {
+    const [a, b] = [team({ [field]: one }, 'a'), team({ [field]: other }, 'b')];
+    const unopposed = name === 'a' ? effective(a, team({}, 'b')) : effective(team({}, 'a'), b);
+    const conflicts = [{ field, between: [a.ref, b.ref], winner: { ...a.ref, name } }];
+    expect(effective(a, b)).toEqual({ ...unopposed, conflicts });
+    expect(effective(b, a)).toEqual({ ...unopposed, conflicts });
+  });
 });
 
 describe('a floor', () => {
-  const floor = cluster('floor', {
-    floor: {
-      enforcement: 'Warn',
-      rules: [{ reason: 'PrematureTakeover', enforcement: 'Deny' }],
-      toleranceMax: '2s',
-    },
-  });
+  const rules = [{ reason: 'PrematureTakeover', enforcement: 'Deny' } as const];
+  const floor = cluster('floor', { floor: { enforcement: 'Warn', rules, toleranceMax: '2s' } });
+  const lenient = { enforcement: 'Audit', tolerance: '5s' } as const;
 
-  it('holds up what a namespace takes down', () => {
-    const { settings, sources } = covered([
-      floor,
-      local('team', 'p', { enforcement: 'Audit', tolerance: '5s' }),
-    ]);
-    expect(settings.enforcement).toMatchObject({
-      PrematureTakeover: 'Deny',
-      ForeignRelease: 'Warn',
-      TransitionsOdd: 'Warn',
-    });
-    expect(settings.toleranceMs).toBe(2_000);
+  it('raises the values of a LockPolicy', () => {
+    const { settings, sources } = effective(floor, team(lenient));
+    const enforcement = { PrematureTakeover: 'Deny', ForeignRelease: 'Warn', TransitionsOdd: 'Warn' };
+    expect(settings).toMatchObject({ enforcement, toleranceMs: 2_000 });
     expect(sources.get('rules[PrematureTakeover]')).toBe('floor of clusterlockpolicy/floor');
     expect(sources.get('tolerance')).toBe('floor of clusterlockpolicy/floor');
   });
 
-  it('is the strictest of several for the tolerance', () => {
-    const floors = [
-      cluster('a', { floor: { toleranceMax: '5s' } }),
-      cluster('b', { floor: { toleranceMax: '2s' } }),
-    ];
-    expect(covered([...floors, local('team', 'p', { tolerance: '8s' })]).settings.toleranceMs).toBe(2_000);
-  });
-
-  it('never takes anything down', () => {
-    const above = local('team', 'p', { profile: 'Strict', tolerance: '0s' });
-    const { settings } = covered([floor, above]);
+  it('lowers nothing', () => {
+    const settings = settingsOf(floor, team({ profile: 'Strict', tolerance: '0s' }));
     expect(settings).toMatchObject({ enforcement: strict, toleranceMs: 0 });
   });
 
-  it('does not bind the cluster’s own policies', () =>
-    expect(
-      covered([floor, cluster('audit', { match: { namespaces: ['team'] }, enforcement: 'Audit' })]).settings
-        .enforcement.PrematureTakeover,
-    ).toBe('Audit'));
-
-  it('raises nothing that the cluster’s own policies have taken down, once a namespace has a say', () => {
-    const audit = cluster('audit', {
-      match: { namespaces: ['team'] },
-      enforcement: 'Audit',
-      tolerance: '5s',
-    });
-    const { settings } = covered([floor, audit, local('team', 'p', { message: 'ask us' })]);
-    expect(settings.enforcement.PrematureTakeover).toBe('Audit');
-    expect(settings.toleranceMs).toBe(5_000);
+  it('does not raise the values of a ClusterLockPolicy', () => {
+    const audit = cluster('audit', { ...lenient, match: { namespaces: ['team'] } });
+    for (const settings of [settingsOf(floor, audit), settingsOf(floor, audit, team({ message: 'x' }))])
+      expect(settings).toMatchObject({ enforcement: { PrematureTakeover: 'Audit' }, toleranceMs: 5_000 });
   });
 
   it('is the highest of several', () => {
-    const rules = (enforcement: Enforcement) => [{ reason: 'TransitionsOdd', enforcement } as const];
-    const floors = [
-      cluster('a', { floor: { rules: rules('Warn') } }),
-      cluster('b', { floor: { rules: rules('Deny') } }),
-    ];
-    const { settings, sources } = covered([...floors, local('team', 'p', { rules: rules('Audit') })]);
-    expect(settings.enforcement.TransitionsOdd).toBe('Deny');
-    expect(sources.get('rules[TransitionsOdd]')).toBe('floor of clusterlockpolicy/b');
+    const { settings, sources } = effective(
+      cluster('a', { floor: { rules: staleRule('Warn'), toleranceMax: '5s' } }),
+      cluster('b', { floor: { rules: staleRule('Deny'), toleranceMax: '2s' } }),
+      team({ rules: staleRule('Audit'), tolerance: '8s' }),
+    );
+    expect(settings).toMatchObject({ enforcement: { StaleRenewTime: 'Deny' }, toleranceMs: 2_000 });
+    expect(sources.get('rules[StaleRenewTime]')).toBe('floor of clusterlockpolicy/b');
   });
 
-  it('takes back exemptions of a namespace, but not of the cluster, unless it allows them', () => {
-    const exempting = local('team', 'p', { exempt: { users: ['jane'] } });
+  it('removes the exemptions of a LockPolicy, unless it allows them', () => {
+    const jane = team({ exempt: { users: ['jane'] } });
     const oncall = cluster('oncall', { match: { namespaces: ['team'] }, exempt: { groups: ['oncall'] } });
-    expect(covered([floor, exempting]).settings.exempt).toEqual({ usernames: [], groups: [] });
-    expect(covered([floor, oncall, exempting]).settings.exempt).toEqual({
-      usernames: [],
-      groups: ['oncall'],
-    });
     const allowing = cluster('floor', { floor: { exemptions: 'Allowed' } });
-    expect(covered([allowing, exempting]).settings.exempt).toEqual({ usernames: ['jane'], groups: [] });
+    expect(settingsOf(floor, jane).exempt).toEqual({ usernames: [], groups: [] });
+    expect(settingsOf(floor, oncall, jane).exempt).toEqual({ usernames: [], groups: ['oncall'] });
+    expect(settingsOf(allowing, jane).exempt).toEqual({ usernames: ['jane'], groups: [] });
   });
 
-  it('holds whatever policies there are', () => {
-    const enforcement = fc.constantFrom<Enforcement>('Deny', 'Warn', 'Audit');
-    const severity = { Deny: 2, Warn: 1, Audit: 0 };
+  it('holds for any policies in any order', () => {
+    const level = fc.constantFrom(...enforcements);
     fc.assert(
-      fc.property(enforcement, fc.array(enforcement, { minLength: 1, maxLength: 4 }), (least, asked) => {
-        const policies = asked.map((each, index) =>
-          local('team', `p${String(index)}`, { enforcement: each }),
-        );
-        const { settings } = covered([cluster('f', { floor: { enforcement: least } }), ...policies]);
-        const floorOf =
-          severity[compatible.PrematureTakeover] < severity[least] ? compatible.PrematureTakeover : least;
-        expect(severity[settings.enforcement.PrematureTakeover]).toBeGreaterThanOrEqual(severity[floorOf]);
+      fc.property(level, fc.array(level, { minLength: 1, maxLength: 4 }), (least, levels) => {
+        const policies = levels.map((enforcement, i) => team({ enforcement, message: `m${i}` }, `p${i}`));
+        policies.push(cluster('f', { floor: { enforcement: least } }));
+        const { PrematureTakeover } = settingsOf(...policies).enforcement;
+        expect(severity[PrematureTakeover]).toBeGreaterThanOrEqual(severity[least]);
+        expect(effective(...policies.toReversed())).toEqual(effective(...policies));
       }),
     );
   });
 });
-
-describe('resolution', () =>
-  it('does not hang on the order of the policies', () => {
-    const policies = [
-      cluster('a', { enforcement: 'Warn', exempt: { users: ['a'] } }),
-      cluster('b', { enforcement: 'Deny', exempt: { users: ['b'] } }),
-      local('team', 'c', { tolerance: '3s', message: 'c' }),
-      local('team', 'd', { tolerance: '2s', message: 'd' }),
-      cluster('floor', { floor: { enforcement: 'Deny' } }),
-    ];
-    const plain = (order: readonly Policy[]) =>
-      JSON.stringify({ ...covered(order), sources: [...covered(order).sources].sort() });
-    const expected = plain(policies);
-    fc.assert(
-      fc.property(fc.shuffledSubarray(policies, { minLength: policies.length }), (order) => {
-        expect(plain(order)).toBe(expected);
-      }),
-    );
-  }));

@@ -1,13 +1,13 @@
-import { describe, expect, it } from 'vitest';
-import { clusterLockPolicy, type PolicyStatus } from '../../src/policy/api.ts';
-import type { PolicyRef } from '../../src/policy/policy-ref.ts';
+import { expect, it } from 'vitest';
+import { lockPolicy } from '../../src/policy/api.ts';
 import { statusOf, statusPath, type StatusFacts } from '../../src/policy/status.ts';
-import { local } from './policies.ts';
+import { cluster, team } from './policies.ts';
 
-const ref: PolicyRef = { kind: 'LockPolicy', namespace: 'team', name: 'p' };
-const other: PolicyRef = { ...ref, name: 'q' };
-const good: StatusFacts = {
-  policy: { ref, generation: 2, inForce: local('team', 'p', {}), faults: [] },
+const { ref } = team({});
+const policy = { ref, generation: 2, inForce: team({}), faults: [] };
+const invalid = { ...policy, faults: [{ path: [], field: 'spec.tolerance', why: 'at most 10s' }] };
+const facts: StatusFacts = {
+  policy,
   locksMatched: 3,
   rejections: 1,
   conflicts: [],
@@ -15,117 +15,63 @@ const good: StatusFacts = {
   isTooLarge: false,
   ifHoldersDied: {},
 };
-const faults = [{ path: ['spec', 'tolerance'], field: 'spec.tolerance', why: 'at most 10s' }];
-const earlier = '2026-01-01T00:00:00Z';
-const now = '2026-01-02T00:00:00Z';
 
-function conditions(facts: StatusFacts, before: PolicyStatus = {}): Record<string, string> {
-  const status = statusOf(facts, before, now);
-  return Object.fromEntries(
-    (status.conditions ?? []).map((each) => [each.type, `${each.status} ${each.reason}`]),
-  );
-}
-
-describe('statusOf', () => {
-  it('tells a policy that is in force', () => {
-    expect(conditions(good)).toEqual({
-      Ready: 'True InForce',
-      Invalid: 'False Valid',
-      Conflicted: 'False Undisputed',
-      StandIn: 'True Switch',
-    });
-    expect(statusOf(good, {}, now)).toMatchObject({ observedGeneration: 2, locksMatched: 3, rejections: 1 });
-  });
-
-  it('tells one that has turned invalid, with the field, and which generation is in force', () => {
-    const status = statusOf({ ...good, policy: { ...good.policy, faults } }, {}, now);
-    expect(status.conditions).toMatchObject([
-      {
-        type: 'Ready',
-        status: 'False',
-        reason: 'LastGoodInForce',
-        message: 'generation 1 stays in force until the policy is corrected',
-      },
-      { type: 'Invalid', status: 'True', reason: 'FieldInvalid', message: 'spec.tolerance: at most 10s' },
-      { type: 'Conflicted', status: 'False' },
-      { type: 'StandIn', status: 'True' },
-    ]);
-  });
-
-  it.each([{}, { Nothing: 3 }])(
-    'tells one that is too long to hold while lockwarden is down: %o',
-    (whileDown) =>
-      expect(conditions({ ...good, whileDown, isTooLarge: true })).toMatchObject({
-        StandIn: 'False TooLarge',
-      }),
-  );
-
-  it.each([
-    [{}, 'Unknown NoLocks', 'nobody holds a lock that the policy covers'],
-    [{ 'Release: it is proven': 2 }, 'True Release', 'Release: it is proven (2 locks)'],
-    [
-      { 'Wait: no pod is known': 1, 'Release: it is proven': 2 },
-      'False Mixed',
-      'Release: it is proven (2 locks); Wait: no pod is known (1 lock)',
-    ],
-  ])('tells what would happen if the holders of its locks died: %j', (ifHoldersDied, word, message) => {
-    const inForce = local('team', 'p', { deadHolder: { action: 'Release' } });
-    const facts = { ...good, policy: { ...good.policy, inForce }, ifHoldersDied };
-    expect(conditions(facts)['EarlyRelease']).toBe(word);
-    expect(statusOf(facts, {}, now).conditions?.at(-1)?.message).toContain(message);
-  });
-
-  it('tells one that never was valid', () =>
-    expect(conditions({ ...good, policy: { ...good.policy, inForce: null, faults } })).toMatchObject({
-      Ready: 'False Invalid',
-    }));
-
-  it.each([
-    [{ Closed: 2 }, 'True Closed', 'while lockwarden is down, its locks are guarded by: Closed for 2'],
-    [{ Nothing: 1 }, 'False Nothing', 'while lockwarden is down, its locks are guarded by: Nothing for 1'],
-    [
-      { Switch: 2, Nothing: 1 },
-      'False Mixed',
-      'while lockwarden is down, its locks are guarded by: Nothing for 1, Switch for 2',
-    ],
-    [{}, 'Unknown NoLocks', 'there is no lock that the policy covers'],
-  ])('tells in a word what guards its locks while lockwarden is down: %j', (whileDown, word, message) => {
-    const facts = { ...good, whileDown };
-    expect(conditions(facts)).toMatchObject({ StandIn: word });
-    const standIn = statusOf(facts, {}, now).conditions?.find(({ type }) => type === 'StandIn');
-    expect(standIn?.message).toBe(message);
-  });
-
-  it('tells both of two that disagree, and which holds', () => {
-    const conflicts = [{ field: 'tolerance', between: [ref, other], winner: other } as const];
-    const [, , conflicted] = statusOf({ ...good, conflicts }, {}, now).conditions ?? [];
-    expect(conflicted).toMatchObject({
-      status: 'True',
-      reason: 'EquallySpecific',
-      message: 'tolerance: lockpolicy/team/q is as specific and disagrees; what lockpolicy/team/q says holds',
-    });
-  });
-
-  it('keeps the time of a condition that has not changed', () => {
-    const before = statusOf(good, {}, earlier);
-    const after = statusOf({ ...good, policy: { ...good.policy, faults } }, before, now);
-    const times = Object.fromEntries(
-      (after.conditions ?? []).map((each) => [each.type, each.lastTransitionTime]),
-    );
-    expect(times).toEqual({ Ready: now, Invalid: now, Conflicted: earlier, StandIn: earlier });
-  });
-
-  it('is what the schema says', () =>
-    expect(clusterLockPolicy.status.parse(statusOf(good, {}, now))).toEqual(statusOf(good, {}, now)));
+it('reports a policy that is in force, as the schema defines', () => {
+  const status = statusOf(facts, {}, '2026-01-01T00:00:00Z');
+  expect(lockPolicy.status.parse(status)).toEqual(status);
+  expect(status).toMatchObject({ observedGeneration: 2, locksMatched: 3, rejections: 1 });
+  expect(status.conditions).toMatchObject([
+    { type: 'Ready', status: 'True', reason: 'InForce' },
+    { type: 'Invalid', status: 'False', reason: 'Valid' },
+    { type: 'Conflicted', status: 'False', reason: 'Undisputed' },
+    { type: 'StandIn', status: 'True', reason: 'Switch' },
+  ]);
 });
 
-describe('statusPath', () =>
-  it('leads to the status of either kind', () => {
-    expect(statusPath(good.policy)).toBe(
-      '/apis/lockwarden.dev/v1alpha1/namespaces/team/lockpolicies/p/status',
-    );
-    const cluster: PolicyRef = { kind: 'ClusterLockPolicy', namespace: '', name: 'c' };
-    expect(statusPath({ ...good.policy, ref: cluster })).toBe(
-      '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies/c/status',
-    );
-  }));
+const guardedBy = 'while lockwarden is down, its locks are guarded by:';
+const winner = { ...ref, name: 'q' };
+const releasing = { ...policy, inForce: team({ deadHolder: { action: 'Release' } }) };
+const ifDied = (ifHoldersDied: Record<string, number>) => ({ policy: releasing, ifHoldersDied });
+
+it.each<[string, Partial<StatusFacts>, string]>([
+  [
+    'Ready False LastGoodInForce',
+    { policy: invalid },
+    'generation 1 stays in force until the policy is corrected',
+  ],
+  ['Ready False Invalid', { policy: { ...invalid, inForce: null } }, 'until it is corrected'],
+  ['Invalid True FieldInvalid', { policy: invalid }, 'spec.tolerance: at most 10s'],
+  [
+    'Conflicted True EquallySpecific',
+    { conflicts: [{ field: 'tolerance', between: [ref, winner], winner }] },
+    'tolerance: lockpolicy/team/q is as specific and disagrees; what lockpolicy/team/q says holds',
+  ],
+  ['StandIn False TooLarge', { whileDown: {}, isTooLarge: true }, 'too long'],
+  ['StandIn False TooLarge', { whileDown: { Nothing: 3 }, isTooLarge: true }, 'too long'],
+  ['StandIn True Closed', { whileDown: { Closed: 2 } }, `${guardedBy} Closed for 2`],
+  ['StandIn False Nothing', { whileDown: { Nothing: 1 } }, `${guardedBy} Nothing for 1`],
+  [
+    'StandIn False Mixed',
+    { whileDown: { Switch: 2, Nothing: 1 } },
+    `${guardedBy} Nothing for 1, Switch for 2`,
+  ],
+  ['StandIn Unknown NoLocks', { whileDown: {} }, 'there is no lock that the policy covers'],
+  ['EarlyRelease Unknown NoLocks', ifDied({}), 'nobody holds a lock that the policy covers'],
+  ['EarlyRelease True Release', ifDied({ 'Release: a': 2 }), 'Release: a (2 locks)'],
+  ['EarlyRelease False Mixed', ifDied({ 'Wait: b': 1, 'Release: a': 2 }), 'a (2 locks); Wait: b (1 lock)'],
+])('reports %s', (summary, change, message) => {
+  const { conditions = [] } = statusOf({ ...facts, ...change }, {}, 'now');
+  const found = conditions.find(({ type, status, reason }) => `${type} ${status} ${reason}` === summary);
+  expect(found?.message).toContain(message);
+});
+
+it('keeps the time of a condition that has not changed', () => {
+  const { conditions } = statusOf({ ...facts, policy: invalid }, statusOf(facts, {}, 'earlier'), 'now');
+  expect(conditions?.map((each) => each.lastTransitionTime)).toEqual(['now', 'now', 'earlier', 'earlier']);
+});
+
+it('knows the status path of both kinds', () => {
+  const api = '/apis/lockwarden.dev/v1alpha1';
+  expect(statusPath(policy)).toBe(`${api}/namespaces/team/lockpolicies/p/status`);
+  expect(statusPath({ ...policy, ref: cluster('c', {}).ref })).toBe(`${api}/clusterlockpolicies/c/status`);
+});

@@ -2,16 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { anchorObjects } from '../../../src/cel/anchors.ts';
 import { fence } from '../../../src/cli/fence/fence.ts';
-import type { LockFence } from '../../../src/fence/api.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
+import { fence as operator, manifestWith } from '../../fence/support/fence.ts';
 
-const operator: LockFence = {
-  name: 'operator',
-  namespace: 'team',
-  lock: 'operator',
-  candidates: { serviceAccount: 'operator' },
-  writes: [{ resources: ['configmaps'] }],
-};
 const file = (lock: string): string => `apiVersion: v1
 kind: ConfigMap
 metadata: { name: other }
@@ -44,14 +37,7 @@ describe('lockwarden fence', () => {
   });
 
   it('finds fences in a List, such as kubectl prints', async () => {
-    const { name, namespace, ...spec } = operator;
-    const item = {
-      apiVersion: 'lockwarden.dev/v1alpha1',
-      kind: 'LockFence',
-      metadata: { name, namespace },
-      spec,
-    };
-    const list = { apiVersion: 'v1', kind: 'List', items: [item] };
+    const list = { apiVersion: 'v1', kind: 'List', items: [manifestWith()] };
     expect(await run(JSON.stringify(list))).toBe(await run(file('operator')));
   });
 

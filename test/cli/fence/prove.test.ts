@@ -8,34 +8,26 @@ import { fenceProve } from '../../../src/cli/fence/prove.ts';
 import { fenceSuggest } from '../../../src/cli/fence/suggest.ts';
 import { failure, kubeconfigText } from '../../api-server/support/fake-api-server.ts';
 import { startCluster, type Cluster } from '../../fence/support/cluster.ts';
+import { manifestWith } from '../../fence/support/fence.ts';
 
 const [leader, standby] = ['operator-7d4b9c8f6d-x2x4z', 'operator-7d4b9c8f6d-b5n6m'];
 const lease = '/apis/coordination.k8s.io/v1/namespaces/team/leases/operator';
-const manifest = JSON.stringify({
-  apiVersion: 'lockwarden.dev/v1alpha1',
-  kind: 'LockFence',
-  metadata: { name: 'operator', namespace: 'team' },
-  spec: {
-    lock: 'operator',
-    candidates: { serviceAccount: 'operator' },
-    writes: [{ resources: ['configmaps'] }],
-  },
-});
+const manifest = JSON.stringify(manifestWith());
 
 let cluster: Cluster;
 let folder: string;
 let kubeconfig: string;
-let told: string;
+let output: string;
 const io = {
   readStandardInput: () => Promise.resolve(manifest),
   write: (text: string) => {
-    told += text;
+    output += text;
   },
 };
 
 beforeEach(async () => {
   cluster = await startCluster();
-  told = '';
+  output = '';
   folder = await mkdtemp(join(tmpdir(), 'fence-'));
   kubeconfig = join(folder, 'kubeconfig');
   await writeFile(kubeconfig, kubeconfigText(cluster.server.url, 'team'));
@@ -70,15 +62,15 @@ describe('fence prove', () => {
     };
   };
 
-  it('ends with 0 if the holder may write and the others may not', async () => {
+  it('exits with 0 if the holder may write and the others may not', async () => {
     refuse([standby]);
     expect(await prove()).toBe(0);
-    expect(told).toMatch(new RegExp(`${leader} +yes +passes +yes\\n`));
-    expect(told).toMatch(new RegExp(`${standby} +no +refused +yes\\n`));
-    expect(told).not.toContain('migrate');
+    expect(output).toMatch(new RegExp(`${leader} +yes +passes +yes\\n`));
+    expect(output).toMatch(new RegExp(`${standby} +no +refused +yes\\n`));
+    expect(output).not.toContain('migrate');
   });
 
-  it.each([[[]], [[leader]], [[leader, standby]]])('ends with 3 if refused are %j', async (refused) => {
+  it.each([[[]], [[leader]], [[leader, standby]]])('exits with 3 if %j are refused', async (refused) => {
     refuse(refused);
     expect(await prove()).toBe(3);
   });
@@ -115,7 +107,7 @@ describe('fence suggest', () => {
     const refused = event(standby, 'configmaps', { code: 403 });
     const shared = [event(leader, 'secrets'), event(standby, 'secrets')];
     expect(await suggest(before, refused, 'no JSON', ...shared, event(leader, 'configmaps'))).toBe(0);
-    expect(parse(told)).toMatchObject({
+    expect(parse(output)).toMatchObject({
       metadata: { name: 'operator', namespace: 'team' },
       spec: {
         candidates: { serviceAccount: 'operator' },
@@ -131,7 +123,7 @@ describe('fence suggest', () => {
     cluster.objects.delete(lease);
     cluster.objects.set(lease.replace(/operator$/, name), { metadata: { name }, spec });
     await suggestFor(`lease/${name}`, event(leader, 'configmaps'));
-    expect(parse(told)).toMatchObject({ metadata: { name: 'a'.repeat(62) }, spec: { lock: name } });
+    expect(parse(output)).toMatchObject({ metadata: { name: 'a'.repeat(62) }, spec: { lock: name } });
   });
 
   it('says why a lock cannot be fenced', async () => {

@@ -12,7 +12,7 @@ export interface Cluster {
   readonly objects: Map<string, JsonObject>;
   /** `PUT /apis/…`, in order. */
   readonly writes: string[];
-  /** Answers instead, where it returns something. */
+  /** Answers instead, if it returns something. */
   answer: (asked: Asked) => { readonly status: number; readonly body: unknown } | null;
 }
 
