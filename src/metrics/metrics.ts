@@ -12,7 +12,7 @@ import { MetricRegistry, type ComputedGauge } from './registry.ts';
 export type MalformedCause =
   'method' | 'path' | 'contentType' | 'review' | 'size' | 'slow' | 'overload' | 'gone' | 'http';
 
-export type WebhookMetrics = Metrics['edge'];
+export type WebhookMetrics = Metrics['webhook'];
 export type ReadApiMetrics = Metrics['readApi'];
 
 /** LIMIT: from a tenth of a millisecond, which a plain decision takes, to the webhook's timeout of two seconds. */
@@ -39,7 +39,7 @@ export class Metrics {
   readonly registry = new MetricRegistry();
   readonly decisions = createDecisionMetrics(this.registry);
 
-  readonly edge = {
+  readonly webhook = {
     inFlight: this.registry.gauge(
       'lockwarden_admission_requests_in_flight',
       'Admission requests that are being read or judged.',
@@ -223,7 +223,7 @@ export class Metrics {
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
     // These series start at 0, so that Prometheus sees the first event as an increase.
-    for (const cause of ['failed', 'late']) this.edge.unjudged.inc({ cause }, 0);
+    for (const cause of ['failed', 'late']) this.webhook.unjudged.inc({ cause }, 0);
     for (const cause of ['noRoom', 'notWritten']) this.eventsDropped.inc({ cause }, 0);
     for (const record of ['violation', 'change']) this.reviewsDropped.inc({ record }, 0);
     for (const outcome of ['released', 'recorded', 'unproven', 'conflict', 'prevented', 'wrong'])

@@ -8,7 +8,7 @@ import { stampEntriesMax } from '../core/lock.ts';
 import { renewStamp } from '../core/stamps.ts';
 import { secondOf } from '../core/time.ts';
 import type { KubeClient, KubeRequest, KubeResponse } from '../api-server/client.ts';
-import { isKind, KubeError } from '../api-server/errors.ts';
+import { KubeError, nullIf } from '../api-server/errors.ts';
 import { objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
 import { readLock } from '../locks/registry.ts';
 import { microTime } from '../api-server/times.ts';
@@ -39,7 +39,10 @@ export class CanaryLease {
 
   /** Returns a live Lease. Writes it first if it is missing, has another holder, or is past half of its duration. */
   async ensureLive(signal: AbortSignal): Promise<CanaryReading> {
-    const found = await this.#read(signal);
+    const found = await this.#send({ method: 'GET', path: this.#path, signal }).then(
+      readingOf,
+      nullIf('not-found'),
+    );
     if (found === null) return this.#create(signal);
     if (isProvablyLive(found)) return found;
     const body = { ...found.lease, spec: specOf(canaryName, found.serverMs) };
@@ -56,15 +59,6 @@ export class CanaryLease {
     const query = { dryRun: 'All' };
     const { warnings } = await this.#send({ method: 'PUT', path: this.#path, body, query, signal });
     return warnings;
-  }
-
-  async #read(signal: AbortSignal): Promise<CanaryReading | null> {
-    try {
-      return readingOf(await this.#send({ method: 'GET', path: this.#path, signal }));
-    } catch (error) {
-      if (isKind(error, 'not-found')) return null;
-      throw error;
-    }
   }
 
   async #create(signal: AbortSignal): Promise<CanaryReading> {

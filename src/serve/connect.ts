@@ -1,6 +1,5 @@
 /** The first contact with the API server, before any watch starts. */
-import type { KubeResponse } from '../api-server/client.ts';
-import { isKind, KubeError } from '../api-server/errors.ts';
+import { isKind, KubeError, nullIf } from '../api-server/errors.ts';
 import { arrayAt, objectAt, stringAt } from '../api-server/json.ts';
 import { guardLeaseName } from '../cel/switch-policies.ts';
 import { configurationPath } from '../cel/webhook-configuration.ts';
@@ -73,15 +72,9 @@ const isInPod = (): boolean => process.env['KUBERNETES_SERVICE_HOST'] !== undefi
 /** The address of another installation, or null. Two installations would keep overwriting each other's webhook configuration. */
 async function otherInstallation({ config, client }: Context, signal: AbortSignal): Promise<string | null> {
   const { webhookUrl, namespace, port, election, replicaName } = config;
-  const read = async (path: string): Promise<KubeResponse | null> => {
-    try {
-      return await client.request({ method: 'GET', path, signal });
-    } catch (error) {
-      // A process that may not read the configuration cannot write it either, and logs that later.
-      if (isKind(error, 'not-found') || isKind(error, 'forbidden')) return null;
-      throw error;
-    }
-  };
+  // A process that may not read the configuration cannot write it either, and logs that later.
+  const read = (path: string) =>
+    client.request({ method: 'GET', path, signal }).catch(nullIf('not-found')).catch(nullIf('forbidden'));
   const [entry] = arrayAt((await read(configurationPath))?.body, 'webhooks');
   const address = objectAt(entry, 'clientConfig');
   const service = objectAt(address, 'service');

@@ -3,6 +3,7 @@
  * it is validated as untrusted input, and every part has a size limit.
  */
 import { z } from 'zod';
+import { parseJson } from '../api-server/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../core/lock.ts';
 import type { Assertion, Deletion, LockFacts } from '../core/shared-facts.ts';
 import { serverMs } from '../core/time.ts';
@@ -84,7 +85,7 @@ export function lineOf(lock: LockRef, { asserted, deleted }: LockFacts): string 
 export function readLine(line: string): Line {
   const space = line.indexOf(' ');
   const lock = line.length > lineMax ? null : lockOf(line.slice(0, space));
-  const value = lock === null ? null : parsed(line.slice(space + 1));
+  const value = lock === null ? null : parseJson(line.slice(space + 1));
   if (lock === null || !Array.isArray(value)) return 'broken';
   if (typeof value[0] === 'number' && value[0] > layout) return 'foreign';
   const read = factsEntry.safeParse(value);
@@ -147,12 +148,4 @@ function deletionOf(entry: z.infer<typeof deletionEntry>, lock: LockRef): Deleti
     stampedAt: stampedAt === null ? null : serverMs(stampedAt),
     spentBy: serverMs(spentBy),
   };
-}
-
-function parsed(json: string): unknown {
-  try {
-    return JSON.parse(json);
-  } catch {
-    return null;
-  }
 }

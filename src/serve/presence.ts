@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import type { Plan } from '../certificates/plan.ts';
-import { objectAt, type JsonObject } from '../api-server/json.ts';
+import { objectAt, parseJson, type JsonObject } from '../api-server/json.ts';
 
 /** Name of the ConfigMap in lockwarden's namespace. */
 export const presenceName = 'lockwarden-replicas';
@@ -49,20 +49,15 @@ const replicasMax = 1_000;
 export function readReplicas(object: JsonObject | null): readonly Replica[] {
   return Object.entries(objectAt(object, 'data'))
     .slice(0, replicasMax)
-    .flatMap(([name, line]) => readReplica(name, line) ?? []);
+    .flatMap(([name, line]) => {
+      const { data } = lineSchema.safeParse(parseJson(String(line)));
+      return data === undefined ? [] : { name, ...data };
+    });
 }
 
 /** The replicas that have reported recently, and so may be serving. `nowMs`: the API server's time. */
 export function living(replicas: readonly Replica[], nowMs: number): readonly Replica[] {
   return replicas.filter(({ saidAtMs }) => nowMs - saidAtMs < livesMs);
-}
-
-function readReplica(name: string, line: unknown): Replica | null {
-  try {
-    return { name, ...lineSchema.parse(JSON.parse(String(line))) };
-  } catch {
-    return null;
-  }
 }
 
 /** LIMIT: two reports. A due time is based on an estimate of the API server's time, so it drifts by milliseconds each second. */

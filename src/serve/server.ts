@@ -250,7 +250,7 @@ function createReadApi(context: Context, store: PolicyStore, recent: RecentRejec
     },
     nowMs: () => serverTime.estimateMs,
     metrics: metrics.readApi,
-    edge: metrics.edge,
+    edge: metrics.webhook,
     log: logger,
   });
 }

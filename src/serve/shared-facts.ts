@@ -7,7 +7,7 @@
 import { describeLock, type LockRef } from '../core/lock.ts';
 import { mergeFacts, noFacts, type LockFacts } from '../core/shared-facts.ts';
 import type { MonotonicMs } from '../core/time.ts';
-import { isKind, KubeError } from '../api-server/errors.ts';
+import { isKind, KubeError, nullIf } from '../api-server/errors.ts';
 import { objectAt, stringAt } from '../api-server/json.ts';
 import { Loop } from '../api-server/loop.ts';
 import { isOlder, watchedObject, type WatchedObject } from '../api-server/resource.ts';
@@ -244,18 +244,13 @@ export class SharedFacts {
 
   async #read(name: string): Promise<void> {
     const { signal } = this.#flushTimeout;
-    try {
-      const path = `${this.#path}/${name}`;
-      const { body } = await this.#context.client.request({ method: 'GET', path, timeoutMs, signal });
-      const object = watchedObject(body);
-      const known = this.#shards.get(name);
-      if (object === null) return;
-      if (known !== undefined && isOlder(object.resourceVersion, known.version)) this.#shards.delete(name);
-      this.#receive(object);
-    } catch (error) {
-      if (!isKind(error, 'not-found')) throw error;
-      this.#shards.delete(name);
-    }
+    const request = { method: 'GET', path: `${this.#path}/${name}`, timeoutMs, signal } as const;
+    const response = await this.#context.client.request(request).catch(nullIf('not-found'));
+    if (response === null) this.#shards.delete(name);
+    const object = watchedObject(response?.body);
+    if (object === null) return;
+    if (isOlder(object.resourceVersion, this.#shards.get(name)?.version ?? '')) this.#shards.delete(name);
+    this.#receive(object);
   }
 
   #failed(error: unknown): void {

@@ -51,12 +51,12 @@ export function createWebhookServer(
     limits: requestLimits,
     clock,
     log,
-    metrics: metrics.edge,
+    metrics: metrics.webhook,
   });
   return new HttpsListener({
     handler,
     limits: connectionLimits,
-    metrics: metrics.edge,
+    metrics: metrics.webhook,
     readiness,
   });
 }

@@ -18,7 +18,7 @@ afterEach(async () => {
 
 /** Sends one review. `report` is called for its decision, with the number of answers so far. */
 async function review(report: (answersSoFar: number) => void) {
-  const answered = vi.spyOn(context.metrics.edge.durationSeconds, 'observe');
+  const answered = vi.spyOn(context.metrics.webhook.durationSeconds, 'observe');
   const reporter = { report: () => report(answered.mock.calls.length) };
   listener = createWebhookServer(context, new PolicyStore('own'), reporter);
   const { caPem, ...certificate } = await issueServingCertificate({

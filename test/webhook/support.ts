@@ -53,7 +53,7 @@ export function createWebhook(
   closesAfter: AppOptions['closesAfter'] = () => false,
 ): Webhook {
   const [clock, log, readiness] = [systemClock(), new RecordingLogger(), new Readiness(['serving'])];
-  const metrics = createMetrics(clock, { processMetrics: false }).edge;
+  const metrics = createMetrics(clock, { processMetrics: false }).webhook;
   const limits = { ...requestLimits, ...connectionLimits, lingerMs: 20, ...overrides };
   const unjudged: AppOptions['unjudged'] = ({ uid }, why) => couldNotJudge(uid, why);
   const handler = createApp({ judge, unjudged, closesAfter, limits, clock, metrics, log: log as never });

@@ -46,7 +46,7 @@ async function startReplica(recent = new RecentRejections(), fixedPort = 0) {
     nowMs: () => Date.now(),
     sources: { replica: 'replica', locks: () => [], viewOf: () => null },
     metrics: metrics.readApi,
-    edge: metrics.edge,
+    edge: metrics.webhook,
     log: pino({ enabled: false }),
   });
   const port = await api.listen(fixedPort, '127.0.0.1');

@@ -73,7 +73,7 @@ export async function createContext(): Promise<TestContext> {
 
 export async function startServing(limits: Partial<ReadLimits> = {}): Promise<Serving> {
   const context = await createContext();
-  const { edge } = createMetrics(context.clock, { processMetrics: false });
+  const { webhook: edge } = createMetrics(context.clock, { processMetrics: false });
   const api = new ReadApi({ ...context, edge }, { ...readLimits, ...limits });
   onTestFinished(() => api.close());
   api.reload(certificate);
