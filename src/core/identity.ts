@@ -60,6 +60,8 @@ const hostNameMax = 63;
 
 /** Whether an identity contains a pod's name as a whole word: `web-1` does not match `web-10_uuid`, nor `web` `web-1`. */
 export function hasPodName(holder: string, podName: string): boolean {
+  // `indexOf` always finds an empty string, so the loop below would never end.
+  if (podName === '') return false;
   const name = podName.slice(0, hostNameMax);
   const isInWord = (character: string | undefined): boolean => /^[a-z0-9.-]$/i.test(character ?? '');
   for (let at = holder.indexOf(name); at !== -1; at = holder.indexOf(name, at + 1))

@@ -26,6 +26,7 @@ describe('a requester and the holder `a`', () => {
     ['its own pod, though a question about it was not answered', pod('a'), boundWhile('unknown'), 'own'],
     ['the next pod of that name, as a StatefulSet has it', pod('a', 'new'), boundWhile('unasked'), 'own'],
     ['another pod, while the holder’s runs', pod('b'), boundWhile('running'), 'foreign'],
+    ['a pod with an empty name', pod('', 'b'), boundWhile('running'), 'foreign'],
     ['a pod that goes by another identity', pod('b'), boundWhile('running', 'b'), 'foreign'],
     ['the same, the question not being answered', pod('b'), boundWhile('unknown', 'b'), 'foreign'],
     ['the same, the holder’s process having ended', pod('b'), boundWhile('ended', 'b'), 'unknown'],
