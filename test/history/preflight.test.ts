@@ -1,27 +1,44 @@
-/** What a preflight makes of real clients' writes, seen by a watch and in an audit log, and of what does not belong among them. */
+/** Preflight reports about the writes of real clients, with and without thefts. */
 import { describe, expect, it } from 'vitest';
-import { isObject, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { monotonicMs } from '../../src/core/time.ts';
+import type { LockReport } from '../../src/history/lock-report.ts';
+import type { PreflightReport } from '../../src/history/preflight-report.ts';
 import { lint } from '../../src/lint/lint.ts';
-import { History } from '../../src/history/history.ts';
-import { preflightReport } from '../../src/history/preflight-report.ts';
 import { recordings, writesOf, type RecordedWrite } from '../support/recordings.ts';
-import { eventOf, eventsOf, microTime, stampOf } from './support/audit-events.ts';
 import {
-  aRenewalOf,
-  auditReport,
-  denials,
-  onlyLock,
-  storeOf,
-  theftInsteadOf,
-  watchReport,
-} from './support/looked.ts';
+  eve,
+  eventOf,
+  eventsOf,
+  microTime,
+  replaced,
+  untilRenewal,
+  withTheft,
+  withUpdate,
+} from './support/audit-events.ts';
+import { lease, orders } from './support/leases.ts';
+import { auditReport, clusterPolicy, newHistory, watchReport } from './support/reports.ts';
 
-/** A recording with a theft in the place of one renewal, and nothing after that. */
-function robbed(name: string): readonly RecordedWrite[] {
-  const writes = writesOf(name);
-  const at = aRenewalOf(writes);
-  return [...writes.slice(0, at), theftInsteadOf(writes[at]!)];
+function bothReports(writes: readonly RecordedWrite[], yaml = ''): [PreflightReport, PreflightReport] {
+  return [auditReport(writes.map(eventOf), newHistory(yaml)), watchReport(writes, newHistory(yaml))];
+}
+
+function onlyLock({ locks }: PreflightReport): LockReport {
+  expect(locks).toHaveLength(1);
+  return locks[0]!;
+}
+
+function denials({ locks }: PreflightReport): readonly string[] {
+  const offences = locks.flatMap((lock) => lock.offences).filter((each) => each.enforcement === 'Deny');
+  return offences.map(({ rule, reason }) => `${rule} ${reason}`);
+}
+
+/** Suggested policies must pass the linter, and allow all writes. */
+function expectToFit(text: string, writes: readonly RecordedWrite[]): void {
+  const { findings, policies } = lint([{ name: 'suggested.yaml', text }], 'lockwarden-system');
+  expect(policies).toBeGreaterThan(0);
+  expect(findings).toEqual([]);
+  const report = auditReport(writes.map(eventOf), newHistory(text));
+  expect(report).toMatchObject({ conclusion: { denied: 0 }, suggestedPolicies: '' });
 }
 
 /** Which client the recordings are of. */
@@ -33,7 +50,7 @@ function clientOf(name: string): readonly string[] {
 }
 
 describe('the recordings of real clients', () => {
-  it.each(recordings())('%s: nothing would be denied, as the audit log tells it', (name) => {
+  it.each(recordings())('%s: nothing would be denied, according to an audit log', (name) => {
     const report = auditReport(eventsOf(name));
     expect(denials(report)).toEqual([]);
     expect(report.conclusion).toMatchObject({ startWith: 'defaults', denied: 0 });
@@ -51,7 +68,7 @@ describe('the recordings of real clients', () => {
     }
   });
 
-  it.each(recordings())('%s: nothing would be denied, as a watch shows it', (name) => {
+  it.each(recordings())('%s: nothing would be denied, according to a watch', (name) => {
     const report = watchReport(writesOf(name));
     expect(report.locks.length).toBeGreaterThan(0);
     expect(denials(report)).toEqual([]);
@@ -61,21 +78,21 @@ describe('the recordings of real clients', () => {
     }
   });
 
-  it.each(recordings())('%s: an audit log with gaps never makes a thief of an honest client', (name) => {
+  it.each(recordings())('%s: an audit log with gaps causes no denial', (name) => {
     for (const every of [2, 3, 5, 7]) {
       const events = eventsOf(name).filter((_, index) => index % every !== 0);
       expect(denials(auditReport(events)), `without each ${String(every)}th line`).toEqual([]);
     }
   });
 
-  it.each(recordings())('%s: a theft between two renewals would be denied, in either', (name) => {
-    const writes = robbed(name);
-    for (const report of [auditReport(writes.map(eventOf)), watchReport(writes)]) {
+  it.each(recordings())('%s: a theft between two renewals would be denied, and gets an exception', (name) => {
+    const writes = withTheft(name);
+    for (const report of bothReports(writes)) {
       expect(denials(report)).toEqual(['U15 PrematureTakeover']);
       expect(report.conclusion).toMatchObject({ startWith: 'audit-only', denied: 1, deniedLocks: 1 });
       expect(report.conclusion.sentence).toContain('1 lock would have had 1 takeover denied');
-      const [robbedLock] = report.locks;
-      const [theft] = robbedLock?.offences ?? [];
+      expectToFit(report.suggestedPolicies, writes);
+      const theft = report.locks[0]?.offences[0];
       expect(theft?.by).toHaveLength(1);
       expect(theft?.by[0]).toMatch(report.source.kind === 'watch' ? /^field manager / : /^eve$/);
       expect(theft?.message).toContain("takes the lock before the holder's lease has run out");
@@ -85,30 +102,15 @@ describe('the recordings of real clients', () => {
 
 describe('a holder’s clock', () => {
   /** The recording as if every candidate's clock had been off. */
-  function shifted(name: string, offMs: number): readonly RecordedWrite[] {
-    const shift = (text: unknown): unknown =>
-      typeof text === 'string' ? microTime(Date.parse(text) + offMs) : text;
-    const moved = (object: unknown): unknown => {
-      if (!isObject(object)) return object;
-      const spec = object['spec'] as JsonObject;
-      return {
-        ...object,
-        spec: { ...spec, renewTime: shift(spec['renewTime']), acquireTime: shift(spec['acquireTime']) },
-      };
-    };
-    return writesOf(name).map((write) => ({
-      ...write,
-      request: {
-        ...write.request,
-        object: moved(write.request.object),
-        oldObject: moved(write.request.oldObject),
-      },
-    }));
+  function shifted(name: string, offsetMs: number): readonly RecordedWrite[] {
+    return JSON.parse(JSON.stringify(writesOf(name)), (key, value: string) =>
+      key === 'renewTime' || key === 'acquireTime' ? microTime(Date.parse(value) + offsetMs) : value,
+    ) as RecordedWrite[];
   }
 
   it.each([-1_800, -30, -4, 3, 45, 7_200])('that is off by %d s is found, to a second', (offS) => {
     const writes = shifted('go-lease', offS * 1_000);
-    for (const report of [auditReport(writes.map(eventOf)), watchReport(writes)]) {
+    for (const report of bothReports(writes)) {
       const { clockOffsetMs, remarks } = onlyLock(report);
       expect(clockOffsetMs?.min).toBeGreaterThan(offS * 1_000 - 1_050);
       expect(clockOffsetMs?.max).toBeLessThan(offS * 1_000 + 1_050);
@@ -128,7 +130,7 @@ describe('a holder’s clock', () => {
   it('that is further behind than the lease has its next takeover denied, though its renewals pass', () => {
     // Four renewals, and nobody has taken the lock: the rule itself has found nothing yet.
     const writes = shifted('go-lease', -30_000).slice(2, 6);
-    for (const report of [auditReport(writes.map(eventOf)), watchReport(writes)]) {
+    for (const report of bothReports(writes)) {
       expect(denials(report)).toEqual([]);
       const { nextTakeoverDenied, remarks } = onlyLock(report);
       expect(nextTakeoverDenied).toBe(true);
@@ -143,34 +145,20 @@ describe('a holder’s clock', () => {
     }
   });
 
-  it('is told of from a list as well, where no renewal was seen', () => {
-    const store = storeOf();
-    const seen = new History({ store, ownNamespace: 'lockwarden-system', namespace: null });
-    const { object } = shifted('go-lease', -30_000)[4]!.request;
-    seen.locks.found(
-      { kind: 'Lease', namespace: 'team', name: 'lock' },
-      object as JsonObject,
-      monotonicMs(0),
-    );
-    const source = {
-      kind: 'watch',
-      server: '',
-      namespace: null,
-      watchedMs: 7_000,
-      kinds: ['Lease'],
-    } as const;
-    const report = preflightReport(seen, source, []);
+  it('is estimated from a list if no renewal was seen', () => {
+    const history = newHistory();
+    history.locks.found(orders, lease(orders, { renewedAgoMs: 30_000, stampedAgoMs: 0 }), monotonicMs(0));
+    const report = watchReport([], history);
     expect(onlyLock(report)).toMatchObject({ renewals: 0, nextTakeoverDenied: true });
     expect(onlyLock(report).remarks[0]).toContain('unless its holder has written something else since');
   });
 
   it.each([
     ['hardly behind by the lease', -6_500, ''],
-    ['behind where a policy only warns', -30_000, '{ reason: StaleRenewTime, enforcement: Warn }'],
+    ['behind while a policy only warns', -30_000, '{ reason: StaleRenewTime, enforcement: Warn }'],
   ])('that is %s has no takeover denied', (_, offMs, rule) => {
-    const policy = `{ apiVersion: lockwarden.dev/v1alpha1, kind: ClusterLockPolicy, metadata: { name: all }, spec: { rules: [${rule}] } }`;
     const writes = shifted('go-lease', offMs).slice(2, 6);
-    const report = watchReport(writes, storeOf(rule === '' ? '' : policy));
+    const report = watchReport(writes, newHistory(rule && clusterPolicy(`rules: [${rule}]`)));
     expect(onlyLock(report).nextTakeoverDenied).toBe(false);
   });
 
@@ -181,136 +169,56 @@ describe('a holder’s clock', () => {
     expect(remarks).toEqual([]);
   });
 
-  it('that candidates compare with theirs is remarked on as what will go wrong', () => {
+  it('that candidates compare with theirs gets a warning', () => {
     const writes = shifted('fabric8-lease-release', -5_000);
     const { remarks } = onlyLock(auditReport(writes.map(eventOf)));
     expect(remarks.join()).toContain('they will take a live lock, and be denied; set the clock');
   });
 });
 
-describe('what an audit log shows beyond a watch', () => {
-  /** A release of the holder's lock by somebody who goes by another identity there. */
-  function foreignRelease(): readonly RecordedWrite[] {
-    const writes = writesOf('go-lease-release');
-    const at = aRenewalOf(writes);
-    const renewal = writes[at]!;
-    const before = renewal.request.object as JsonObject;
-    const holder = textAt(before, 'spec', 'holderIdentity');
-    const another = writes.find(
-      ({ request }) => request.userInfo.extra['authentication.kubernetes.io/pod-name']?.[0] !== holder,
-    )!;
-    const atMs = renewal.atMs + 200;
-    const metadata = before['metadata'] as JsonObject & { resourceVersion: string };
-    const [stamp] = metadata['managedFields'] as JsonObject[];
-    const object = {
-      ...before,
-      metadata: {
-        ...metadata,
-        resourceVersion: `${metadata.resourceVersion}0`,
-        managedFields: [{ ...stamp, time: stampOf(atMs) }],
-      },
-      spec: {
-        ...(before['spec'] as JsonObject),
-        holderIdentity: '',
-        leaseDurationSeconds: 1,
-        renewTime: microTime(atMs),
-      },
-    };
-    const request = { ...another.request, operation: 'UPDATE' as const, object, oldObject: before };
-    return [...writes.slice(0, at + 1), { atMs, stored: true, agent: another.agent, request }];
-  }
-
-  it('is who releases a lock; whether it is denied may hang on a pod that cannot be asked for any more', () => {
-    const writes = foreignRelease();
-    const report = auditReport(writes.map(eventOf));
-    expect(denials(report)).toEqual(['U11 ForeignRelease']);
-    expect(onlyLock(report).offences[0]).toMatchObject({ count: 1, onlyIfPodRan: 1 });
-    expect(denials(watchReport(writes))).toEqual([]);
-  });
-
-  it('is what was tried in a dry run, which changes nothing', () => {
-    const writes = robbed('go-lease');
-    const events = writes.map(eventOf);
-    const theft = { ...events.at(-1), requestURI: '/x?fieldManager=kubectl&dryRun=All' };
-    const { oldObject } = writes.at(-1)!.request;
-    const report = auditReport([...events.slice(0, -1), theft]);
-    expect(denials(report)).toEqual(['U15 PrematureTakeover']);
-    expect(onlyLock(report).holder).toBe(textAt(oldObject, 'spec', 'holderIdentity'));
-  });
-});
-
-describe('a deletion', () =>
-  it('by another, and a re-creation at once, would be denied, and only warned about where nobody knows who deleted', () => {
-    const writes = writesOf('go-lease');
-    const at = aRenewalOf(writes);
-    const renewal = writes[at]!;
-    const { request } = renewal;
-    const eve = { username: 'eve', groups: ['system:authenticated'], extra: {} };
-    const holder = textAt(request.object, 'spec', 'holderIdentity');
-    const thief = {
-      username: request.userInfo.username,
-      groups: request.userInfo.groups,
-      extra: {
-        'authentication.kubernetes.io/pod-name': ['x-0'],
-        'authentication.kubernetes.io/pod-uid': ['uid-of-x-0'],
-      },
-    };
-    const created = JSON.parse(
-      JSON.stringify(request.object)
-        .replaceAll(holder, 'x-0')
-        .replace(/"uid":"[^"]+"/, '"uid":"another"')
-        .replace(/"resourceVersion":"(\d+)"/, '"resourceVersion":"$10"')
-        .replaceAll(/"renewTime":"[^"]+"/g, `"renewTime":"${microTime(renewal.atMs + 900)}"`),
-    ) as JsonObject;
-    const deletion = { ...request, operation: 'DELETE' as const, object: null, oldObject: request.object };
-    const stolen: RecordedWrite[] = [
-      { atMs: renewal.atMs + 400, stored: true, agent: 'kubectl', request: { ...deletion, userInfo: eve } },
-      {
-        atMs: renewal.atMs + 900,
-        stored: true,
-        agent: 'x',
-        request: { ...request, operation: 'CREATE', object: created, oldObject: null, userInfo: thief },
-      },
-    ];
-    const [gone, back] = stolen.map(eventOf);
-    const events = [
-      ...writes.slice(0, at + 1).map(eventOf),
-      { ...gone, verb: 'delete', responseObject: { kind: 'Status', status: 'Success' }, requestObject: null },
-      back!,
-    ];
-    const report = auditReport(events);
-    expect(denials(report)).toEqual(['C3 PrematureRecreation']);
-    expect(onlyLock(report)).toMatchObject({ deletions: 1, unseen: 0 });
-    const watched = watchReport([...writes.slice(0, at + 1), ...stolen]);
+describe('an audit log', () => {
+  it('shows who releases a lock, which is denied if the holder’s pod was running', () => {
+    const release = { holderIdentity: '', leaseDurationSeconds: 1 };
+    const [logged, watched] = bothReports(withUpdate(untilRenewal('go-lease-release'), 200, eve, release));
+    expect(denials(logged)).toEqual(['U11 ForeignRelease']);
+    expect(onlyLock(logged).offences[0]).toMatchObject({ count: 1, onlyIfPodRan: 1 });
     expect(denials(watched)).toEqual([]);
+  });
+
+  it('shows who deletes a lock, so that an early re-creation is denied and not only warned about', () => {
+    const writes = withUpdate(untilRenewal('go-lease'), 900, eve, { holderIdentity: 'x-0' });
+    const { request, ...last } = writes.pop()!;
+    const object = replaced(request.object, /"uid":"[^"]+"/g, '"uid":"another"');
+    writes.push(
+      { ...last, atMs: last.atMs - 500, request: { ...request, operation: 'DELETE', object: null } },
+      { ...last, request: { ...request, operation: 'CREATE', object, oldObject: null } },
+    );
+    const [logged, watched] = bothReports(writes);
+    expect(denials(logged)).toEqual(['C3 PrematureRecreation']);
+    expect(onlyLock(logged)).toMatchObject({ deletions: 1, unseen: 0 });
     expect(onlyLock(watched).offences).toMatchObject([
       { enforcement: 'Warn', reason: 'PrematureRecreation' },
       { enforcement: 'Audit', reason: 'LiveLockDeleted' },
     ]);
-  }));
+    const sentOnly = writes.map((write) => ({ ...eventOf(write), level: 'Request' }));
+    expect(denials(auditReport(sentOnly))).toEqual(['C3 PrematureRecreation']);
+    const withoutDeletion = writes.toSpliced(-2, 1).map(eventOf);
+    expect(denials(auditReport(withoutDeletion))).toEqual([]);
+  });
+});
 
-describe('what passes unseen', () => {
-  it('between two lists counts as one change, and is not judged', () => {
-    const writes = writesOf('go-lease').filter(({ stored }) => stored);
-    const store = storeOf();
-    const seen = new History({ store, ownNamespace: 'lockwarden-system', namespace: null });
-    const lock = { kind: 'Lease', namespace: 'team', name: 'lock' } as const;
-    const first = writes[0]!.request.object as JsonObject;
-    const other = writes
-      .map(({ request }) => request.object as JsonObject)
-      .find(
-        (object) => textAt(object, 'spec', 'holderIdentity') !== textAt(first, 'spec', 'holderIdentity'),
-      )!;
-    seen.locks.found(lock, first, monotonicMs(0));
-    seen.locks.found(lock, first, monotonicMs(1_000));
-    expect(seen.locks.get(lock)).toMatchObject({ unseen: 0, holderChanges: 0 });
-    seen.locks.found(lock, other, monotonicMs(2_000));
-    expect(seen.locks.get(lock)).toMatchObject({ unseen: 1, holderChanges: 1, writes: 0 });
-    seen.locks.vanished(lock, monotonicMs(3_000));
-    expect(seen.locks.get(lock)).toMatchObject({ unseen: 2, deletions: 0, last: null });
+describe('missed writes', () => {
+  it('between two lists count as one change, and are not judged', () => {
+    const { locks } = newHistory();
+    for (const atMs of [0, 1_000]) locks.found(orders, lease(orders), monotonicMs(atMs));
+    expect(locks.get(orders)).toMatchObject({ unseen: 0, holderChanges: 0 });
+    locks.found(orders, lease(orders, { holder: 'b', version: 9 }), monotonicMs(2_000));
+    expect(locks.get(orders)).toMatchObject({ unseen: 1, holderChanges: 1, writes: 0 });
+    locks.vanished(orders, monotonicMs(3_000));
+    expect(locks.get(orders)).toMatchObject({ unseen: 2, deletions: 0, last: null });
   });
 
-  it('of an audit log put together in the wrong order is not judged', () => {
+  it('in a log that is out of order are not judged', () => {
     const events = eventsOf('go-lease');
     const [moved] = events.splice(4, 1);
     const report = auditReport([...events.slice(0, 9), moved!, ...events.slice(9)]);
@@ -320,14 +228,14 @@ describe('what passes unseen', () => {
 });
 
 describe('the conclusion', () => {
-  it('of nothing at all says so', () => {
+  it('says if nothing was seen', () => {
     const { conclusion, locks } = auditReport([]);
     expect(locks).toEqual([]);
     expect(conclusion).toMatchObject({ startWith: 'audit-only', denied: 0 });
     expect(conclusion.sentence).toMatch(/^Nothing was seen/);
   });
 
-  it('is careful where no lock changed hands', () => {
+  it('is cautious if no lock changed hands', () => {
     const writes = writesOf('go-lease').slice(0, 4);
     const { conclusion } = watchReport(writes);
     expect(conclusion).toMatchObject({ startWith: 'audit-only', denied: 0, holderChanges: 0 });
@@ -335,10 +243,8 @@ describe('the conclusion', () => {
     expect(conclusion.sentence).toContain('manifests/components/audit-only');
   });
 
-  it('does not count what lockwarden leaves alone', () => {
-    const there = robbed('go-lease').map(eventOf);
-    const text = JSON.stringify(there).replaceAll('el-go-lease-453f', 'kube-system');
-    const report = auditReport(JSON.parse(text) as JsonObject[]);
+  it('ignores unguarded locks', () => {
+    const report = watchReport(replaced(withTheft('go-lease'), 'el-go-lease-453f', 'kube-system'));
     expect(onlyLock(report)).toMatchObject({ guarded: false, denied: 0, offences: [] });
     expect(onlyLock(report).unguardedWhy).toContain('kube-system');
     expect(report.conclusion.sentence).toContain('Nothing that was seen');
@@ -346,117 +252,48 @@ describe('the conclusion', () => {
 });
 
 describe('policies of the cluster', () => {
-  const spec = (fields: string): string => `apiVersion: lockwarden.dev/v1alpha1
-kind: ClusterLockPolicy
-metadata: { name: all }
-spec: ${fields}
-`;
-
-  it('are judged by, and the built-in defaults beside them', () => {
-    const report = watchReport(robbed('go-lease'), storeOf(spec('{ enforcement: Audit }')));
-    expect(report.policies).toEqual(['clusterlockpolicy/all']);
-    expect(report.conclusion.denied).toBe(0);
+  it('are applied, and compared with the built-in defaults', () => {
+    const report = watchReport(withTheft('go-lease'), newHistory(clusterPolicy('enforcement: Audit')));
+    expect(report).toMatchObject({ policies: ['clusterlockpolicy/all'], conclusion: { denied: 0 } });
     expect(onlyLock(report)).toMatchObject({ denied: 0, deniedByDefaults: 1 });
   });
 
-  it('that ask who writes are tried on an audit log, and not on a watch, which says so', () => {
-    const store = storeOf(spec('{ candidates: { serviceAccounts: [team/orders] } }'));
-    const watched = watchReport(writesOf('go-lease'), store);
+  it('about requesters are applied only to an audit log', () => {
+    const policy = clusterPolicy('candidates: { serviceAccounts: [team/orders] }');
+    const [logged, watched] = bothReports(writesOf('go-lease'), policy);
     expect(denials(watched)).toEqual([]);
     expect(watched.limits.join()).toContain('`candidates`');
-    const read = auditReport(eventsOf('go-lease'), store);
-    expect(denials(read)).toEqual(['P2 CandidateNotAllowed']);
-    expect(read.limits).toEqual([]);
+    expect(denials(logged)).toEqual(['P2 CandidateNotAllowed']);
+    expect(logged.limits).toEqual([]);
   });
 });
 
 describe('the suggested policies', () => {
-  function lintOf(text: string): readonly string[] {
-    const { findings, policies } = lint([{ name: 'suggested.yaml', text }], 'lockwarden-system');
-    expect(policies).toBeGreaterThan(0);
-    return findings.map(({ message, line }) => `${String(line)}: ${message}`);
-  }
-
-  it.each(recordings())('for %s, robbed, lint clean, and nothing would be denied under them', (name) => {
-    const events = robbed(name).map(eventOf);
-    const { suggestedPolicies } = auditReport(events);
-    expect(lintOf(suggestedPolicies)).toEqual([]);
-    const under = auditReport(events, storeOf(suggestedPolicies));
-    expect(under.conclusion.denied).toBe(0);
-    expect(under.suggestedPolicies).toBe('');
-  });
-
-  it('give more tolerance where clients are early by little, and nothing else', () => {
-    const writes = writesOf('fabric8-lease-release');
-    const at = writes.findIndex(
-      ({ request }, index) =>
-        index > 0 &&
-        textAt(request.oldObject, 'spec', 'holderIdentity') !== '' &&
-        textAt(request.object, 'spec', 'holderIdentity') !== '' &&
-        textAt(request.oldObject, 'spec', 'holderIdentity') !==
-          textAt(request.object, 'spec', 'holderIdentity') &&
-        Number((request.oldObject as { spec: JsonObject }).spec['leaseDurationSeconds']) === 6,
-    );
-    expect(at).toBeGreaterThan(0);
-    // The takeover as it would have come 1.3 s before the end of the lease.
-    const takeover = writes[at]!;
-    const atMs = writes[at - 1]!.atMs + 6_000 - 1_300;
-    const moved = JSON.parse(
-      JSON.stringify(takeover.request.object)
-        .replace(/"time":"[^"]+"/, `"time":"${stampOf(atMs)}"`)
-        .replaceAll(/"(renewTime|acquireTime)":"[^"]+"/g, `"$1":"${microTime(atMs - 20)}"`),
-    ) as JsonObject;
-    const early = { ...takeover, atMs, request: { ...takeover.request, object: moved } };
-    const events = [...writes.slice(0, at), early].map(eventOf);
-    const report = auditReport(events);
+  it('only add tolerance for clients that are slightly early', () => {
+    const writes = withUpdate(untilRenewal('fabric8-lease-release'), 4_700, eve, { holderIdentity: 'x-0' });
+    const report = auditReport(writes.map(eventOf));
     expect(denials(report)).toEqual(['U15 PrematureTakeover']);
-    expect(lintOf(report.suggestedPolicies)).toEqual([]);
     expect(report.suggestedPolicies).toContain('tolerance: 1.5s');
     expect(report.suggestedPolicies).not.toContain('Audit');
-    expect(auditReport(events, storeOf(report.suggestedPolicies)).conclusion.denied).toBe(0);
+    expectToFit(report.suggestedPolicies, writes);
   });
 
-  it('offer Strict to client-go that has changed hands, and to no other', () => {
-    const strict = auditReport(eventsOf('go-lease'));
-    expect(strict.suggestedPolicies).toBe('');
-    expect(lintOf(strict.strictPolicies)).toEqual([]);
-    expect(strict.strictPolicies).toContain('profile: Strict');
-    expect(auditReport(eventsOf('go-lease'), storeOf(strict.strictPolicies)).conclusion.denied).toBe(0);
+  it('offer Strict only to client-go', () => {
+    const { suggestedPolicies, strictPolicies } = auditReport(eventsOf('go-lease'));
+    expect(suggestedPolicies).toBe('');
+    expect(strictPolicies).toContain('profile: Strict');
+    expectToFit(strictPolicies, writesOf('go-lease'));
     expect(auditReport(eventsOf('python-lease')).strictPolicies).toBe('');
     // Its MultiLock moves the acquire time.
     expect(auditReport(eventsOf('go26-configmapsleases')).strictPolicies).toBe('');
   });
 });
 
-describe('a lock that cannot work', () => {
-  function changed(change: (spec: JsonObject) => JsonObject): readonly RecordedWrite[] {
-    const moved = (object: unknown): unknown =>
-      isObject(object) ? { ...object, spec: change(object['spec'] as JsonObject) } : object;
-    return writesOf('go-lease')
-      .slice(0, 8)
-      .map((write) => ({
-        ...write,
-        request: {
-          ...write.request,
-          object: moved(write.request.object),
-          oldObject: moved(write.request.oldObject),
-        },
-      }));
-  }
-
-  it('for it promises no time is named', () => {
-    const writes = changed((spec) => ({ ...spec, leaseDurationSeconds: null }));
-    expect(onlyLock(watchReport(writes)).remarks.join()).toContain('held without a duration');
-  });
-
-  it('for its lease is hardly longer than the tolerance is named', () => {
-    const { remarks } = onlyLock(watchReport(changed((spec) => ({ ...spec, leaseDurationSeconds: 2 }))));
-    expect(remarks).toEqual([expect.stringContaining('only 1 s is protected')]);
-  });
-
-  it('for its lease is no longer than the tolerance, and than its renewals take, is named', () => {
-    const { remarks } = onlyLock(watchReport(changed((spec) => ({ ...spec, leaseDurationSeconds: 1 }))));
-    expect(remarks.join()).toContain('no longer than the tolerance');
-    expect(remarks.join()).toContain('later than its lease of 1 s runs out');
-  });
+it.each([
+  ['null', /held without a duration/],
+  ['2', /^[^|]*only 1 s is protected[^|]*$/],
+  ['1', /no longer than the tolerance.*later than its lease of 1 s runs out/],
+])('a lease of %s seconds gets a remark', (seconds, remark) => {
+  const writes = replaced(writesOf('go-lease').slice(0, 8), 'Seconds":6', `Seconds":${seconds}`);
+  expect(onlyLock(watchReport(writes)).remarks.join('|')).toMatch(remark);
 });

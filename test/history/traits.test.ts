@@ -7,11 +7,11 @@ import { serverMs } from '../../src/core/time.ts';
 import { readLock } from '../../src/locks/registry.ts';
 import { leaderAnnotation } from '../../src/locks/annotation.ts';
 import { Cadence } from '../../src/history/cadence.ts';
-import { clientFormOf, type ClientForm } from '../../src/history/client-form.ts';
+import { clientFormOf, type ClientForm, type ClientTraits } from '../../src/history/client-form.ts';
 import { ClockOffset, offsetSample } from '../../src/history/clock-offset.ts';
 
 describe('the cadence', () =>
-  it('does not count what is between two holders', () => {
+  it('ignores the gap between two holders', () => {
     const cadence = new Cadence();
     cadence.renewed(0);
     cadence.restart();
@@ -30,7 +30,7 @@ describe('the clock offset', () => {
     expect(offsetSample(time('x', null), readAt)).toBeNull();
   });
 
-  it('is narrowed by renewals that agree, and begins anew with another holder', () => {
+  it('is narrowed by renewals that agree, and starts again with another holder', () => {
     const offset = new ClockOffset();
     expect(offset.bounds()).toBeNull();
     offset.renewed('a', { min: 0, max: 1_000 });
@@ -63,20 +63,9 @@ describe('the client', () => {
     leaseTransitions: 3,
   };
 
-  function formOf(
-    object: JsonObject,
-    more: { agents?: string[]; lock?: LockRef; ms?: boolean } = {},
-  ): ClientForm | null {
-    const about = more.lock ?? lock;
-    const record = recordOf(readLock(about.kind, object));
-    if (record === null) throw new Error('no record');
-    return clientFormOf({
-      lock: about,
-      object,
-      record,
-      agents: more.agents ?? [],
-      onlyMilliseconds: more.ms ?? false,
-    });
+  function formOf(object: JsonObject, traits: Partial<ClientTraits> = {}): ClientForm | null {
+    const record = recordOf(readLock(traits.lock?.kind ?? 'Lease', object))!;
+    return clientFormOf({ lock, object, record, agents: [], onlyMilliseconds: false, ...traits });
   }
 
   it.each([
@@ -90,38 +79,22 @@ describe('the client', () => {
     expect(formOf({ spec }, { agents: [agent] })).toMatchObject({ name, by: 'name' }),
   );
 
-  it.each<[string, JsonObject, string | undefined]>([
-    ['all fields, microseconds', { spec }, 'client-go'],
-    ['a strategy', { spec: { ...spec, strategy: 'OldestEmulationVersion' } }, 'coordinated leader election'],
-    [
-      'an API server’s label',
-      { spec, metadata: { labels: { 'apiserver.kubernetes.io/identity': 'kube-apiserver' } } },
-      'API server heartbeat',
-    ],
-    ['Camel’s label', { spec, metadata: { labels: { provider: 'camel' } } }, 'Apache Camel'],
-    [
-      'a holder key',
-      { spec, metadata: { annotations: { 'leader.istio.io/holder-key': 'default' } } },
-      'Istio',
-    ],
-    [
-      'no transitions',
-      { spec: { ...spec, leaseTransitions: null } },
-      'counts no transitions (Python, JavaScript, Elixir)',
-    ],
-    [
-      'an acquire time alone',
-      { spec: { holderIdentity: 'a', acquireTime: spec.acquireTime } },
-      'heartbeat in the acquire time (Pekko, Akka)',
-    ],
-    ['a holder alone', { spec: { holderIdentity: 'a' } }, undefined],
-  ])('that writes %s is known by it', (_, object, name) => {
+  it.each<[string | undefined, JsonObject]>([
+    ['client-go', { spec }],
+    ['coordinated leader election', { spec: { ...spec, strategy: 'OldestEmulationVersion' } }],
+    ['API server heartbeat', { spec, metadata: { labels: { 'apiserver.kubernetes.io/identity': 'x' } } }],
+    ['Apache Camel', { spec, metadata: { labels: { provider: 'camel' } } }],
+    ['Istio', { spec, metadata: { annotations: { 'leader.istio.io/holder-key': 'default' } } }],
+    ['counts no transitions (Python, JavaScript, Elixir)', { spec: { ...spec, leaseTransitions: null } }],
+    ['heartbeat in the acquire time (Pekko, Akka)', { spec: { ...spec, renewTime: null } }],
+    [undefined, { spec: { holderIdentity: 'a' } }],
+  ])('is identified as %s by its Lease', (name, object) => {
     expect(formOf(object)?.name).toBe(name);
     if (name !== undefined) expect(formOf(object)?.by).toBe('form');
   });
 
   it('that writes milliseconds alone is the Java client', () =>
-    expect(formOf({ spec }, { ms: true })?.name).toBe('official Java client'));
+    expect(formOf({ spec }, { onlyMilliseconds: true })?.name).toBe('official Java client'));
 
   it.each([
     ['{"holderIdentity":"a","leaseDuration":"PT15S","renewTime":"2026-01-02T03:04:05Z"}', 'fabric8 (Java)'],

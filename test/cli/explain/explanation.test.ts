@@ -1,9 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import type { Tombstone } from '../../../src/core/facts.ts';
-import type { ProcessState } from '../../../src/core/process.ts';
-import type { LockState } from '../../../src/core/lock.ts';
-import { explanationOf, type Explanation } from '../../../src/cli/explain/explanation.ts';
+import { explanationOf, type Explanation, type Subject } from '../../../src/cli/explain/explanation.ts';
 import { render } from '../../../src/cli/explain/render.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import { resolve } from '../../../src/policy/resolve.ts';
@@ -12,67 +10,52 @@ import { at, lock, record, stored, t0 } from '../../support/locks.ts';
 
 const held = stored(record({ holder: 'a' }), t0, 'a');
 
-function explained(
-  policies: readonly Policy[],
-  {
-    state = held,
-    afterMs = 2_000,
-    namespace = lock.namespace,
-    tombstone = null,
-    holderProcess = 'unknown',
-    limit = null,
-  }: {
-    state?: LockState | null;
-    afterMs?: number;
-    namespace?: string;
-    tombstone?: Tombstone | null;
-    holderProcess?: ProcessState;
-    limit?: string | null;
-  } = {},
-): Explanation {
-  const about = { ...lock, namespace };
-  const effective = resolve({
-    lock: about,
-    namespaceLabels: {},
-    policies,
-    ownNamespace: 'lockwarden-system',
-  });
-  const now = at(t0 + afterMs);
-  if (now === null) throw new Error('a present is needed');
+type Situation = Partial<Subject> & { afterMs?: number; namespace?: string };
+
+function explained(policies: readonly Policy[], situation: Situation = {}): Explanation {
+  const { afterMs = 2_000, namespace = lock.namespace } = situation;
+  const ref = { ...lock, namespace };
   return explanationOf({
-    ...{ lock: about, state, effective, now, tombstone, holderProcess, limit },
+    lock: ref,
+    state: held,
+    effective: resolve({ lock: ref, namespaceLabels: {}, policies, ownNamespace: 'lockwarden-system' }),
+    now: at(t0 + afterMs)!,
+    tombstone: null,
+    holderProcess: 'unknown',
+    limit: null,
     whileDown: 'Switch',
     fences: [],
     holderPod: { namespace: 'team', name: 'a', uid: 'uid-a' },
     releaseObstacle: null,
+    ...situation,
   });
 }
 
 describe('explain', () => {
-  it('names the fences of the lock, also where it is not guarded', () => {
-    const fences = ['lockfence/team/operator (Deny)'];
-    for (const namespace of [lock.namespace, 'kube-system'])
-      expect(render({ ...explained([], { namespace }), fences }, 'table')).toContain(
-        '\nFences: lockfence/team/operator (Deny).\n',
-      );
-    expect(render({ ...explained([]), fences: null }, 'table')).toContain('Fences: not known');
-    expect(render(explained([]), 'table')).not.toContain('Fences');
-  });
+  const fences = ['lockfence/team/operator (Deny)'];
+  const command = 'lockwarden release lease/election -n team --reason TEXT';
+  const unreadable = { ...held, reading: { kind: 'unreadable', why: 'it is not JSON' } } as const;
 
-  it('says in a word what guards the lock while lockwarden is down', () => {
-    const told = explained([]);
-    expect(told.whileDown).toBe('Switch');
-    const words = [
-      'Switch, the API server refuses',
-      'Closed, a policy fails closed',
-      'Nothing, whoever may',
-      'Unknown.',
-    ];
-    for (const [index, whileDown] of (['Switch', 'Closed', 'Nothing', 'Unknown'] as const).entries())
-      expect(render({ ...told, whileDown }, 'table')).toContain(
-        `While lockwarden is down: ${words[index] ?? ''}`,
-      );
-  });
+  it.each<[string, Situation]>([
+    ['\nFences: lockfence/team/operator (Deny).\n', { fences }],
+    ['\nFences: lockfence/team/operator (Deny).\n', { fences, namespace: 'kube-system' }],
+    ['Fences: not known', { fences: null }],
+    ['While lockwarden is down: Switch, the API server refuses', {}],
+    ['While lockwarden is down: Closed, a policy fails closed', { whileDown: 'Closed' }],
+    ['While lockwarden is down: Nothing, whoever may', { whileDown: 'Nothing' }],
+    ['While lockwarden is down: Unknown.', { whileDown: 'Unknown' }],
+    ['its record cannot be read (it is not JSON)', { state: unreadable }],
+    ['Not known: denied.', { state: null, limit: 'denied' }],
+    [`\nIf its holder is dead: ${command}\n`, {}],
+    [`\nIts holder’s process has ended, so free it: ${command}\n`, { holderProcess: 'ended' }],
+  ])('says %j', (text, situation) => expect(render(explained([], situation), 'table')).toContain(text));
+
+  it.each<[RegExp | string, Situation]>([
+    ['Fences', {}],
+    [/nobody holds it|anybody may acquire/, { state: unreadable }],
+    ['Not known', { limit: 'denied' }],
+    [command, { afterMs: 20_000 }],
+  ])('omits %s', (text, situation) => expect(render(explained([], situation), 'table')).not.toMatch(text));
 
   it('says what would happen if the holder died now', () => {
     const policy = local('team', 'fast', { deadHolder: { action: 'Record' } });
@@ -88,24 +71,16 @@ describe('explain', () => {
     ];
     const { values, rules, policies: covering } = explained(policies);
     expect(covering).toEqual(['clusterlockpolicy/wide', 'lockpolicy/team/narrow']);
-    expect(values).toContainEqual({ name: 'tolerance', value: '0.5s', from: 'lockpolicy/team/narrow' });
-    expect(values).toContainEqual({
-      name: 'leaseDuration',
-      value: 'at most 30s',
-      from: 'lockpolicy/team/narrow',
-    });
-    expect(values).toContainEqual({ name: 'deletion', value: 'Deny', from: 'clusterlockpolicy/wide' });
-    expect(values).toContainEqual({ name: 'failurePolicy', value: 'Ignore', from: 'built-in defaults' });
-    expect(rules).toContainEqual({
-      reason: 'StaleRenewTime',
-      enforcement: 'Warn',
-      from: 'clusterlockpolicy/wide',
-    });
-    expect(rules).toContainEqual({
-      reason: 'PrematureTakeover',
-      enforcement: 'Deny',
-      from: 'built-in defaults',
-    });
+    expect([...values, ...rules]).toEqual(
+      expect.arrayContaining([
+        { name: 'tolerance', value: '0.5s', from: 'lockpolicy/team/narrow' },
+        { name: 'leaseDuration', value: 'at most 30s', from: 'lockpolicy/team/narrow' },
+        { name: 'deletion', value: 'Deny', from: 'clusterlockpolicy/wide' },
+        { name: 'failurePolicy', value: 'Ignore', from: 'built-in defaults' },
+        { reason: 'StaleRenewTime', enforcement: 'Warn', from: 'clusterlockpolicy/wide' },
+        { reason: 'PrematureTakeover', enforcement: 'Deny', from: 'built-in defaults' },
+      ]),
+    );
   });
 
   it('says which floor raised a rule, and which policies disagree', () => {
@@ -127,20 +102,15 @@ describe('explain', () => {
 
   it.each([
     ['refused while the lease runs', 2_000, [], 'Deny'],
-    ['let pass once it has run out', 20_000, [], 'Allow'],
-    ['let pass with a warning where the stamps leave it open', 14_200, [], 'Warn'],
-    [
-      'let pass with a warning where a policy only warns',
-      2_000,
-      [local('team', 'p', { enforcement: 'Warn' })],
-      'Warn',
-    ],
-    ['let pass where a policy only records', 2_000, [local('team', 'p', { enforcement: 'Audit' })], 'Allow'],
+    ['allowed once it has run out', 20_000, [], 'Allow'],
+    ['warned about if the stamps leave it open', 14_200, [], 'Warn'],
+    ['warned about if a policy only warns', 2_000, [local('team', 'p', { enforcement: 'Warn' })], 'Warn'],
+    ['allowed if a policy only records', 2_000, [local('team', 'p', { enforcement: 'Audit' })], 'Allow'],
   ])('a takeover is %s', (_, afterMs, policies, outcome) =>
     expect(explained(policies, { afterMs }).takeover?.outcome).toBe(outcome),
   );
 
-  it('of a lock that nobody holds, or that is not there, knows of nothing to take over', () => {
+  it('calls a lock free if it has no holder or does not exist', () => {
     const freed = stored(record({ holder: null }), t0, 'a');
     expect(explained([], { state: freed })).toMatchObject({
       exists: true,
@@ -152,19 +122,21 @@ describe('explain', () => {
 
   const freed = stored(record({ holder: null, durationS: 1 }), t0, 'a');
   const deleted = (attribution: Tombstone['attribution']): Tombstone => ({
-    ...{ state: held, observation: null, holderPod: null },
+    state: held,
+    observation: null,
+    holderPod: null,
     attribution,
   });
 
   it.each([
     ['refused while the name of a deleted lock is guarded', null, 2_000, 'other', 'Deny'],
-    ['refused where it was created anew without a holder', freed, 2_000, 'other', 'Deny'],
-    ['warned about where nobody knows who deleted it', null, 2_000, 'unknown', 'Warn'],
+    ['refused if it was created again without a holder', freed, 2_000, 'other', 'Deny'],
+    ['warned about if nobody knows who deleted it', null, 2_000, 'unknown', 'Warn'],
     ['free once the lease of the deleted lock has run out', null, 20_000, 'other', 'Free'],
   ] as const)('acquiring is %s', (_, state, afterMs, attribution, outcome) => {
-    const told = explained([], { state, afterMs, tombstone: deleted(attribution) });
-    expect(told.takeover?.outcome).toBe(outcome);
-    expect(render(told, 'table').includes('anybody may acquire it')).toBe(outcome === 'Free');
+    const explanation = explained([], { state, afterMs, tombstone: deleted(attribution) });
+    expect(explanation.takeover?.outcome).toBe(outcome);
+    expect(render(explanation, 'table').includes('anybody may acquire it')).toBe(outcome === 'Free');
   });
 
   it('a lock is free once the process that held the deleted one has ended', () => {
@@ -173,7 +145,7 @@ describe('explain', () => {
     expect(explained([], { ...about, holderProcess: 'ended' }).takeover?.outcome).toBe('Free');
   });
 
-  it('tells what a policy asks of whoever takes the lock, and does not call it anybody’s', () => {
+  it('lists a policy’s requirements for candidates', () => {
     const strict = local('team', 'p', {
       candidates: { serviceAccounts: ['orders'], holder: 'PodNamePrefix' },
       leaseDuration: { min: '10s' },
@@ -193,7 +165,8 @@ describe('explain', () => {
     expect(render(free, 'table')).not.toContain('anybody may acquire');
     // The holder that was here is no reason to expect that the next one breaks the policy.
     expect(explained([strict], { afterMs: 20_000 }).takeover).toEqual({
-      ...{ outcome: 'Allow', messages: [] },
+      outcome: 'Allow',
+      messages: [],
       onlyIf,
     });
     const lenient = local('team', 'p', {
@@ -201,28 +174,6 @@ describe('explain', () => {
       rules: [{ reason: 'CandidateNotAllowed', enforcement: 'Warn' }],
     });
     expect(explained([lenient], { state: freed }).takeover?.onlyIf).toEqual([]);
-  });
-
-  it('calls a lock whose record cannot be read neither held nor free', () => {
-    const state = { ...held, reading: { kind: 'unreadable', why: 'it is not JSON' } } as const;
-    const text = render(explained([], { state }), 'table');
-    expect(text).toContain('its record cannot be read (it is not JSON)');
-    expect(text).not.toMatch(/nobody holds it|anybody may acquire/);
-  });
-
-  it('says what it could not look up only where something hangs on it', () => {
-    const limit = 'you may not list configmaps';
-    expect(render(explained([], { state: null, limit }), 'table')).toContain(`Not known: ${limit}.`);
-    expect(render(explained([], { limit }), 'table')).not.toContain('Not known');
-  });
-
-  it('names the command that frees a lock whose takeover would be refused', () => {
-    const command = 'lockwarden release lease/election -n team --reason TEXT';
-    expect(render(explained([]), 'table')).toContain(`\nIf its holder is dead: ${command}\n`);
-    expect(render(explained([], { holderProcess: 'ended' }), 'table')).toContain(
-      `\nIts holder’s process has ended, so free it: ${command}\n`,
-    );
-    expect(render(explained([], { afterMs: 20_000 }), 'table')).not.toContain(command);
   });
 
   it('says when a lock is not judged at all', () => {

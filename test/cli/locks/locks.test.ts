@@ -1,144 +1,55 @@
-/** `lockwarden locks` as it is called: formats, exit codes, missing rights, and a watch. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+/** `lockwarden locks` as it is called: formats, exit codes, missing permissions, and a watch. */
+import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { createKubeClient } from '../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
-import { locks, type LocksOptions } from '../../../src/cli/locks/locks.ts';
+import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
 import { ClusterView } from '../../../src/cli/locks/cluster-view.ts';
-import type { Io } from '../../../src/cli/io.ts';
-import { testIo } from '../support/io.ts';
-import { systemClock } from '../../../src/clock.ts';
-import { fenceObjects } from '../../../src/fence/objects.ts';
+import { locks, type LocksOptions } from '../../../src/cli/locks/locks.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
+import { fenceObjects } from '../../../src/fence/objects.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
-import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';
 import { lease, orders } from '../../history/support/leases.ts';
-import { Cluster, type Stream } from '../support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { resultOf, testIo, type Result, type Surroundings } from '../support/io.ts';
 
 const deployed = 'web-7d4b9c6f5d-x2b4k';
-
-let folder: string;
-let cluster: Cluster;
-
-beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'lockwarden-locks-'));
-});
-
-afterAll(() => rm(folder, { recursive: true }));
-
-afterEach(() => cluster.server.close());
-
-/** A command under way, on a clock that stands still until it is told to go on. */
-class Run {
-  text = '';
-  errors = '';
-  readonly done: Promise<number>;
-  #nowMs = 0;
-  #wake: () => void = () => undefined;
-  readonly #enough = Promise.withResolvers<undefined>();
-
-  constructor(kubeconfig: string, options: Partial<LocksOptions>, terminal: boolean, env: Io['env']) {
-    const io: Io = {
-      ...testIo(),
-      stdout: { isTTY: terminal, write: (part) => (this.text += part) },
-      stderr: { isTTY: terminal, write: (part) => (this.errors += part) },
-      env,
-      clock: { monotonicMs: () => monotonicMs(this.#nowMs), wallMs: () => 0 },
-      sleep: () =>
-        new Promise((resolve) => {
-          this.#wake = () => resolve(undefined);
-        }),
-      interrupted: () => this.#enough.promise,
-    };
-    const all: LocksOptions = {
-      kubeconfig,
-      allNamespaces: false,
-      watch: false,
-      output: 'table',
-      sortBy: 'name',
-      lockwardenNamespace: 'lockwarden-system',
-      ...options,
-    };
-    this.done = locks(all, io);
-    this.done.catch(() => undefined);
-  }
-
-  /** Lets a second pass, or more. */
-  tick(ms = 1_000): void {
-    this.#nowMs += ms;
-    this.#wake();
-  }
-
-  end(): void {
-    this.#enough.resolve(undefined);
-  }
-}
-
-async function start(
-  options: Partial<LocksOptions> = {},
-  { terminal = false, env = {} }: { terminal?: boolean; env?: Io['env'] } = {},
-): Promise<Run> {
-  const kubeconfig = join(folder, 'kubeconfig');
-  await writeFile(kubeconfig, kubeconfigText(cluster.server.url, 'team'));
-  return new Run(kubeconfig, options, terminal, env);
-}
-
-async function run(
-  ...args: Parameters<typeof start>
-): Promise<{ exitCode: number; text: string; errors: string }> {
-  const started = await start(...args);
-  const exitCode = await started.done;
-  return { exitCode, text: started.text, errors: started.errors };
-}
-
+const ownNamespace = 'lockwarden-system';
 const pod = (name: string, namespace = 'team'): JsonObject => ({
   metadata: { name, namespace, uid: `uid-${name}`, resourceVersion: '1' },
 });
 
-async function someLocks(): Promise<void> {
-  cluster = await Cluster.start();
+let cluster: Cluster;
+let nowMs: number;
+const clock = { monotonicMs: () => monotonicMs(nowMs), wallMs: () => 0 };
+
+const { kubeconfig } = clusterPerTest((started) => {
+  cluster = started;
+  nowMs = 0;
   cluster.leases('team', {
     orders: { holder: `${deployed}_x`, transitions: 3 },
     payments: { holder: 'p-0', renewedAgoMs: 3_600_000, createdAgoMs: 7_200_000 },
   });
   for (const path of ['/api/v1/pods', '/api/v1/namespaces/team/pods'])
     cluster.lists.set(path, [pod(deployed)]);
+});
+
+function withDefaults(options: Partial<LocksOptions>): LocksOptions {
+  const flags = { allNamespaces: false, watch: false, output: 'table', sortBy: 'name' } as const;
+  return { ...flags, kubeconfig, lockwardenNamespace: ownNamespace, ...options };
+}
+
+function run(options: Partial<LocksOptions> = {}, surroundings?: Surroundings): Promise<Result> {
+  return resultOf((io) => locks(withDefaults(options), io), { clock, ...surroundings });
 }
 
 describe('lockwarden locks', () => {
   it('lists the context’s namespace, with a sentence for each finding', async () => {
-    await someLocks();
     const { exitCode, text, errors } = await run();
     expect(exitCode).toBe(0);
     expect(errors).toBe('');
-    const [header, first, second, ...rest] = text.trimEnd().split('\n');
-    expect(header).toMatch(/^LOCK +HOLDER +POD +RENEWED +LEASE +CHANGES +POLICY +ENFORCEMENT +FINDINGS$/);
-    expect(first?.split(/ {2,}/)).toEqual([
-      'lease/orders',
-      `${deployed}_x`,
-      deployed,
-      '3s',
-      '15s',
-      '3',
-      'defaults',
-      'Deny',
-      '-',
-    ]);
-    expect(second?.split(/ {2,}/)).toEqual([
-      'lease/payments',
-      'p-0',
-      '-',
-      '1h',
-      '15s',
-      '0',
-      'defaults',
-      'Deny',
-      'expired',
-    ]);
-    expect(rest).toEqual([
+    expect(text.trimEnd().replaceAll(/ {2,}/g, '|').split('\n')).toEqual([
+      'LOCK|HOLDER|POD|RENEWED|LEASE|CHANGES|POLICY|ENFORCEMENT|FINDINGS',
+      `lease/orders|${deployed}_x|${deployed}|3s|15s|3|defaults|Deny|-`,
+      'lease/payments|p-0|-|1h|15s|0|defaults|Deny|expired',
       '',
       'lease/payments expired: its lease of 15 s ran out 59m 44s ago, and nobody has taken it',
     ]);
@@ -149,8 +60,7 @@ describe('lockwarden locks', () => {
       );
   });
 
-  it('lists all namespaces with -A, and groups what nothing judges', async () => {
-    cluster = await Cluster.start();
+  it('lists all namespaces with -A, and groups unguarded locks', async () => {
     cluster.leases('kube-node-lease', Object.fromEntries(['a', 'b', 'c', 'd'].map((name) => [name, {}])));
     const { text } = await run({ allNamespaces: true });
     expect(text).toMatch(/^NAMESPACE +LOCK /);
@@ -161,7 +71,6 @@ describe('lockwarden locks', () => {
   });
 
   it('has more columns with -o wide, and colours on a terminal only', async () => {
-    await someLocks();
     const [name, namespace] = ['orders', 'team'];
     const fence = { name, namespace, lock: name, candidates: { serviceAccount: name } };
     const writes = [{ resources: ['pods'], namespaces: ['a'] }, { resources: ['secrets'] }];
@@ -178,7 +87,6 @@ describe('lockwarden locks', () => {
   });
 
   it('says the same as JSON and as YAML, and names as explain takes them', async () => {
-    await someLocks();
     const json: unknown = JSON.parse((await run({ output: 'json' })).text);
     expect(json).toMatchObject({
       locks: [
@@ -198,22 +106,19 @@ describe('lockwarden locks', () => {
     ['flapping', 0],
     ['unguarded', 0],
   ])('--fail-on %s ends with %d', async (failOn, exitCode) => {
-    await someLocks();
     expect((await run({ failOn })).exitCode).toBe(exitCode);
   });
 
-  it('--fail-on any does not mean what nothing judges', async () => {
-    cluster = await Cluster.start();
+  it('--fail-on any does not mean unguarded locks', async () => {
     cluster.leases('team', { orders: {} });
-    cluster.registered = false;
+    cluster.objects.delete(configurationPath);
     const { exitCode, text } = await run({ failOn: 'any' });
     expect(exitCode).toBe(0);
     expect(text).toContain('lease/orders unguarded: it is not judged: lockwarden is not registered');
     expect((await run({ failOn: 'any,unguarded' })).exitCode).toBe(3);
   });
 
-  it('looks for a pod in other namespaces where its own has it not', async () => {
-    await someLocks();
+  it('looks for a pod in other namespaces if it is not in the lock’s', async () => {
     cluster.lists.set('/api/v1/namespaces/team/pods', []);
     cluster.lists.set('/api/v1/pods', [pod(deployed, 'apps')]);
     expect((await run()).text).toContain(` apps/${deployed} `);
@@ -227,15 +132,14 @@ describe('lockwarden locks', () => {
     );
   });
 
-  it('says so where there are none', async () => {
-    cluster = await Cluster.start();
+  it('says so if there are none', async () => {
+    cluster.lists.clear();
     expect(await run()).toEqual({ exitCode: 0, text: '', errors: 'No locks found in team namespace.\n' });
     expect((await run({ allNamespaces: true })).errors).toBe('No locks found\n');
     expect((await run({ namespace: 'another', output: 'json' })).text).toContain('"locks": []');
   });
 
-  it('names each right that is missing, and shows the rest', async () => {
-    await someLocks();
+  it('names each missing permission, and shows the rest', async () => {
     const core = '/api/v1/namespaces/team';
     for (const path of [
       `${core}/configmaps`,
@@ -248,8 +152,8 @@ describe('lockwarden locks', () => {
     const { exitCode, text, errors } = await run();
     expect(exitCode).toBe(0);
     expect(text).toMatch(/lease\/orders .* \(\?\) /);
-    const told = errors.trimEnd().split('\n');
-    expect(told).toHaveLength(5);
+    const lines = errors.trimEnd().split('\n');
+    expect(lines).toHaveLength(5);
     for (const each of [
       /ConfigMaps are left out: `eve` may not list configmaps in the namespace `team`/,
       /what policies say is not complete: `eve` may not list namespaces/,
@@ -257,32 +161,18 @@ describe('lockwarden locks', () => {
       /whether lockwarden is registered is not known: /,
       /whether pods run is not known: `eve` may not list pods/,
     ])
-      expect(told).toContainEqual(expect.stringMatching(each));
+      expect(lines).toContainEqual(expect.stringMatching(each));
   });
 
-  it('still says that pods are not known after it has looked around again', async () => {
-    await someLocks();
+  it('still says that pods are not known after a reload', async () => {
     cluster.forbidden.add('/api/v1/pods');
-    const kubeconfig = join(folder, 'kubeconfig');
-    await writeFile(kubeconfig, kubeconfigText(cluster.server.url, 'team'));
-    const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
-    const look = new ClusterView({
-      client,
-      clock: systemClock(),
-      namespace: null,
-      ownNamespace: 'lockwarden-system',
-    });
-    try {
-      await look.take();
-      await look.reloadContext();
-      expect(look.limits).toEqual([expect.stringMatching(/^whether pods run is not known: /)]);
-    } finally {
-      client.close();
-    }
+    const view = new ClusterView({ client: cluster.server.client, clock, namespace: null, ownNamespace });
+    await view.take();
+    await view.reloadContext();
+    expect(view.limits).toEqual([expect.stringMatching(/^whether pods run is not known: /)]);
   });
 
-  it('ends with the missing right where it may list no kind of lock', async () => {
-    cluster = await Cluster.start();
+  it('ends with the missing permission if it may list no kind of lock', async () => {
     const core = '/api/v1/namespaces/team';
     const leases = '/apis/coordination.k8s.io/v1/namespaces/team/leases';
     for (const path of [leases, `${core}/configmaps`, `${core}/endpoints`]) cluster.forbidden.add(path);
@@ -296,7 +186,6 @@ describe('lockwarden locks', () => {
     ['--fail-on', { failOn: 'expired,' }],
     ['--namespace', { namespace: 'a/b' }],
   ])('does not take a wrong %s', async (flag, options) => {
-    cluster = await Cluster.start();
     await expect(run(options)).rejects.toMatchObject({
       code: 'UsageInvalid',
       message: expect.stringContaining(flag) as string,
@@ -306,122 +195,85 @@ describe('lockwarden locks', () => {
 });
 
 describe('lockwarden locks --watch', () => {
-  const leases = '/apis/coordination.k8s.io/v1/namespaces/team/leases';
-
-  /** Resolves with the watch on leases, once everything is watched. */
-  async function watched(): Promise<Stream> {
-    await expect.poll(() => cluster.watches.size).toBe(4);
-    return cluster.watches.get(leases)!;
+  /** Resolves once `watchCount` collections are watched. `until` lets the command poll until a condition holds. */
+  async function watch(options: Partial<LocksOptions> = {}, watchCount = 4) {
+    const interrupt = Promise.withResolvers<undefined>();
+    let wake: ((value: unknown) => void) | undefined;
+    const sleep = () => new Promise((resolve) => (wake = resolve));
+    const io = testIo({ clock, sleep, interrupted: () => interrupt.promise });
+    const done = locks(withDefaults({ ...options, watch: true }), io);
+    await expect.poll(() => cluster.watches.size).toBe(watchCount);
+    const first = io.text;
+    io.text = '';
+    const until = (condition: () => boolean) =>
+      vi.waitUntil(() => {
+        wake?.(undefined);
+        return condition();
+      }, 5_000);
+    const end = async () => {
+      interrupt.resolve(undefined);
+      expect(await done).toBe(0);
+    };
+    return { io, first, done, until, end };
   }
 
-  /** Lets seconds pass until the text has it. */
-  async function until(started: Run, text: RegExp): Promise<void> {
-    await expect
-      .poll(() => {
-        started.tick(0);
-        return started.text;
-      })
-      .toMatch(text);
-  }
-
-  it('prints a lock that changes, what is found anew, and what is gone; not renewals', async () => {
-    await someLocks();
-    const started = await start({ watch: true });
-    const watch = await watched();
-    const whole = started.text;
-    expect(whole).toMatch(
-      /^LOCK .*\nlease\/orders .*\nlease\/payments .*expired\n\nlease\/payments expired: /,
-    );
-    const held = (holder: string, version: number): JsonObject =>
-      lease(orders, {
-        holder,
-        version,
-        transitions: 3,
-        renewedAgoMs: 0,
-        durationS: holder === 'b-0' ? null : 15,
-      });
-    watch.event('MODIFIED', held(`${deployed}_x`, 2));
-    watch.event('DELETED', lease({ ...orders, name: 'payments' }, { version: 3 }));
-    await until(started, /\(deleted\)\n$/);
-    expect(started.text.slice(whole.length)).toMatch(/^lease\/payments +\(deleted\)\n$/);
-    const before = started.text.length;
-    watch.event('MODIFIED', held('b-0', 4));
-    await until(started, /b-0/);
-    expect(started.text.slice(before)).toMatch(
-      /^lease\/orders +b-0 .* untimed\n {2}untimed: it is held without a duration/,
-    );
-    started.end();
-    expect(await started.done).toBe(0);
+  it('prints changes, new findings and deletions, but not renewals', async () => {
+    const { io, first, until, end } = await watch();
+    expect(first).toMatch(/^LOCK .*\nlease\/orders .*\nlease\/payments .*expired\n\nlease\/payments expired/);
+    const leases = cluster.watches.get('/apis/coordination.k8s.io/v1/namespaces/team/leases')!;
+    const renewal = { holder: `${deployed}_x`, version: 2, transitions: 3, renewedAgoMs: 0 };
+    leases.event('MODIFIED', lease(orders, renewal));
+    leases.event('DELETED', lease({ ...orders, name: 'payments' }, { version: 3 }));
+    await until(() => io.text !== '');
+    expect(io.text).toMatch(/^lease\/payments +\(deleted\)\n$/);
+    leases.event('MODIFIED', lease(orders, { ...renewal, holder: 'b-0', version: 4, durationS: null }));
+    await until(() => io.text.includes('b-0'));
+    expect(io.text).toMatch(/^.*\nlease\/orders +b-0 .* untimed\n {2}untimed: it is held without a duration/);
+    await end();
   });
 
-  it('sees a pod end, whose lock nobody has taken yet', async () => {
-    await someLocks();
-    const started = await start({ watch: true });
-    await watched();
-    const before = started.text.length;
+  it('sees pods start and end', async () => {
+    const { io, until, end } = await watch();
     const pods = cluster.watches.get('/api/v1/namespaces/team/pods')!;
     pods.event('ADDED', pod('p-0'));
-    await until(started, / p-0 +p-0 /);
+    await until(() => io.text !== '');
     pods.event('DELETED', pod(deployed));
-    await until(started, /\(gone\)/);
-    started.end();
-    expect(await started.done).toBe(0);
-    const told = started.text.slice(before).trimEnd().split('\n');
-    expect(told.map((line) => line.split(/ {2,}/).slice(0, 3))).toEqual([
-      ['lease/payments', 'p-0', 'p-0'],
-      ['lease/orders', `${deployed}_x`, `${deployed} (gone)`],
-    ]);
+    await until(() => io.text.includes('(gone)'));
+    await end();
+    expect(io.text).toMatch(/^lease\/payments +p-0 +p-0 .*\nlease\/orders +(web\S+)_x +\1 \(gone\) .*\n$/);
   });
 
-  it('sees a lease run out by itself, and ends with 3 where it is told to', async () => {
-    cluster = await Cluster.start();
+  it('sees a lease run out, and then exits with 3 for --fail-on', async () => {
     cluster.leases('team', { orders: { renewedAgoMs: 1_000 } });
-    const started = await start({ watch: true, output: 'json', failOn: 'expired' });
-    await watched();
-    started.tick(60_000);
-    expect(await started.done).toBe(3);
-    const told = started.text
-      .trimEnd()
-      .split('\n')
-      .map((line) => JSON.parse(line) as { lease: string });
-    expect(told.map(({ lease: state }) => state)).toEqual(['live', 'expired']);
+    const { io, first, done, until } = await watch({ output: 'json', failOn: 'expired' });
+    nowMs += 60_000;
+    await until(() => io.text !== '');
+    expect(await done).toBe(3);
+    expect([JSON.parse(first), JSON.parse(io.text)]).toMatchObject([{ lease: 'live' }, { lease: 'expired' }]);
   });
 
-  it('says at once what it may list and not watch, also beside JSON', async () => {
-    await someLocks();
+  it('reports at once what it may not watch, also with JSON output', async () => {
     cluster.forbidden.add('/api/v1/namespaces');
     cluster.unwatchable.add('/api/v1/namespaces/team/endpoints');
-    const started = await start({ watch: true, output: 'json' });
-    await expect.poll(() => started.errors).toContain('may not watch endpoints in the namespace `team`');
-    expect(started.errors).toContain('may not list namespaces');
-    started.end();
-    expect(await started.done).toBe(0);
+    const { io, end } = await watch({ output: 'json' }, 3);
+    await expect.poll(() => io.errors).toContain('may not watch endpoints in the namespace `team`');
+    expect(io.errors).toContain('may not list namespaces');
+    await end();
   });
 
-  it('ends at once where what it is to end for is there already', async () => {
-    await someLocks();
-    const { exitCode } = await run({ watch: true, failOn: 'expired', output: 'yaml' });
-    expect(exitCode).toBe(3);
+  it('does not start to watch if --fail-on already matches', async () => {
+    expect((await run({ watch: true, failOn: 'expired', output: 'yaml' })).exitCode).toBe(3);
     expect(cluster.watches.size).toBe(0);
   });
 
-  it('looks around again, and says once what it may not read any more', async () => {
-    await someLocks();
-    const started = await start({ watch: true });
-    await watched();
+  it('reloads the policies, and reports a lost permission once', async () => {
+    const { io, until, end } = await watch();
     cluster.forbidden.add('/api/v1/namespaces');
-    const asked = (): number => cluster.asked.filter((each) => each === 'GET /api/v1/namespaces').length;
     for (const times of [2, 3]) {
-      started.tick(10_000);
-      await expect
-        .poll(() => {
-          started.tick(0);
-          return asked();
-        })
-        .toBe(times);
+      nowMs += 10_000;
+      await until(() => cluster.asked.filter((each) => each === 'GET /api/v1/namespaces').length === times);
     }
-    started.end();
-    expect(await started.done).toBe(0);
-    expect(started.errors).toMatch(/^lockwarden: what policies say is not complete: [^\n]*\n$/);
+    await end();
+    expect(io.errors).toMatch(/^lockwarden: what policies say is not complete: [^\n]*\n$/);
   });
 });

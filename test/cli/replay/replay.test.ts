@@ -4,16 +4,14 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { systemClock } from '../../../src/clock.ts';
 import { pieceBytesMax } from '../../../src/input/log-pieces.ts';
 import { replay, type ReplayOptions } from '../../../src/cli/replay/replay.ts';
 import { review } from '../../../src/cli/review/review.ts';
 import { rejectionRecordSchema } from '../../../src/records/record-schema.ts';
-import { writesOf } from '../../support/recordings.ts';
-import { eventOf, eventsOf, linesOf, type AuditEvent } from '../../history/support/audit-events.ts';
-import { aRenewalOf, theftInsteadOf } from '../../history/support/looked.ts';
+import { eventOf, eventsOf, linesOf, withTheft } from '../../history/support/audit-events.ts';
+import { clusterPolicy } from '../../history/support/reports.ts';
 import { temporaryFiles } from '../support/files.ts';
-import { resultOf, type Result, type Surroundings } from '../support/io.ts';
+import { resultOf, testIo, type Result, type Surroundings } from '../support/io.ts';
 
 const { folder, fileOf } = temporaryFiles();
 
@@ -22,17 +20,13 @@ function run(options: Partial<ReplayOptions>, surroundings?: Surroundings): Prom
   return resultOf((io) => replay({ ...defaults, output: 'table', ...options }, io), surroundings);
 }
 
-const events: AuditEvent[] = (() => {
-  const writes = writesOf('go-lease');
-  const at = aRenewalOf(writes);
-  return [...writes.slice(0, at), theftInsteadOf(writes[at]!)].map(eventOf);
-})();
-const robbed = linesOf(events);
+const events = withTheft('go-lease').map(eventOf);
+const stolen = linesOf(events);
 const honest = linesOf(eventsOf('go-lease'));
 
 describe('the report', () => {
   it('says what would have been refused, by whom, how often, and when', async () => {
-    const { exitCode, text, errors } = await run({ files: [fileOf(robbed)] });
+    const { exitCode, text, errors } = await run({ files: [fileOf(stolen)] });
     expect(exitCode).toBe(0);
     expect(text).toMatch(
       /^\d+ writes to locks judged: 1 would have been refused, 0 warned about, 0 recorded\.\n/,
@@ -46,8 +40,8 @@ describe('the report', () => {
     expect(errors).toBe('');
   });
 
-  it('has more columns where they are asked for, and colours on a terminal only', async () => {
-    const file = fileOf(robbed);
+  it('has more columns if they are asked for, and colours on a terminal only', async () => {
+    const file = fileOf(stolen);
     const { text } = await run({ files: [file], output: 'wide' });
     expect(text).toMatch(/RULE +POLICY +HOLDER +WOULD-BE HOLDER +REQUESTER +MANAGER +AGENT/);
     expect(text).toMatch(/U15 +built-in defaults +a-0 +thief-0 +eve +go +go\//);
@@ -58,7 +52,7 @@ describe('the report', () => {
   });
 
   it('says the same as JSON, YAML and CSV', async () => {
-    const file = fileOf(robbed);
+    const file = fileOf(stolen);
     const json = JSON.parse((await run({ files: [file], output: 'json' })).text) as { records: object[] };
     expect(json).toMatchObject({
       wouldBe: { refused: 1, warned: 0, recorded: 0 },
@@ -85,18 +79,18 @@ describe('--fail-on', () => {
     ['Warn,Deny', 3],
     ['any', 3],
   ])('%s ends with %d', async (failOn, exitCode) =>
-    expect((await run({ files: [fileOf(robbed)], failOn })).exitCode).toBe(exitCode),
+    expect((await run({ files: [fileOf(stolen)], failOn })).exitCode).toBe(exitCode),
   );
 
   it('takes no other word', async () => {
-    const file = fileOf(robbed);
+    const file = fileOf(stolen);
     await expect(run({ files: [file], failOn: 'deny' })).rejects.toThrow('--fail-on does not take `deny`');
   });
 });
 
 describe('--records', () =>
   it('prints lines of a log that the schema takes and `lockwarden review` reads', async () => {
-    const { text } = await run({ files: [fileOf(robbed)], records: true });
+    const { text } = await run({ files: [fileOf(stolen)], records: true });
     const [line = '', ...others] = text.trimEnd().split('\n');
     expect(others).toEqual([]);
     const { level, time, msg, ...record } = JSON.parse(line) as Record<string, unknown>;
@@ -104,28 +98,10 @@ describe('--records', () =>
     expect(time).toBe(record['lastSeen']);
     expect(rejectionRecordSchema.parse(record)).toMatchObject({ instance: 'replay', requester: 'eve' });
 
-    let table = '';
-    const io = {
-      stdout: { write: (part: string) => (table += part) },
-      stderr: { write: () => true },
-      stdin: () => {
-        throw new Error('nobody reads standard input');
-      },
-      stdinIsTerminal: true,
-      env: {},
-      clock: systemClock(),
-      sleep: () => Promise.resolve(),
-      interrupted: () => new Promise(() => undefined),
-    };
-    const options = {
-      cluster: false,
-      previous: false,
-      lockwardenNamespace: 'x',
-      follow: false,
-      limit: '200',
-    };
+    const io = Object.assign(testIo(), { stdinIsTerminal: true });
+    const options = { cluster: false, previous: false, lockwardenNamespace: 'x', follow: false, limit: '9' };
     await review({ ...options, files: [fileOf(text)], output: 'wide' }, io);
-    expect(table).toMatch(
+    expect(io.text).toMatch(
       /lease\/el-go-lease-453f\/lock +a-0 +thief-0 +eve +PrematureTakeover +would have been refused +1/,
     );
   }));
@@ -137,38 +113,24 @@ describe('logs', () => {
   }
 
   it('may come from standard input, compressed or not', async () => {
-    expect(await refused({ files: ['-'] }, { input: robbed })).toBe(1);
-    expect(await refused({ files: ['-'] }, { input: gzipSync(robbed) })).toBe(1);
+    expect(await refused({ files: ['-'] }, { input: stolen })).toBe(1);
+    expect(await refused({ files: ['-'] }, { input: gzipSync(stolen) })).toBe(1);
   });
 
-  it('may be rotated, compressed in part, and named in any order', async () => {
-    const third = Math.floor(events.length / 3);
-    const parts = [events.slice(0, third), events.slice(third, 2 * third), events.slice(2 * third)];
-    const [first, second, last] = parts.map((part, index) =>
-      fileOf(index === 1 ? linesOf(part) : gzipSync(linesOf(part))),
-    );
-    for (const order of [
-      [first!, second!, last!],
-      [last!, first!, second!],
-    ]) {
-      const { text } = await run({ files: order, output: 'json' });
-      expect(JSON.parse(text)).toMatchObject({
-        wouldBe: { refused: 1 },
-        notJudged: { firstSeen: 0, gap: 0 },
-      });
-    }
-  });
-
-  it('may be of several API servers, and are put together by time', async () => {
-    const [even, odd] = [0, 1].map((rest) => linesOf(events.filter((_, index) => index % 2 === rest)));
-    const { text } = await run({ files: [fileOf(odd!), fileOf(even!)], output: 'json' });
-    expect(JSON.parse(text)).toMatchObject({ wouldBe: { refused: 1 }, notJudged: { gap: 0, late: 0 } });
+  it.each([
+    ['rotated', [events.slice(3), events.slice(0, 1), events.slice(1, 3)]],
+    ['from several API servers', [1, 0].map((rest) => events.filter((_, index) => index % 2 === rest))],
+  ])('may be %s, partly compressed, and in any order', async (_, parts) => {
+    const files = parts.map(linesOf).map((text, index) => fileOf(index === 1 ? text : gzipSync(text)));
+    const { text } = await run({ files, output: 'json' });
+    const notJudged = { firstSeen: 0, gap: 0, late: 0 };
+    expect(JSON.parse(text)).toMatchObject({ wouldBe: { refused: 1 }, notJudged });
   });
 
   it('may have garbage, a line that is far too long, and an end that is missing', async () => {
     const huge = Buffer.concat([Buffer.alloc(pieceBytesMax + 1, 'x'), Buffer.from('\n')]);
     const cut = honest.slice(0, 300);
-    const content = Buffer.concat([Buffer.from('# a comment\n\n'), huge, Buffer.from(robbed + cut)]);
+    const content = Buffer.concat([Buffer.from('# a comment\n\n'), huge, Buffer.from(stolen + cut)]);
     const { text } = await run({ files: [fileOf(content)], output: 'json' });
     expect(JSON.parse(text)).toMatchObject({
       wouldBe: { refused: 1 },
@@ -181,13 +143,13 @@ describe('logs', () => {
     });
   });
 
-  it('are read whatever their lines are laid out like', async () => {
+  it('may have any whitespace', async () => {
     const spaced = events.map((event) => JSON.stringify(event, null, 1).replaceAll('\n', ' ')).join('\r\n');
     expect(await refused({ files: [fileOf(spaced)] })).toBe(1);
   });
 
-  it('may be looked at for one namespace', async () => {
-    const { text } = await run({ files: [fileOf(robbed)], namespace: 'another' });
+  it('may be limited to one namespace', async () => {
+    const { text } = await run({ files: [fileOf(stolen)], namespace: 'another' });
     expect(text).toContain('judged: 0 would have been refused');
     expect(text).toMatch(/no lock of this namespace was written, but there were \d+ writes/);
   });
@@ -195,20 +157,12 @@ describe('logs', () => {
   const metadataOnly = linesOf(events.map((event) => ({ ...event, level: 'Metadata' })));
 
   it.each([
-    ['nothing in it', '', 'it is empty'],
-    ['something else in it', 'a\nb\n', 'holds no audit events: it looks like plain text'],
-    [
-      'no objects in it',
-      metadataOnly,
-      'record leases, configmaps and endpoints at the level RequestResponse',
-    ],
-    [
-      'no write to a lock in it',
-      linesOf(events.map((event) => ({ ...event, verb: 'get' }))),
-      'it contains no write to a lock',
-    ],
-    ['half of a compressed file', gzipSync(robbed).subarray(0, 500), 'it is compressed and cut short'],
-  ])('with %s cannot be used', async (_, content, why) => {
+    ['it is empty', ''],
+    ['holds no audit events: it looks like plain text', 'a\nb\n'],
+    ['record leases, configmaps and endpoints at the level RequestResponse', metadataOnly],
+    ['it contains no write to a lock', linesOf(events.map((event) => ({ ...event, verb: 'get' })))],
+    ['it is compressed and cut short', gzipSync(stolen).subarray(0, 500)],
+  ])('cannot be used: %s', async (why, content) => {
     const running = run({ files: [fileOf(content)] });
     await expect(running).rejects.toMatchObject({ code: 'StorageFailed' });
     await expect(running).rejects.toThrow(why);
@@ -217,38 +171,31 @@ describe('logs', () => {
   it('that are not there, or folders, cannot be read', async () => {
     await expect(run({ files: [join(folder, 'nowhere')] })).rejects.toThrow('there is no such file');
     await expect(run({ files: [folder] })).rejects.toThrow('it is a folder');
+    for (const file of [folder, join(folder, 'nowhere')])
+      await expect(run({ files: [file] })).rejects.toMatchObject({ code: 'StorageFailed' });
     await expect(run({ files: ['-', '-'] })).rejects.toThrow('give `-` once only');
   });
 });
 
 describe('policies', () => {
-  const spec = (text: string): string => `
-apiVersion: lockwarden.dev/v1alpha1
-kind: ClusterLockPolicy
-metadata: { name: given }
-spec: ${text}
-`;
-
   async function wouldBe(policies: readonly string[]): Promise<unknown> {
-    const { text } = await run({ files: [fileOf(robbed)], policies, output: 'json' });
+    const { text } = await run({ files: [fileOf(stolen)], policies, output: 'json' });
     const { refused, warned, recorded } = (JSON.parse(text) as { wouldBe: Record<string, number> }).wouldBe;
     return [refused, warned, recorded];
   }
 
   it('come from files, and from folders with other files in them', async () => {
-    const file = fileOf(spec("{ match: { names: ['*'] }, enforcement: Warn }"), 'warn.yaml');
+    const file = fileOf(clusterPolicy('enforcement: Warn'), 'warn.yaml');
     expect(await wouldBe([file])).toEqual([0, 1, 0]);
     await mkdir(join(folder, 'policies'));
     fileOf('kind: Kustomization\n', 'policies/kustomization.yaml');
-    fileOf(spec("{ match: { names: ['*'] }, enforcement: Audit }"), 'policies/audit.yaml');
+    fileOf(clusterPolicy('enforcement: Audit'), 'policies/audit.yaml');
     expect(await wouldBe([join(folder, 'policies')])).toEqual([0, 0, 1]);
   });
 
   it('come as kubectl prints them, with the labels of namespaces', async () => {
-    const metadata = {
-      ...{ name: 'given', uid: 'u', resourceVersion: '7', generation: 3 },
-      ...{ creationTimestamp: '2026-01-01T00:00:00Z', managedFields: [{ manager: 'kubectl' }] },
-    };
+    const stored = { uid: 'u', resourceVersion: '7', generation: 3, managedFields: [{ manager: 'kubectl' }] };
+    const metadata = { name: 'given', creationTimestamp: '2026-01-01T00:00:00Z', ...stored };
     const match = { namespaceSelector: { matchLabels: { tier: 'gold' } } };
     const policy = {
       apiVersion: 'lockwarden.dev/v1alpha1',
@@ -269,10 +216,10 @@ spec: ${text}
   });
 
   it('that are wrong are named with file and line, before anything is read', async () => {
-    const file = fileOf(spec('{ enforcement: Never }'));
+    const file = fileOf(clusterPolicy('enforcement: Never'));
     const running = run({ files: ['nowhere'], policies: [file] });
     await expect(running).rejects.toMatchObject({ code: 'UsageInvalid' });
-    await expect(running).rejects.toThrow(`${file}:5:`);
+    await expect(running).rejects.toThrow(`${file}:4:`);
     const none = fileOf('kind: ConfigMap\n');
     await expect(run({ files: ['x'], policies: [none] })).rejects.toThrow('there is no policy in');
     await expect(run({ files: ['-'], policies: ['-'] })).rejects.toThrow('cannot be both');

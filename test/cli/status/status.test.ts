@@ -1,24 +1,14 @@
 /** `lockwarden status` as it is called, against an API server that answers what each test says. */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-
+import { describe, expect, it } from 'vitest';
 import { pathOf } from '../../../src/cel/admission-paths.ts';
 import { inertObjects } from '../../../src/cel/switch-policies.ts';
 import { status, type StatusOptions } from '../../../src/cli/status/status.ts';
 import type { ClusterStatus } from '../../../src/cli/status/report.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
-import {
-  failure,
-  kubeconfigText,
-  startFakeApiServer,
-  type Asked,
-  type FakeApiServer,
-} from '../../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
-import { lease, orders, t0 } from '../../history/support/leases.ts';
-import { testIo } from '../support/io.ts';
+import { t0 } from '../../history/support/leases.ts';
+import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { resultOf, type Result } from '../support/io.ts';
 
 const own = '/api/v1/namespaces/lockwarden-system';
 const leases = '/apis/coordination.k8s.io/v1';
@@ -28,49 +18,14 @@ const clusterPolicies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
 
 const wrongPolicy = { metadata: { name: 'wrong', resourceVersion: '1' }, spec: { tolerance: 'soon' } };
 
-let server: FakeApiServer;
-let folder: string;
-/** What is there, by path. Everything else is missing. */
-let objects: Map<string, JsonObject>;
-let forbidden: Set<string>;
-let written: { out: string; err: string };
-let time: ManualTime;
-/** What happens while the command waits. */
-let meanwhile: () => void;
+let cluster: Cluster;
+let objects: Cluster['objects'];
 
-beforeEach(async () => {
-  server = await startFakeApiServer();
-  folder = await mkdtemp(join(tmpdir(), 'lockwarden-status-'));
-  time = new ManualTime();
-  meanwhile = () => undefined;
-  written = { out: '', err: '' };
-  forbidden = new Set();
-  objects = new Map<string, JsonObject>([
-    [own, {}],
-    ['/version', {}],
-    [configuration, { webhooks: [{ name: 'leases', clientConfig: { url: 'https://localhost' } }] }],
-    [heartbeat, proof(2)],
-    ...[
-      `${leases}/leases`,
-      '/api/v1/configmaps',
-      '/api/v1/endpoints',
-      '/api/v1/pods',
-      '/api/v1/namespaces',
-    ].map((path) => [path, list()] as const),
-  ]);
-  void (async () => {
-    for (;;) answer(await server.next());
-  })();
+const { kubeconfig } = clusterPerTest((started) => {
+  cluster = started;
+  objects = cluster.objects.set(own, {}).set(heartbeat, proof(2));
+  objects.set(configuration, { webhooks: [{ name: 'leases', clientConfig: { url: 'https://localhost' } }] });
 });
-
-afterEach(async () => {
-  await server.close();
-  await rm(folder, { recursive: true });
-});
-
-function list(...items: readonly object[]): JsonObject {
-  return { metadata: { resourceVersion: '1' }, items };
-}
 
 /** The guard Lease, renewed so many seconds ago. */
 function proof(agoSeconds: number, holderIdentity = 'replica-a'): JsonObject {
@@ -78,45 +33,29 @@ function proof(agoSeconds: number, holderIdentity = 'replica-a'): JsonObject {
   return { spec: { holderIdentity, leaseDurationSeconds: 10, renewTime, leaseTransitions: 0 } };
 }
 
-function answer(asked: Asked): void {
-  const { pathname } = asked.url;
-  const object = objects.get(pathname);
-  if (forbidden.has(pathname)) asked.reply(403, failure(403, 'Forbidden', `${pathname} is forbidden`));
-  else if (object === undefined) asked.reply(404, failure(404, 'NotFound'));
-  else asked.reply(200, object, { date: new Date(t0).toUTCString() });
-}
-
-async function run(options: Partial<StatusOptions> = {}): Promise<number> {
-  const kubeconfig = join(folder, 'kubeconfig');
-  await writeFile(kubeconfig, kubeconfigText(server.url));
-  const stream = (name: 'out' | 'err') => ({ write: (text: string) => (written[name] += text) });
-  return status(
-    {
-      ...{ kubeconfig, namespace: 'lockwarden-system', output: 'table', wait: false, timeout: '1m' },
-      ...options,
+/** `meanwhile` runs whenever the command waits. */
+function run(options: Partial<StatusOptions> = {}, meanwhile?: () => void): Promise<Result> {
+  const time = new ManualTime();
+  const defaults = { kubeconfig, namespace: 'lockwarden-system', wait: false, timeout: '5s' };
+  return resultOf((io) => status({ ...defaults, output: 'table', ...options }, io), {
+    clock: { monotonicMs: () => time.monotonicMs(), wallMs: () => t0 },
+    sleep: (ms) => {
+      time.advance(ms);
+      meanwhile?.();
+      return Promise.resolve();
     },
-    {
-      ...testIo(),
-      ...{ stdout: stream('out'), stderr: stream('err'), env: {} },
-      clock: { monotonicMs: () => time.monotonicMs(), wallMs: () => t0 },
-      sleep: (ms) => {
-        time.advance(ms);
-        meanwhile();
-        return Promise.resolve();
-      },
-    },
-  );
+  });
 }
 
 async function data(): Promise<ClusterStatus> {
-  await run({ output: 'json' });
-  return JSON.parse(written.out) as ClusterStatus;
+  return JSON.parse((await run({ output: 'json' })).text) as ClusterStatus;
 }
 
 describe('lockwarden status', () => {
-  it('ends with 0 where an API server has just asked lockwarden', async () => {
-    expect(await run()).toBe(0);
-    expect(written.out).toMatch(/^protected +yes: an API server asked lockwarden 2s ago$/m);
+  it('ends with 0 if an API server has just asked lockwarden', async () => {
+    const { exitCode, text } = await run();
+    expect(exitCode).toBe(0);
+    expect(text).toMatch(/^protected +yes: an API server asked lockwarden 2s ago$/m);
   });
 
   it.each<[string, () => void, RegExp]>([
@@ -134,17 +73,18 @@ describe('lockwarden status', () => {
     ['there is no proof', () => objects.delete(heartbeat), /`lease\/lockwarden-guard` does not exist/],
     ['the proof is old', () => objects.set(heartbeat, proof(11)), /has asked lockwarden for 11s/],
     ['it was stopped', () => objects.set(heartbeat, proof(5, '')), /the last replica was stopped 5s ago/],
-    ['the proof may not be read', () => forbidden.add(heartbeat), /the last proof cannot be read: /],
-  ])('ends with 1 where %s', async (_, change, why) => {
+    ['the proof may not be read', () => cluster.forbidden.add(heartbeat), /the last proof cannot be read: /],
+  ])('ends with 1 if %s', async (_, change, why) => {
     change();
-    expect(await run()).toBe(1);
-    expect(written.out).toMatch(/^protected +no: /m);
-    expect(written.out).toMatch(why);
+    const { exitCode, text } = await run();
+    expect(exitCode).toBe(1);
+    expect(text).toMatch(/^protected +no: /m);
+    expect(text).toMatch(why);
   });
 
   it('names invalid policies and locks with problems, which leave the cluster protected', async () => {
-    objects.set(clusterPolicies, list(wrongPolicy));
-    objects.set(`${leases}/leases`, list(lease(orders, { holder: 'a', renewedAgoMs: 3_600_000 })));
+    cluster.lists.set(clusterPolicies, [wrongPolicy]);
+    cluster.leases('team', { orders: { renewedAgoMs: 3_600_000 } });
     const { protected: isProtected, invalidPolicies, locks } = await data();
     expect(isProtected).toBe(true);
     expect(invalidPolicies).toMatchObject([{ policy: 'clusterlockpolicy/wrong' }]);
@@ -152,8 +92,9 @@ describe('lockwarden status', () => {
   });
 
   it('shows the rest to somebody who may not list locks', async () => {
-    for (const path of [`${leases}/leases`, '/api/v1/configmaps', '/api/v1/endpoints']) forbidden.add(path);
-    objects.set(clusterPolicies, list(wrongPolicy));
+    for (const path of [`${leases}/leases`, '/api/v1/configmaps', '/api/v1/endpoints'])
+      cluster.forbidden.add(path);
+    cluster.lists.set(clusterPolicies, [wrongPolicy]);
     const { protected: isProtected, limits, invalidPolicies } = await data();
     expect(isProtected).toBe(true);
     expect(limits.join()).toMatch(/locks are left out: /);
@@ -163,7 +104,7 @@ describe('lockwarden status', () => {
   it.each([
     [2, 'Ready'],
     [11, 'Awake'],
-  ])('goes by the last proof for the switch: after %i s it is %s', async (agoSeconds, state) => {
+  ])('uses the last proof for the switch: after %i s it is %s', async (agoSeconds, state) => {
     for (const object of inertObjects) objects.set(pathOf(object), { ...object, spec: { validations: [] } });
     objects.delete(configuration);
     objects.set(heartbeat, proof(agoSeconds));
@@ -172,14 +113,15 @@ describe('lockwarden status', () => {
 
   it('waits until the cluster is protected', async () => {
     objects.set(heartbeat, proof(60));
-    meanwhile = () => objects.set(heartbeat, proof(1));
-    expect(await run({ wait: true })).toBe(0);
-    expect(written.err).toMatch(/^waiting for /);
+    const { exitCode, errors } = await run({ wait: true }, () => objects.set(heartbeat, proof(1)));
+    expect(exitCode).toBe(0);
+    expect(errors).toMatch(/^waiting for /);
   });
 
   it('says after the wait why the cluster is still not protected', async () => {
     objects.delete(configuration);
-    expect(await run({ wait: true })).toBe(1);
-    expect(written.out).toMatch(/configuration `lockwarden` does not exist/);
+    const { exitCode, text } = await run({ wait: true });
+    expect(exitCode).toBe(1);
+    expect(text).toMatch(/configuration `lockwarden` does not exist/);
   });
 });

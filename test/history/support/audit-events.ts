@@ -1,6 +1,8 @@
 /** The audit log that an API server would have written of a recording, and of single writes. */
 import { isObject, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { kinds } from '../../../src/policy-tests/lock-object.ts';
+import { mergePatch } from '../../../src/policy-tests/model/merge-patch.ts';
+import { instant } from '../../../src/print/words.ts';
 import { writesOf, type RecordedWrite } from '../../support/recordings.ts';
 
 /** An event, to be changed and written as a line. */
@@ -28,7 +30,7 @@ export function eventOf({ atMs, stored, agent, request }: RecordedWrite): AuditE
     auditID: request.uid,
     stage: 'ResponseComplete',
     requestURI: `/namespaces/${namespace}/${resource.resource}/${name}`,
-    verb: creates ? 'create' : 'update',
+    verb: operation.toLowerCase(),
     user: userInfo,
     userAgent: agent,
     objectRef: { resource: resource.resource, namespace, name, apiGroup: resource.group, apiVersion: 'v1' },
@@ -51,7 +53,47 @@ export function microTime(ms: number): string {
   return new Date(whole).toISOString().replace('Z', `${String(Math.min(999, micros)).padStart(3, '0')}Z`);
 }
 
-/** The stamp that the API server puts on a write. */
-export function stampOf(ms: number): string {
-  return new Date(Math.floor(ms / 1_000) * 1_000).toISOString().replace('.000Z', 'Z');
+/** The writes of a recording, up to and including a renewal by the holder. */
+export function untilRenewal(recording: string): RecordedWrite[] {
+  const writes = writesOf(recording);
+  const index = writes.findIndex(
+    ({ stored, request }, at) => at > 2 && stored && holderOf(request.oldObject) === holderOf(request.object),
+  );
+  return writes.slice(0, index + 1);
+}
+
+/** The same, but the user `eve` takes the lock for `thief-0` in place of that renewal. */
+export function withTheft(recording: string): RecordedWrite[] {
+  const writes = untilRenewal(recording);
+  const { request, ...renewal } = writes.pop()!;
+  const object = replaced(request.object, holderOf(request.object), 'thief-0');
+  return [...writes, { ...renewal, request: { ...request, object, userInfo: eve } }];
+}
+
+export const eve = { username: 'eve', groups: ['system:authenticated'], extra: {} };
+
+/** Appends an update of a Lease by `userInfo`, `afterMs` after the last write. It sets the renew time, and the fields in `spec`. */
+export function withUpdate(
+  writes: readonly RecordedWrite[],
+  afterMs: number,
+  userInfo: RecordedWrite['request']['userInfo'],
+  spec = {},
+): RecordedWrite[] {
+  const last = writes.at(-1)!;
+  const atMs = last.atMs + afterMs;
+  const oldObject = last.request.object as JsonObject;
+  const object = mergePatch(replaced(oldObject, /"time":"[^"]+"/g, `"time":"${instant(atMs)}"`), {
+    metadata: { resourceVersion: `${textAt(oldObject, 'metadata', 'resourceVersion')}0` },
+    spec: { renewTime: microTime(atMs), ...spec },
+  });
+  return [...writes, { ...last, atMs, request: { ...last.request, object, oldObject, userInfo } }];
+}
+
+/** Replaces text anywhere in a JSON value. */
+export function replaced<T>(value: T, pattern: string | RegExp, text: string): T {
+  return JSON.parse(JSON.stringify(value).replaceAll(pattern, text)) as T;
+}
+
+function holderOf(object: unknown): string {
+  return /"holderIdentity": ?"([^"]+)"/.exec(JSON.stringify(object).replaceAll('\\"', '"'))?.[1] ?? '';
 }
