@@ -4,21 +4,19 @@ import { showProgress, type ProgressStream } from '../sandbox/progress.ts';
 /** A progress line. It is shown only on a terminal, so that redirected output has only the report. */
 export class Progress {
   readonly #stream: ProgressStream;
-  readonly #begun: string;
+  readonly #prefix: string;
   #end: () => void = () => undefined;
 
-  /** @param begun the prefix of each line */
-  constructor(stream: ProgressStream, begun: string) {
+  constructor(stream: ProgressStream, prefix: string) {
     this.#stream = stream;
-    this.#begun = begun;
+    this.#prefix = prefix;
   }
 
   begin(line: () => string): void {
     if (this.#stream.isTTY !== true) return;
     const { progress, intervalMs, done } = showProgress(this.#stream);
-    const begun = this.#begun;
-    progress(begun);
-    const timer = setInterval(() => progress(`${begun}: ${line()}`), intervalMs);
+    progress(this.#prefix);
+    const timer = setInterval(() => progress(`${this.#prefix}: ${line()}`), intervalMs);
     this.#end = () => {
       clearInterval(timer);
       done();

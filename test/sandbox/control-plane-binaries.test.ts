@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import type { StatsFs } from 'node:fs';
+import { statfsSync } from 'node:fs';
 import fs from 'node:fs/promises';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -33,7 +33,7 @@ beforeEach(async () => {
 });
 
 function setFreeGibibytes(bavail: number): void {
-  vi.spyOn(fs, 'statfs').mockResolvedValue({ bavail, bsize: 2 ** 30 } as StatsFs);
+  vi.spyOn(fs, 'statfs').mockResolvedValue(Object.assign(statfsSync('.'), { bavail, bsize: 2 ** 30 }));
 }
 
 function ensure({

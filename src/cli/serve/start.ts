@@ -11,7 +11,7 @@ import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { logLevels, type LogLevel } from '../../records/log-level.ts';
 import { createLogging, type Log } from '../../records/logger.ts';
 import { showProgress } from '../../sandbox/progress.ts';
-import { playEmbedded } from '../../sandbox/demo/embedded.ts';
+import { runDemo } from '../../sandbox/demo/embedded.ts';
 import { processReviewIo } from '../review/io.ts';
 import { serveUi } from '../ui/ui.ts';
 import { serve } from './serve.ts';
@@ -54,8 +54,8 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
   const logging = createLogging({ level: 'warn', fd: standardError, pretty: process.stderr.isTTY });
   const lines = new PassThrough();
   try {
-    await playEmbedded({
-      tell: console.log,
+    await runDemo({
+      print: console.log,
       progress: showProgress(process.stderr),
       log: teeLog(lines, logging.log),
       clock: systemClock(),

@@ -16,9 +16,9 @@ import * as cluster from './cluster.ts';
 import { Elector } from './elector.ts';
 import { durations, Scenario } from './scenario.ts';
 
-export interface EmbeddedOptions {
+export interface DemoOptions {
   /** Prints one line of the demo's narration. */
-  readonly tell: (line: string) => void;
+  readonly print: (line: string) => void;
   /** Shows the progress of downloads, builds and startup. */
   readonly progress: ShownProgress;
   /** Receives lockwarden's own log. */
@@ -36,7 +36,7 @@ const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
  *
  * @throws LockwardenError if the demo is not installed, or the startup or a step fails; the reason of `signal` if it aborts
  */
-export async function playEmbedded(options: EmbeddedOptions): Promise<void> {
+export async function runDemo(options: DemoOptions): Promise<void> {
   const { binaries, elector } = await ensurePrograms(options).finally(options.progress.done);
   const plane = await startControlPlane({ binaries });
   const admin = cluster.connect(plane.kubeconfig);
@@ -51,7 +51,7 @@ export async function playEmbedded(options: EmbeddedOptions): Promise<void> {
 }
 
 async function ensurePrograms(
-  options: EmbeddedOptions,
+  options: DemoOptions,
 ): Promise<{ binaries: ControlPlaneBinaries; elector: string }> {
   const moduleDir = shippedPath('test/client-go');
   // The container image has only what is needed to guard a cluster.
@@ -68,7 +68,7 @@ async function ensurePrograms(
 
 async function withLockwarden(
   plane: ControlPlane,
-  { log, clock, signal, tell }: EmbeddedOptions,
+  { log, clock, signal, print }: DemoOptions,
   work: () => Promise<void>,
 ): Promise<void> {
   const config = serveConfigOf({
@@ -88,7 +88,7 @@ async function withLockwarden(
     await server.start();
     signal.removeEventListener('abort', abortStartup);
     signal.throwIfAborted();
-    tell(
+    print(
       `lockwarden is registered with ${plane.server}, an embedded kube-apiserver ${plane.version}; no other cluster is touched.`,
     );
     await work();
@@ -101,13 +101,13 @@ async function runScenario(
   plane: ControlPlane,
   admin: KubeClient,
   binary: string,
-  { tell, clock, signal, afterwards }: EmbeddedOptions,
+  { print, clock, signal, afterwards }: DemoOptions,
 ): Promise<void> {
   const { namespace, lock, numbers, rogueName } = cluster;
   const podOf = (name: string, account: string) => cluster.createPod(plane, admin, { name, account, signal });
   const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
   const rogue = cluster.connect((await podOf(rogueName, rogueName)).kubeconfig);
-  const scenario = new Scenario({ admin, rogue, clock, signal, print: tell });
+  const scenario = new Scenario({ admin, rogue, clock, signal, print });
   let electors: Elector[] = [];
   try {
     await scenario.untilGuarded();
@@ -117,10 +117,10 @@ async function runScenario(
     await scenario.run(electors);
 
     const kubectl = `kubectl --kubeconfig ${plane.kubeconfig} -n ${namespace}`;
-    tell('');
-    tell(`The demo is over. The kubeconfig of this control plane is ${plane.kubeconfig}. Try:`);
-    tell(`  ${kubectl} get lease ${lock} --watch`);
-    tell(`  ${kubectl} patch lease ${lock} --type=merge -p '{"spec":{"holderIdentity":"me"}}'`);
+    print('');
+    print(`The demo is over. The kubeconfig of this control plane is ${plane.kubeconfig}. Try:`);
+    print(`  ${kubectl} get lease ${lock} --watch`);
+    print(`  ${kubectl} patch lease ${lock} --type=merge -p '{"spec":{"holderIdentity":"me"}}'`);
     await afterwards(plane.kubeconfig);
   } finally {
     await Promise.all(electors.map((elector) => elector.kill()));
