@@ -11,7 +11,7 @@ import type { LockHistory } from './lock-history.ts';
 import type { LockView } from './lock-view.ts';
 import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
 
-/** In the order in which findings are reported. */
+/** In the order in which findings are reported: the most severe first. */
 export const findingCodes = [
   'expired',
   'pod-gone',

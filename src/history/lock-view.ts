@@ -11,7 +11,7 @@ import { describePolicy } from '../policy/policy-ref.ts';
 import { printable } from '../print/text.ts';
 
 /** Whether the lease has run out. `doubt`: the evidence does not say. */
-export type LeaseState = 'free' | 'untimed' | 'live' | 'expired' | 'doubt';
+type LeaseState = 'free' | 'untimed' | 'live' | 'expired' | 'doubt';
 
 /** Durations are in milliseconds. Unknown or absent values are null. */
 export interface LockView extends LockRef {
@@ -31,7 +31,7 @@ export interface LockView extends LockRef {
   readonly enforcement: Enforcement | null;
 }
 
-export interface ViewedLock {
+interface ViewedLock {
   readonly lock: LockRef;
   readonly state: LockState;
   readonly observation: Observation | null;

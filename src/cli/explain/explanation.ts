@@ -30,7 +30,7 @@ export interface ExplainedRule {
 }
 
 /** The result of a takeover by a candidate that meets the policy's requirements. `Free`: no holder, and no warning or refusal. */
-export interface ExplainedTakeover {
+interface ExplainedTakeover {
   readonly outcome: 'Allow' | 'Warn' | 'Deny' | 'Free';
   readonly messages: readonly string[];
   /** The policy's requirements for a candidate. The write is refused unless all are met. */

@@ -22,10 +22,7 @@ const ruleColumns: readonly Column<ExplainedRule>[] = [
 
 /** Prints an explanation, with a final newline. */
 export function render(explanation: Explanation, format: OutputFormat): string {
-  return format === 'table' ? table(explanation) : printData(explanation, format);
-}
-
-function table(explanation: Explanation): string {
+  if (format !== 'table') return printData(explanation, format);
   const { lock, guarded, policies, values, rules, conflicts, whileDown, ifHolderDies, limit } = explanation;
   const unguarded = `${lock} is not guarded: neither the built-in defaults nor a policy covers it.`;
   if (!guarded) return `${[unguarded, ...fenceSentences(explanation)].join('\n')}\n`;

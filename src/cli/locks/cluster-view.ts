@@ -21,7 +21,7 @@ const runningPods: WatchedResource = {
 };
 
 export class ClusterView implements RowSources {
-  readonly place: ClusterScope;
+  readonly scope: ClusterScope;
   readonly ownNamespace: string;
   readonly locks = new LockStore();
   store: PolicyStore;
@@ -35,7 +35,7 @@ export class ClusterView implements RowSources {
   readonly #lastingLimits: string[] = [];
 
   constructor(scope: ClusterScope) {
-    this.place = scope;
+    this.scope = scope;
     this.ownNamespace = scope.ownNamespace;
     this.store = new PolicyStore(scope.ownNamespace);
   }
@@ -45,29 +45,29 @@ export class ClusterView implements RowSources {
   }
 
   rows(): readonly LockRow[] {
-    return rowsAt(this.place.clock.monotonicMs(), this);
+    return rowsAt(this.scope.clock.monotonicMs(), this);
   }
 
   /** @throws KubeError if no kind of lock can be listed */
-  async take(): Promise<void> {
-    const limits = await listLocks(this.place, this.locks);
+  async load(): Promise<void> {
+    const limits = await listLocks(this.scope, this.locks);
     await this.reloadContext();
     this.#limits.unshift(...limits);
     if (this.locks.evictions > 0)
       this.#lastingLimits.push('there are more locks than are looked at: give -n');
     // Pods come after locks, so that the pod of a new holder is already in the list.
-    const pods = this.#listPods(this.place.namespace);
+    const pods = this.#listPods(this.scope.namespace);
     this.#lastingLimits.push(...(await limitIfDenied('whether pods run is not known', pods)));
   }
 
   /** Reloads the policies, shared facts, fences and webhook registration. */
   async reloadContext(): Promise<void> {
-    const { client, namespace, ownNamespace } = this.place;
+    const { client, namespace, ownNamespace } = this.scope;
     const [policies, factLimits, configuration, fences] = await Promise.all([
       readPolicies(client, namespace, ownNamespace),
       limitIfDenied(
         'which pods took locks is not known but from identities',
-        readFacts(this.place, this.locks),
+        readFacts(this.scope, this.locks),
       ),
       readObject(client, configurationPath),
       readFences(client),
@@ -83,7 +83,7 @@ export class ClusterView implements RowSources {
   async #listPods(namespace: string | null): Promise<void> {
     const pods = new PodIndex(namespace === null ? null : [namespace]);
     const resource = scopedToNamespace(runningPods, namespace);
-    await listEach(this.place.client, resource, (pod) => pods.put(pod));
+    await listEach(this.scope.client, resource, (pod) => pods.put(pod));
     this.pods = pods;
     this.podResource = resource;
     // A holder's pod may run in a different namespace from its lock.

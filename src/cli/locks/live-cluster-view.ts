@@ -23,7 +23,7 @@ export class LiveClusterView {
   /** `view` must already be loaded. `wrote` must store each write. `report` is called as soon as a kind cannot be watched. */
   constructor(view: ClusterView, wrote: (seen: SeenWrite) => void, report?: (limit: string) => void) {
     const { locks, podResource } = view;
-    const { client, clock } = view.place;
+    const { client, clock } = view.scope;
     this.#view = view;
     this.#reloadedAt = clock.monotonicMs();
     this.#podWatch =
@@ -33,7 +33,7 @@ export class LiveClusterView {
       this.#lockLimits.push(limit);
       report?.(limit);
     };
-    this.watching = watchLocks(view.place, { locks, wrote, onLimit }, this.#stopped.promise);
+    this.watching = watchLocks(view.scope, { locks, wrote, onLimit }, this.#stopped.promise);
     // Prevent an unhandled rejection: `stop` may be called before anybody awaits this promise.
     this.watching.catch(() => undefined);
   }
@@ -45,7 +45,7 @@ export class LiveClusterView {
 
   /** Reloads the data that is not watched, if it is due. An API error is added to `limits` instead of thrown. */
   async refresh(): Promise<void> {
-    const now = this.#view.place.clock.monotonicMs();
+    const now = this.#view.scope.clock.monotonicMs();
     if (now - this.#reloadedAt < reloadIntervalMs) return;
     this.#reloadedAt = now;
     try {

@@ -40,7 +40,7 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
   const client = createKubeClient(config);
   try {
     const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
-    await view.take();
+    await view.load();
     const rows = view.rows();
     const printer = new LocksPrinter(options, io);
     printer.printAll(rows, view.limits, namespace);

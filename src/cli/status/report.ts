@@ -46,7 +46,7 @@ export interface ClusterStatus {
   readonly limits: readonly string[];
 }
 
-/** `standsIn` is null if RBAC denies reading the switch. */
+/** `standsIn` is null if RBAC denies reading the switch. The caller adds the limits. */
 export function clusterStatus(
   installation: Installation,
   standsIn: boolean | null,

@@ -51,7 +51,7 @@ async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   const view = new ClusterView(scope);
   const [standsIn, lockLimits] = await Promise.all([
     switchStandsIn(client, ownNamespace),
-    limitIfDenied('locks are left out', view.take()),
+    limitIfDenied('locks are left out', view.load()),
   ]);
   if (lockLimits.length > 0) await view.reloadContext();
   // Read last, because a proof is out of date after ten seconds.

@@ -64,7 +64,7 @@ export class LiveLocks {
     const client = createKubeClient(config);
     const look = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
     try {
-      await look.take();
+      await look.load();
     } catch (error) {
       client.close();
       throw error;
@@ -100,7 +100,7 @@ export class LiveLocks {
   async stop(): Promise<void> {
     this.#ending.abort();
     await this.#live.stop();
-    this.#look.place.client.close();
+    this.#look.scope.client.close();
   }
 
   #locks(): readonly ShownLock[] {
@@ -147,7 +147,7 @@ export class LiveLocks {
 
   async #followLogs(options: ReviewSourceOptions): Promise<void> {
     const { signal } = this.#ending;
-    const { namespace } = this.#look.place;
+    const { namespace } = this.#look.scope;
     const take = (entry: Entry): void => {
       if (namespace === null || entry.record.namespace === namespace) this.#logs.add(entry);
     };

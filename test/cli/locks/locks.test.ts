@@ -167,7 +167,7 @@ describe('lockwarden locks', () => {
   it('still says that pods are not known after a reload', async () => {
     cluster.forbidden.add('/api/v1/pods');
     const view = new ClusterView({ client: cluster.server.client, clock, namespace: null, ownNamespace });
-    await view.take();
+    await view.load();
     await view.reloadContext();
     expect(view.limits).toEqual([expect.stringMatching(/^whether pods run is not known: /)]);
   });
