@@ -80,7 +80,7 @@ export class EventRecorder {
     if (series === undefined || series.count === 0 || now - series.seenAt >= seriesWindowMs) {
       const name = eventName(content, randomBytes(8).toString('hex'));
       series = {
-        happening: content,
+        content,
         name,
         count: 0,
         handled: 0,
@@ -164,7 +164,7 @@ export class EventRecorder {
   }
 
   async #write(series: QueuedSeries, signal: AbortSignal): Promise<void> {
-    const path = eventsPath(series.happening);
+    const path = eventsPath(series.content);
     const common = { query: { fieldManager: 'lockwarden' }, timeoutMs, signal };
     if (series.handled > 0) {
       const patch = { contentType: 'application/merge-patch+json', body: seriesOf(series) };

@@ -26,7 +26,7 @@ export interface EventContent {
 
 /** An event that occurred `count` times. `firstMs` and `lastMs` are Unix milliseconds. */
 export interface Series {
-  readonly happening: EventContent;
+  readonly content: EventContent;
   /** The name of the Event object. */
   readonly name: string;
   readonly count: number;
@@ -65,7 +65,7 @@ export function eventName({ regarding: { name } }: EventContent, suffix: string)
 /** The Event, to be created. `instance` is the replica. */
 export function eventOf(series: Series, instance: string): JsonObject {
   const { name, count, firstMs } = series;
-  const { regarding, type, reason, action, note } = series.happening;
+  const { regarding, type, reason, action, note } = series.content;
   return {
     apiVersion: 'events.k8s.io/v1',
     kind: 'Event',

@@ -35,7 +35,7 @@ export class HolderProcesses {
     this.#deadlineMs = deadlineMs;
   }
 
-  ask(question: ProcessQuestion): ProcessAnswer {
+  lookUp(question: ProcessQuestion): ProcessAnswer {
     const late = this.#report(question).then((report) => processState(report, question.tenancy));
     const { promise: overdue, resolve } = Promise.withResolvers<ProcessState>();
     const timer = setTimeout(resolve, this.#deadlineMs, 'unknown');

@@ -1,7 +1,7 @@
 /**
  * Keeps one object of the cluster in its desired state.
  *
- * The object is read, compared, and replaced only if its version is unchanged. The owner calls `keep` in its control loop, and `look` when
+ * The object is read, compared, and replaced only if its version is unchanged. The owner calls `keep` in its control loop, and `invalidate` when
  * the object may have changed. If neither the object nor the desired state has changed, no request is sent.
  */
 import { Backoff, type BackoffOptions } from './backoff.ts';
@@ -77,7 +77,7 @@ export class KeptObject {
   }
 
   /** The object may have changed in the cluster: the next `keep` reads it. */
-  look(): void {
+  invalidate(): void {
     this.#mayHaveChanged = true;
   }
 

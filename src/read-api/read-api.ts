@@ -1,13 +1,13 @@
 /** The HTTPS listener of the read API. The API is off unless it is given a port. */
-import type { WebhookMetrics } from '../metrics/metrics.ts';
+import type { Metrics } from '../metrics/metrics.ts';
 import { HttpsListener } from '../webhook/https.ts';
 import type { ReadContext } from './context.ts';
 import { ReadHandler } from './handler.ts';
 import { readConnectionLimits, readLimits } from './limits.ts';
 import { Refusal } from './refusal.ts';
 
-export interface ReadApiOptions extends Omit<ReadContext, 'limits'> {
-  readonly edge: WebhookMetrics;
+export interface ReadApiOptions extends Omit<ReadContext, 'limits' | 'metrics'> {
+  readonly metrics: Pick<Metrics, 'readApi' | 'webhook'>;
 }
 
 /** LIMIT: a request takes milliseconds, unless it is waiting for an unresponsive API server. */
@@ -16,14 +16,14 @@ const graceMs = 2_000;
 export class ReadApi extends HttpsListener {
   readonly #handler: ReadHandler;
 
-  constructor(options: ReadApiOptions, limits = readLimits) {
-    const handler = new ReadHandler({ ...options, limits });
+  constructor({ metrics, ...options }: ReadApiOptions, limits = readLimits) {
+    const handler = new ReadHandler({ ...options, metrics: metrics.readApi, limits });
     super({
       handler: (_request, response) => void handler.serve(response),
       limits: readConnectionLimits,
-      metrics: options.edge,
+      metrics: metrics.webhook,
       errorBody: (code, message) => {
-        options.metrics.requests.inc({ resource: 'other', code: String(code) });
+        metrics.readApi.requests.inc({ resource: 'other', code: String(code) });
         return new Refusal(code, 'BadRequest', message).toStatus();
       },
       flag: '--read-port',

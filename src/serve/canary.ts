@@ -54,7 +54,7 @@ export class Canary {
       onError: (error) => logger.error({ err: error }, 'canary failed'),
       sleep,
     });
-    readiness.tell('canary', false, 'not proven yet');
+    readiness.setDetail('canary', false, 'not proven yet');
     metrics.canary.lastProof.follow(() => this.#lastProof?.sentAt ?? null);
   }
 
@@ -97,7 +97,7 @@ export class Canary {
     metrics.canary.attempts.inc({ outcome: 'proven' });
     metrics.canary.proven.set(1);
     metrics.canary.durationSeconds.observe((now - proof.sentAt) / 1000);
-    readiness.tell('canary', true, 'ok');
+    readiness.setDetail('canary', true, 'ok');
     if (this.#lastProof === null) logger.info({}, 'canary proven');
     else if (this.#logged !== null)
       logger.info({ unprovenForMs: Math.round(now - this.#lastProof.refusedAt) }, 'canary proven');
@@ -111,7 +111,7 @@ export class Canary {
     const now = clock.monotonicMs();
     metrics.canary.attempts.inc({ outcome: cause });
     metrics.canary.proven.set(0);
-    readiness.tell('canary', false, `not proven: ${cause}: ${remedies[cause]}`);
+    readiness.setDetail('canary', false, `not proven: ${cause}: ${remedies[cause]}`);
     if (cause === 'allowed' || cause === 'untrusted') this.#writer.recheck();
     if (!this.#shouldLog(cause, now)) return;
     this.#logged = { cause, at: now };

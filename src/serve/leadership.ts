@@ -81,7 +81,7 @@ export class Leadership {
       onStoppedLeading: () => undefined,
       onNewLeader: (leader) => {
         const why = leader === identity ? 'this replica leads' : `${leader ?? 'nobody'} leads`;
-        readiness.tell('election', leader !== null, why);
+        readiness.setDetail('election', leader !== null, why);
       },
       onError: (error) => logger.error({ err: error }, 'election callback failed'),
       metrics: {

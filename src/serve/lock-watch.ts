@@ -112,7 +112,7 @@ export class LockWatches {
 
   #reportProblems(): void {
     const problems = [...this.#problems].map(([name, why]) => `${name} not connected: ${why}`);
-    this.#context.readiness.tell('watch', problems.length === 0, problems.join('; ') || 'ok');
+    this.#context.readiness.setDetail('watch', problems.length === 0, problems.join('; ') || 'ok');
   }
 }
 

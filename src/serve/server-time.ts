@@ -55,6 +55,6 @@ export class ServerTime {
   }
 
   #addSample({ sentAt, receivedAt, dateMs }: ServerTimeSample): void {
-    this.#memories.dated(sentAt, receivedAt, serverMs(dateMs));
+    this.#memories.addClockSample(sentAt, receivedAt, serverMs(dateMs));
   }
 }

@@ -249,8 +249,7 @@ function createReadApi(context: Context, store: PolicyStore, recent: RecentRejec
       },
     },
     nowMs: () => serverTime.estimateMs,
-    metrics: metrics.readApi,
-    edge: metrics.webhook,
+    metrics,
     log: logger,
   });
 }

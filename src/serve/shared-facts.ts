@@ -317,7 +317,7 @@ export class SharedFacts {
     Object.assign(shard, { version: resourceVersion, lines, broken });
     this.#shards.set(name, shard);
     this.#metrics.received.inc(changed.length);
-    for (const { lock, facts } of changed) memories.told(lock, facts, at);
+    for (const { lock, facts } of changed) memories.addSharedFacts(lock, facts, at);
     return shard;
   }
 

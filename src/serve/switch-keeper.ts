@@ -137,7 +137,7 @@ export class SwitchKeeper implements LeaderTask {
     const now = this.#context.clock.monotonicMs();
     if (now - this.#resyncedAt < resyncMs) return;
     this.#resyncedAt = now;
-    for (const kept of this.#kept.values()) kept.look();
+    for (const kept of this.#kept.values()) kept.invalidate();
   }
 
   /** Resolves to the delay before an object that somebody else keeps changing is restored again. */
@@ -197,7 +197,7 @@ export class SwitchKeeper implements LeaderTask {
       const resource = { path: collectionOf(object), fieldSelector: `metadata.name=${nameOf(object)}` };
       const sink = changeSink(
         () => {
-          this.#keptFor(object).look();
+          this.#keptFor(object).invalidate();
           this.wake();
         },
         ({ message: reason }, retryInMs) =>

@@ -32,13 +32,13 @@ export function createWebhookServer(
     isReleaser: ({ lock, requester }) =>
       requester.username === identity.username &&
       store.effectiveFor(lock)?.deadHolder.action.startsWith('Release') === true,
-    processOf: (question) => processes.ask(question),
+    processOf: (question) => processes.lookUp(question),
     onJudged: (write, decision, tookMs) => metrics.decisions.judged(write, decision, tookMs),
   });
   const reviewHandler = createHandler({
     judge,
     countDecision: (kind, outcome, reason) => metrics.decisions.countDecision(kind, outcome, reason),
-    tell: (write, decision, reviewUid) =>
+    report: (write, decision, reviewUid) =>
       onceAnswered(() => reporter.report(write, decision, reviewUid), log),
     canary: { isCanary, count: (outcome) => metrics.canary.reviews.inc({ outcome }) },
   });

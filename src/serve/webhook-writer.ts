@@ -80,7 +80,7 @@ export class WebhookWriter implements LeaderTask {
 
   /** Rereads the configuration, and restores it if it differs. Call this when it may have changed or may not be in effect. */
   recheck(): void {
-    this.#kept.look();
+    this.#kept.invalidate();
     this.wake();
   }
 
@@ -195,7 +195,7 @@ export class WebhookWriter implements LeaderTask {
     const { isStandalone, readiness } = this.#context;
     const why = isRegistered ? 'ok' : reason;
     if (isStandalone) readiness.set('webhook', isRegistered, why);
-    else readiness.tell('webhook', isRegistered, why);
+    else readiness.setDetail('webhook', isRegistered, why);
     if (isRegistered) this.#registered.resolve(undefined);
   }
 }

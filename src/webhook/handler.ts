@@ -22,7 +22,7 @@ export interface HandlerPorts {
   readonly judge: Judge;
   readonly countDecision: (kind: LockKind, outcome: Outcome, reason: Reason | 'None') => void;
   /** Called with each decision, except for the canary. Must not throw or block. */
-  readonly tell?: (write: LockWrite, decision: Decision, reviewUid: string) => void;
+  readonly report?: (write: LockWrite, decision: Decision, reviewUid: string) => void;
   readonly canary?: {
     readonly isCanary: IsCanary;
     /** Counts an answer to a canary attempt. These are lockwarden's own writes, so they are not reported as decisions. */
@@ -31,7 +31,7 @@ export interface HandlerPorts {
 }
 
 /** The handler is synchronous unless it must look up a pod. It throws or rejects only on a bug, and `app.ts` then answers. */
-export function createHandler({ judge, countDecision, tell, canary }: HandlerPorts): ReviewHandler {
+export function createHandler({ judge, countDecision, report, canary }: HandlerPorts): ReviewHandler {
   function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
     if (canary?.isCanary(write) === true) {
       canary.count(decision?.outcome ?? 'Allow');
@@ -39,7 +39,7 @@ export function createHandler({ judge, countDecision, tell, canary }: HandlerPor
     }
     if (decision === null) return allowed(uid);
     countDecision(write.lock.kind, outcomeOf(decision), decision.violations[0]?.reason ?? 'None');
-    tell?.(write, decision, uid);
+    report?.(write, decision, uid);
     return answer(uid, decision);
   }
 

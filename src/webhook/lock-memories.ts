@@ -168,7 +168,7 @@ export class LockMemories {
   }
 
   /** Adds shared facts from another replica, or from this one before a restart. */
-  told(lock: LockRef, facts: LockFacts, at: MonotonicMs): void {
+  addSharedFacts(lock: LockRef, facts: LockFacts, at: MonotonicMs): void {
     this.#change(lock, (memory) => afterFacts(memory, facts, at));
   }
 
@@ -202,7 +202,7 @@ export class LockMemories {
   }
 
   /** Adds a clock sample from the `Date` header of a response. */
-  dated(sentAt: MonotonicMs, receivedAt: MonotonicMs, date: ServerMs): void {
+  addClockSample(sentAt: MonotonicMs, receivedAt: MonotonicMs, date: ServerMs): void {
     this.#clock = sampleDate(this.#clock, sentAt, receivedAt, date);
   }
 

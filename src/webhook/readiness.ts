@@ -34,7 +34,7 @@ export class Readiness {
     if (this.#states.has(name)) this.#states.set(name, { name, ready, why });
   }
 
-  tell(name: ReadinessDetail, fine: boolean, why: string): void {
+  setDetail(name: ReadinessDetail, fine: boolean, why: string): void {
     this.#details.set(name, { name, fine, why });
   }
 

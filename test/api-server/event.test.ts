@@ -9,7 +9,7 @@ import {
   type EventContent,
 } from '../../src/api-server/event.ts';
 
-const happening: EventContent = {
+const content: EventContent = {
   regarding: {
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',
@@ -23,15 +23,15 @@ const happening: EventContent = {
   note: 'lockwarden-0 leads',
 };
 const series = {
-  happening,
+  content,
   name: 'lock.0123456789abcdef',
   count: 1,
   firstMs: Date.parse('2026-03-01T12:00:00.250Z'),
   lastMs: Date.parse('2026-03-01T12:00:00.250Z'),
 };
 const about = (name: string, namespace = ''): EventContent => ({
-  ...happening,
-  regarding: { ...happening.regarding, namespace, name },
+  ...content,
+  regarding: { ...content.regarding, namespace, name },
 });
 
 describe('an Event', () => {
@@ -46,7 +46,7 @@ describe('an Event', () => {
       type: 'Normal',
       reason: 'LeaderElected',
       action: 'Elect',
-      regarding: happening.regarding,
+      regarding: content.regarding,
       note: 'lockwarden-0 leads',
     }));
 
@@ -58,9 +58,9 @@ describe('an Event', () => {
   });
 
   test('about an object of the whole cluster goes into the namespace `default`', () => {
-    expect(eventsPath(happening)).toBe('/apis/events.k8s.io/v1/namespaces/team/events');
+    expect(eventsPath(content)).toBe('/apis/events.k8s.io/v1/namespaces/team/events');
     expect(eventsPath(about('x'))).toBe('/apis/events.k8s.io/v1/namespaces/default/events');
-    expect(eventOf({ ...series, happening: about('x') }, 'x')['metadata']).toMatchObject({
+    expect(eventOf({ ...series, content: about('x') }, 'x')['metadata']).toMatchObject({
       namespace: 'default',
     });
   });
@@ -72,14 +72,14 @@ describe('an Event', () => {
     ['é'.repeat(600), `${'é'.repeat(510)}…`],
     ['🔒'.repeat(300), `${'🔒'.repeat(255)}…`],
   ] as const)('has a note of at most 1 KiB, in whole characters', ([note, kept]) => {
-    const cut = eventOf({ ...series, happening: { ...happening, note } }, 'x')['note'];
+    const cut = eventOf({ ...series, content: { ...content, note } }, 'x')['note'];
     expect(cut).toBe(kept);
     expect(Buffer.byteLength(kept)).toBeLessThanOrEqual(1024);
   });
 
   test('truncates reason, action and instance', () => {
-    const long = { ...happening, reason: 'R'.repeat(200), action: 'A'.repeat(200) };
-    expect(eventOf({ ...series, happening: long }, 'i'.repeat(200))).toMatchObject({
+    const long = { ...content, reason: 'R'.repeat(200), action: 'A'.repeat(200) };
+    expect(eventOf({ ...series, content: long }, 'i'.repeat(200))).toMatchObject({
       reason: 'R'.repeat(128),
       action: 'A'.repeat(128),
       reportingInstance: 'i'.repeat(128),
@@ -97,14 +97,14 @@ describe('an Event', () => {
   );
 
   test('has the same key only if all fields are equal', () => {
-    expect(keyOf(happening)).toBe(keyOf({ ...happening, regarding: { ...happening.regarding } }));
+    expect(keyOf(content)).toBe(keyOf({ ...content, regarding: { ...content.regarding } }));
     const others: readonly EventContent[] = [
       about('lock'),
-      { ...happening, note: 'x' },
-      { ...happening, reason: 'x' },
-      { ...happening, action: 'x' },
-      { ...happening, type: 'Warning' },
+      { ...content, note: 'x' },
+      { ...content, reason: 'x' },
+      { ...content, action: 'x' },
+      { ...content, type: 'Warning' },
     ];
-    expect(new Set([happening, ...others].map(keyOf)).size).toBe(6);
+    expect(new Set([content, ...others].map(keyOf)).size).toBe(6);
   });
 });

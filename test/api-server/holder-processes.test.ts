@@ -30,7 +30,7 @@ const longDeadlineMs = 15_000;
 
 describe('the process that holds a lock', () => {
   test('runs while its pod is there', async () => {
-    const { soon } = new HolderProcesses(server.client, longDeadlineMs).ask(about());
+    const { soon } = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
     const asked = await server.next();
     expect(asked.url.pathname).toBe('/api/v1/namespaces/ns/pods/a');
     asked.reply(200, pod('uid-1'));
@@ -45,7 +45,7 @@ describe('the process that holds a lock', () => {
       [404, notFound],
       [200, pod('uid-of-the-next')],
     ] as const) {
-      const { soon } = new HolderProcesses(server.client, longDeadlineMs).ask(about());
+      const { soon } = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
       (await server.next()).reply(status, body);
       const replay = await server.next();
       expect(Object.fromEntries(replay.url.searchParams)).toEqual({
@@ -62,13 +62,13 @@ describe('the process that holds a lock', () => {
   });
 
   test('is unknown if the watch history has expired or is forbidden', async () => {
-    const forgotten = new HolderProcesses(server.client, longDeadlineMs).ask(about());
+    const forgotten = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
     (await server.next()).reply(404, notFound);
     const stream = (await server.next()).stream();
     stream.event('ERROR', failure(410, 'Expired'));
     stream.end();
     expect(await forgotten.soon).toBe('unknown');
-    const forbidden = new HolderProcesses(server.client, longDeadlineMs).ask(about());
+    const forbidden = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
     (await server.next()).reply(404, notFound);
     (await server.next()).reply(403, failure(403, 'Forbidden'));
     expect(await forbidden.soon).toBe('unknown');
@@ -82,13 +82,13 @@ describe('the process that holds a lock', () => {
     [200, { kind: 'PodList', items: [] }],
     [200, 'garbage'],
   ] as const)('is unknown after an answer of %d %j', async ([status, body]) => {
-    const { soon, late } = new HolderProcesses(server.client, longDeadlineMs).ask(about());
+    const { soon, late } = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
     (await server.next()).reply(status, body);
     expect(await Promise.all([soon, late])).toEqual(['unknown', 'unknown']);
   });
 
   test('is unknown at the deadline, and known when the answer comes at last', async () => {
-    const { soon, late } = new HolderProcesses(server.client, 20).ask(about());
+    const { soon, late } = new HolderProcesses(server.client, 20).lookUp(about());
     expect(await soon).toBe('unknown');
     (await server.next()).reply(200, pod('uid-1'));
     expect(await late).toBe('running');
@@ -97,9 +97,9 @@ describe('the process that holds a lock', () => {
   test('is not looked up under an empty name, and names are escaped', async () => {
     const processes = new HolderProcesses(server.client, longDeadlineMs);
     for (const question of [about('uid-1', ''), about('uid-1', 'a', ''), about('')])
-      expect(await processes.ask(question).soon).toBe('unknown');
+      expect(await processes.lookUp(question).soon).toBe('unknown');
     expect(server.waiting).toBe(0);
-    const odd = processes.ask(about('uid-1', '../secrets?x'));
+    const odd = processes.lookUp(about('uid-1', '../secrets?x'));
     const asked = await server.next();
     expect(asked.url.pathname).toBe('/api/v1/namespaces/ns/pods/..%2Fsecrets%3Fx');
     asked.reply(200, pod('uid-1'));
@@ -108,7 +108,7 @@ describe('the process that holds a lock', () => {
 
   test('is looked up once for concurrent callers', async () => {
     const processes = new HolderProcesses(server.client, longDeadlineMs);
-    const asking = [about(), about()].map((question) => processes.ask(question).soon);
+    const asking = [about(), about()].map((question) => processes.lookUp(question).soon);
     (await server.next()).reply(200, pod('uid-1'));
     expect(await Promise.all(asking)).toEqual(['running', 'running']);
     expect(server.waiting).toBe(0);
@@ -116,12 +116,12 @@ describe('the process that holds a lock', () => {
 
   test('is unknown while 64 lookups are in flight', async () => {
     const processes = new HolderProcesses(server.client, longDeadlineMs);
-    const pending = Array.from({ length: 64 }, (_, index) => processes.ask(about(`uid-${index}`)).soon);
-    expect(await processes.ask(about('uid-64')).soon).toBe('unknown');
+    const pending = Array.from({ length: 64 }, (_, index) => processes.lookUp(about(`uid-${index}`)).soon);
+    expect(await processes.lookUp(about('uid-64')).soon).toBe('unknown');
     for (let answers = 0; answers < 64; answers += 1) (await server.next()).reply(500, {});
     await Promise.all(pending);
     expect(server.waiting).toBe(0);
-    const freed = processes.ask(about('uid-1', 'c'));
+    const freed = processes.lookUp(about('uid-1', 'c'));
     (await server.next()).reply(200, pod('uid-1'));
     expect(await freed.soon).toBe('running');
   });

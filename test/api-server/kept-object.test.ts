@@ -41,7 +41,7 @@ function keep(desired = wanted(), terms: Partial<WriteConditions> = {}): Promise
 /** Somebody else changes the object, and that is noticed. */
 function edit(size: number): void {
   store.set({ ...store.object, spec: { size } });
-  kept.look();
+  kept.invalidate();
 }
 
 describe('an object that is kept', () => {
@@ -102,7 +102,7 @@ describe('an edit by somebody else', () => {
     edit(7);
     expect(await keep()).toEqual(repaired);
     store.set(null);
-    kept.look();
+    kept.invalidate();
     time.advance(1_000);
     expect(await keep()).toMatchObject({ changed: ['the whole object'], wasEdited: true });
     expect(store.object).toMatchObject(wanted());

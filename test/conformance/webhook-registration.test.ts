@@ -94,7 +94,7 @@ test('two lockwardens that want different things do not write without a pause', 
     const kept = new KeptObject({ client, clock, drift, ...place });
     const desired = { ...desiredConfiguration(each) };
     return () => {
-      kept.look();
+      kept.invalidate();
       return kept.keep(desired, terms);
     };
   });

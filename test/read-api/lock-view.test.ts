@@ -34,7 +34,7 @@ function viewAt(memories: LockMemories, ref: LockRef, at: number): LockView | nu
 describe('a lock', () => {
   it('has the age of its last observed write, and expires', () => {
     const memories = new LockMemories();
-    memories.dated(monotonicMs(0), monotonicMs(0), serverMs(Date.parse('2026-03-01T03:12:00Z')));
+    memories.addClockSample(monotonicMs(0), monotonicMs(0), serverMs(Date.parse('2026-03-01T03:12:00Z')));
     memories.stored(lock, stateOf('a-0'), monotonicMs(1_000), false);
     memories.stored(lock, stateOf(`b-0\u001b`), monotonicMs(2_000), true);
     expect(viewAt(memories, lock, 5_000)).toMatchObject({

@@ -32,7 +32,7 @@ let shared: SharedFacts;
 beforeEach(() => {
   received = new Recorded();
   context.memories.listed('Lease');
-  context.memories.told = (ref, { asserted }) =>
+  context.memories.addSharedFacts = (ref, { asserted }) =>
     received.add(`${ref.name} ${asserted.map(({ version }) => version).join(' ')}`);
   shared = new SharedFacts(context);
   void untilListed(context, 'SharedFacts');

@@ -90,7 +90,7 @@ export function describeStorm(result: Storm): string {
 
 function replica(client: KubeClient, namespace: string, onFacts: (lock: LockRef) => void) {
   const context = testContext(client, { namespace });
-  context.memories.told = onFacts;
+  context.memories.addSharedFacts = onFacts;
   const { registry } = context.metrics;
   return { shared: new SharedFacts(context), registry, synced: untilListed(context, 'SharedFacts') };
 }

@@ -47,7 +47,7 @@ export class Fleet {
       processOf: ({ pod }) => answered(this.livingPods.has(pod.uid) ? 'running' : 'ended'),
     });
     const at = monotonicMs(this.nowMs);
-    memories.dated(at, at, serverMs(Math.floor((t0 + this.nowMs) / 1000) * 1000));
+    memories.addClockSample(at, at, serverMs(Math.floor((t0 + this.nowMs) / 1000) * 1000));
     this.#replicas.set(name, { memories, judge });
     this.list(name);
     memories.listed('Lease');
@@ -70,7 +70,7 @@ export class Fleet {
     pick: (published: readonly LockFacts[]) => readonly LockFacts[] = (published) => published,
   ): void {
     for (const facts of pick(this.published))
-      this.#replica(name).memories.told(lock, facts, monotonicMs(this.nowMs));
+      this.#replica(name).memories.addSharedFacts(lock, facts, monotonicMs(this.nowMs));
   }
 
   deliverToAll(): void {

@@ -64,7 +64,7 @@ export class World {
 
   dateSample(): void {
     const at = monotonicMs(this.nowMs);
-    this.#memories.dated(at, at, serverMs(Math.floor((t0 + this.nowMs) / 1000) * 1000));
+    this.#memories.addClockSample(at, at, serverMs(Math.floor((t0 + this.nowMs) / 1000) * 1000));
   }
 
   /** The API server answers what it was asked. */

@@ -70,7 +70,7 @@ function handler(ownNamespace = 'lockwarden-system') {
       },
     }),
     countDecision: (kind, outcome, reason) => void counted.push(`${kind} ${outcome} ${reason}`),
-    tell: ({ requester }, { violations, transition }, reviewUid) =>
+    report: ({ requester }, { violations, transition }, reviewUid) =>
       void reported.push({
         reason: violations[0]?.reason,
         transition,

@@ -53,13 +53,13 @@ describe('the health port', () => {
 
   it('shows details, which do not affect readiness', async () => {
     for (const condition of ['certificate', 'caches', 'webhook'] as const) readiness.set(condition, true);
-    readiness.tell('canary', false, 'not proven: timeout: look for a NetworkPolicy');
+    readiness.setDetail('canary', false, 'not proven: timeout: look for a NetworkPolicy');
     expect(await get('/readyz?verbose')).toEqual([
       200,
       '[+]certificate ok\n[+]caches ok\n[+]webhook ok\n' +
         '[~]canary not proven: timeout: look for a NetworkPolicy\nreadyz check passed\n',
     ]);
-    readiness.tell('canary', true, 'ok');
+    readiness.setDetail('canary', true, 'ok');
     expect((await get('/readyz'))[1]).toContain('[+]canary ok\nreadyz check passed');
   });
 

@@ -126,9 +126,9 @@ describe('the memories of all locks', () => {
       [lock, { asserted: [{ version: 5, holder: 'a', pod: null }], deleted: null }],
     ]);
     memories.stored(lock, { ...taken, version: 6 }, ms(2), true);
-    memories.told(lock, { asserted: [], deleted: null }, ms(3));
+    memories.addSharedFacts(lock, { asserted: [], deleted: null }, ms(3));
     expect(reported).toHaveLength(1);
-    memories.dated(ms(3), ms(3), serverMs(t0));
+    memories.addClockSample(ms(3), ms(3), serverMs(t0));
     memories.admitted(
       lock,
       { kind: 'deleted', state: { ...taken, version: 6 }, attribution: 'other' },
@@ -141,7 +141,7 @@ describe('the memories of all locks', () => {
   it('keep shared facts about an unknown lock until it is listed and a minute has passed', () => {
     const memories = new LockMemories();
     const says = { uid: 'uid-1', version: 5, holder: 'a', acquireTime: null, transitions: null, pod: null };
-    memories.told(lock, { asserted: [says], deleted: null }, ms(0));
+    memories.addSharedFacts(lock, { asserted: [says], deleted: null }, ms(0));
     memories.sweep(ms(120_000));
     expect(memories.size).toBe(1);
     expect(memories.isGone(lock)).toBe(false);
@@ -183,7 +183,7 @@ describe('the memories of all locks', () => {
   it('know the API server’s time once it has answered', () => {
     const memories = new LockMemories();
     expect(memories.serverTimeAt(ms(0))).toBeNull();
-    memories.dated(ms(0), ms(10), serverMs(t0));
+    memories.addClockSample(ms(0), ms(10), serverMs(t0));
     expect(memories.serverTimeAt(ms(10))).toEqual({ min: t0, max: t0 + 1010 });
     expect(memories.factsFor(update(heldByA, taken, pod('b')), ms(10)).serverNow).toEqual({
       min: t0,

@@ -31,7 +31,7 @@ async function judge(
     nowMs = atMs;
     if (forgets) memories = new LockMemories();
     const at = monotonicMs(nowMs);
-    memories.dated(at, at, serverMs(Math.floor(atMs / 1000) * 1000));
+    memories.addClockSample(at, at, serverMs(Math.floor(atMs / 1000) * 1000));
     const handle = createHandler({
       judge: new Judge({
         memories,
@@ -40,7 +40,7 @@ async function judge(
         processOf: () => answered('running'),
       }),
       countDecision: (_kind, outcome, reason) => void transitions.push(`${outcome} ${reason}`),
-      tell: (write, decision, reviewUid) => {
+      report: (write, decision, reviewUid) => {
         const record = rejectionRecord(write, decision, { reviewUid, instance: 'replica-0', atMs: nowMs });
         if (record !== null) reported.push(record);
       },

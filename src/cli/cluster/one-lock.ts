@@ -61,6 +61,7 @@ export async function findLock(scope: ClusterScope, lock: LockRef): Promise<Foun
   const currentPod = history.holderPod();
   const holderPod = currentPod ?? tombstone?.holderPod ?? null;
   const question = questionAbout(holderPod, currentPod === null ? (tombstone?.state ?? null) : state);
-  const holderProcess = question === null ? 'unknown' : await new HolderProcesses(client).ask(question).late;
+  const holderProcess =
+    question === null ? 'unknown' : await new HolderProcesses(client).lookUp(question).late;
   return { object, state, holderPod, holderProcess, tombstone, now, limit };
 }

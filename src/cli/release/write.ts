@@ -80,6 +80,6 @@ export async function writeEvent(release: Release, { object, holder, atMs }: Hel
     note: printable(`${user.name} freed it by hand: ${reason} (it was held by ${holder})`, noteMax),
   };
   const name = eventName(event, randomBytes(8).toString('hex'));
-  const body = eventOf({ happening: event, name, count: 1, firstMs: atMs, lastMs: atMs }, releaseManager);
+  const body = eventOf({ content: event, name, count: 1, firstMs: atMs, lastMs: atMs }, releaseManager);
   await scope.client.request({ method: 'POST', path: eventsPath(event), body });
 }

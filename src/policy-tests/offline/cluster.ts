@@ -149,7 +149,7 @@ export class OfflineCluster implements TestCluster {
     for (; this.#nextSampleMs <= ms; this.#nextSampleMs += sampleIntervalMs) {
       const at = monotonicMs(this.#nextSampleMs - epochMs);
       const date = serverMs(Math.floor(this.#nextSampleMs / 1_000) * 1_000);
-      for (const { memories } of this.#replicas) memories.dated(at, at, date);
+      for (const { memories } of this.#replicas) memories.addClockSample(at, at, date);
     }
   }
 
@@ -158,7 +158,7 @@ export class OfflineCluster implements TestCluster {
     const memories = new LockMemories();
     memories.onFacts((lock, facts) => {
       const others = this.#replicas.filter((each) => each.memories !== memories);
-      for (const other of others) other.memories.told(lock, facts, this.#monotonicMs());
+      for (const other of others) other.memories.addSharedFacts(lock, facts, this.#monotonicMs());
     });
     const judge = new Judge({
       memories,

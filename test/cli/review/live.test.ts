@@ -45,8 +45,7 @@ async function startReplica(recent = new RecentRejections(), fixedPort = 0) {
     clock,
     nowMs: () => Date.now(),
     sources: { replica: 'replica', locks: () => [], viewOf: () => null },
-    metrics: metrics.readApi,
-    edge: metrics.webhook,
+    metrics,
     log: pino({ enabled: false }),
   });
   const port = await api.listen(fixedPort, '127.0.0.1');

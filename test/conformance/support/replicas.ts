@@ -51,8 +51,8 @@ export class Replica {
     const time = Promise.withResolvers<undefined>();
     const context = testContext(client, { namespace });
     const { memories } = context;
-    const addFacts = memories.told.bind(memories);
-    memories.told = (lock, each, at) => {
+    const addFacts = memories.addSharedFacts.bind(memories);
+    memories.addSharedFacts = (lock, each, at) => {
       addFacts(lock, each, at);
       this.#hear(lock, each);
     };
@@ -66,7 +66,7 @@ export class Replica {
     const samples = new ServerTimeSamples(client, {
       clock,
       onSample: ({ sentAt, receivedAt, dateMs }) => {
-        memories.dated(sentAt, receivedAt, serverMs(dateMs));
+        memories.addClockSample(sentAt, receivedAt, serverMs(dateMs));
         time.resolve(undefined);
       },
     });
@@ -75,7 +75,7 @@ export class Replica {
       memories,
       monotonicNow: () => clock.monotonicMs(),
       settingsFor: () => builtInDefaults,
-      processOf: (question) => processes.ask(question),
+      processOf: (question) => processes.lookUp(question),
     });
     this.handler = createHandler({ judge, countDecision: () => undefined });
     this.#parts = [samples, watch, this.shared];

@@ -73,8 +73,9 @@ export async function createContext(): Promise<TestContext> {
 
 export async function startServing(limits: Partial<ReadLimits> = {}): Promise<Serving> {
   const context = await createContext();
-  const { webhook: edge } = createMetrics(context.clock, { processMetrics: false });
-  const api = new ReadApi({ ...context, edge }, { ...readLimits, ...limits });
+  const { webhook } = createMetrics(context.clock, { processMetrics: false });
+  const metrics = { webhook, readApi: context.metrics };
+  const api = new ReadApi({ ...context, metrics }, { ...readLimits, ...limits });
   onTestFinished(() => api.close());
   api.reload(certificate);
   const address = { host: '127.0.0.1', port: await api.listen(0, '127.0.0.1'), ca: certificate.caPem };
