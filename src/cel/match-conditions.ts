@@ -30,7 +30,8 @@ export interface NotALock {
 }
 
 /** Which writes to locks an entry is for. If a policy fails closed, two entries split the writes. */
-export type ConditionName = keyof ReturnType<typeof termsByCondition>;
+export type ConditionName =
+  'a-lock' | 'not-a-plain-renewal' | 'fails-closed' | 'fails-open' | 'fails-open-or-a-plain-renewal';
 
 const annotation = literal(leaderAnnotation);
 
@@ -76,9 +77,9 @@ export function lockConditions(
   return terms.length === 0 ? [] : [{ name, expression: all(...terms) }];
 }
 
-function termsByCondition(isPlainRenewal: string) {
+function termsByCondition(isPlainRenewal: string): Record<ConditionName, string[]> {
   return {
-    'a-lock': [] as string[],
+    'a-lock': [],
     'not-a-plain-renewal': [not(isPlainRenewal)],
     'fails-closed': [not(isPlainRenewal), not(failsOpen)],
     'fails-open': [failsOpen],

@@ -74,7 +74,7 @@ function stampsOf(entries: string, ownsField: Owns): string {
 
 /** LIMIT: a cluster whose API servers have more clock skew than this has bigger problems. */
 const aheadMax = "duration('10s')";
-/** A stamp is of whole seconds: what was stamped at S may have been written up to a second later. */
+/** Stamps are cut to whole seconds, so a write may have happened up to a second after its stamp. */
 const stampResolution = "duration('1s')";
 const tolerance = "duration(string(variables.toleranceMs) + 'ms')";
 

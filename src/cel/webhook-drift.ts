@@ -12,16 +12,14 @@ const pathsMax = 20;
  * their own.
  */
 export function drift(actual: unknown, desired: object): readonly string[] {
-  const paths = labelDrift(actual, desired);
-  compare(arrayAt(actual, 'webhooks'), arrayAt(desired, 'webhooks'), 'webhooks', paths);
-  return paths.slice(0, pathsMax);
+  const paths = differences(arrayAt(actual, 'webhooks'), arrayAt(desired, 'webhooks'), 'webhooks');
+  return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
 }
 
 /** Like `drift`, for an object whose whole `spec` lockwarden owns. `desired` must spell out all non-empty API server defaults. */
 export function specDrift(actual: unknown, desired: JsonObject): readonly string[] {
-  const paths = labelDrift(actual, desired);
-  compare(objectAt(actual, 'spec'), objectAt(desired, 'spec'), 'spec', paths);
-  return paths.slice(0, pathsMax);
+  const paths = differences(objectAt(actual, 'spec'), objectAt(desired, 'spec'), 'spec');
+  return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
 }
 
 function labelDrift(actual: unknown, desired: unknown): string[] {
@@ -30,19 +28,14 @@ function labelDrift(actual: unknown, desired: unknown): string[] {
     .map(([key]) => `metadata.labels[${key}]`);
 }
 
-function compare(actual: unknown, desired: unknown, path: string, paths: string[]): void {
+function* differences(actual: unknown, desired: unknown, path: string): Generator<string> {
   if (Array.isArray(actual) && Array.isArray(desired)) {
-    const length = Math.max(actual.length, desired.length);
-    for (let index = 0; index < length; index += 1) {
-      compare(actual[index], desired[index], `${path}[${index}]`, paths);
-    }
+    for (let index = 0; index < Math.max(actual.length, desired.length); index += 1)
+      yield* differences(actual[index], desired[index], `${path}[${index}]`);
   } else if (isObject(actual) && isObject(desired)) {
-    for (const key of new Set([...Object.keys(desired), ...Object.keys(actual)])) {
-      compare(actual[key], desired[key], `${path}.${key}`, paths);
-    }
-  } else if (actual !== desired && !(isEmpty(actual) && isEmpty(desired))) {
-    paths.push(path);
-  }
+    for (const key of new Set([...Object.keys(desired), ...Object.keys(actual)]))
+      yield* differences(actual[key], desired[key], `${path}.${key}`);
+  } else if (actual !== desired && !(isEmpty(actual) && isEmpty(desired))) yield path;
 }
 
 /** The API server omits an empty list, and may return an empty object that was not sent. */

@@ -1,4 +1,4 @@
-/** `lockwarden fence`: the objects by which the API server enforces fences. */
+/** `lockwarden fence`: prints the admission policies that enforce fences. */
 import { anchorObjects } from '../../cel/anchors.ts';
 import { fenceObjects } from '../../fence/objects.ts';
 import { choiceOf } from '../choice.ts';
