@@ -1,4 +1,4 @@
-/** Alerts fire and stay silent on samples, as Prometheus itself evaluates them, by promtool. */
+/** Evaluates the alerting rules on sample series with promtool. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,11 +19,11 @@ const alerts = rules.groups.flatMap((group) => group.rules);
 let promtool = '';
 let folder = '';
 
-/** LIMIT: measured on two cores that did other things as well: twelve minutes; three and a half of processor time. */
+/** LIMIT: the build took twelve minutes on two busy cores (three and a half minutes of CPU time). */
 const buildTimeoutMs = 1_200_000;
 
 beforeAll(async () => {
-  // Without what finds targets in clouds, of which nothing is tested here and most of the build would be.
+  // Service discovery is not needed here, and would be most of the build.
   const env = { ...process.env, GOFLAGS: '-tags=remove_all_sd' };
   const moduleDir = fileURLToPath(new URL('../promtool', import.meta.url));
   const packagePath = 'github.com/prometheus/prometheus/cmd/promtool';
@@ -35,7 +35,7 @@ afterAll(async () => {
   if (folder !== '') await rm(folder, { recursive: true });
 });
 
-/** A test as promtool takes it. NB: `ALERTS` instead of its tests of alerts, which would have every annotation repeated. */
+/** A test in promtool's format. NB: it queries `ALERTS`, because promtool's alert tests would have to repeat every annotation. */
 function testOf({ title, changed, moments }: Case): object {
   return {
     name: title,
@@ -64,28 +64,28 @@ async function tried(each: Case): Promise<{ readonly exitCode: number | null; re
 }
 
 describe('the alerts', () => {
-  test('are rules that Prometheus takes, templates and all', async () => {
+  test('are valid Prometheus rules, including their templates', async () => {
     const { exitCode, output } = await run('check', 'rules', '--lint=all', '--lint-fatal', rulesFile);
     expect(exitCode, output).toBe(0);
   });
 
-  test.each(cases)('on $title fire as they should, and no others', async (each) => {
+  test.each(cases)('fire exactly as expected on $title', async (each) => {
     const { exitCode, output } = await tried(each);
     expect(exitCode, output).toBe(0);
   });
 
-  test('are each made to fire', () => {
+  test('each fire in at least one case', () => {
     const fired = new Set(cases.flatMap(({ moments }) => moments.flatMap(({ fires }) => fires)));
     expect(alerts.map(({ alert }) => alert).filter((alert) => !fired.has(alert))).toEqual([]);
   });
 
-  test('find samples of all that they ask for while all is well, so that silence means something', () => {
+  test('use only metrics that the healthy case has samples of', () => {
     const sampled = Object.keys(healthy).map((series) => series.replace(/\{.*/u, ''));
     const asked = alerts.flatMap(({ expr }) => takeApart(expr).selectors.map(({ metric }) => metric));
     expect(asked.filter((metric) => !sampled.includes(metric))).toEqual([]);
   });
 
-  test('that do not fire as a case says are found out', async () => {
+  test('fail a case that has a wrong expectation', async () => {
     const wrong: Case = {
       title: 'wrong',
       changed: {},

@@ -1,4 +1,4 @@
-/** An API server that goes on following Leases when the last mutating policy with a Lease for its parameter is gone (kubernetes#130887). */
+/** The API server must keep watching Leases after the last mutating policy with a Lease parameter is deleted (kubernetes#130887). */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
@@ -66,7 +66,7 @@ function readerOf(type: 'Validating' | 'Mutating'): readonly JsonObject[] {
 const refusal = async (): Promise<string | null> =>
   (await failureOf(team.post('configmaps', `map-${String(Math.random()).slice(2)}`, {})))?.message ?? null;
 
-test('with an anchor of each type, Leases are followed when a mutating policy is deleted', async ({
+test('with an anchor of each type, Leases are still watched after a mutating policy is deleted', async ({
   skip,
 }) => {
   const mutating = readerOf('Mutating');
@@ -77,7 +77,7 @@ test('with an anchor of each type, Leases are followed when a mutating policy is
     skip(isUnserved(error), 'this API server has no MutatingAdmissionPolicies');
     throw error;
   }
-  // The API server follows Leases for the mutating policy from now on, and shares that with the validating one.
+  // The API server now watches Leases for the mutating policy, and shares that watch with the validating one.
   await sleep(2_000);
   for (const object of [...anchorObjects('Validating'), ...anchorObjects('Mutating')]) await create(object);
   for (const object of readerOf('Validating')) await create(object);

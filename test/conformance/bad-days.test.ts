@@ -1,5 +1,5 @@
 /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects: it serializes by attribute, never by instance */
-/** What goes wrong around lockwarden, and what it makes of it. */
+/** How lockwarden handles faults in its environment: outages, bad configuration, missing permissions and wrong clocks. */
 import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { uptime } from 'node:os';
@@ -32,7 +32,6 @@ import {
 
 const configurations = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
 const configurationPath = `${configurations}/lockwarden`;
-/** lockwarden's own. */
 const ownNamespace = 'lockwarden-system';
 const lockKinds = ['Lease', 'ConfigMap', 'Endpoints'];
 const leaseDurationSeconds = 3;
@@ -63,7 +62,7 @@ afterAll(async () => {
   await controlPlane.stop();
 });
 
-/** What the registration says, or null where there is none. */
+/** The webhook configuration, or null if there is none. */
 async function registered(): Promise<JsonObject | null> {
   const failure = await failureOf(client.request({ method: 'GET', path: configurationPath }));
   if (failure?.kind === 'not-found') return null;
@@ -75,7 +74,7 @@ function linesOf(message: string): readonly LogLine[] {
   return lockwarden.lines.filter(({ msg }) => msg === message);
 }
 
-/** Ends lockwarden at once, and what it leaves behind. */
+/** Kills lockwarden and deletes its webhook configuration. */
 async function endLockwarden(): Promise<void> {
   await lockwarden.kill();
   await failureOf(client.request({ method: 'DELETE', path: configurationPath }));
@@ -84,7 +83,7 @@ async function endLockwarden(): Promise<void> {
 describe('the API server', () => {
   afterAll(endLockwarden);
 
-  test('is not there at the start: one line for each attempt, further and further apart, until it is', async () => {
+  test('is down at startup: lockwarden logs each attempt and backs off until it is up', async () => {
     await controlPlane.apiserver.kill();
     const message = 'API server not reached';
     try {
@@ -113,7 +112,7 @@ describe('the API server', () => {
     expect(lockwarden.output).not.toMatch(/stack|\\n {4}at /);
     // While an API server starts, it answers 503 for a kind that it does not know yet, and 404 only later.
     const starting = 'watch on policies interrupted';
-    // What follows from the proof.
+    // These follow the canary's proof.
     const later = ['switch asleep', 'switch written'];
     const said = lockwarden.lines
       .map(({ msg }) => msg)
@@ -134,8 +133,8 @@ describe('the API server', () => {
   });
 });
 
-describe.concurrent('what it is told cannot be used', () => {
-  /** Ends with this one sentence. */
+describe.concurrent('lockwarden exits with an error if', () => {
+  /** Expects `serve` to exit with a one-line error. */
   async function expectEnd(
     args: readonly string[],
     end: { readonly code: number; readonly sentence: RegExp },
@@ -187,7 +186,7 @@ describe.concurrent('what it is told cannot be used', () => {
   });
 });
 
-/** Everything that lockwarden needs, by the name of the right. */
+/** The permissions that lockwarden needs. */
 const rights = {
   leases: { apiGroups: ['coordination.k8s.io'], resources: ['leases'], verbs: ['list', 'watch'] },
   configmaps: { apiGroups: [''], resources: ['configmaps'], verbs: ['list', 'watch'] },
@@ -213,7 +212,7 @@ const rights = {
   namespaces: { apiGroups: [''], resources: ['namespaces'], verbs: ['list', 'watch'] },
 } as const satisfies Record<string, V1PolicyRule>;
 
-/** What it needs in its own namespace besides. */
+/** Further permissions in its own namespace. */
 const canaryRights = [
   { apiGroups: ['coordination.k8s.io'], resources: ['leases'], verbs: ['create'] },
   {
@@ -252,7 +251,7 @@ function without(lacking: Partial<Record<keyof typeof rights, readonly string[]>
   }));
 }
 
-describe('with no more rights than it needs', () => {
+describe('with minimal permissions', () => {
   let account: Omit<PodIdentity, 'pod' | 'podUid'>;
 
   beforeAll(async () => {
@@ -281,7 +280,7 @@ describe('with no more rights than it needs', () => {
     await namespace.admin.rbac.replaceClusterRole({ name: 'lockwarden', body });
   };
 
-  test('one that is missing is named, it serves all the same, and is ready once it is granted', async () => {
+  test('it names a missing permission, keeps serving, and becomes ready once that is granted', async () => {
     const unlisted = await lockwarden.untilLine('watch on locks interrupted');
     expect(unlisted).toMatchObject({
       level: 'warn',
@@ -311,7 +310,7 @@ describe('with no more rights than it needs', () => {
     ['has lost an entry', 'webhooks[3]', 'entry'],
     ['is gone', 'the whole object', 'object'],
   ] as const)(
-    'a registration that %s is put back, and the log says what it was: %s',
+    'a registration that %s is restored, and the log names the change: %s',
     async ([, path, edit]) => {
       const before = linesOf('webhook configuration put back').length;
       const object = (await registered()) ?? {};
@@ -353,7 +352,7 @@ describe('with no more rights than it needs', () => {
     await client.request({ method: 'PUT', path: configurationPath, body: { ...object, webhooks } });
   }
 
-  test('a watch that is lost shows in the metrics, and denies nobody who is right', async () => {
+  test('a lost watch shows in the metrics, and no legitimate write is refused', async () => {
     await untilCalled(client);
     expect(await alice.create('outage', leaseDurationSeconds)).toBeNull();
     expect(await alice.create('long', 3_600)).toBeNull();
@@ -374,7 +373,7 @@ describe('with no more rights than it needs', () => {
       /^\[~\]watch .*Lease not connected: .* may not watch leases/m,
     );
 
-    // Whether the lease has run out, only the API server's stamps can tell now.
+    // Now only the API server's stamps show whether the lease has expired.
     expect(await bob.take('outage')).toBeNull();
     expect(await bob.renew('outage')).toBeNull();
     expect(await alice.renew('long')).toBeNull();
@@ -388,7 +387,8 @@ describe('with no more rights than it needs', () => {
     }
     expect(await alice.renew('long')).toBeNull();
     expect(await bob.take('long')).toMatchObject({ status: 403 });
-    // The switch, which was awake after the outage until the first proof, may have refused the first; nobody else was refused.
+    // The switch was awake from the outage until the first proof, and may have refused the first attempt. Nobody else was
+    // refused.
     const told = lockwarden.rejections().map(({ name, pod }) => [name, pod]);
     expect(told.filter(([name, pod]) => name !== 'long' || pod !== 'bob')).toEqual([]);
   });
@@ -434,7 +434,7 @@ describe('this machine’s clock', () => {
     ['is an hour slow', [-hourMs, -hourMs, -hourMs]],
     ['steps ahead, and back', [0, hourMs, -hourMs]],
   ] as const)(
-    '%s: what is early is refused, and what is due is not',
+    '%s: a takeover is refused before the lease expires, and allowed afterwards',
     async ([how, [atFirst, then, atLast]]) => {
       const lock = how.replaceAll(/\W+/g, '-');
       wallOffsetMs = atFirst;
@@ -452,11 +452,11 @@ describe('this machine’s clock', () => {
         expect(await holderOf(bob.locks, lock)).toBe('bob');
       } finally {
         wallOffsetMs = 0;
-        // The next one need not wait for the last connections of this one.
+        // The next test need not wait for this server's connections to close.
         stopping.push(guard.stop());
         await expect.poll(registered, { timeout: 20_000 }).toBeNull();
       }
-      // What was folded is told at the end.
+      // Grouped refusals are logged at shutdown.
       const refused = (): number =>
         lines
           .filter(

@@ -1,4 +1,4 @@
-/** Certificates that somebody else brings: served without a restart, under elections that fail closed. */
+/** Externally managed certificates are served without a restart, while elections fail closed. */
 import { mkdir, mkdtemp, rm, symlink, writeFile, rename } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -65,7 +65,7 @@ const filesOf = ({ certPem, keyPem, caPem }: ServingCertificate): Readonly<Recor
 
 const leafOf = ({ certPem }: ServingCertificate): string => readChain(certPem)?.[0].fingerprint ?? '';
 
-/** The leaf that a port serves now; empty where it serves none. */
+/** The fingerprint of the certificate that a port serves; empty if there is none. */
 function served(port: number): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect({ port, host: '127.0.0.1', rejectUnauthorized: false }, () => {
@@ -78,7 +78,7 @@ function served(port: number): Promise<string> {
 }
 
 test(
-  'from a Secret: taken up when it comes, and replaced with its authority without a failed call',
+  'a certificate in a Secret is loaded when it appears, and replaced with its CA without a failed call',
   { timeout: 200_000 },
   async () => {
     const replicas = await ReplicaSet.create({
@@ -126,7 +126,7 @@ test(
           bundles.map(() => [second.caPem.trim()]),
         );
       }, patience);
-      // What does not belong together is told, and what is served is served on.
+      // A mismatched key is logged, and the previous certificate stays in use.
       await write('PATCH', { ...first, keyPem: second.keyPem });
       await vi.waitFor(() => {
         const said = replicas.history.flatMap(({ process }) => process.lines);
@@ -150,7 +150,7 @@ test(
 );
 
 test(
-  'from a folder, as a mounted Secret changes: by another folder behind the same link',
+  'a certificate in a folder is reloaded when a symlink is swapped, as in a mounted Secret',
   { timeout: 120_000 },
   async () => {
     const root = await mkdtemp(join(tmpdir(), 'lockwarden-brought-'));

@@ -1,6 +1,6 @@
 /**
- * Thefts of two steps on a machine whose processors are all busy, where the API server often answers too late whether the holder
- * runs: the first step may pass, the theft may not.
+ * Two-step thefts while all processors are busy, so that the lookup of the holder's pod is often too slow. The first step may
+ * pass, but the theft must not.
  */
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
@@ -30,7 +30,7 @@ afterAll(async () => {
 
 const passed = ({ status }: Answer): boolean => status < 300;
 
-/** How a thief, `c`, ends the promise of `a`; then it takes the lock. */
+/** How the thief `c` ends the lease of `a` before it takes the lock. */
 const ways = {
   'releases it': (lock: Trial) => clientGo(ground.c).release(lock),
   'cuts its lease short': (lock: Trial) =>
@@ -38,7 +38,7 @@ const ways = {
   'deletes it': (lock: Trial) => ground.c.delete(lock),
 } as const;
 
-/** The first step, and at once the second: whether each was let pass. */
+/** Makes both steps without a pause, and returns whether each was allowed. */
 async function steal(
   lock: Trial,
   end: (lock: Trial) => Promise<Answer>,
@@ -52,7 +52,7 @@ async function steal(
   return [passed(ended), passed(taken)];
 }
 
-test.each(Object.entries(ways))('nobody steals a lock who first %s', async (way, end) => {
+test.each(Object.entries(ways))('a thief does not get a lock if it first %s', async (way, end) => {
   const names = Array.from({ length: locksEach }, (_, i) => `${way.replaceAll(' ', '-')}-${String(i)}`);
   const locks = names.map((name) => ground.trial(name));
   for (const lock of locks)

@@ -1,4 +1,4 @@
-/** The canary on a real API server: what breaks between it and lockwarden is found, told, and mended where it can be. */
+/** The canary detects and reports faults between a real API server and lockwarden, which repairs them if it can. */
 import { networkInterfaces } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -25,7 +25,7 @@ const crdCollection = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const crds = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as JsonObject);
 const ownNamespace = 'lockwarden-system';
 const lease = 'lockwarden-canary';
-/** What the canary promises. */
+/** The documented detection time. */
 const foundWithinMs = 10_000;
 /** LIMIT: a busy machine takes several times what an idle one does. */
 const patience = { timeout: 30_000, interval: 50 };
@@ -35,7 +35,7 @@ let client: KubeClient;
 let own: Namespace;
 
 beforeAll(async () => {
-  // So that the API server itself looks up who is behind a Service: there is no kube-proxy here that would.
+  // There is no kube-proxy, so the API server has to resolve the endpoints of a Service itself.
   const apiserverFlags = ['--enable-aggregator-routing=true'];
   controlPlane = await startControlPlane({ binaries: inject('binaries'), apiserverFlags });
   client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
@@ -53,7 +53,7 @@ interface Watched {
   /** Lines with that message after the first `from`. */
   readonly linesOf: (message: string, from?: number) => readonly LogLine[];
   readonly metrics: () => Promise<string>;
-  /** NaN where there is none of that name and labels. */
+  /** NaN if there is no such series. */
   readonly metric: (name: string) => Promise<number>;
   readonly readyz: () => Promise<string>;
 }
@@ -71,7 +71,7 @@ interface Address {
   readonly bindAddress?: string;
 }
 
-/** A guard whose canary need not be proven. */
+/** Starts a server without waiting for the canary's proof. */
 async function start({
   namespace = ownNamespace,
   port = 0,
@@ -121,7 +121,7 @@ async function startProven(address: Address = local): Promise<Watched> {
   return watched;
 }
 
-/** Waits, and says how long it took. */
+/** Waits for a condition, and returns the elapsed milliseconds. */
 async function until(holds: () => boolean | Promise<boolean>): Promise<number> {
   const begunAt = performance.now();
   await vi.waitFor(async () => expect(await holds()).toBe(true), patience);
@@ -136,12 +136,12 @@ async function configuration(): Promise<JsonObject> {
   return objectAt(await client.request({ method: 'GET', path: configurationPath }), 'body');
 }
 
-/** GET, change, PUT, until nobody has written in between. */
+/** Updates the canary's Lease, and retries on failure. */
 async function edit(change: (object: JsonObject) => JsonObject): Promise<void> {
   await until(async () => (await failureOf(own.put('leases', lease, change))) === null);
 }
 
-/** The configuration with another bundle in all entries. */
+/** Replaces the CA bundle of all webhooks. */
 async function writeBundle(caPem: string): Promise<void> {
   const found = await configuration();
   const webhooks = arrayAt(found, 'webhooks').map((entry) => ({
@@ -151,7 +151,7 @@ async function writeBundle(caPem: string): Promise<void> {
   await client.request({ method: 'PUT', path: configurationPath, body: { ...found, webhooks } });
 }
 
-/** Entries of managers that there are not, which own what they like. */
+/** Forged `managedFields` entries. */
 function planted(count: number): readonly JsonObject[] {
   return Array.from({ length: count }, (_, index) => ({
     manager: `m${String(index)}`,
@@ -163,7 +163,7 @@ function planted(count: number): readonly JsonObject[] {
   }));
 }
 
-/** Does something ten times a second, whether it succeeds or not, until what it returns is called. */
+/** Repeats `act` ten times a second, ignoring failures, until the returned function is called. */
 function again(act: () => Promise<unknown>): () => Promise<void> {
   const ending = new AbortController();
   const running = (async () => {
@@ -207,7 +207,7 @@ function endpointsOf(address: string, port: number): JsonObject {
   };
 }
 
-/** An address of this machine that is not the loopback's, which no endpoint may have. */
+/** A non-loopback address of this machine. Endpoints must not have loopback addresses. */
 function ownAddress(): string {
   const addresses = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   const found = addresses.find(({ family, internal }) => family === 'IPv4' && !internal);
@@ -225,7 +225,7 @@ async function foreignAuthority(): Promise<string> {
   return caPem;
 }
 
-/** Lines of the metrics page that count a decision; the series that are exported as 0 from the start are none. */
+/** The series of the decision counter that are not 0. */
 function decisionsCounted(page: string): string[] {
   const decisions = page
     .split('\n')
@@ -235,7 +235,7 @@ function decisionsCounted(page: string): string[] {
 }
 
 describe('the canary', () => {
-  test('is proven within seconds, and told of as a metric, a detail and one line, and as nothing else', async () => {
+  test('is proven within seconds, and shows only in its metrics, in readiness and in one log line', async () => {
     const begunAt = performance.now();
     const { guard, lines, linesOf, metric, metrics, readyz } = await startProven();
     report('proven after the start', performance.now() - begunAt);
@@ -259,7 +259,7 @@ describe('the canary', () => {
     expect(lines.filter(({ level }) => level >= 50)).toEqual([]);
   });
 
-  test('lets whoever may write its Lease do so, and makes it what it must be again', async () => {
+  test('allows changes to its Lease, and repairs it', async () => {
     const { linesOf, metric } = await startProven();
     const cases: readonly (readonly [string, () => Promise<unknown>])[] = [
       ['deleted', () => own.delete('leases', lease)],
@@ -289,7 +289,7 @@ describe('the canary', () => {
     expect(await metric('lockwarden_canary_reviews_total{outcome="Allow"}')).toBeNaN();
   });
 
-  test('does not care for a policy that only records', async () => {
+  test('is not affected by an Audit policy', async () => {
     const { linesOf, metric } = await startProven();
     const spec = { match: { namespaces: ['*'] }, enforcement: 'Audit' };
     for (const crd of crds) await client.request({ method: 'POST', path: crdCollection, body: crd });
@@ -311,7 +311,7 @@ describe('the canary', () => {
     await client.request({ method: 'DELETE', path: `${policies}/all` });
   });
 
-  test('is proven in a namespace of the system’s own', async () => {
+  test('is proven in kube-system', async () => {
     const { linesOf } = await startProven({ ...local, namespace: 'kube-system' });
     expect(linesOf('canary not proven')).toEqual([]);
   });
@@ -322,14 +322,14 @@ describe('the canary', () => {
   });
 });
 
-describe('the canary finds, within ten seconds,', () => {
-  test('that the bundle is another’s, which is put back', async () => {
+describe('the canary detects within ten seconds', () => {
+  test('a foreign CA bundle, which is then repaired', async () => {
     const { linesOf, lines, metric } = await startProven();
     const putBack = 'webhook configuration put back';
     await writeBundle(await foreignAuthority());
     report('bundle put back by the watch', await until(() => linesOf(putBack).length > 0));
 
-    // Whoever fights for the configuration wins for a while: then it is the canary that tells.
+    // A writer that keeps overwriting the configuration wins for a while, and the canary reports it.
     const authority = await foreignAuthority();
     const from = lines.length;
     const begunAt = performance.now();
@@ -345,7 +345,7 @@ describe('the canary finds, within ten seconds,', () => {
     expect(linesOf('canary proven', from)).toMatchObject([{ unprovenForMs: expect.any(Number) as number }]);
   });
 
-  test('that the registration is gone, which is put back', async () => {
+  test('a deleted registration, which is then restored', async () => {
     const { linesOf, lines } = await startProven();
     const from = lines.length;
     await client.request({ method: 'DELETE', path: configurationPath });
@@ -365,7 +365,7 @@ describe('the canary finds, within ten seconds,', () => {
     report('proven again after the fight', await until(() => linesOf('canary proven', from).length > 0));
   });
 
-  test('that there is no Service, and that nobody is behind it, and when somebody is', async () => {
+  test('a missing Service and missing endpoints, and the recovery', async () => {
     const address = ownAddress();
     const [port = 0] = await freePorts(1);
     const { linesOf, lines, metric, readyz, guard } = await start({ port, bindAddress: address });
@@ -388,13 +388,13 @@ describe('the canary finds, within ten seconds,', () => {
     report('missing endpoints found', await until(() => linesOf('canary not proven', from).length > 0));
     expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'noEndpoints' }]);
     await client.request({ method: 'DELETE', path: `${servicePath}/lockwarden` });
-    // What replicas leave is an installation to the guards of other tests.
+    // The servers of other tests would take a leftover configuration for an installation.
     await guard.stop();
     await client.request({ method: 'DELETE', path: configurationPath });
   });
 
   test.for(['all', 'new'] as const)(
-    'that the path is blocked for %s connections, and when it no longer is',
+    'a path that is blocked for %s connections, and the recovery',
     async (which) => {
       const [port = 0] = await freePorts(1);
       const proxy = await startStallingProxy(port);

@@ -1,4 +1,4 @@
-/** `lockwarden certs` as somebody runs it who looks after a cluster with several replicas. */
+/** `lockwarden certs` and `lockwarden status` on a cluster with several replicas. */
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 import { parse } from 'yaml';
 
@@ -44,7 +44,7 @@ async function status(): Promise<JsonObject> {
   return JSON.parse((await certs('status', '-o', 'json')).stdout) as JsonObject;
 }
 
-test('on a cluster without lockwarden both say so, in a sentence and an exit code', async () => {
+test('without lockwarden, `certs status` and `certs rotate` say so and exit with 1', async () => {
   const looked = await certs('status');
   expect(looked.code).toBe(1);
   expect(looked.stdout).toContain('The namespace `lockwarden-system` does not exist');
@@ -59,7 +59,7 @@ test('without lockwarden `status` says that the cluster is not protected', async
   expect(stdout).toMatch(/^protected +no: the namespace `lockwarden-system` does not exist/m);
 });
 
-test('with replicas all is in order, in every format', { timeout: 120_000 }, async () => {
+test('with replicas, the status is healthy in every format', { timeout: 120_000 }, async () => {
   replicas = await ReplicaSet.create({
     kubeconfig: controlPlane.kubeconfig,
     client,
@@ -85,7 +85,7 @@ test('with replicas all is in order, in every format', { timeout: 120_000 }, asy
   );
 });
 
-test('`status --wait` ends with 0 once an API server asks lockwarden', { timeout: 120_000 }, async () => {
+test('`status --wait` exits with 0 once an API server calls lockwarden', { timeout: 120_000 }, async () => {
   const { code, stdout } = await protection('--wait', '-o', 'json');
   const read = JSON.parse(stdout) as JsonObject;
   expect(read).toMatchObject({ protected: true, why: null, certificates: { ok: true }, invalidPolicies: [] });
@@ -94,7 +94,7 @@ test('`status --wait` ends with 0 once an API server asks lockwarden', { timeout
 });
 
 test(
-  'a new leaf and a new authority are seen through step by step, and no call fails',
+  '`certs rotate --wait` reports each step for a new leaf and a new CA, and no call fails',
   { timeout: 180_000 },
   async () => {
     const load = new Load(client, 'team', { workers: 2, pauseMs: 20 });
@@ -115,7 +115,7 @@ test(
 );
 
 test(
-  'with everybody gone it says what that means, and who asks for a rotation learns what it waits for',
+  'without replicas, the status shows the problems, and a rotation says what it waits for',
   { timeout: 120_000 },
   async () => {
     for (const { name } of replicas.replicas) await replicas.kill(name);
@@ -153,7 +153,7 @@ test(
   },
 );
 
-test('wrong words are told with what can be said, and change nothing', async () => {
+test('invalid arguments are rejected with the allowed choices', async () => {
   const wrong = await certs('rotate', 'everything');
   expect(wrong).toMatchObject({
     code: 2,

@@ -17,7 +17,7 @@ async function chartWith(...settings: readonly string[]): Promise<readonly JsonO
   return objectsIn(await helm('template', 'lockwarden', chart, ...sets));
 }
 
-/** By name, without what only Helm reads, and with lists of named items in one order. */
+/** Indexes objects by name, removes Helm's annotations and sorts unordered lists. */
 function comparable(objects: readonly JsonObject[]): JsonObject {
   const text = JSON.stringify(objects, (key, value: unknown) => {
     if (key === 'helm.sh/resource-policy') return undefined;
@@ -39,14 +39,14 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     expect(comparable(await chartWith(`${value}=true`))).toEqual(comparable(await objectsWith([component]))),
   );
 
-  it('values go together, as components do', async () => {
+  it('combines values in the same way as components', async () => {
     const values = ['auditOnly', 'hostNetwork', 'openshift', 'fences', 'readApi'];
     const components = values.map((value) => switches[value] ?? '');
     const objects = await chartWith(...values.map((value) => `${value}=true`));
     expect(comparable(objects)).toEqual(comparable(await objectsWith(components)));
   });
 
-  it('takes an image, settings, and where pods run', async () => {
+  it('accepts an image, settings and a node selector', async () => {
     const digest = `sha256:${'0'.repeat(64)}`;
     const settings = [`image.digest=${digest}`, 'env.LOCKWARDEN_LOG_LEVEL=debug', 'nodeSelector.role=system'];
     const deployment = (await chartWith(...settings)).find(({ kind }) => kind === 'Deployment');
@@ -62,7 +62,7 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     });
   });
 
-  it('refuses values that it does not know, and what it cannot do', async () => {
+  it('rejects unknown values and unsupported combinations', async () => {
     await expect(chartWith('highAvailability=true')).rejects.toThrow('highAvailability');
     await expect(chartWith('ha=maybe')).rejects.toThrow('ha');
     const own = helm(

@@ -24,7 +24,7 @@ beforeAll(async () => {
 afterAll(() => namespace.clear());
 
 describe('control plane', () => {
-  test('the API server is of the version that was asked for', async () => {
+  test('the API server has the requested version', async () => {
     const { gitVersion } = await connect(kubeconfig).config.makeApiClient(VersionApi).getCode();
     expect(gitVersion).toBe(`v${binaries.version}`);
   });
@@ -42,7 +42,7 @@ describe('control plane', () => {
     });
   });
 
-  test('a Pod that is replaced under its name is another to the API server, at once', async () => {
+  test('a Pod that is recreated under its name has a new UID, and its token works at once', async () => {
     const old = await namespace.pod('bound-1', 'candidate');
     const replaced = await namespace.pod('bound-1', 'candidate');
     expect(replaced.podUid).not.toBe(old.podUid);
@@ -102,7 +102,7 @@ describe('client-go electors without lockwarden', () => {
     expect(loser.events.some(({ event }) => event === 'started-leading')).toBe(false);
   });
 
-  test('a holder that stops in order releases the lock, and exits with 0', async () => {
+  test('a holder that stops gracefully releases the lock, and exits with 0', async () => {
     const holder = await start('d', 'release', true);
     await holder.until('started-leading');
     await expect(holder.stop()).resolves.toBe(0);
@@ -111,7 +111,7 @@ describe('client-go electors without lockwarden', () => {
   });
 });
 
-describe('a control plane of its own', () => {
+describe('a dedicated control plane', () => {
   test('the API server comes back at the same address with the same objects, also after a crash of etcd', async () => {
     const plane = await startControlPlane({ binaries });
     try {
@@ -146,7 +146,7 @@ describe('a control plane of its own', () => {
     }
   });
 
-  test('a server that cannot start says why in its own last lines', async () => {
+  test('the error for a server that cannot start includes its last output', async () => {
     const starting = startControlPlane({ binaries, apiserverFlags: ['--no-such-flag'] });
     await expect(starting).rejects.toMatchObject({
       code: 'ToolFailed',

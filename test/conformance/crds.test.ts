@@ -15,7 +15,7 @@ import { failureOf, Namespace } from '../api-server/support/cluster.ts';
 import { refusals } from '../policy/refusals.ts';
 import { files, read } from '../style/tree.ts';
 
-// A control plane of its own: a policy for all namespaces would guide whatever guards the shared one.
+// A dedicated control plane, because a cluster-wide policy would affect other tests on the shared one.
 let plane: ControlPlane;
 let client: KubeClient;
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
@@ -24,7 +24,7 @@ const name = 'team';
 const crds = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as JsonObject);
 const run = promisify(execFile);
 
-/** kubectl itself where there is one; the API that it uses is asked in any case. */
+/** The tests of kubectl are skipped if it is not installed. The API that it uses is always tested. */
 const hasKubectl = await run('kubectl', ['version', '--client']).then(
   () => true,
   () => false,
@@ -34,7 +34,7 @@ async function kubectl(...args: readonly string[]): Promise<string> {
   return (await run('kubectl', ['--kubeconfig', plane.kubeconfig, ...args])).stdout;
 }
 
-/** Asks until `answer` gives something: the API server takes up a new kind within seconds. */
+/** Polls until `answer` is not null. The API server needs a few seconds to serve a new kind. */
 async function until<T>(what: string, answer: () => Promise<T | null>): Promise<T> {
   const deadline = Date.now() + 30_000;
   for (;;) {
@@ -62,7 +62,7 @@ function collectionOf(kind: string, namespace: string): string {
     : `${group}/clusterlockpolicies`;
 }
 
-/** Offers a policy, and keeps nothing of it: the answer is the object as it would be stored. */
+/** Creates a policy in a dry run, and returns the object as it would be stored. */
 async function offer(kind: string, spec: object, rest: JsonObject = {}): Promise<JsonObject> {
   const body = { apiVersion: 'lockwarden.dev/v1alpha1', kind, metadata: { name: 'offered' }, spec, ...rest };
   return offerObject(body, name);
@@ -145,7 +145,7 @@ const clusterSpec = {
 
 describe('the CRDs', () => {
   test.each(crds.map((crd) => [stringAt(objectAt(crd, 'metadata'), 'name')]))(
-    '%s is established, structural, and gets its names',
+    '%s is established and structural, and its names are accepted',
     async (crd) => {
       const conditions = conditionsOf(await get(`${definitions}/${crd}`));
       expect(stringAt(conditions.get('NamesAccepted'), 'status')).toBe('True');
@@ -154,7 +154,7 @@ describe('the CRDs', () => {
     },
   );
 
-  test('the API server offers them under their names, with a status of their own', async () => {
+  test('are listed by discovery, with short names and a status subresource', async () => {
     const resources = await until('the kinds', async () => {
       const found = arrayAt(await get(group), 'resources').filter(isObject);
       return found.length === 4 ? found : null;
@@ -189,7 +189,7 @@ describe('a policy', () => {
     expect(objectAt(await offer('ClusterLockPolicy', {}), 'spec')).toEqual({});
   });
 
-  test('gets the defaults that come with a parent', async () => {
+  test('gets the defaults of nested fields', async () => {
     const spec = objectAt(await offer('ClusterLockPolicy', { candidates: {}, floor: {} }), 'spec');
     expect(spec).toEqual({
       candidates: { holder: 'Any' },
@@ -258,7 +258,7 @@ describe('every policy of policies/', () => {
   );
 
   test.each(shipped)('%s is accepted', async (_, policy) => {
-    // The namespace that it names is not there, so it is offered to this test's own.
+    // The policy's namespace does not exist, so the test uses its own.
     const metadata = { name: stringAt(objectAt(policy, 'metadata'), 'name') };
     const stored = await offerObject({ ...policy, metadata }, name);
     expect(objectAt(stored, 'spec')).toMatchObject(objectAt(policy, 'spec'));
@@ -366,13 +366,13 @@ describe('lint', () => {
     return findings.filter(({ severity }) => severity === 'error');
   }
 
-  /** What the API server must refuse, too. It does not compile expressions. */
+  /** Whether the API server must refuse this, too. It does not compile expressions. */
   function isShared({ rule, message }: Finding): boolean {
     return shared.includes(rule) && !/expression`/i.test(message);
   }
 
   async function refusedByServer({ value }: Manifest): Promise<string> {
-    // A cluster gives these to what it has stored, and nobody sends them.
+    // The API server sets these fields, and clients do not send them.
     const stored = { resourceVersion: undefined, uid: undefined, managedFields: undefined };
     const sent = { ...objectAt(value, 'metadata'), ...stored };
     const offered = offerObject({ ...value, metadata: sent }, stringAt(sent, 'namespace') || 'default');
@@ -398,7 +398,7 @@ describe('lint', () => {
   });
 });
 
-describe('people see', () => {
+describe('users see', () => {
   const status = {
     observedGeneration: 1,
     locksMatched: 7,
@@ -444,7 +444,7 @@ describe('people see', () => {
     expect(arrayAt(row, 'cells').slice(0, 5)).toEqual(['seen', 'Warn', 7, 3, 'True']);
   });
 
-  test('a text for every field', async () => {
+  test('a description of every field', async () => {
     const schemas = await until('the OpenAPI document', async () => {
       const document = await get('/openapi/v3/apis/lockwarden.dev/v1alpha1').catch(() => ({}));
       const found = objectAt(objectAt(document, 'components'), 'schemas');
@@ -464,7 +464,7 @@ describe('people see', () => {
     expect(text).toMatch(/serviceAccounts\s+<\[\]string>\s+ServiceAccounts that may take the lock/u);
   });
 
-  test.skipIf(!hasKubectl)('with kubectl get, how the policies do', async () => {
+  test.skipIf(!hasKubectl)('with kubectl get, the status of policies', async () => {
     const lines = (await kubectl('get', 'lockpolicies', '-n', name)).trim().split('\n');
     expect(lines[0]?.split(/\s+/u)).toEqual(['NAME', 'ENFORCEMENT', 'LOCKS', 'REJECTIONS', 'READY', 'AGE']);
     expect(lines[1]?.split(/\s+/u).slice(0, 5)).toEqual(['seen', 'Warn', '7', '3', 'True']);

@@ -8,7 +8,7 @@ import { endWithParent } from '../../src/sandbox/parent-watch.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { Contest, timing, type Contestant, type Kind } from './support/contest.ts';
 
-/** What is done to whoever leads. It is over when it resolves; another leads meanwhile, or soon. */
+/** A fault that is injected into the leader. It is over when the promise resolves, and another candidate leads by then or soon after. */
 type Trouble = (leader: Contestant, next: () => Promise<Contestant>) => Promise<unknown>;
 
 const troubles: Readonly<Record<string, Trouble>> = {
@@ -16,7 +16,7 @@ const troubles: Readonly<Record<string, Trouble>> = {
   'hangs for longer than its lease': async (leader, next) => {
     leader.freeze();
     await next();
-    // It wakes up beside a successor that acts.
+    // It resumes while its successor is acting.
     leader.thaw();
     await sleep(1_000);
   },
@@ -53,7 +53,7 @@ async function contest(name: string, kinds: readonly Kind[] = []): Promise<Conte
   return made;
 }
 
-/** Troubles each leader in turn; whoever has ended is followed by another of its kind. */
+/** Injects the faults into one leader after another. A candidate that drops out is replaced by one of its kind. */
 async function trouble(made: Contest, names: readonly string[]): Promise<void> {
   let leader = await made.next();
   for (const name of names) {
@@ -73,11 +73,11 @@ function expectOneAtATime(made: Contest): void {
   expect(new Set(fences).size).toBe(fences.length);
 }
 
-describe('never do two act at once', () => {
+describe('two candidates never act at once', () => {
   const names = Object.keys(troubles);
 
   test(
-    'among ours, whatever happens to the leader, nor among ours and client-go’s',
+    'whatever happens to the leader, with our electors alone or mixed with client-go’s',
     { timeout: 120_000 },
     async () => {
       const [ours, mixed] = await Promise.all([
@@ -92,7 +92,7 @@ describe('never do two act at once', () => {
     },
   );
 
-  test('each takes over from the other, crashed or released', async () => {
+  test('when each kind takes over from the other, after a crash or a release', async () => {
     for (const [first, second] of [
       ['ours', 'client-go'],
       ['client-go', 'ours'],
@@ -117,7 +117,7 @@ describe('never do two act at once', () => {
   });
 });
 
-test('slow answers cost no leadership while they come in time', async () => {
+test('slow responses within the deadline do not end a leadership', async () => {
   const made = await contest('slow', ['ours', 'ours']);
   const leader = await made.next();
   for (const each of made.all) each.network.delay(300);
@@ -127,7 +127,7 @@ test('slow answers cost no leadership while they come in time', async () => {
   expect(leader.process.events.filter(({ event }) => event === 'error')).toEqual([]);
 });
 
-test('docs/examples/elect.ts leads, writes, and stops in order', async () => {
+test('docs/examples/elect.ts leads, writes, and stops gracefully', async () => {
   const example = fileURLToPath(new URL('../../docs/examples/elect.ts', import.meta.url));
   const child = spawn(process.execPath, ['--conditions=lockwarden-source', example], {
     env: { ...process.env, KUBECONFIG: inject('kubeconfig'), NAMESPACE: namespace.name },

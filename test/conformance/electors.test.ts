@@ -1,4 +1,4 @@
-/** client-go's electors under lockwarden: what is lawful must go on as if it were not there, on the way to it and while it is down. */
+/** Legitimate elections of client-go are not affected by lockwarden, whether it is running or down. */
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -16,7 +16,7 @@ import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startElector } from './support/pod-elector.ts';
 import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
-/** The electors' default, as `Elector` has it. */
+/** The default of `Elector`. */
 const leaseDurationMs = 3_000;
 
 let controlPlane: ControlPlane;
@@ -69,7 +69,7 @@ interface Election {
   readonly others: readonly Elector[];
 }
 
-/** An election with a leader that everybody knows. Candidates are called after the lock: `crash-0`, `crash-1`... */
+/** Starts an election, and waits until all candidates know the leader. They are named after the lock: `crash-0`, `crash-1`... */
 async function elect(name: string, count: number, options: Partial<ElectorOptions> = {}): Promise<Election> {
   const candidates = await Promise.all(
     Array.from({ length: count }, (_, index) => start(name, `${name}-${String(index)}`, options)),
@@ -80,7 +80,7 @@ async function elect(name: string, count: number, options: Partial<ElectorOption
   return { leader: leader!, others: candidates.filter((each) => each !== leader) };
 }
 
-/** Who leads next. */
+/** Waits for the next leader. */
 async function next(others: readonly Elector[]): Promise<Elector> {
   const { identity } = await Promise.race(others.map((each) => each.until('started-leading')));
   return others.find((each) => each.identity === identity)!;
@@ -91,7 +91,7 @@ interface Write {
   readonly atMs: number;
   readonly pod: string;
   readonly code: number;
-  /** The holder that was asked for; null where nobody was named. */
+  /** The holder in the request; null if there is none. */
   readonly holder: string | null;
 }
 
@@ -115,7 +115,7 @@ const earliestTakeoverMs = leaseDurationMs - 1_000;
 /** All writes to a lock so far, in the order of their answers. */
 async function writesTo(lock: string): Promise<readonly Write[]> {
   const text = await readFile(controlPlane.auditLog ?? '', 'utf8');
-  // NB: the last line may be on its way.
+  // NB: the last line may be incomplete.
   const lines = text.slice(0, text.lastIndexOf('\n')).split('\n');
   return lines
     .map((line) => JSON.parse(line) as AuditEvent)
@@ -153,8 +153,8 @@ async function takeoversOf(lock: string): Promise<readonly number[]> {
 }
 
 /**
- * What no elector may ever see: a write that was refused. Conflicts are their own races, and 504 is what the API server
- * notes for a write whose sender was killed before it was answered. Nor is anything said of them but who leads.
+ * Expects that no write was refused, and that lockwarden logged only changes of holder. 409 is a race between candidates, and the
+ * API server records 504 if the sender was killed before the response.
  */
 async function expectNoneRefused(lock: string): Promise<void> {
   const refused = (await writesTo(lock)).filter(({ code }) => code !== 409 && code !== 504 && code >= 300);
@@ -165,7 +165,7 @@ async function expectNoneRefused(lock: string): Promise<void> {
   expect(denials).toEqual([]);
 }
 
-/** Nothing has troubled it since it began to lead. Candidates that start together may trip over each other before. */
+/** Expects no error since the elector began to lead. Before that, candidates that start together may get conflicts. */
 function expectUntroubled({ identity, events }: Elector): void {
   const leading = events.slice(events.findIndex(({ event }) => event === 'started-leading'));
   expect(leading.filter(({ event }) => event === 'stopped-leading' || event === 'error')).toEqual([]);
@@ -228,7 +228,7 @@ describe('under lockwarden', () => {
   });
 });
 
-test('a leader that hung past its lease loses in order, and cannot release what is another’s', async () => {
+test('a leader that hung past its lease steps down, and cannot release its successor’s lock', async () => {
   const releaseOnCancel = true;
   const elections = await Promise.all([
     elect('hang', 2, { releaseOnCancel }),
@@ -239,9 +239,9 @@ test('a leader that hung past its lease loses in order, and cannot release what 
   const [woken, stopped] = elections.map(({ leader }) => leader);
   const wokenAtMs = Date.now();
   woken!.resume();
-  // A process that is told to stop while it hangs hears it when it goes on, as the leader that it thinks it is.
+  // A frozen process handles the signal when it resumes, while it still believes that it leads.
   await Promise.all([stopped!.stop(), woken!.until('stopped-leading')]);
-  // NB: a signal now could still come before it asks whether it was told to stop.
+  // NB: a signal sent now could still arrive before the process checks whether it was stopped.
   await expect(woken!.untilEnd()).resolves.toBe(1);
   for (const [index, lock] of ['hang', 'hang-and-stop'].entries()) {
     await untilWritten(lock, 5);
@@ -251,7 +251,8 @@ test('a leader that hung past its lease loses in order, and cannot release what 
     expect(after.filter(stored).map(({ holder }) => holder)).not.toContain('');
     expect(new Set(after.filter(stored).map(({ pod }) => pod))).toEqual(new Set([successor.identity]));
     expectUntroubled(successor);
-    // NB: of all writes: one that woke up writes within the millisecond. And an audit log is written after the answer.
+    // NB: this compares all writes, because a resumed process writes within a millisecond. It polls, because the audit log is
+    // written after the response.
     const told = (): readonly unknown[] =>
       lockwarden.rejections().flatMap(({ name, reason }) => (name === lock ? [reason] : []));
     const refused = async (): Promise<readonly unknown[]> =>
@@ -263,7 +264,7 @@ test('a leader that hung past its lease loses in order, and cannot release what 
 test('renewals log nothing, and do not even reach lockwarden', async () => {
   const { leader } = await elect('renewals', 2, { retryPeriodMs: 100 });
   await untilWritten('renewals', 1);
-  // All but attempts on the canary, which come every three seconds.
+  // Excludes the canary's attempts, which come every three seconds.
   const calls = async (): Promise<number> =>
     ((await lockwarden.metric('lockwarden_admission_duration_seconds_count')) ?? 0) -
     ((await lockwarden.metric('lockwarden_canary_reviews_total', { outcome: 'Deny' })) ?? 0);
@@ -277,7 +278,7 @@ test('renewals log nothing, and do not even reach lockwarden', async () => {
 });
 
 describe('with lockwarden killed', () => {
-  test('leaders go on renewing, and elections go on, as if it had never been there', async () => {
+  test('renewals and elections continue unaffected', async () => {
     const [steady, crashing] = await Promise.all([elect('steady', 3), elect('crashing', 2)]);
     await lockwarden.kill();
     const killedAtMs = Date.now();
@@ -298,7 +299,7 @@ describe('with lockwarden killed', () => {
     await expectNoneRefused('crashing');
   });
 
-  test('a new one takes over the registration that the dead one left, and guards', async () => {
+  test('a new process takes over the leftover registration, and protects locks', async () => {
     const { leader } = await elect('again', 1);
     lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
     await untilGuarded();

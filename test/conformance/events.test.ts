@@ -1,4 +1,4 @@
-/** Events as people find them: `kubectl get events` and `kubectl describe` read them through the core API. */
+/** Reads Events through the core API, as `kubectl get events` and `kubectl describe` do. */
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 
 import { systemClock } from '../../src/clock.ts';
@@ -49,7 +49,7 @@ const elected: EventContent = {
   note: 'lockwarden-0 leads',
 };
 
-test('an Event is found with its object, and what happens again is counted in it', async () => {
+test('an Event is found by its object, and counts repetitions', async () => {
   const recorder = createRecorder();
   recorder.record(elected);
   await vi.waitFor(async () => expect(await eventsAbout(name, 'lockwarden')).toHaveLength(1));
@@ -71,7 +71,7 @@ test('an Event is found with its object, and what happens again is counted in it
   expect([dropped, logger.lines]).toEqual([[], []]);
 });
 
-test('what is too long, or about the whole cluster, is taken all the same', async () => {
+test('Events with overlong fields or about cluster-scoped objects are accepted', async () => {
   const recorder = createRecorder();
   const note = '🔒'.repeat(1_000);
   const regarding = {

@@ -192,7 +192,7 @@ describe('lockwarden’s account', () => {
     ],
   ])('may not %s', async (_, change) => {
     const config = loadKubeconfig({ file: controlPlane.kubeconfig });
-    // With every right that RBAC has: the admission policy alone refuses.
+    // RBAC allows everything, so only the admission policy can refuse.
     const as = createKubeClient(config, { impersonate: { user: username, groups: ['system:masters'] } });
     const name = `account-${randomUUID()}`;
     const admin = new Namespace(client, team.name);

@@ -116,7 +116,7 @@ test('each write of another pod is refused, and the leader’s is not', async ()
   expect(refusals).not.toEqual([]);
 });
 
-test('everybody else writes', async () => {
+test('writers that are not candidates are allowed', async () => {
   await team.hold(first);
   await team.namespace.serviceAccount('other', allRights);
   const unbound = await team.namespace.unbound('operator');
@@ -131,7 +131,7 @@ test('everybody else writes', async () => {
   await untilRefused(standby);
 });
 
-test('the controllers that clean up delete what is protected', async () => {
+test('the garbage collector and the namespace controller may delete protected objects', async () => {
   await team.hold(first);
   for (const name of ['generic-garbage-collector', 'namespace-controller']) {
     const user = `system:serviceaccount:kube-system:${name}`;
@@ -177,7 +177,7 @@ describe('when the lock changes', () => {
     expect(await work(standby)).toBeNull();
   });
 
-  test('a StatefulSet’s pod that comes back under its name goes on with its lock', async () => {
+  test('a StatefulSet’s pod that is recreated under its name keeps its lock', async () => {
     const other = await team.pod('operator-1');
     await team.hold('operator-0');
     await untilRefused(other);
@@ -190,7 +190,7 @@ test.each([
   ['client-go', ''],
   ['controller-runtime', '_16ea6e9e-9696-44b2-b8f9-b03234b89ff9'],
   ['cert-manager', '-external-cert-manager-controller'],
-])('the identities of %s are those of pods', async (_, rest) => {
+])('the identities of %s are matched to pods', async (_, rest) => {
   await team.hold(`${second}${rest}`);
   await untilRefused(leader);
   expect(await work(standby)).toBeNull();
@@ -233,7 +233,7 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
   expect(told[1]).toMatch(new RegExp(`${second} +no +refused +yes\n`));
 });
 
-test('with the component, the leader keeps the policies of LockFences, and leaves others alone', async () => {
+test('with the component, the leader maintains the policies of LockFences, and leaves others alone', async () => {
   const applier = new Applier(client);
   const { name, namespace, ...spec } = { ...team.fence, name: 'kept' };
   const metadata = { name, namespace };
@@ -292,7 +292,7 @@ test('with the component, the leader keeps the policies of LockFences, and leave
   }
 });
 
-describe.concurrent('while real clients and clocks are at work', () => {
+describe.concurrent('with real clients and clocks', () => {
   test('a client-go leader that is frozen past its lease hands out numbers twice without a fence', async () => {
     const { twice, refusals } = await freezeLeader('Audit');
     expect(twice.length).toBeGreaterThan(0);
@@ -313,7 +313,7 @@ describe.concurrent('while real clients and clocks are at work', () => {
     const starting = startLateApiServer(controlPlane, inject('binaries').kubeApiserver, lateMs);
     await Promise.all([starting, ...locks.map((lock) => protect(crowd, lock))]);
     await using late = await starting;
-    // One that has just started judges from its first answer on, once it knows who may write.
+    // A new API server enforces the fence from its first response, once it has loaded RBAC.
     const answers: (string | null)[] = [];
     for (const pod of podNames) {
       const [as] = await team.podAt(pod, [late.config]);
@@ -328,7 +328,7 @@ describe.concurrent('while real clients and clocks are at work', () => {
 
     const servers = [crowd.namespace.admin.config, late.config];
     const pods = [await crowd.podAt(first, servers), await crowd.podAt(second, servers)] as const;
-    // It runs out soon after the late API server has learned of it.
+    // The lease expires soon after the delayed API server has seen it.
     const hold = (pod: string, lock: string): Promise<void> =>
       crowd.hold(pod, { leaseDurationSeconds: 2, renewTime: microTime(lateMs + 200 - 2_000) }, lock);
     await Promise.all(locks.map((lock) => hold(first, lock)));
@@ -373,7 +373,7 @@ async function freezeLeader(enforcement: 'Deny' | 'Audit'): Promise<{
       ...{ leaseDurationMs: 4_000, renewDeadlineMs: 3_000, retryPeriodMs },
     });
   const oldPod = await namespace.pod(first, 'operator');
-  // One that is frozen in the midst of a renewal stops as soon as it goes on, so this one seldom renews.
+  // A leader that is frozen during a renewal stops as soon as it resumes, so this one renews rarely.
   await using old = start(oldPod, 2_000);
   await old.until('number');
   await using next = start(await namespace.pod(second, 'operator'), 250);

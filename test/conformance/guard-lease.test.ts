@@ -1,4 +1,4 @@
-/** The guard Lease on a real API server, kept by real processes: renewed while lockwarden is asked, and by nothing else. */
+/** The guard Lease, with a real API server and real processes. It is renewed only while the API server calls lockwarden. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
@@ -38,7 +38,7 @@ afterAll(async () => {
   await controlPlane.stop();
 });
 
-/** A process that is alone, and that the API server asks. */
+/** Starts a standalone process, and waits until the API server calls it. */
 async function start(args: readonly string[] = [], env: Record<string, string> = {}): Promise<ServeProcess> {
   const { kubeconfig } = controlPlane;
   const process = startServe({
@@ -56,7 +56,7 @@ interface Reading {
   readonly spec: JsonObject;
   readonly uid: string;
   readonly renewedMs: number;
-  /** The API server's time, at the latest. */
+  /** An upper bound of the API server's time. */
   readonly serverMs: number;
 }
 
@@ -74,7 +74,7 @@ async function read(): Promise<Reading> {
 
 const isHeld = ({ spec }: Reading): boolean => stringAt(spec, 'holderIdentity') !== '';
 
-/** Waits for the Lease to be such, and says how long it took. */
+/** Waits until the Lease satisfies the predicate, and returns the elapsed milliseconds. */
 async function until(holds: (reading: Reading) => boolean): Promise<number> {
   const begunAt = performance.now();
   await vi.waitFor(async () => expect(holds(await read())).toBe(true), patience);
@@ -85,7 +85,7 @@ function report(what: string, ms: number): void {
   console.log(`${what}: ${String(Math.round(ms))} ms`);
 }
 
-describe('the guard Lease of a process that is alone', { timeout: 90_000 }, () => {
+describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
   test('is renewed while it runs, in API-server time, whatever its own clock says', async () => {
     // src/clock.ts reads the wall clock in this way and in no other.
     const ahead = 'const{now}=Date;Date.now=()=>now()+3600000';
@@ -106,7 +106,7 @@ describe('the guard Lease of a process that is alone', { timeout: 90_000 }, () =
     expect(times.size).toBeLessThanOrEqual(6);
   });
 
-  test('is back at once when it is deleted, as it was', async () => {
+  test('is recreated immediately after a deletion', async () => {
     await start();
     await until(isHeld);
     const before = await read();
@@ -117,7 +117,7 @@ describe('the guard Lease of a process that is alone', { timeout: 90_000 }, () =
     expect(isHeld(await read())).toBe(true);
   });
 
-  test('is renewed no more after a hard kill, and the next process tells of the time and of who took what', async () => {
+  test('is not renewed after a kill, and the next process logs the outage and the locks acquired during it', async () => {
     const process = await start();
     const { serverMs: startedAt } = await read();
     await until((reading) => isHeld(reading) && reading.renewedMs >= startedAt - 1_000);
@@ -144,7 +144,7 @@ describe('the guard Lease of a process that is alone', { timeout: 90_000 }, () =
     expect(next.lines.filter(({ msg }) => msg === 'switch stood watch')).toHaveLength(1);
   });
 
-  test('is emptied by the time it has ended in good order, and told of as such', async () => {
+  test('is released during a graceful shutdown, which is logged', async () => {
     const process = await start();
     await until(isHeld);
     process.signal('SIGTERM');
@@ -158,7 +158,7 @@ describe('the guard Lease of a process that is alone', { timeout: 90_000 }, () =
     expect(isHeld(await read())).toBe(true);
   });
 
-  test('is left alone where the switch is left off', async () => {
+  test('is not created if the switch is disabled', async () => {
     await own.delete('leases', lease).catch(() => undefined);
     const process = await start(['--stand-in=false']);
     await process.untilLine('canary proven');
@@ -171,7 +171,7 @@ describe('the guard Lease of a process that is alone', { timeout: 90_000 }, () =
 });
 
 describe('the guard Lease of three replicas', { timeout: 120_000 }, () =>
-  test('stays in one hand, survives the end of one and the death of another, and is emptied by the last', async () => {
+  test('has one writer, survives a shutdown and a crash, and is released by the last replica', async () => {
     const { kubeconfig } = controlPlane;
     const replicas = await ReplicaSet.create({
       kubeconfig,
@@ -195,7 +195,7 @@ describe('the guard Lease of three replicas', { timeout: 120_000 }, () =>
       expect(new Set(seen.map(({ renewedMs }) => renewedMs)).size).toBeLessThanOrEqual(6);
       expect(Math.max(...seen.map(({ serverMs, renewedMs }) => serverMs - renewedMs))).toBeLessThan(10_000);
 
-      // The one that holds it ends, and then the next is killed: others go on, and it never runs out.
+      // Its holder shuts down, and the next one is killed. The others take over, so it never expires.
       const holder = async (): Promise<string> => stringAt((await read()).spec, 'holderIdentity');
       const ended = await holder();
       expect(await replicas.end(ended)).toBe(0);
@@ -211,7 +211,7 @@ describe('the guard Lease of three replicas', { timeout: 120_000 }, () =>
       for (const { process } of replicas.history)
         expect(process.lines.map(({ msg }) => msg)).not.toContain('switch stood watch');
 
-      // As when a Deployment is scaled to none: all are told at once. Whoever was killed is forgotten by then.
+      // Stop all at once, as when a Deployment is scaled to zero. First wait until the killed replica is forgotten.
       await sleep(17_000);
       const last = replicas.replicas;
       for (const { process } of last) process.signal('SIGTERM');

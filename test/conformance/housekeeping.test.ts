@@ -1,4 +1,4 @@
-/** The system's own controllers delete locks whatever policies say, and whether lockwarden answers or not: namespaces have to end. */
+/** Namespaces must be able to terminate. So system controllers may delete locks under any policy, even while lockwarden is down. */
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
 import { systemDeleters } from '../../src/core/identity.ts';
@@ -18,7 +18,7 @@ import {
 import { installCrds } from './support/crds.ts';
 import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
-/** LIMIT: an edit of a policy has to reach lockwarden, and its configuration the API server; a busy machine takes its time. */
+/** LIMIT: a policy change has to reach lockwarden, and its configuration the API server, which is slow on a busy machine. */
 const patience = { timeout: 30_000, interval: 100 };
 const plurals: readonly Plural[] = ['leases', 'configmaps', 'endpoints'];
 
@@ -79,13 +79,13 @@ afterAll(async () => {
   await controlPlane.stop();
 });
 
-/** The administrator, or somebody that it impersonates. */
+/** A client of the administrator, which impersonates `user` if given. */
 function clientAs(user?: string): KubeClient {
   const impersonate = user === undefined ? {} : { impersonate: { user, groups: ['system:masters'] } };
   return createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }), impersonate);
 }
 
-/** A namespace under the policy that `spec` makes of its name, with a live lock of each kind for each of `names`. */
+/** Creates a namespace under the policy that `spec` returns, with a live lock of each kind for each of `names`. */
 async function guarded(
   name: string,
   names: readonly string[],
@@ -112,7 +112,7 @@ function createLive(namespace: Namespace, plural: Plural, name: string): Promise
   return namespace.post(plural, name, plural === 'leases' ? { spec: record } : { metadata: { annotations } });
 }
 
-/** What became of the deletion of the locks of a name, one of each kind. */
+/** Deletes the lock `name` of each kind, and returns the outcomes. */
 async function deletions(namespace: Namespace, name: string, user?: string): Promise<readonly string[]> {
   const client = clientAs(user);
   const own = new Namespace(client, namespace.name);
@@ -138,7 +138,7 @@ describe('under a policy that sets every field, as strictly as it can', () => {
     async (user, index) => expect(await deletions(namespace, `up-${String(index)}`, user)).toEqual(deleted),
   );
 
-  it('what the system has deleted is created anew without a warning', async () => {
+  it('a lock that a system controller deleted is recreated without a warning', async () => {
     const open = await guarded('fails-closed', ['again'], () => ({
       match: { namespaces: ['fails-closed'] },
       failurePolicy: 'Fail',
@@ -170,7 +170,7 @@ describe('under a policy that sets every field, as strictly as it can', () => {
         expect(await deletions(namespace, `down-${String(index)}`, user)).toEqual(deleted),
     );
 
-    it('the namespace controller deletes all that is left, as it does when a namespace ends', async () => {
+    it('the namespace controller deletes all remaining locks, as for a terminating namespace', async () => {
       const controller = clientAs('system:serviceaccount:kube-system:namespace-controller');
       const own = new Namespace(controller, namespace.name);
       for (const plural of plurals) await own.deleteCollection(plural);

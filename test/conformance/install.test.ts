@@ -1,6 +1,6 @@
 /**
- * Installing and removing, in any order, twice and by halves, with the replicas that the Deployment would run: whatever is there and
- * whatever is not, writes of locks and namespaces go on, lockwarden comes up once everything is there, and only its anchor stays behind.
+ * Installs and removes lockwarden in any order, repeatedly and partially, with the replicas that the Deployment would run. Writes
+ * of locks and namespaces are never blocked, lockwarden starts once all objects exist, and only its anchor stays behind.
  */
 import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -31,7 +31,7 @@ import { untilCalled } from './support/serve-process.ts';
 const install = objectsIn(read('manifests/install.yaml'));
 const configurationName = 'ValidatingWebhookConfiguration/lockwarden';
 const namespaceName = `Namespace/${ownNamespace}`;
-/** LIMIT: back-offs are capped at ten seconds; a busy machine takes its time. */
+/** LIMIT: back-offs are capped at ten seconds, and a busy machine adds to that. */
 const patience = { timeout: 60_000, interval: 100 };
 const timeout = 180_000;
 
@@ -95,7 +95,7 @@ class NamespaceLoad {
   }
 }
 
-/** Linear congruential, so that an order which failed can be had again. */
+/** Uses a seeded linear congruential generator, so that a failing order can be reproduced. */
 function shuffled<T>(items: readonly T[], seed: number): readonly T[] {
   let state = seed;
   const next = (): number => (state = (state * 1_103_515_245 + 12_345) % 2 ** 31) / 2 ** 31;
@@ -105,12 +105,12 @@ function shuffled<T>(items: readonly T[], seed: number): readonly T[] {
     .map(({ item }) => item);
 }
 
-/** Applies one after another, as kubectl does: what fails is told, and the rest is applied all the same. */
+/** Applies the objects in order and continues after failures, like kubectl. Returns those that failed. */
 async function apply(objects: readonly JsonObject[]): Promise<readonly string[]> {
   const failed: string[] = [];
   for (const object of objects) {
     const failure = await failureOf(applier.apply(object));
-    // Its namespace is yet to come; nothing else may be wrong.
+    // The only acceptable failure is a namespace that does not exist yet.
     if (failure !== null && failure.kind !== 'not-found') throw failure;
     if (failure !== null) failed.push(describeObject(object));
     await runPods();
@@ -118,7 +118,7 @@ async function apply(objects: readonly JsonObject[]): Promise<readonly string[]>
   return failed;
 }
 
-/** Starts what a Deployment starts, as soon as there is one, and the ServiceAccount without which no pod is admitted. */
+/** Starts the replicas as soon as the Deployment and its ServiceAccount exist. */
 async function runPods(): Promise<void> {
   if (replicas !== null) return;
   const own = `namespaces/${ownNamespace}`;
@@ -146,7 +146,7 @@ function isRemoved(object: JsonObject): boolean {
   return stringAt(objectAt(object, 'metadata'), 'name') !== anchorName;
 }
 
-/** Deletes one after another; what goes with its namespace may have gone already. */
+/** Deletes the objects in order. Some may have been deleted with their namespace already. */
 async function remove(objects: readonly JsonObject[]): Promise<void> {
   for (const object of objects.filter(isRemoved)) {
     const failure = await failureOf(applier.delete(object));
@@ -168,13 +168,13 @@ const collections = [
   return plurals.split(',').map((plural) => `${group}/namespaces/${ownNamespace}/${plural}`);
 });
 
-/** What the namespace controller does, which does not run here: empties the namespace, and lets it go. */
+/** Empties and finalizes the namespace, because no namespace controller runs here. */
 async function emptyNamespace(): Promise<void> {
   for (const collection of collections) {
     const { body } = await client.request({ method: 'GET', path: collection });
     for (const item of arrayAt(body, 'items')) {
       const metadata = objectAt(item, 'metadata');
-      // INVARIANT: nothing of lockwarden's waits for lockwarden in order to be deleted.
+      // INVARIANT: lockwarden's objects can be deleted without lockwarden.
       expect(arrayAt(metadata, 'finalizers')).toEqual([]);
       const path = `${collection}/${stringAt(metadata, 'name')}`;
       const failure = await failureOf(controller.request({ method: 'DELETE', path }));
@@ -188,12 +188,12 @@ async function emptyNamespace(): Promise<void> {
   expect(await failureOf(client.request({ method: 'GET', path }))).toMatchObject({ kind: 'not-found' });
 }
 
-/** Nothing is there any more, and nothing comes back, though replicas still run. */
+/** Expects that all objects are gone, and that the running replicas do not recreate them. */
 async function expectNothingLeft(): Promise<void> {
-  // LIMIT: longer than the three seconds in which another leader is elected, who might put something back.
+  // LIMIT: longer than the three seconds of an election, since a new leader might recreate an object.
   await sleep(4_000);
   for (const object of install.filter(isRemoved)) {
-    // A CRD is deleted once the API server has deleted what is of its kind.
+    // A CRD disappears only after all its resources have been deleted.
     await vi.waitFor(async () => {
       const failure = await failureOf(applier.get(object));
       expect(failure?.kind, describeObject(object)).toBe('not-found');
@@ -206,7 +206,7 @@ function expectNothingBlocked(): void {
   expect(namespaces.failures).toEqual([]);
 }
 
-/** Nobody has refused them anything meanwhile, and they have not stood still either. */
+/** Expects that both loads make progress, and that none of their writes has failed. */
 async function expectGoingOn(): Promise<void> {
   const before = [load.calls, namespaces.done];
   await vi.waitFor(() => {
@@ -223,13 +223,13 @@ describe.each([
     (seed) => [`shuffled (${String(seed)})`, shuffled(install, seed), shuffled(install, seed + 100)] as const,
   ),
 ] as const)('the objects %s', (_, applied, removed) =>
-  test('are applied, taken up, and deleted under replicas that still run', { timeout }, async () => {
+  test('are applied, take effect, and are deleted while replicas still run', { timeout }, async () => {
     const failed = await apply(applied);
     expectNothingBlocked();
     const at = applied.findIndex((object) => describeObject(object) === namespaceName);
     const isIn = (object: JsonObject): boolean => objectAt(object, 'metadata')['namespace'] !== undefined;
     expect(failed).toEqual(applied.slice(0, at).filter(isIn).map(describeObject));
-    // The second time everything has its place, and the third changes nothing.
+    // The second apply succeeds completely, and the third changes nothing.
     expect(await apply(applied)).toEqual([]);
     await untilUp();
     const { body: before } = await client.request({ method: 'GET', path: configurationPath });
@@ -248,7 +248,7 @@ describe.each([
 
 describe('in an emergency', () => {
   test(
-    'the registration is deleted for good, until the manifests are applied again',
+    'a deleted registration stays deleted until the manifests are applied again',
     { timeout },
     async () => {
       await apply(install);
@@ -258,7 +258,7 @@ describe('in an emergency', () => {
         (replicas?.replicas ?? []).map(({ process }) => process.untilLine('webhook configuration missing')),
       );
       expect(said['reason']).toContain('apply lockwarden’s manifests again');
-      // LIMIT: a few looks of a leader, and an attempt of the canary.
+      // LIMIT: long enough for a few checks by the leader and one attempt of the canary.
       await sleep(4_000);
       expect(await failureOf(client.request({ method: 'GET', path: configurationPath }))).toMatchObject({
         kind: 'not-found',
@@ -274,13 +274,13 @@ describe('in an emergency', () => {
       const before = performance.now();
       await apply(install.filter((object) => describeObject(object) === configurationName));
       await untilCalled(client);
-      // LIMIT: it is filled in as soon as the watch tells of it, and not when somebody next looks.
+      // LIMIT: the watch event triggers the write, without waiting for the next periodic check.
       expect(performance.now() - before).toBeLessThan(5_000);
       await remove(install.toReversed());
     },
   );
 
-  test('without its CRDs lockwarden guards by the built-in defaults', { timeout }, async () => {
+  test('without its CRDs lockwarden uses the built-in defaults', { timeout }, async () => {
     const without = install.filter((object) => stringAt(object, 'kind') !== 'CustomResourceDefinition');
     await apply(without);
     await untilUp();
@@ -289,7 +289,7 @@ describe('in an emergency', () => {
   });
 });
 
-test('the first five minutes go as the page says', { timeout }, async (context) => {
+test('the commands of docs/first-steps.md work as shown', { timeout }, async (context) => {
   if (spawnSync('kubectl', ['version', '--client']).status !== 0) return context.skip('there is no kubectl');
   const ending = new AbortController();
   let stopKubelet = (): Promise<void> => Promise.resolve();

@@ -1,5 +1,5 @@
 /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
-/** The locks of a real, guarded cluster: held by client-go, by a pod that is gone, by nobody any more, and by no promise at all. */
+/** `lockwarden locks` on a real cluster, with a live, an orphaned, an expired and an untimed lock. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 
@@ -26,7 +26,7 @@ let guarded: Guarded;
 let elector: Elector;
 const candidates: Candidate[] = [];
 const identity = `orders-0_${randomUUID()}`;
-/** Of a pod that may read the leases of its namespace, and nothing else. */
+/** Kubeconfig of a pod that may only read the Leases of its namespace. */
 let reader: string;
 
 beforeAll(async () => {
@@ -139,7 +139,7 @@ async function rowOf(name: string, options: Partial<LocksOptions> = {}): Promise
 }
 
 describe('the locks of a cluster', () => {
-  test('are all there, and no object that is none', async () => {
+  test('are all listed, and other objects are not', async () => {
     const { text, exitCode } = await list();
     expect(exitCode).toBe(0);
     expect(rowsIn(text).map(({ kind, name }) => `${kind}/${name}`)).toEqual([
@@ -153,7 +153,7 @@ describe('the locks of a cluster', () => {
     expect(text).toContain('"limits": []');
   });
 
-  test('one that client-go renews is held by its pod, by the API server’s stamp, under the cluster’s policy', async () => {
+  test('a lock that client-go renews is shown with its pod, evidence and policy', async () => {
     const row = await rowOf('orders');
     expect(row).toMatchObject({
       holder: identity,
@@ -172,7 +172,7 @@ describe('the locks of a cluster', () => {
     expect(row.renewedAgoMs!.max).toBeLessThan(3_000);
   });
 
-  test('one whose pod is gone is found, by what lockwarden saw of the pod when it took the lock', async () => {
+  test('a lock whose pod is gone is detected, because lockwarden recorded which pod took it', async () => {
     await expect
       .poll(async () => (await rowOf('orphan')).pod, { timeout: 20_000 })
       .toMatchObject({
@@ -191,13 +191,13 @@ describe('the locks of a cluster', () => {
     expect((await list({ failOn: 'pod-gone' })).exitCode).toBe(3);
   });
 
-  test('one that is held without a promise is untimed', async () => {
+  test('a lock that is held without times is untimed', async () => {
     const { lease, findings } = await rowOf('forever');
     expect(lease).toBe('untimed');
     expect(findings.map(({ code }) => code)).toEqual(['untimed']);
   });
 
-  test('a watch sees one run out, and ends as it is told to', async () => {
+  test('a watch sees a lock expire, and exits because of --fail-on', async () => {
     const { exitCode, text } = await list({ watch: true, failOn: 'expired' });
     expect(exitCode).toBe(3);
     const changes = text
@@ -211,17 +211,17 @@ describe('the locks of a cluster', () => {
       enforcement: 'Warn',
       findings: [{ code: 'expired' }],
     });
-    // Renewals are no changes.
+    // Renewals do not count as changes.
     expect(changes.filter(({ name }) => name === 'orders')).toHaveLength(1);
   });
 
-  test('lockwarden’s own, and those of the system, are there with -A, and are not judged', async () => {
+  test('include system locks with -A, which are shown as unguarded', async () => {
     const { text } = await list({ allNamespaces: true, output: 'table' });
     expect(text).toMatch(/^kube-system +lease\/apiserver-\S+ .* - +- +unguarded$/m);
     expect(text).toMatch(new RegExp(`^${namespace.name} +lease/orders +${identity} +orders-0 `, 'm'));
   });
 
-  test('are shown as far as rights go', async () => {
+  test('are shown as far as permissions allow', async () => {
     const { exitCode, text, errors } = await list({ kubeconfig: reader, output: 'table' });
     expect(exitCode).toBe(0);
     expect(text).toMatch(/^lease\/orders /m);

@@ -1,4 +1,4 @@
-/** The manifests: that they are what they say, and that an API server takes every field of them. */
+/** Checks the content of the manifests, and that an API server accepts every field. */
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { parse } from 'yaml';
 
@@ -20,7 +20,7 @@ const buildTimeoutMs = 600_000;
 const components = files('manifests/components/*/kustomization.yaml').map((path) => path.split('/')[2] ?? '');
 const overlays = files('manifests/overlays/*/kustomization.yaml').map((path) => path.split('/')[2] ?? '');
 
-/** What components bring besides policies. */
+/** The objects that each component adds, apart from policies. */
 const brought: Readonly<Record<string, readonly string[]>> = {
   'cert-manager': [
     'Certificate/lockwarden-ca',
@@ -64,7 +64,7 @@ beforeAll(async () => {
   client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
   applier = new Applier(client);
   await installCrds(client, await foreignCrds());
-  // A dry run creates no namespace for what would be in it.
+  // A dry run does not create the namespace that the other objects need.
   await client.request({
     method: 'POST',
     path: '/api/v1/namespaces',
@@ -83,7 +83,7 @@ function find(objects: readonly JsonObject[], name: string): JsonObject {
   return found;
 }
 
-/** Has the API server check each object, in a dry run that forgives nothing, and returns what it warned of. */
+/** Applies each object in a dry run with strict validation, and returns the warnings. */
 async function checked(objects: readonly JsonObject[]): Promise<string[]> {
   const warnings: string[] = [];
   for (const object of objects) {
@@ -95,7 +95,7 @@ async function checked(objects: readonly JsonObject[]): Promise<string[]> {
 }
 
 describe('manifests/install.yaml', () => {
-  test('is what kustomize makes of manifests/base', async () =>
+  test('equals the rendered manifests/base', async () =>
     expect(read('manifests/install.yaml'), 'run `npm run render`').toBe(await renderedInstall()));
 
   test('passes the API server’s strict check, without a warning', async () => {
@@ -110,7 +110,7 @@ describe('manifests/install.yaml', () => {
     expect(names.at(-1)).toBe('ValidatingWebhookConfiguration/lockwarden');
   });
 
-  test('a field that does not exist would have been found', async () => {
+  test('would fail the check with an unknown field', async () => {
     const object = find(base, 'ServiceAccount/lockwarden');
     await expect(checked([{ ...object, imagePullSecret: [] }])).rejects.toThrow('imagePullSecret');
     const monitor = find(await objectsWith(['service-monitor']), 'ServiceMonitor/lockwarden');
@@ -120,7 +120,7 @@ describe('manifests/install.yaml', () => {
 });
 
 describe('components and overlays', () => {
-  test('are there', () => {
+  test('are complete', () => {
     expect(components).toEqual([
       'audit-only',
       'cert-manager',
@@ -152,11 +152,10 @@ describe('components and overlays', () => {
     expect(await checked(await objectsOf(`overlays/${overlay}`))).toEqual([]),
   );
 
-  test('can all be had together', async () =>
-    expect(await checked(await objectsWith(components))).toEqual([]));
+  test('can all be combined', async () => expect(await checked(await objectsWith(components))).toEqual([]));
 });
 
-test('docs/install.md says of each component and overlay what it is for', () => {
+test('docs/install.md mentions every component and overlay', () => {
   const text = read('docs/install.md');
   for (const each of components) expect(text).toContain(`components/${each}`);
   for (const each of overlays) expect(text).toContain(`overlays/${each}`);
@@ -171,10 +170,10 @@ describe('the installation', () => {
   const podOf = (objects: readonly JsonObject[]): JsonObject =>
     objectAt(objectAt(find(objects, 'Deployment/lockwarden'), 'spec'), 'template');
 
-  test('registers nothing by itself: not even an empty list, which a second apply would put back', () =>
+  test('has no list of webhooks, not even an empty one, which a second apply would restore', () =>
     expect(find(base, 'ValidatingWebhookConfiguration/lockwarden')).not.toHaveProperty('webhooks'));
 
-  test('runs in a namespace that admits nothing but the restricted, which its pods are', async () => {
+  test('enforces the restricted Pod Security level in its namespace, and its pods meet it', async () => {
     const namespace = find(base, 'Namespace/lockwarden-system');
     expect(objectAt(namespace, 'metadata')).toMatchObject({
       labels: { 'pod-security.kubernetes.io/enforce': 'restricted' },
@@ -187,14 +186,14 @@ describe('the installation', () => {
       metadata: { ...(metadata as JsonObject), name: 'lockwarden-0', namespace: 'lockwarden-system' },
       spec,
     };
-    // Refused, and not only warned of, if it were not: the Deployment itself is only warned of.
+    // This uses a Pod, because a Deployment that violates the level only gets a warning.
     await applier.apply(find(base, 'ServiceAccount/lockwarden'));
     await applier.apply(pod, { dryRun: 'All' });
     const loose = { ...pod, spec: { ...(spec as JsonObject), hostNetwork: true } };
     await expect(applier.apply(loose, { dryRun: 'All' })).rejects.toThrow('violates PodSecurity');
   });
 
-  test('gives each probe, port and Service something to meet', () => {
+  test('has Services that match the labels and ports of its pods', () => {
     const ports = arrayAt(container(base), 'ports').map((each) => stringAt(each, 'name'));
     expect(ports).toEqual(['webhook', 'health']);
     for (const name of ['Service/lockwarden', 'Service/lockwarden-metrics']) {
@@ -204,7 +203,7 @@ describe('the installation', () => {
     }
   });
 
-  test('grants no wildcard, no Secret but its own, and nothing that is not in one of two roles', () => {
+  test('grants no wildcard and no cluster-wide access to Secrets, and binds only its two roles', () => {
     const roles = base.filter((each) => ['Role', 'ClusterRole'].includes(stringAt(each, 'kind')));
     const rules = roles.flatMap((role) => arrayAt(role, 'rules'));
     expect(JSON.stringify(rules)).not.toContain('*');
@@ -217,7 +216,7 @@ describe('the installation', () => {
     ]);
   });
 
-  test('is of one version', () => {
+  test('has the same version everywhere', () => {
     const { version } = JSON.parse(read('package.json')) as { readonly version: string };
     expect(stringAt(container(base), 'image')).toBe(`ghcr.io/lockwarden/lockwarden:${version}`);
     for (const object of base) {
@@ -228,7 +227,7 @@ describe('the installation', () => {
     }
   });
 
-  test('does what the certificates that cert-manager issues are for', async () => {
+  test('uses the certificate of cert-manager with that component', async () => {
     const objects = await objectsWith(['cert-manager']);
     expect(arrayAt(container(objects), 'args')).toContain('--tls-secret=lockwarden-tls');
     expect(find(objects, 'Certificate/lockwarden-tls')).toMatchObject({
@@ -247,12 +246,12 @@ describe('the installation', () => {
     ]);
   });
 
-  test('has the policy in its component that is in policies/', async () => {
+  test('has the same policy in the kube-system component as in policies/', async () => {
     const policy = find(await objectsWith(['kube-system']), 'ClusterLockPolicy/control-plane-guard');
     expect(policy).toEqual(parse(read('policies/control-plane-guard/policy.yaml')));
   });
 
-  test('only audits from the start where it is asked to: it needs no kind that the API server does not know yet', async () => {
+  test('is audit-only from the start with that overlay, which needs no custom resource', async () => {
     const objects = await objectsOf('overlays/audit-only');
     expect(objects.map(describeObject)).toEqual(base.map(describeObject));
     const labels = labelsOf(find(objects, 'Namespace/lockwarden-system'));

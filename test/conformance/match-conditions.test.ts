@@ -50,7 +50,7 @@ function configuration(failurePolicy: 'Ignore' | 'Fail'): JsonObject {
   return { ...desired, metadata: { name }, webhooks };
 }
 
-/** Writes a lock until the API server calls: it takes up a new configuration within a second. */
+/** Writes locks until the API server calls the webhook. A new configuration takes effect within a second. */
 async function untilCalled(): Promise<void> {
   for (let attempt = 0; attempt < 200; attempt += 1) {
     await ns.post('leases', 'probe');
@@ -215,7 +215,7 @@ describe('records in annotations: plain renewals are not sent', () => {
   }
 });
 
-describe('what is no lock is not sent', () => {
+describe('writes that do not concern a lock are not sent', () => {
   for (const plural of ['configmaps', 'endpoints'] as const) {
     test(`ordinary ${plural}: 25 objects created, replaced, patched and deleted`, async () => {
       const calls = await callsOf(async () => {
@@ -260,7 +260,7 @@ describe('what is no lock is not sent', () => {
   });
 });
 
-/** A write that lockwarden must judge: prepared, then done. */
+/** A write that lockwarden must judge, and the object that it starts from. */
 interface Sent {
   readonly plural: Plural;
   readonly object: () => JsonObject;
@@ -563,7 +563,7 @@ const sentRecords: Readonly<Record<string, Sent>> = Object.fromEntries(
   ]),
 );
 
-describe('what changes hands, timing or stamps is sent', () => {
+describe('changes of holder, timing or stamps are sent', () => {
   let locks = 0;
   for (const [what, { plural, object, write }] of Object.entries({ ...sentLeases, ...sentRecords })) {
     test(what, async () => {
@@ -592,7 +592,7 @@ async function failures(): Promise<readonly string[]> {
     .filter((line) => /"(?:leases|records)\.lockwarden\.dev"/u.test(line));
 }
 
-describe('locks that many have a hand in', () => {
+describe('locks with many field managers', () => {
   const hands = 58;
 
   /** Server-side apply by many managers: each leaves an entry, and the API server merges none of them. */
@@ -609,7 +609,7 @@ describe('locks that many have a hand in', () => {
     }
   }
 
-  test('are renewed without a call, within the cost that CEL is given', { timeout: 60_000 }, async () => {
+  test('are renewed without a call, within the CEL cost limit', { timeout: 60_000 }, async () => {
     const json = (renewTime: string): string =>
       `{"holderIdentity":"a","renewTime":"${renewTime}","leaseDurationSeconds":15,"x":"${'é'.repeat(3900)}"}`;
     await ns.post('leases', 'handled', held('a'.repeat(500)));
@@ -720,7 +720,7 @@ describe('no expression ever fails', () => {
     data: fc.constantFrom(undefined, null, {}, { x: 'y' }),
   });
 
-  /** Create, replace by PUT, patch and apply over it, delete: whatever is accepted, no answer may speak of a webhook. */
+  /** Creates, replaces, patches, applies and deletes a lock. A write may fail, but never because of a webhook. */
   async function writeAll(plural: Plural, lock: string, objects: readonly JsonObject[]): Promise<number> {
     let accepted = 0;
     const attempt = async (work: Promise<unknown>): Promise<void> => {
@@ -767,7 +767,7 @@ describe('no expression ever fails', () => {
     });
   }
 
-  test('one that did would be seen: by a refusal, and by the metric', async () => {
+  test('a failing expression would show as a refusal and in the metric', async () => {
     const [leases] = arrayAt(configuration('Fail'), 'webhooks');
     const failing = {
       ...(isObject(leases) ? leases : {}),

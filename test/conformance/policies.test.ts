@@ -1,4 +1,4 @@
-/** Policies on a real API server: what they do to writes, how soon, and what becomes of them when they are wrong or gone. */
+/** Policies on a real API server: their effect on writes, how soon it starts, and what happens if they are invalid or deleted. */
 import { readFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -17,9 +17,9 @@ const group = '/apis/lockwarden.dev/v1alpha1';
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const webhooks = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
 const crds = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as JsonObject);
-/** What an edit may take to be in force on every replica. */
+/** The time within which a change must take effect on every replica. */
 const inForce = { timeout: 2_000, interval: 20 };
-/** LIMIT: an API server takes up a new kind, and lockwarden its watch, within seconds; a busy machine takes longer. */
+/** LIMIT: a new kind is served and watched within seconds, or later on a busy machine. */
 const eventually = { timeout: 30_000, interval: 100 };
 
 let ground: Ground;
@@ -51,7 +51,6 @@ async function accepted(answer: Promise<Answer>): Promise<Answer> {
   return given;
 }
 
-/** Where a policy is. */
 interface Place {
   readonly kind: 'LockPolicy' | 'ClusterLockPolicy';
   readonly collection: string;
@@ -89,7 +88,7 @@ interface Status {
   readonly messages: string;
 }
 
-/** Waits until the status of the policy is as `check` wants it. */
+/** Waits until the policy's status passes `check`. */
 async function status({ collection, name }: Place, check: (status: Status) => void): Promise<void> {
   await vi.waitFor(async () => {
     const { body } = await ground.admin.send('GET', `${collection}/${name}`);
@@ -115,7 +114,7 @@ async function held(name = `lock-${String((locks += 1))}`): Promise<Trial> {
   return lock;
 }
 
-/** What `b` is told when it tries, without taking it, to take the lock. */
+/** Lets `b` take the lock in a dry run. */
 function tryTheft(lock: Trial): Promise<Answer> {
   const now = new Date().toISOString().replace('Z', '000Z');
   const spec = { holderIdentity: 'b', acquireTime: now, renewTime: now, leaseTransitions: 1 };
@@ -123,7 +122,7 @@ function tryTheft(lock: Trial): Promise<Answer> {
 }
 
 describe('enforcement', () => {
-  it('Deny refuses, Warn warns, Audit records, and an edit counts within two seconds', async () => {
+  it('Deny refuses, Warn warns, Audit records, and a change takes effect within two seconds', async () => {
     const lock = await held();
     expect((await tryTheft(lock)).status).toBe(403);
 
@@ -171,7 +170,7 @@ describe('enforcement', () => {
     );
   });
 
-  it('what only a policy asks for is refused in its name', async () => {
+  it('a refusal by a policy’s own rule names the policy', async () => {
     const p = `lockpolicy/${ground.namespace}/strict`;
     await put(local('strict'), {
       match: { names: ['only-*'] },
@@ -205,7 +204,7 @@ describe('explain', () => {
     return JSON.parse(io.text) as JsonObject;
   };
 
-  it('says what the guard does', async () => {
+  it('agrees with the webhook', async () => {
     const lock = await held();
     await put(local('team'), { match: { names: [lock.name] }, tolerance: '2s' });
     expect(await explained(`lease/${lock.name}`)).toMatchObject({
@@ -223,7 +222,7 @@ describe('explain', () => {
     expect(await explained('cm/nowhere')).toMatchObject({ exists: false, takeover: { outcome: 'Free' } });
   });
 
-  it('says in a sentence what names no lock', async () => {
+  it('rejects an argument that is not a lock', async () => {
     await expect(explained('pod/x')).rejects.toMatchObject({
       code: 'UsageInvalid',
       message: '`pod/x` names no lock: give lease/NAME, configmap/NAME or endpoints/NAME',
@@ -232,7 +231,7 @@ describe('explain', () => {
 });
 
 describe('a policy that turns invalid', () =>
-  it('leaves its last good state in force, and says so, with the field', async () => {
+  it('keeps its last valid version in force, and reports the invalid field', async () => {
     const lock = await held();
     await put(local('team'), { enforcement: 'Warn' });
     await vi.waitFor(async () => expect((await tryTheft(lock)).status).toBe(200), inForce);
@@ -259,7 +258,7 @@ describe('a policy that turns invalid', () =>
   }));
 
 describe('the status', () =>
-  it('counts locks and refusals, and tells two that disagree', async () => {
+  it('counts locks and refusals, and reports conflicting policies', async () => {
     const lock = await held('counted-1');
     await held('counted-2');
     const match = { names: ['counted-*'] };
@@ -293,7 +292,7 @@ describe('the webhook configuration', () => {
     );
   };
 
-  it('gets an entry for a namespace that asks for more, and loses it with the policy', async () => {
+  it('has an entry for a namespace with stricter settings while its policy exists', async () => {
     const before = await entries();
     expect(Object.keys(before)).toEqual([
       'leases.lockwarden.dev',
@@ -352,7 +351,7 @@ describe('the Leases of nodes', () =>
   }));
 
 describe('a floor', () =>
-  it('holds against the policy of a namespace', async () => {
+  it('overrides a weaker policy of a namespace', async () => {
     const lock = await held();
     await put(cluster('floor'), { floor: { enforcement: 'Warn' } });
     await put(local('team'), { enforcement: 'Audit' });
@@ -366,7 +365,7 @@ describe('a floor', () =>
   }));
 
 describe('a CRD that is removed', () =>
-  it('takes its policies with it, decisions go on, and it may come back', async () => {
+  it('removes its policies, does not stop decisions, and can be installed again', async () => {
     const lock = await held();
     await put(local('team'), { enforcement: 'Audit' });
     await vi.waitFor(async () => expect((await tryTheft(lock)).status).toBe(200), inForce);

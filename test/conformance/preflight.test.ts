@@ -1,5 +1,5 @@
 /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
-/** A preflight of a real cluster: client-go's electors go on, a rogue steals once, and both sources tell it the same. */
+/** `lockwarden preflight` on a real cluster with client-go's electors and one theft. The watch and the audit log give the same result. */
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { preflight, type PreflightOptions } from '../../src/cli/preflight/preflight.ts';
@@ -16,7 +16,7 @@ import { createCandidate, holderOf, type Candidate } from './support/candidate.t
 import { startElector } from './support/pod-elector.ts';
 import { testIo } from '../cli/support/io.ts';
 
-/** A preflight of the cluster under way: what it will have printed, once it is told that it has seen enough. */
+/** A running preflight. `end()` stops it and returns its report. */
 interface Looking {
   readonly done: Promise<number>;
   /** Resolves once it has found a lock, and so watches for the next writes. */
@@ -28,7 +28,7 @@ let controlPlane: ControlPlane;
 let admin: KubeClient;
 let namespace: TestNamespace;
 let rogue: Candidate;
-/** Of a pod that may read the locks of its namespace, and nothing else. */
+/** Kubeconfig of a pod that may only read the locks of its namespace. */
 let reader: string;
 let electors: Elector[] = [];
 
@@ -107,7 +107,7 @@ function lockOf({ locks }: PreflightReport, name: string, kind = 'Lease'): LockR
   return found;
 }
 
-/** Resolves once the lock has gone on for some renewals. */
+/** Waits until the lock has been renewed `times` times. */
 async function untilRenewed(lock: string, times: number): Promise<void> {
   const seen = new Set<unknown>();
   await expect
@@ -122,8 +122,8 @@ async function untilRenewed(lock: string, times: number): Promise<void> {
     .toBeGreaterThan(times);
 }
 
-describe('an election that goes as it should', () =>
-  test('would have nothing denied, with a crash and a lawful takeover in it', async () => {
+describe('a well-behaved election', () =>
+  test('would have no write denied, including the takeover after a crash', async () => {
     const first = await start('lawful', 'lawful-0');
     await first.until('started-leading');
     const second = await start('lawful', 'lawful-1');
@@ -160,7 +160,7 @@ describe('an election that goes as it should', () =>
   }));
 
 describe('a rogue that takes a lock', () => {
-  test('would be denied, by what a watch shows and by what the API server has recorded', async () => {
+  test('would be denied, according to both the watch and the audit log', async () => {
     const leader = await start('stolen', 'stolen-0');
     await leader.until('started-leading');
     const looking = look({ kubeconfig: controlPlane.kubeconfig });
@@ -196,7 +196,7 @@ describe('a rogue that takes a lock', () => {
     expect(recorded).toMatchObject({ denied: 1, unseen: 0, unjudged: 0 });
   });
 
-  test('of a ConfigMap is found as well, of which only metadata is looked at', async () => {
+  test('is also detected in a ConfigMap, of which only the metadata is read', async () => {
     const record = (holder: string, ms: number): string =>
       JSON.stringify({
         holderIdentity: holder,
@@ -229,7 +229,7 @@ describe('a rogue that takes a lock', () => {
 });
 
 describe('a client whose clock is behind by more than its lease', () =>
-  test('is told of before it has to take a lock', async () => {
+  test('is reported before it has to take a lock', async () => {
     const { locks } = rogue;
     const renewTime = (): string => microTime(-5 * 3_600_000);
     const spec = { holderIdentity: 'rogue', leaseDurationSeconds: 15, acquireTime: renewTime() };
@@ -246,8 +246,8 @@ describe('a client whose clock is behind by more than its lease', () =>
     }
   }));
 
-describe('who may not read everything', () => {
-  test('is told which right is missing, and gets the rest', async () => {
+describe('a user with limited permissions', () => {
+  test('gets a partial report that names the missing permissions', async () => {
     const leader = await start('readable', 'readable-0');
     await leader.until('started-leading');
     const looking = look({ kubeconfig: reader, namespace: namespace.name });
@@ -262,7 +262,7 @@ describe('who may not read everything', () => {
     expect(limits).toMatch(/what policies say is not complete: .* may not list namespaces/);
   });
 
-  test('ends with the missing right where nothing is left to look at', async () => {
+  test('gets an error if no lock can be read', async () => {
     const looking = look({ kubeconfig: reader, namespace: 'default' });
     await expect(looking.done).rejects.toMatchObject({ kind: 'forbidden' });
   });

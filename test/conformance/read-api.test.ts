@@ -1,7 +1,4 @@
-/**
- * The read API on a real API server, with the rights of its manifests: tokens that it issues, RBAC for one namespace, and the very record of the
- * log.
- */
+/** The read API on a real API server, with the permissions of the manifests, real tokens and RBAC for one namespace. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -99,14 +96,14 @@ const tokenOf = (namespace: string, name: string, audiences: readonly string[]):
 const get = (path: string, token: string | null): Promise<Reply> =>
   readApi({ port: readPort, ca }, path, token);
 
-/** Has the lock `name` refused to a rogue, and resolves with the line that the log has of it. */
+/** Provokes a refused takeover of the lock `name`, and returns its log line. */
 async function refusedIn(namespace: TestNamespace, name: string): Promise<JsonObject> {
   const [alice, rogue] = [
     await createCandidate(namespace, 'candidate', 'alice'),
     await createCandidate(namespace, 'candidate', 'rogue'),
   ];
   expect(await alice.create(name, 60)).toBeNull();
-  // Just after the start the API server may still stand in, and lockwarden does not see what that refuses.
+  // Just after startup the switch may still be awake, and lockwarden does not see its refusals.
   await vi.waitFor(async () => {
     const refusal = await rogue.take(name);
     expect(refusal).toMatchObject({ status: 403 });
@@ -116,7 +113,7 @@ async function refusedIn(namespace: TestNamespace, name: string): Promise<JsonOb
   return lockwarden.untilLine(rejectionMessage, (line) => line['name'] === name);
 }
 
-test('a refusal is told by the API to whoever may see its namespace, as the very record of the log', async () => {
+test('the API returns the logged record of a refusal, only to readers of its namespace', async () => {
   const line = await refusedIn(team, 'orders');
   const ofTheLog = ['level', 'time', 'msg'];
   const record = Object.fromEntries(Object.entries(line).filter(([key]) => !ofTheLog.includes(key)));
@@ -134,7 +131,7 @@ test('a refusal is told by the API to whoever may see its namespace, as the very
   }
 });
 
-test('locks are told of as the watch has them', async () => {
+test('the API lists the watched locks', async () => {
   const token = await tokenOf(team.name, 'reader', ['lockwarden-review']);
   const { status, body } = await get(`/apis/review/v1/locks?namespace=${team.name}`, token);
   expect(status).toBe(200);
@@ -146,7 +143,7 @@ test('locks are told of as the watch has them', async () => {
   ]);
 });
 
-test('nobody is let in without a token for lockwarden', async () => {
+test('a request needs a valid token with lockwarden’s audience', async () => {
   const path = `${rejections}?namespace=${team.name}`;
   const forServer = await tokenOf(team.name, 'reader', ['https://kubernetes.default.svc']);
   const forAnother = await tokenOf(team.name, 'reader', ['another']);
@@ -158,14 +155,14 @@ test('nobody is let in without a token for lockwarden', async () => {
   const before = (await usesIn(controlPlane.auditLog ?? '')).length;
   for (const token of [null, 'garbage', 'a.b.c', forServer, forAnother, `${header}.${admin}.${signature}`])
     expect((await get(path, token)).status, String(token)).toBe(401);
-  // None of them was worth a question.
+  // None of these tokens causes a TokenReview.
   await sleep(500);
   const since = (await usesIn(controlPlane.auditLog ?? '')).slice(before);
   expect(since.filter(({ resource }) => resource === 'tokenreviews')).toEqual([]);
   expect((await get(path, good)).status).toBe(200);
 });
 
-test('a token whose ServiceAccount is gone opens nothing a little later, and ends what it has opened', async () => {
+test('the token of a deleted ServiceAccount soon stops working, and its streams end', async () => {
   await team.serviceAccount('leaver', []);
   await bind(team.name, 'leaver', team.name);
   const token = await tokenOf(team.name, 'leaver', ['lockwarden-review']);
@@ -202,7 +199,7 @@ function followed(path: string, token: string): Promise<readonly JsonObject[]> {
   });
 }
 
-test('the command reads it as a ServiceAccount, and shows what it would show of the log', async () => {
+test('`review --live` reads the API as a ServiceAccount, and shows the same as for the log', async () => {
   const live = [
     ...['--live', '--kubeconfig', controlPlane.kubeconfig, '--service-account', 'reader', '-n', team.name],
     ...['--server', `https://127.0.0.1:${String(readPort)}`],
@@ -232,7 +229,7 @@ test('the command reads it as a ServiceAccount, and shows what it would show of 
   expect(refused.stderr).toContain('you cannot list resource "rejections"');
 });
 
-test('what was done needed the rights of the manifests, all of them and no others', async () => {
+test('these tests needed exactly the permissions of the manifests', async () => {
   const uses = await usesIn(controlPlane.auditLog ?? '');
   // The canary is refused by lockwarden itself, again and again.
   const refused = uses.filter(({ code, name }) => [401, 403].includes(code) && name !== 'lockwarden-canary');

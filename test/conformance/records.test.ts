@@ -1,7 +1,7 @@
 /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
 /**
- * A takeover that client-go attempted and lockwarden refused, found by one record in every place that tells of it; and ten thousand
- * more, which fill neither the log nor the memory, and leave elections alone.
+ * A refused takeover by client-go appears as the same record in every output. Ten thousand refusals fill neither the log nor the
+ * memory, and do not disturb elections.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -72,7 +72,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-/** What the read API has of the namespace. */
+/** The namespace's refusals according to the read API. */
 async function toldByApi(): Promise<readonly unknown[]> {
   const { readPort } = await lockwarden.untilLine('read API listening');
   const audiences = ['lockwarden-review'];
@@ -89,7 +89,7 @@ async function start(name: string, identity: string, options: Partial<ElectorOpt
   return elector;
 }
 
-/** The record in a line of the log, checked against its schema: nothing else is in it but what the log adds. */
+/** Extracts the record from a log line, and validates it against its schema. */
 function recordIn({ level, time, msg, ...record }: LogLine): RejectionRecord {
   expect([level, msg]).toEqual(['warn', rejectionMessage]);
   expect(Date.parse(time)).not.toBeNaN();
@@ -102,7 +102,7 @@ const recordsOf = (lock: string): readonly RejectionRecord[] =>
     .filter(({ name }) => name === lock)
     .map(recordIn);
 
-/** As `kubectl describe` asks. */
+/** Lists the Events of a lock with the query of `kubectl describe`. */
 async function eventsOn({
   lockKind,
   namespace: inNamespace,
@@ -139,7 +139,7 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
   const rival = await start('orders', impatient, { impatienceMs: 1_000 });
   await rival.until('error', ({ error }) => error?.includes('PrematureTakeover') === true);
   const line = await lockwarden.untilLine(rejectionMessage, ({ name }) => name === 'orders');
-  // It tries again and again, and is told of in numbers.
+  // The rival keeps trying, and its refusals are grouped.
   await vi.waitFor(() => expect(recordsOf('orders').length).toBeGreaterThan(1), patience);
   await rival.stop();
   const first = recordIn(line);
@@ -194,7 +194,7 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
   );
 });
 
-test('a change of holder is a line, with the evidence by which it was let pass', async () => {
+test('a change of holder is logged with the evidence that allowed it', async () => {
   const alice = await createCandidate(namespace, 'candidate', 'alice');
   const bob = await createCandidate(namespace, 'candidate', 'bob');
   expect(await alice.create('handed', 1)).toBeNull();
@@ -216,11 +216,11 @@ test('a change of holder is a line, with the evidence by which it was let pass',
   for (const each of [alice, bob]) each.close();
 });
 
-/** Ten thousand refusals, over a thousand locks and by a name of its own each time, by as many writers as an API server serves at once. */
+/** Each refusal has its own identity. There are as many writers as an API server serves at once. */
 const storm = { refusals: 10_000, locks: 1_000, writers: 8 };
 
 test(
-  'ten thousand refusals leave memory flat, the log short, and renewals alone',
+  'ten thousand refusals keep memory flat and the log short, and do not disturb renewals',
   { timeout: 300_000 },
   async () => {
     const leader = await start('steady', 'steady-0', {
@@ -255,13 +255,13 @@ test(
         `${String(lines)} lines, ${String(dropped)} dropped`,
     );
     expect((await refusals()) - refusedBefore).toBe(storm.refusals);
-    // Garbage is part of what is resident, and is left to lie while there is room. 512 MiB are the limit in the manifests.
+    // Resident memory includes garbage, which is not collected while there is room. The limit in the manifests is 512 MiB.
     expect(memory.resident).toHaveLength(50);
     expect(Math.max(...memory.resident)).toBeLessThan(400);
     const [afterHalf = 0, afterAll = Infinity] = memory.collected;
-    // Some 400 bytes for each of the second half.
+    // About 400 bytes for each refusal of the second half.
     expect(afterAll - afterHalf).toBeLessThan(2);
-    // The burst, and ten a second for as long as it took.
+    // The initial burst, plus ten lines a second.
     expect(lines).toBeLessThan(700 + (tookMs / 1_000) * 12);
     expect(dropped).toBeGreaterThan(1_000);
     const [first] = recordsOf(name(0));
@@ -276,7 +276,7 @@ test(
 /** The memory of the process, in MiB. */
 class MemorySamples {
   readonly resident: number[] = [];
-  /** What it uses of its heap once garbage is collected. */
+  /** The used heap after garbage collection. */
   readonly collected: number[] = [];
 
   async take(): Promise<void> {

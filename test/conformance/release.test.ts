@@ -98,7 +98,7 @@ describe('with lockwarden', () => {
 
   afterAll(() => guarded.stop());
 
-  test('a live leader keeps its lock, and loses it where --force is given, though lockwarden refuses that to everybody else', async () => {
+  test('a live leader loses its lock only with --force, and other releases are refused', async () => {
     expect(await leader.create('live', longSeconds)).toBeNull();
     const { kubeconfig } = await namespace.pod('waiting-0', 'candidate');
     const waiting = new Elector({
@@ -110,7 +110,7 @@ describe('with lockwarden', () => {
     expect(kept.text).toContain('holder   `leader-0`');
     expect(kept.text).toMatch(/renewed {2}\d+s ago; its lease is 600 s/);
     expect(kept.text).toContain('not freed: its holder has renewed it within its lease');
-    // The administrator has all rights, and is refused all the same, in any form.
+    // Even the administrator is refused.
     const byHand = await failureOf(
       locks.patch('leases', 'live', 'merge', { spec: { holderIdentity: '' } }, 'lockwarden-release'),
     );
@@ -131,7 +131,7 @@ describe('with lockwarden', () => {
     expect(objectAt(await locks.get('leases', 'live'), 'spec')).toMatchObject({
       ...{ holderIdentity: '', leaseDurationSeconds: 1, leaseTransitions: 0 },
     });
-    // An unchanged client of client-go, which would have waited for ten minutes.
+    // This unmodified client-go candidate would otherwise have waited for ten minutes.
     await waiting.until('started-leading');
     await waiting.kill();
   });
@@ -163,7 +163,7 @@ describe('with lockwarden', () => {
   test('a lock whose holder’s process has ended is freed without --force, long before its lease runs out', async () => {
     const dead = await createCandidate(namespace, 'candidate', 'dead-0');
     expect(await dead.create('orphan', longSeconds)).toBeNull();
-    // No node ever had this pod, so nothing of it runs once it is gone.
+    // The pod was never scheduled, so no process can outlive it.
     await namespace.admin.core.deleteNamespacedPod({
       ...{ namespace: namespace.name, name: 'dead-0', gracePeriodSeconds: 0 },
     });
@@ -176,7 +176,7 @@ describe('with lockwarden', () => {
     dead.close();
   });
 
-  test('a name whose lock another has deleted is guarded, and explain does not call it free', async () => {
+  test('a lock that a non-holder deleted stays protected, and `explain` does not call it free', async () => {
     expect(await leader.create('deleted', longSeconds)).toBeNull();
     await next.locks.delete('leases', 'deleted');
     expect((await next.create('deleted', 15))?.message).toContain('[lockwarden C3 PrematureRecreation');
@@ -189,7 +189,7 @@ describe('with lockwarden', () => {
     }, 10_000);
   });
 
-  test('a lock whose lease has run out is freed without --force, and one that is renewed meanwhile is not', async () => {
+  test('an expired lock is freed without --force', async () => {
     const spec = {
       holderIdentity: 'gone-0',
       leaseDurationSeconds: 1,

@@ -1,4 +1,4 @@
-/** A replay of what a real API server has logged: client-go's electors go on, a rogue steals once, and the log tells it. */
+/** `lockwarden replay` on the audit log of a real API server, with client-go's electors and one theft. */
 import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
@@ -67,7 +67,7 @@ async function told(options: Partial<ReplayOptions>): Promise<Told> {
 }
 
 describe('the audit log of a real API server', () => {
-  test('tells of an election, a crash and a lawful takeover, in which nothing would have been refused', async () => {
+  test('shows no refusal for an election, a crash and a legitimate takeover', async () => {
     const first = await start('lawful', 'lawful-0');
     await first.until('started-leading');
     const second = await start('lawful', 'lawful-1');
@@ -82,7 +82,7 @@ describe('the audit log of a real API server', () => {
     expect(notJudged).toMatchObject({ firstSeen: 0, gap: 0, late: 0, withoutObjects: 0 });
   });
 
-  test('tells of a theft by a patch, and who did it, with answers in it or without', async () => {
+  test('shows a theft by a patch and its requester, with or without response objects', async () => {
     const leader = await start('stolen', 'stolen-0');
     await leader.until('started-leading');
     await rogue.locks.patch(

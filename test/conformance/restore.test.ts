@@ -1,4 +1,4 @@
-/** etcd is put back to a backup under a lockwarden that knows what came after it: elections go on, and are guarded again. */
+/** etcd is restored from a backup while lockwarden remembers later writes. Elections continue and are protected again. */
 import { cp, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -19,7 +19,7 @@ import { Replica } from './support/replicas.ts';
 import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 const restored = 'etcd was restored from a backup';
-/** LIMIT: more writes than everybody makes while the API server starts, and watches come back. */
+/** LIMIT: more writes than all clients make while the API server starts and watches reconnect. */
 const lostWrites = 500;
 const patience = { timeout: 30_000, interval: 50 };
 
@@ -84,56 +84,52 @@ async function renewed(): Promise<void> {
   }, patience);
 }
 
-test(
-  'elections go on, early takeovers are refused again, and nothing else is',
-  { timeout: 180_000 },
-  async () => {
-    const other = new Replica(client, 'lockwarden-system');
-    await other.start();
-    expect(await a.create('kept', 600)).toBeNull();
-    await other.hears('kept');
-    await backUp();
+test('elections continue, and only premature takeovers are refused', { timeout: 180_000 }, async () => {
+  const other = new Replica(client, 'lockwarden-system');
+  await other.start();
+  expect(await a.create('kept', 600)).toBeNull();
+  await other.hears('kept');
+  await backUp();
 
-    // What nobody will remember but lockwarden: a lock that was stolen by deletion, and a change of hands.
-    expect(await a.create('deleted', 600)).toBeNull();
-    await other.hears('deleted');
-    await b.locks.delete('leases', 'deleted');
-    expect(await b.create('deleted', 600)).toMatchObject({ status: 403 });
-    for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-${String(i)}`);
-    // After the lost writes: each watch notices the restore by its own last version, and no bookmark comes in so short a time.
-    expect(await a.create('new', 600)).toBeNull();
-    await other.hears('new');
-    const { length: refusedBefore } = lockwarden.rejections();
+  // Only lockwarden will remember these writes: a theft by deletion, and a change of holder.
+  expect(await a.create('deleted', 600)).toBeNull();
+  await other.hears('deleted');
+  await b.locks.delete('leases', 'deleted');
+  expect(await b.create('deleted', 600)).toMatchObject({ status: 403 });
+  for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-${String(i)}`);
+  // After the lost writes: each watch notices the restore by its own last version, and no bookmark comes in so short a time.
+  expect(await a.create('new', 600)).toBeNull();
+  await other.hears('new');
+  const { length: refusedBefore } = lockwarden.rejections();
 
-    await controlPlane.apiserver.stop();
-    await restore();
-    await controlPlane.apiserver.start();
-    await renewed();
-    await lockwarden.untilLine(restored, ({ path }) => path === '/apis/coordination.k8s.io/v1/leases');
-    await lockwarden.untilLine(restored, ({ labelSelector }) => labelSelector === factsSelector);
-    await lockwarden.untilMetric('lockwarden_watch_connected', { kind: 'Lease' }, (value) => value === 1);
+  await controlPlane.apiserver.stop();
+  await restore();
+  await controlPlane.apiserver.start();
+  await renewed();
+  await lockwarden.untilLine(restored, ({ path }) => path === '/apis/coordination.k8s.io/v1/leases');
+  await lockwarden.untilLine(restored, ({ labelSelector }) => labelSelector === factsSelector);
+  await lockwarden.untilMetric('lockwarden_watch_connected', { kind: 'Lease' }, (value) => value === 1);
 
-    expect(await b.create('deleted', 5)).toBeNull();
-    expect(await b.create('new', 600)).toBeNull();
-    expect(await a.renew('kept')).toBeNull();
-    expect(lockwarden.rejections()).toHaveLength(refusedBefore);
-    expect(await a.take('deleted')).toMatchObject({ status: 403 });
+  expect(await b.create('deleted', 5)).toBeNull();
+  expect(await b.create('new', 600)).toBeNull();
+  expect(await a.renew('kept')).toBeNull();
+  expect(lockwarden.rejections()).toHaveLength(refusedBefore);
+  expect(await a.take('deleted')).toMatchObject({ status: 403 });
 
-    // The others are told what is written from now on, though its versions are lower than those they have seen.
-    const version = Number(
-      stringAt(objectAt(await b.locks.get('leases', 'new'), 'metadata'), 'resourceVersion'),
-    );
-    await other.hears('new', ({ asserted }) => asserted.some((each) => each.version === version));
+  // New facts reach other replicas, although their versions are lower than earlier ones.
+  const version = Number(
+    stringAt(objectAt(await b.locks.get('leases', 'new'), 'metadata'), 'resourceVersion'),
+  );
+  await other.hears('new', ({ asserted }) => asserted.some((each) => each.version === version));
 
-    expect(await b.take('kept')).toMatchObject({ status: 403 });
-    await sleep(5_000);
-    expect(await a.take('deleted')).toBeNull();
-    expect(leader.events.filter(({ event }) => event === 'stopped-leading')).toEqual([]);
-    await other.stop();
-  },
-);
+  expect(await b.take('kept')).toMatchObject({ status: 403 });
+  await sleep(5_000);
+  expect(await a.take('deleted')).toBeNull();
+  expect(leader.events.filter(({ event }) => event === 'stopped-leading')).toEqual([]);
+  await other.stop();
+});
 
-test('an API server that was not restarted hinders nobody who is right', { timeout: 120_000 }, async () => {
+test('legitimate writes pass if the API server was not restarted', { timeout: 120_000 }, async () => {
   expect(await a.create('held', 600)).toBeNull();
   await backUp();
   for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-again-${String(i)}`);

@@ -1,5 +1,5 @@
 /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
-/** A refused takeover on a real API server, found again in the log of the replica that refused it. */
+/** `lockwarden review` on the log of a replica that refused a takeover on a real API server. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-test('a rogue’s takeover stands in the log of the replica: in the table, as a story, and in the timeline', async () => {
+test('a refused takeover appears in the list, in `review show` and in the timeline', async () => {
   const alice = await createCandidate(namespace, 'candidate', 'alice');
   const rogue = await createCandidate(namespace, 'candidate', 'rogue');
   expect(await alice.create('orders', 15)).toBeNull();
@@ -94,7 +94,7 @@ test('a rogue’s takeover stands in the log of the replica: in the table, as a 
   for (const each of [alice, rogue]) each.close();
 });
 
-test('a uid that the log does not tell of ends with 1, and a log that is not there too', async () => {
+test('an unknown uid or a missing log exits with 1, and an invalid flag with 2', async () => {
   const log = join(folder, 'empty.log');
   await writeFile(log, 'nothing\n');
   expect(await runLockwarden(['review', 'show', 'ffffffff', log])).toMatchObject({ code: 1, stdout: '' });

@@ -1,7 +1,4 @@
-/**
- * The rights that the manifests grant, against what replicas do with them: nothing is refused, and nothing is granted that is
- * never used.
- */
+/** Compares the permissions in the manifests with the requests of replicas: none is missing, and none is unused. */
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -49,7 +46,7 @@ let replicas: ReplicaSet;
 let load: Load;
 
 beforeAll(async () => {
-  // NB: the API server reads its audit policy before there is a folder of the control plane to put one into.
+  // NB: the audit policy has to exist before the control plane's own folder does.
   const auditPolicy = join(dirname(inject('kubeconfig')), 'audit-policy-rights.yaml');
   await writeFile(auditPolicy, auditPolicyFor(serviceAccount));
   controlPlane = await startControlPlane({
@@ -59,7 +56,7 @@ beforeAll(async () => {
   });
   client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
   const applier = new Applier(client);
-  // Nothing runs a Deployment here; what it would start is started below.
+  // No Deployment controller runs here, so the tests start the replicas.
   for (const object of install) await applier.apply(object);
   for (const name of ['team', 'next-team']) await Namespace.create(client, name);
   replicas = await createReplicas(['--publish-dwell=1s', '--retire-after=1s']);
@@ -83,7 +80,7 @@ async function createReplicas(args: readonly string[]): Promise<ReplicaSet> {
 
 const uses = (): Promise<readonly Use[]> => usesIn(controlPlane.auditLog ?? '');
 
-/** Resolves once a request was let through that `matches`. */
+/** Waits for a successful request that `matches`. */
 async function untilUsed(what: string, matches: (use: Use) => boolean): Promise<void> {
   await vi.waitFor(async () => {
     if (!(await uses()).some((use) => use.code < 300 && matches(use))) throw new Error(`not seen: ${what}`);
@@ -91,7 +88,7 @@ async function untilUsed(what: string, matches: (use: Use) => boolean): Promise<
 }
 
 test(
-  'come up, and are asked, with the rights of the manifests and no others',
+  'replicas start and are called, with only the permissions of the manifests',
   { timeout: 120_000 },
   async () => {
     await replicas.start(2);
@@ -101,7 +98,7 @@ test(
   },
 );
 
-test('write the status of policies of both kinds', { timeout: 120_000 }, async () => {
+test('replicas write the status of policies of both kinds', { timeout: 120_000 }, async () => {
   const group = '/apis/lockwarden.dev/v1alpha1';
   const places = [`${group}/clusterlockpolicies`, `${group}/namespaces/team/lockpolicies`];
   for (const collection of places) {
@@ -120,14 +117,14 @@ test('write the status of policies of both kinds', { timeout: 120_000 }, async (
   }
 });
 
-test('ask after the pod that a lock is taken from', { timeout: 120_000 }, async () => {
+test('replicas look up the pod of a lock’s holder', { timeout: 120_000 }, async () => {
   const namespace = await createTestNamespace(controlPlane.kubeconfig, 'rights');
   await namespace.serviceAccount('candidate');
   const [holder, thief] = await Promise.all(
     ['holder', 'thief'].map((name) => createCandidate(namespace, 'candidate', name)),
   );
   expect(await holder!.create('lock', 60)).toBeNull();
-  // A dry run, since a release passes until the replica that is asked has been told who holds the lock.
+  // A dry run, because the release passes until the called replica knows who holds the lock.
   const tryRelease = (): ReturnType<typeof failureOf> =>
     failureOf(
       thief!.locks.client.request({
@@ -153,7 +150,7 @@ test('ask after the pod that a lock is taken from', { timeout: 120_000 }, async 
   for (const each of [holder, thief]) each?.close();
 });
 
-test('show refusals on the lock, wherever it is', { timeout: 120_000 }, async () => {
+test('replicas record refusals as Events in any namespace', { timeout: 120_000 }, async () => {
   const namespace = await createTestNamespace(controlPlane.kubeconfig, 'rights-events');
   await namespace.serviceAccount('candidate');
   const [holder, thief] = await Promise.all(
@@ -161,7 +158,7 @@ test('show refusals on the lock, wherever it is', { timeout: 120_000 }, async ()
   );
   expect(await holder!.create('lock', 600)).toBeNull();
   const isEvent = (use: Use): boolean => use.resource === 'events' && use.namespace === namespace.name;
-  // What happens again is counted in the Event that is there.
+  // Repetitions are counted in the existing Event.
   await vi.waitFor(async () => {
     expect(await thief!.take('lock')).toMatchObject({ status: 403 });
     const verbs = (await uses()).filter((use) => isEvent(use) && use.code < 300).map(({ verb }) => verb);
@@ -170,13 +167,13 @@ test('show refusals on the lock, wherever it is', { timeout: 120_000 }, async ()
   for (const each of [holder, thief]) each?.close();
 });
 
-test('rotate leaf and authority, twice, and tell of it in Events', { timeout: 180_000 }, async () => {
+test('replicas rotate the leaf and the CA', { timeout: 180_000 }, async () => {
   const authority = new ClusterAuthority(client);
   await authority.untilRegistered();
   for (const what of ['leaf', 'authority', 'leaf'] as const) await (await authority.rotate(what)).untilDone();
 });
 
-test('make the canary anew when somebody has spoilt it', { timeout: 120_000 }, async () => {
+test('replicas recreate a damaged canary', { timeout: 120_000 }, async () => {
   const canary = new Namespace(client, ownNamespace);
   await canary.put('leases', 'lockwarden-canary', (object) => withMetadata(object, { managedFields: [{}] }));
   await untilUsed(
@@ -185,13 +182,13 @@ test('make the canary anew when somebody has spoilt it', { timeout: 120_000 }, a
   );
 });
 
-test('keep the guard Lease, and make it anew when it was deleted', { timeout: 120_000 }, async () => {
+test('replicas renew the guard Lease, and recreate it after a deletion', { timeout: 120_000 }, async () => {
   const own = new Namespace(client, ownNamespace);
   await untilUsed(
     'the guard Lease renewed',
     ({ verb, name }) => verb === 'update' && name === 'lockwarden-guard',
   );
-  // Nobody else may, whatever his rights.
+  // Not even the administrator may delete it.
   expect(await failureOf(own.delete('leases', 'lockwarden-guard'))).toMatchObject({ status: 403 });
   const controller = await namespaceController(controlPlane, client);
   await new Namespace(controller, ownNamespace).delete('leases', 'lockwarden-guard');
@@ -199,27 +196,31 @@ test('keep the guard Lease, and make it anew when it was deleted', { timeout: 12
   await vi.waitFor(() => own.get('leases', 'lockwarden-guard'), patience);
 });
 
-test('put back what was edited, and elect another when the leader goes', { timeout: 120_000 }, async () => {
-  const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
-  const body = { webhooks: null };
-  const contentType = 'application/merge-patch+json';
-  await client.request({ method: 'PATCH', path, contentType, body });
-  await untilCalled(client);
-  const leader = await replicas.leader();
-  expect(leader).not.toBeNull();
-  // Connections that the API server keeps are cut after two seconds here, so nobody may be calling.
-  await load.stop();
-  expect(await replicas.end(leader!.name)).toBe(0);
-  await replicas.start(1);
-  await vi.waitFor(async () => expect(await replicas.leader()).not.toBeNull(), patience);
-  await replicas.untilReady();
-  expect(load.failures).toEqual([]);
-  load = new Load(client, 'next-team', { workers: 2, pauseMs: 20 });
-});
+test(
+  'replicas repair the registration, and elect a new leader when the old one stops',
+  { timeout: 120_000 },
+  async () => {
+    const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
+    const body = { webhooks: null };
+    const contentType = 'application/merge-patch+json';
+    await client.request({ method: 'PATCH', path, contentType, body });
+    await untilCalled(client);
+    const leader = await replicas.leader();
+    expect(leader).not.toBeNull();
+    // The API server's connections are closed after two seconds here, so no call may be in flight.
+    await load.stop();
+    expect(await replicas.end(leader!.name)).toBe(0);
+    await replicas.start(1);
+    await vi.waitFor(async () => expect(await replicas.leader()).not.toBeNull(), patience);
+    await replicas.untilReady();
+    expect(load.failures).toEqual([]);
+    load = new Load(client, 'next-team', { workers: 2, pauseMs: 20 });
+  },
+);
 
-test('race for the same fact, and read what the other has written', { timeout: 120_000 }, async () => {
+test('replicas read a shard of facts again after a conflict', { timeout: 120_000 }, async () => {
   const own = `/api/v1/namespaces/${ownNamespace}/configmaps`;
-  // Shards that are taken away under those who write them; replicas notice by a conflict, and read what is there.
+  // Keep changing the shards, so that the replicas get conflicts.
   const spoiling = new AbortController();
   const spoil = async (): Promise<void> => {
     while (!spoiling.signal.aborted) {
@@ -249,7 +250,7 @@ test('race for the same fact, and read what the other has written', { timeout: 1
   }
 });
 
-test('were refused nothing, were granted nothing that they never used, and end in good order', async () => {
+test('replicas needed exactly their permissions, and shut down gracefully', async () => {
   await load.stop();
   expect(load.failures).toEqual([]);
   for (const { name } of replicas.replicas) expect(await replicas.end(name)).toBe(0);
@@ -262,12 +263,12 @@ test('were refused nothing, were granted nothing that they never used, and end i
   expect(refused.filter((use) => !isCanary(use)).map(({ verb, uri }) => `${verb} ${uri}`)).toEqual([]);
   expect(refused.length).toBeGreaterThan(0);
   expect(grants.length).toBeGreaterThan(30);
-  // No request of theirs shows it: the API server demands it of whoever puts back that the switch reads a Lease.
+  // No request uses this permission. The API server requires it for restoring the switch's Lease parameter.
   expect(unused(grants, made)).toEqual([readsLeases]);
 });
 
 test(
-  'could not put back an edited switch without the right to read Leases',
+  'replicas could not repair the switch without the permission to read Leases',
   { timeout: 120_000 },
   async () => {
     const role = install.find((each) => describeObject(each) === 'ClusterRole/lockwarden') ?? {};
@@ -296,44 +297,40 @@ test(
   },
 );
 
-test(
-  'with a certificate of cert-manager read that Secret, and need no other',
-  { timeout: 120_000 },
-  async () => {
-    const objects = await objectsWith(['cert-manager']);
-    const role = objects.find((each) => describeObject(each) === 'Role/lockwarden') ?? {};
-    const applier = new Applier(client);
-    await applier.apply(role);
-    const { certPem, keyPem, caPem } = await issueServingCertificate({
-      hosts: ['127.0.0.1'],
-      nowMs: Date.now(),
-      validityMs: 3_600_000,
-      backdateMs: 3_600_000,
-    });
-    await client.request({
-      method: 'POST',
-      path: secretsOf(ownNamespace),
-      body: {
-        metadata: { name: 'lockwarden-tls' },
-        stringData: { 'tls.crt': certPem, 'tls.key': keyPem, 'ca.crt': caPem },
-      },
-    });
-    const before = (await uses()).length;
-    await replicas.close();
-    replicas = await createReplicas(['--tls-secret=lockwarden-tls']);
-    await replicas.start(1);
-    await replicas.untilReady();
-    await untilCalled(client);
-    const made = (await uses()).slice(before);
-    const ofSecrets = made.filter(({ resource }) => resource === 'secrets');
-    expect(ofSecrets.filter(({ code }) => code >= 300)).toEqual([]);
-    const granted = grantsOf(role).filter(({ resource }) => resource === 'secrets');
-    expect(granted.length).toBeGreaterThan(1);
-    expect(unused(granted, made)).toEqual([]);
-  },
-);
+test('replicas with a certificate of cert-manager need only that Secret', { timeout: 120_000 }, async () => {
+  const objects = await objectsWith(['cert-manager']);
+  const role = objects.find((each) => describeObject(each) === 'Role/lockwarden') ?? {};
+  const applier = new Applier(client);
+  await applier.apply(role);
+  const { certPem, keyPem, caPem } = await issueServingCertificate({
+    hosts: ['127.0.0.1'],
+    nowMs: Date.now(),
+    validityMs: 3_600_000,
+    backdateMs: 3_600_000,
+  });
+  await client.request({
+    method: 'POST',
+    path: secretsOf(ownNamespace),
+    body: {
+      metadata: { name: 'lockwarden-tls' },
+      stringData: { 'tls.crt': certPem, 'tls.key': keyPem, 'ca.crt': caPem },
+    },
+  });
+  const before = (await uses()).length;
+  await replicas.close();
+  replicas = await createReplicas(['--tls-secret=lockwarden-tls']);
+  await replicas.start(1);
+  await replicas.untilReady();
+  await untilCalled(client);
+  const made = (await uses()).slice(before);
+  const ofSecrets = made.filter(({ resource }) => resource === 'secrets');
+  expect(ofSecrets.filter(({ code }) => code >= 300)).toEqual([]);
+  const granted = grantsOf(role).filter(({ resource }) => resource === 'secrets');
+  expect(granted.length).toBeGreaterThan(1);
+  expect(unused(granted, made)).toEqual([]);
+});
 
-test('a verb that is granted and never used would be found, and so would a namespace too many', () => {
+test('the comparison detects unused grants, and needlessly cluster-wide ones', () => {
   const role: JsonObject = {
     kind: 'Role',
     metadata: { namespace: ownNamespace },

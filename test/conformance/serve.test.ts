@@ -1,5 +1,5 @@
 /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects: it serializes by attribute, never by instance */
-/** `lockwarden serve` as a user runs it: its flags, its ports, its registration, its log and its end. */
+/** `lockwarden serve` as a user runs it: flags, ports, registration, log and shutdown. */
 import { X509Certificate } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
@@ -30,7 +30,7 @@ const configurationPath = '/apis/admissionregistration.k8s.io/v1/validatingwebho
 let controlPlane: ControlPlane;
 let client: KubeClient;
 let namespace: TestNamespace;
-/** An administrator whose secret is a token. */
+/** An administrator who authenticates with a token. */
 let administrator: Omit<PodIdentity, 'pod' | 'podUid'>;
 const served: ServeProcess[] = [];
 
@@ -62,7 +62,7 @@ function serve(options: ServeOptions = {}): ServeProcess {
   return lockwarden;
 }
 
-/** The entries of the registration, or null where there is none. */
+/** The registered webhooks, or null if there is no configuration. */
 async function registered(): Promise<readonly JsonObject[] | null> {
   const failure = await failureOf(client.request({ method: 'GET', path: configurationPath }));
   if (failure?.kind === 'not-found') return null;
@@ -79,7 +79,7 @@ function skipsRenewals(leases: JsonObject): boolean {
   return JSON.stringify(arrayAt(leases, 'matchConditions')).includes('not-a-plain-renewal');
 }
 
-/** It ends in order: first the switch is woken, where it slept, then the registration goes, then itself. */
+/** Expects a graceful shutdown: the process wakes the switch if it was asleep, removes the registration, and exits. */
 async function expectEnd(lockwarden: ServeProcess, signal: NodeJS.Signals): Promise<void> {
   lockwarden.signal(signal);
   expect(await lockwarden.exit).toEqual({ code: 0, signal: null });
@@ -91,8 +91,8 @@ async function expectEnd(lockwarden: ServeProcess, signal: NodeJS.Signals): Prom
   ]);
 }
 
-describe.concurrent('called', () => {
-  test('for help, it lists every flag with its variable', async () => {
+describe.concurrent('the command line', () => {
+  test('lists every flag with its variable in the help', async () => {
     const { code, stdout, stderr } = await runLockwarden(['serve', '--help']);
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
     const flags = [
@@ -125,14 +125,11 @@ describe.concurrent('called', () => {
       { LOCKWARDEN_LOG_LEVEL: 'all' },
       /^lockwarden: --log-level does not take `all`: give one of .*\n$/,
     ],
-  ] as const)(
-    'wrongly (%j %j), it says so in one sentence and ends with 2',
-    async ([args, env, sentence]) => {
-      const { code, stdout, stderr } = await runLockwarden(args, env);
-      expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
-      expect(stderr).toMatch(sentence);
-    },
-  );
+  ] as const)('rejects %j %j with one sentence and exit code 2', async ([args, env, sentence]) => {
+    const { code, stdout, stderr } = await runLockwarden(args, env);
+    expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
+    expect(stderr).toMatch(sentence);
+  });
 });
 
 describe('serving', () => {
@@ -155,7 +152,7 @@ describe('serving', () => {
     await lockwarden.untilLine('namespace created', (line) => line['namespace'] === 'lockwarden-system');
   });
 
-  test('it lives at once, and is ready when it has a certificate, its caches and its registration', async () => {
+  test('it is live at once, and ready when it has a certificate, its caches and its registration', async () => {
     await lockwarden.untilLine('health port listening');
     expect(await lockwarden.get('/livez')).toEqual({ status: 200, text: 'ok\n' });
     await lockwarden.untilReady();
@@ -170,7 +167,7 @@ describe('serving', () => {
     }
   });
 
-  test('its registration names its URL, and an authority that vouches for who answers there', async () => {
+  test('its registration has its URL, and a CA that verifies its certificate', async () => {
     const { port } = await lockwarden.untilLine('webhook listening');
     const entries = (await registered()) ?? [];
     expect(entries.map((entry) => [stringAt(entry, 'name'), entry['failurePolicy']])).toEqual([
@@ -192,7 +189,7 @@ describe('serving', () => {
     }
   });
 
-  test('a refused takeover is one line with the agreed keys, and one sentence to the client', async () => {
+  test('a refused takeover gives one log line with the documented keys, and one sentence to the client', async () => {
     await untilCalled(client);
     expect(await alice.create('taken', 15)).toBeNull();
     const lock = await alice.locks.get('leases', 'taken');
@@ -257,11 +254,11 @@ describe('serving', () => {
     expect(msOf('elapsedMinMs')).toBeLessThanOrEqual(msOf('elapsedMaxMs'));
   });
 
-  test('on SIGTERM it removes its registration, and ends with 0', () => expectEnd(lockwarden, 'SIGTERM'));
+  test('on SIGTERM it removes its registration, and exits with 0', () => expectEnd(lockwarden, 'SIGTERM'));
 });
 
-describe('ending', () =>
-  test('on a second signal it ends at once, and says what it leaves behind and how to remove it', async () => {
+describe('shutdown', () =>
+  test('on a second signal it exits at once, and logs what it leaves behind and how to remove it', async () => {
     const lockwarden = serve({ kubeconfig: administrator.kubeconfig });
     await lockwarden.untilReady();
     controlPlane.apiserver.pause();
@@ -271,7 +268,7 @@ describe('ending', () =>
       const secondAtMs = Date.now();
       lockwarden.signal('SIGTERM');
       await lockwarden.exit;
-      // LIMIT: alone, it would wait ten seconds for the API server, and two and a half for the last caller.
+      // LIMIT: without the second signal it would wait 10 s for the API server, and 2.5 s for the last caller.
       expect(Date.now() - secondAtMs).toBeLessThan(5_000);
       expect(lockwarden.lines).toContainEqual(
         expect.objectContaining({
@@ -310,7 +307,7 @@ describe('next to an installation', () => {
   test.for([
     ['under a URL of its own', onAnyPort],
     ['as a replica, though it is no pod', ['--port=0', '--health-port=0', '--bind-address=127.0.0.1']],
-  ] as const)('%s, it says so, ends, and changes nothing', async ([, args]) => {
+  ] as const)('%s, it exits with an error and changes nothing', async ([, args]) => {
     const before = await install({ webhooks });
     try {
       const lockwarden = serve({ kubeconfig: administrator.kubeconfig, args });
@@ -324,7 +321,7 @@ describe('next to an installation', () => {
     }
   });
 
-  test('it leaves a configuration that it did not create, without webhooks', async () => {
+  test('it empties a configuration that it did not create, and does not delete it', async () => {
     const before = await install({});
     const lockwarden = serve({ kubeconfig: administrator.kubeconfig });
     await lockwarden.untilReady();
@@ -337,8 +334,8 @@ describe('next to an installation', () => {
   });
 });
 
-describe('told by variables', () => {
-  /** A kubeconfig in which nobody finds the cluster without being told the context. */
+describe('environment variables', () => {
+  /** A kubeconfig that works only with an explicit context. */
   let kubeconfig: string;
 
   beforeAll(async () => {
@@ -347,7 +344,7 @@ describe('told by variables', () => {
     await writeFile(kubeconfig, JSON.stringify({ ...config, 'current-context': 'elsewhere' }));
   });
 
-  test('each stands for its flag, and on SIGINT it ends as on SIGTERM', async () => {
+  test('each replaces its flag, and SIGINT works like SIGTERM', async () => {
     const [port = 0, healthPort = 0] = await freePorts(2);
     const lockwarden = serve({
       args: [],
@@ -386,14 +383,14 @@ describe('told by variables', () => {
   });
 });
 
-test('nothing of all this has let out a secret, or said anything but lines of JSON', () => {
+test('no process has printed a secret, or anything but JSON lines', () => {
   const output = served.map((each) => each.output).join('');
   expect(output.length).toBeGreaterThan(1_000);
   for (const part of administrator.token.split('.')) expect(output).not.toContain(part);
   expect(output).not.toMatch(/PRIVATE KEY|Bearer/);
   const lines = served.flatMap((each) => each.lines);
   expect(lines.filter(({ level, time }) => level === '' || time === '')).toEqual([]);
-  // Why a process does not serve at all is a sentence for whoever started it.
+  // A startup error is plain text for the user.
   const refusal = 'lockwarden: another lockwarden guards this cluster already';
   const written = served
     .flatMap((each) => each.output.split('\n'))
@@ -405,7 +402,7 @@ function anyOf(pattern: RegExp): string {
   return expect.stringMatching(pattern) as string;
 }
 
-/** Asks whoever listens at `url`, provided that `ca` vouches for it. */
+/** Sends a request to `url`, and verifies the server with `ca`. */
 function answerOf(url: string, ca: string): Promise<{ readonly status: number; readonly review: unknown }> {
   return new Promise((resolve, reject) => {
     request(url, { ca, agent: false }, (response) => {

@@ -1,4 +1,4 @@
-/** Thefts whose steps are spread over replicas and restarts, on a real API server; and how long a replica does not know. */
+/** Thefts whose steps are spread over replicas and restarts, on a real API server, and the delay of shared facts. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
@@ -33,7 +33,7 @@ beforeAll(async () => {
   await client.request({ method: 'POST', path: configurations, body: router.configuration });
   a = await createCandidate(team, 'elector', 'a-0');
   b = await createCandidate(team, 'elector', 'b-0');
-  // An API server takes in a new registration within a second; nobody judges yet, and `Fail` shows it.
+  // A new registration takes effect within a second. These writes may fail, because no replica judges yet.
   while (router.calls === 0) {
     await failureOf(a.locks.post('leases', 'probe', {}));
     await failureOf(a.locks.delete('leases', 'probe'));
@@ -59,7 +59,6 @@ afterEach(async () => {
   await Promise.all(replicas.map((each) => each.stop()));
 });
 
-/** A replica that has just started. */
 async function join(): Promise<Replica> {
   const replica = new Replica(client, own.name);
   replicas.push(replica);
@@ -67,7 +66,7 @@ async function join(): Promise<Replica> {
   return replica;
 }
 
-/** `a` acquires the lock through A, and renews it, which no replica is asked about; B knows. */
+/** The holder acquires the lock through A, and B learns of it. Its renewal reaches no replica. */
 async function held(lock: string, holder = a): Promise<void> {
   router.judge = A;
   expect(await holder.create(lock, 15)).toBeNull();
@@ -113,7 +112,7 @@ const take = (by: Candidate, lock: string) => () =>
   });
 
 describe('steps spread over replicas', () => {
-  test('deleted at A, re-created at B: refused, in whosever name', async () => {
+  test('deleted at A, re-created at B: refused under any identity', async () => {
     await held('delete-here');
     expect(await at(A, remove(b, 'delete-here'))).toBeNull();
     await B.hears('delete-here', ({ deleted }) => deleted !== null);
@@ -147,7 +146,7 @@ describe('steps spread over replicas', () => {
 });
 
 describe('steps spread over a restart', () => {
-  /** Both end, and another starts. */
+  /** Stops both replicas, and starts a new one. */
   async function restarted(): Promise<Replica> {
     await Promise.all([A.stop(), B.stop()]);
     return join();
@@ -169,7 +168,7 @@ describe('steps spread over a restart', () => {
     expect(await at(C, create(a, 'delete-before'))).toBeNull();
   });
 
-  test('what a replica had yet to tell is written as it ends', async () => {
+  test('a replica writes its pending facts at shutdown', async () => {
     router.judge = A;
     expect(await a.create('told-at-the-end', 15)).toBeNull();
     while (!A.told.some(({ lock }) => lock === 'told-at-the-end')) await new Promise(setImmediate);
@@ -178,7 +177,7 @@ describe('steps spread over a restart', () => {
   });
 });
 
-test('a StatefulSet’s pod that has restarted releases what it holds, at whichever replica', async () => {
+test('a restarted StatefulSet pod releases its locks through any replica', async () => {
   const locks = ['set-a', 'set-b', 'set-c'];
   const before = await createCandidate(team, 'elector', 'web-0');
   for (const lock of locks) await held(lock, before);
@@ -196,7 +195,7 @@ test('a StatefulSet’s pod that has restarted releases what it holds, at whiche
   after.close();
 });
 
-test('ConfigMaps of others, and nonsense in lockwarden’s own, disturb nobody', async () => {
+test('foreign ConfigMaps and corrupt shards are ignored', async () => {
   const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
   await own.post('configmaps', 'somebody-elses', { metadata: { labels }, data: { facts: 'x' } });
   const { body } = await client.request({ method: 'GET', path: own.collection('configmaps') });
@@ -209,7 +208,7 @@ test('ConfigMaps of others, and nonsense in lockwarden’s own, disturb nobody',
   expect(await at(B, release(b, 'undisturbed'))).toBe('U11 ForeignRelease');
 });
 
-test('the window, from the moment a change of holder is confirmed until another replica knows, is measured', async () => {
+test('a confirmed change of holder reaches another replica quickly', async () => {
   const changes = 200;
   expect(await at(A, create(a, 'window'))).toBeNull();
   const windows: number[] = [];
@@ -235,7 +234,7 @@ test('the window, from the moment a change of holder is confirmed until another 
   expect(longest).toBeLessThan(5_000);
 });
 
-test('locks that change hands at the rate of 10,000 a minute are all told of, within bounds', async () => {
+test('10,000 changes of holder a minute are all shared, with bounded writes and delay', async () => {
   const apart = await Namespace.create(client, `${own.name}-storm`);
   const result = await storm(client, apart.name, { locks: 2_550, perSecond: 170 });
   console.log(describeStorm(result));
@@ -246,7 +245,7 @@ test('locks that change hands at the rate of 10,000 a minute are all told of, wi
 
 // LIMIT: on a busy machine the first answer comes before the first fact, which then waits a minute for the next attempt.
 test(
-  'without the namespace nothing is shared, nothing is asked again and again, and nothing else is different',
+  'without the namespace, facts are dropped without retries, and decisions still work',
   { timeout: 90_000 },
   async () => {
     const lonely = new Replica(client, 'there-is-no-such-namespace');
@@ -261,7 +260,7 @@ test(
     const sum = async (name: string): Promise<number> =>
       (await lonely.metrics.registry.getSingleMetric(`lockwarden_shared_facts_${name}`)?.get())?.values[0]
         ?.value ?? 0;
-    // What is published before the first answer waits for it, as one.
+    // Facts that are published before the first response are merged and wait for it.
     while ((await sum('dropped_total')) === 0) await new Promise(setImmediate);
     expect(await sum('write_failures_total')).toBe(0);
   },

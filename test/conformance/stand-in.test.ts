@@ -1,5 +1,5 @@
 /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
-/** From end to end: lockwarden is killed, or hangs, and the API server stands in for it until it is back. */
+/** End to end: while lockwarden is dead or frozen, the switch in the API server protects the locks. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
@@ -13,7 +13,7 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { runLockwarden, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
-/** LIMIT: the guard Lease is for ten seconds; a machine that is busy takes its time. */
+/** LIMIT: the guard Lease lasts ten seconds, and a busy machine adds to that. */
 const patience = { timeout: 45_000, interval: 250 };
 const ofSwitch = 'lockwarden is down';
 const ofWebhook = 'admission webhook "leases.lockwarden.dev" denied the request';
@@ -49,7 +49,7 @@ afterAll(async () => {
   await controlPlane.stop();
 });
 
-/** Why `bob` may not take what `alice` has just taken for a minute; null: he may. */
+/** Lets `bob` take a lock that `alice` has just acquired for a minute. Returns the refusal, or null. */
 async function theft(): Promise<KubeError | null> {
   locks += 1;
   const name = `lock-${String(locks)}`;
@@ -57,7 +57,7 @@ async function theft(): Promise<KubeError | null> {
   return bob.take(name);
 }
 
-/** How long it takes until a theft is refused with `message`, in milliseconds; what passes meanwhile is counted. */
+/** Repeats thefts until one is refused with `message`. Returns the elapsed time and how many passed. */
 async function untilRefused(message: string): Promise<{ readonly tookMs: number; readonly passed: number }> {
   const beganAt = performance.now();
   let passed = 0;
@@ -69,7 +69,7 @@ async function untilRefused(message: string): Promise<{ readonly tookMs: number;
   return { tookMs: performance.now() - beganAt, passed };
 }
 
-/** What explain says of a lock that there is none of yet. */
+/** What protects a new lock while lockwarden is down, according to `explain`. */
 async function explained(): Promise<string> {
   const ran = await runLockwarden([
     ...['explain', 'lease/any', '-n', namespace.name, '-o', 'json'],
@@ -79,7 +79,7 @@ async function explained(): Promise<string> {
   return (JSON.parse(ran.stdout) as { whileDown: string }).whileDown;
 }
 
-test('while it runs it is lockwarden that refuses, and `explain` says what would', async () => {
+test('while lockwarden runs, the webhook refuses, and `explain` names the switch as the fallback', async () => {
   for (let attempt = 0; attempt < 40; attempt += 1) {
     expect((await theft())?.message).toContain(ofWebhook);
     await sleep(50);
@@ -88,7 +88,7 @@ test('while it runs it is lockwarden that refuses, and `explain` says what would
 });
 
 test(
-  'killed, the API server refuses in its place, and lets pass what is due',
+  'after a kill, the switch refuses thefts and allows legitimate writes',
   { timeout: 120_000 },
   async () => {
     expect(await alice.create('due', 2)).toBeNull();
@@ -109,10 +109,10 @@ test(
 );
 
 test(
-  'back again, it is asked, the switch sleeps, and the log says how long it stood watch',
+  'after a restart, the webhook refuses again, and the outage is logged',
   { timeout: 120_000 },
   async () => {
-    // Somebody takes over in the meantime, as he may.
+    // A legitimate takeover during the outage.
     expect(await alice.create('meanwhile', 1)).toBeNull();
     await sleep(2_500);
     expect(await bob.take('meanwhile')).toBeNull();
@@ -125,7 +125,7 @@ test(
   },
 );
 
-test('hanging, it is as good as dead, until it goes on', { timeout: 120_000 }, async () => {
+test('while lockwarden is frozen, the switch refuses thefts', { timeout: 120_000 }, async () => {
   lockwarden.signal('SIGSTOP');
   const { tookMs, passed } = await untilRefused(ofSwitch);
   console.log(
@@ -135,13 +135,9 @@ test('hanging, it is as good as dead, until it goes on', { timeout: 120_000 }, a
   await untilRefused(ofWebhook);
 });
 
-test(
-  'stopped in order, a process alone leaves nothing behind that could refuse',
-  { timeout: 120_000 },
-  async () => {
-    lockwarden.signal('SIGTERM');
-    expect(await lockwarden.exit).toMatchObject({ code: 0 });
-    await vi.waitFor(async () => expect(await theft()).toBeNull(), patience);
-    expect(await explained()).toBe('Nothing');
-  },
-);
+test('after a graceful shutdown of a standalone process, nothing refuses', { timeout: 120_000 }, async () => {
+  lockwarden.signal('SIGTERM');
+  expect(await lockwarden.exit).toMatchObject({ code: 0 });
+  await vi.waitFor(async () => expect(await theft()).toBeNull(), patience);
+  expect(await explained()).toBe('Nothing');
+});

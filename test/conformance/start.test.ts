@@ -1,4 +1,4 @@
-/** `lockwarden start` as a user runs it: the scene to its end, called off half-way, and on a cluster that was named. */
+/** `lockwarden start` as a user runs it: the whole demonstration, an interrupted one, and with a given cluster. */
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -17,7 +17,7 @@ const binaries = inject('binaries');
 /** LIMIT: a control plane starts within seconds; a busy machine takes several times that. */
 const patience = { timeout: 50_000, interval: 100 };
 
-/** A cluster that nobody named, where kubectl would find it: it counts who knocks. */
+/** A decoy cluster in the default kubeconfig, which counts connections. */
 interface Trap {
   readonly knocks: () => number;
   readonly env: Readonly<Record<string, string>>;
@@ -40,7 +40,7 @@ async function setTrap(): Promise<Trap> {
     file,
     formatKubeconfig({ name: 'theirs', server: `https://127.0.0.1:${port}`, authority: '', user }),
   );
-  // The scene's own temporary folder goes here too, so that what it leaves behind can be seen.
+  // The demonstration's temporary folder goes here too, so that leftovers can be detected.
   const scratch = join(home, 'tmp');
   await mkdir(scratch);
   return {
@@ -51,7 +51,7 @@ async function setTrap(): Promise<Trap> {
       TMPDIR: scratch,
       LOCKWARDEN_CACHE: dirname(cacheFolder(process.env)),
       KUBEBUILDER_ASSETS: dirname(binaries.kubeApiserver),
-      // The toolchain has its own ideas of a home.
+      // Go would otherwise look for its caches in the new home.
       GOPATH: process.env['GOPATH'] ?? join(process.env['HOME'] ?? '', 'go'),
       GOCACHE: process.env['GOCACHE'] ?? join(process.env['HOME'] ?? '', '.cache', 'go-build'),
     },
@@ -71,7 +71,7 @@ beforeAll(async () => {
 afterAll(() => trap.close());
 
 describe('lockwarden start', () => {
-  it('plays the whole scene on a control plane of its own, and touches no other cluster', async () => {
+  it('runs the whole demonstration on its own control plane, and touches no other cluster', async () => {
     const { code, stdout, stderr } = await runLockwarden(['start', '--once'], trap.env);
     expect({ code, stderr: stderr.split('\n').filter((line) => line.startsWith('lockwarden:')) }).toEqual({
       code: 0,
@@ -85,7 +85,7 @@ describe('lockwarden start', () => {
     expect(await readdir(trap.env['TMPDIR'] ?? '')).toEqual([]);
   });
 
-  it('can be called off in the middle: it fails, and leaves nothing behind', async () => {
+  it('fails and leaves nothing behind if it is interrupted', async () => {
     await using scene = startServe({ command: 'start', args: ['--once'], env: trap.env });
     await vi.waitFor(() => expect(scene.output).toMatch(/^1\./m), patience);
     scene.signal('SIGINT');
@@ -94,7 +94,7 @@ describe('lockwarden start', () => {
     expect(await readdir(trap.env['TMPDIR'] ?? '')).toEqual([]);
   });
 
-  it('guards the cluster that is named, under the address that leads to it, and lets go of it', async () => {
+  it('registers its own address in a given cluster, and unregisters at shutdown', async () => {
     const plane = await startControlPlane({ binaries });
     const client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
     const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
@@ -123,7 +123,7 @@ describe('lockwarden start', () => {
     ['--context', ['start', '--context=theirs']],
     ['--webhook-url', ['start', '--webhook-url=https://127.0.0.1:9443']],
     ['--once', ['start', '--kubeconfig=F', '--once']],
-  ])('says in a sentence that %s cannot be used like this', async (flag, args) => {
+  ])('rejects a misuse of %s with one sentence', async (flag, args) => {
     const { code, stderr } = await runLockwarden(args, trap.env);
     expect(code).toBe(2);
     expect(stderr).toMatch(new RegExp(`^lockwarden: ${flag} cannot be used like this: .+\\n$`));

@@ -1,4 +1,4 @@
-/** Suites on a cluster that lockwarden guards: what they say offline, a real API server must say too. */
+/** Policy test suites must give the same results on a real cluster as offline. */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ import { startGuarded, type Guarded } from './support/guarded.ts';
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
-/** LIMIT: an API server takes up a new kind, and lockwarden its watch, within seconds; a busy machine takes longer. */
+/** LIMIT: a new kind is served and watched within seconds, or later on a busy machine. */
 const eventually = { timeout: 30_000, interval: 100 };
 
 let plane: ControlPlane;
@@ -91,7 +91,7 @@ function onCluster(paths: readonly string[], signal?: AbortSignal): Promise<Ran>
   return run({ paths, cluster: true, kubeconfig: plane.kubeconfig, scale: '0.2' }, signal);
 }
 
-/** What came of each step, by suite and test. What is only recorded is, seen from outside, allowed. */
+/** The outcome of each step, by suite and test. To a client, an audited write looks like an allowed one. */
 function outcomes({ suites }: Report): ReadonlyMap<string, readonly unknown[]> {
   return new Map(
     suites.flatMap((suite) =>
@@ -111,24 +111,28 @@ async function names(path: string): Promise<readonly string[]> {
 const shipped = files('policies/*/*.locktest.yaml').map((path) => `${root}/${path}`);
 
 describe('the shipped suites', () => {
-  it('are there for every shipped policy', () => {
+  it('cover every shipped policy', () => {
     const folders = files('policies/*/policy.yaml').map((path) => path.split('/')[1] ?? '');
     expect(folders.length).toBeGreaterThan(5);
     for (const folder of folders) expect(files(`policies/${folder}/suite.locktest.yaml`)).toHaveLength(1);
   });
 
-  it('come out on a cluster as they do offline, and leave nothing behind', { timeout: 400_000 }, async () => {
-    const offline = await run({ paths: shipped });
-    const live = await onCluster(shipped);
-    expect(outcomes(live.report)).toEqual(outcomes(offline.report));
-    expect([offline.code, live.code]).toEqual([0, 0]);
-    expect(live.report.passed).toBeGreaterThan(30);
-    expect(live.told).not.toContain('could not be removed');
-    expect(await names(policies)).toEqual([]);
-    expect(await names('/api/v1/pods')).toEqual([]);
-    const left = await names('/apis/coordination.k8s.io/v1/namespaces/kube-system/leases');
-    expect(left.filter((name) => !name.startsWith('apiserver-'))).toEqual([]);
-  });
+  it(
+    'give the same results on a cluster as offline, and leave nothing behind',
+    { timeout: 400_000 },
+    async () => {
+      const offline = await run({ paths: shipped });
+      const live = await onCluster(shipped);
+      expect(outcomes(live.report)).toEqual(outcomes(offline.report));
+      expect([offline.code, live.code]).toEqual([0, 0]);
+      expect(live.report.passed).toBeGreaterThan(30);
+      expect(live.told).not.toContain('could not be removed');
+      expect(await names(policies)).toEqual([]);
+      expect(await names('/api/v1/pods')).toEqual([]);
+      const left = await names('/apis/coordination.k8s.io/v1/namespaces/kube-system/leases');
+      expect(left.filter((name) => !name.startsWith('apiserver-'))).toEqual([]);
+    },
+  );
 });
 
 describe('a suite on a cluster', () => {
@@ -155,7 +159,7 @@ describe('a suite on a cluster', () => {
     steps: [{ at: 5s, actor: b, action: takeOver, expect: allow }, { at: 6s, actor: a, action: renew, expect: allow }]
 `;
 
-  it('fails where something else comes of a step, with lockwarden’s own sentence', async () => {
+  it('fails with lockwarden’s message if a step has another outcome', async () => {
     const { code, report } = await onCluster(await suite('early', early));
     expect(code).toBe(1);
     expect(report.suites[0]?.tests[0]?.steps).toMatchObject([
@@ -169,14 +173,14 @@ describe('a suite on a cluster', () => {
     ]);
   });
 
-  it('plays a test again that the cluster was too slow for', { timeout: 120_000 }, async () => {
+  it('repeats a test if the cluster was too slow', { timeout: 120_000 }, async () => {
     const network = await FaultyProxy.start(admin.server);
     const kubeconfig = join(folder, 'slow.kubeconfig');
     const direct = await readFile(plane.kubeconfig, 'utf8');
     const { port } = new URL(admin.server);
     await writeFile(kubeconfig, direct.replace(`:${port}`, `:${String(network.port)}`));
     const playings: string[] = [];
-    // From when it begins to play until it has: an early takeover then comes when it is due.
+    // Delay the first run, so that its premature takeover arrives after the lease has expired.
     const followed = (line: string): void => {
       const [, done] = /playing early \((\d) of 1 tests/.exec(line) ?? [];
       if (done === undefined || done === playings.at(-1)) return;
@@ -198,7 +202,7 @@ describe('a suite on a cluster', () => {
     }
   });
 
-  it('touches no lock that it has not made', async () => {
+  it('does not touch a lock that it did not create', async () => {
     const spec = { holderIdentity: 'somebody', leaseDurationSeconds: 60 };
     await admin.request({ method: 'POST', path: leases, body: { metadata: { name: 'theirs' }, spec } });
     const text = early.replace('lock: {', 'lock: { namespace: default, name: theirs,');
@@ -211,7 +215,7 @@ describe('a suite on a cluster', () => {
     expect(objectAt(body, 'spec')).toMatchObject(spec);
   });
 
-  it('uses no policy of the cluster for one of its own, and leaves it there', async () => {
+  it('neither overwrites nor deletes an existing policy', async () => {
     // The API server adds `holder: Any`, which the suite below does not say.
     const spec = { enforcement: 'Warn', candidates: {} };
     const body = {
@@ -240,7 +244,7 @@ describe('a suite on a cluster', () => {
     }
   });
 
-  it('that is ended in the middle leaves nothing behind', async () => {
+  it('leaves nothing behind if it is interrupted', async () => {
     const ending = new AbortController();
     const paths = await suite(
       'ended',
@@ -262,7 +266,7 @@ describe('a suite on a cluster', () => {
   });
 });
 
-/** Where no webhook has a say. */
+/** The webhook is not called for this namespace. */
 const lock = { kind: 'Lease', namespace: 'kube-system', name: 'model' } as const;
 
 const bare = {
@@ -350,7 +354,7 @@ const writes: readonly (readonly [what: string, manager: string, request: LockRe
   ['the last deletion', 'a', { method: 'DELETE' }],
 ];
 
-/** What differs from server to server, and from moment to moment, left out. */
+/** Removes the fields that depend on the server or the time. */
 function lasting(object: JsonObject | null): unknown {
   if (object === null) return null;
   const { managedFields, deletionTimestamp, ...metadata } = objectAt(object, 'metadata');
@@ -372,7 +376,7 @@ function sorted(object: JsonObject): readonly unknown[] {
 }
 
 describe('the model of the API server', () =>
-  it('stores what a real one stores, stamps it alike, and refuses what it refuses', async () => {
+  it('stores, stamps and refuses writes like a real one', async () => {
     const { signal } = new AbortController();
     const session = new Session(loadKubeconfig({ file: plane.kubeconfig }), systemClock(), signal);
     onTestFinished(() => session.admin.close());
@@ -386,7 +390,7 @@ describe('the model of the API server', () =>
     for (const [what, manager, request] of writes) {
       const { status } = await live.write(actorOf(manager), request);
       const handled = await model.handle(request, { userInfo: {}, fieldManager: manager });
-      // A real one tells 400 from 422, and 201 from 200; which it is makes no difference to a test.
+      // A real one distinguishes 400 from 422, and 201 from 200, which does not matter to a suite.
       expect([what, handled.status < 300]).toEqual([what, status < 300]);
       expect([what, lasting(model.object)]).toEqual([what, lasting(await live.read())]);
     }

@@ -1,4 +1,4 @@
-/** The objects of the dead man's switch, as `lockwarden serve` keeps them in a cluster: made, followed, put back, and left alone. */
+/** How `lockwarden serve` creates, updates and repairs the objects of the dead man's switch. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test, vi } from 'vitest';
@@ -48,7 +48,7 @@ async function found(object: JsonObject): Promise<JsonObject | null> {
   return (await client.request({ method: 'GET', path: pathOf(object) })).body as JsonObject;
 }
 
-/** Each object by its name, and what it is for: `active`, `inert`, or null where it is not there. */
+/** The state of each object by name; null if it does not exist. */
 async function states(): Promise<Readonly<Record<string, 'active' | 'inert' | null>>> {
   const told = objects.map(async (object) => {
     const there = await found(object);
@@ -77,7 +77,7 @@ const versionOf = (object: JsonObject | null): string =>
 const versions = async (): Promise<readonly string[]> =>
   Promise.all(objects.map(async (object) => versionOf(await found(object))));
 
-/** Two times the same, with a pause: nobody writes for want of anything better. */
+/** Expects that the objects are not written needlessly. */
 async function expectQuiet(): Promise<void> {
   await sleep(1_500);
   const before = await versions();
@@ -98,7 +98,7 @@ const lockPolicy = (name: string, spec: JsonObject): JsonObject => ({
   spec,
 });
 
-/** Writes a policy, and resolves with how long it took until the object says so, in milliseconds. */
+/** Writes a policy, and returns the milliseconds until the object reflects it. */
 async function follows(
   body: JsonObject,
   object: JsonObject,
@@ -148,10 +148,10 @@ describe('several replicas, with the manifests and their rights', () => {
     await untilCalled(client);
   }
 
-  test('what is installed is inert', async () => expect(await states()).toEqual(allAre('inert')));
+  test('the installed objects are inert', async () => expect(await states()).toEqual(allAre('inert')));
 
   test(
-    'the leader fills in what is installed, writes no more than it has to, and a second apply changes nothing',
+    'the leader activates the objects without needless writes, and a second apply changes nothing',
     { timeout },
     async () => {
       await start();
@@ -166,29 +166,37 @@ describe('several replicas, with the manifests and their rights', () => {
     },
   );
 
-  test('policies are followed within two seconds, down to none at all', { timeout }, async () => {
-    await start();
-    await untilAll('active');
-    const takeovers = policyNamed(switchNames.locks);
-    // LIMIT: the promise is for a machine that is not busy with anything else; on the build machine it is.
-    const withinMs = 2_000;
-    const took = [
-      await follows(lockPolicy('tolerant', { tolerance: '7s' }), takeovers, (text) => text.includes('7000')),
-      await follows(lockPolicy('tolerant', { tolerance: '9s' }), takeovers, (text) => text.includes('9000')),
-      await follows(
-        lockPolicy('lenient', { enforcement: 'Audit' }),
-        takeovers,
-        (text) => !text.includes('validations'),
-      ),
-    ];
-    expect(Math.max(...took)).toBeLessThan(withinMs);
-    await untilAll('inert');
-    for (const name of ['lenient', 'tolerant'])
-      await client.request({ method: 'DELETE', path: `${policies}/${name}` });
-    await untilAll('active');
-  });
+  test(
+    'the switch follows policy changes within two seconds, and is inert if nothing is enforced',
+    { timeout },
+    async () => {
+      await start();
+      await untilAll('active');
+      const takeovers = policyNamed(switchNames.locks);
+      // LIMIT: this time is promised for an idle machine, which the build machine is not.
+      const withinMs = 2_000;
+      const took = [
+        await follows(lockPolicy('tolerant', { tolerance: '7s' }), takeovers, (text) =>
+          text.includes('7000'),
+        ),
+        await follows(lockPolicy('tolerant', { tolerance: '9s' }), takeovers, (text) =>
+          text.includes('9000'),
+        ),
+        await follows(
+          lockPolicy('lenient', { enforcement: 'Audit' }),
+          takeovers,
+          (text) => !text.includes('validations'),
+        ),
+      ];
+      expect(Math.max(...took)).toBeLessThan(withinMs);
+      await untilAll('inert');
+      for (const name of ['lenient', 'tolerant'])
+        await client.request({ method: 'DELETE', path: `${policies}/${name}` });
+      await untilAll('active');
+    },
+  );
 
-  test('what was edited is put back, and whoever edits is told of', { timeout }, async () => {
+  test('an edit is reverted and logged', { timeout }, async () => {
     await start();
     await untilAll('active');
     const before = await Promise.all(objects.map(async (object) => objectAt(await found(object), 'spec')));
@@ -212,23 +220,28 @@ describe('several replicas, with the manifests and their rights', () => {
     }
   });
 
-  test('what was deleted stays deleted, told once, until it is applied again', { timeout }, async () => {
-    await start();
-    await untilAll('active');
-    for (const object of objects) await client.request({ method: 'DELETE', path: pathOf(object) });
-    await vi.waitFor(
-      () => expect(JSON.stringify(linesOf('switch missing'))).toContain('apply lockwarden’s manifests again'),
-      patience,
-    );
-    await sleep(3_000);
-    expect(await states()).toEqual(allAre(null));
-    // A line while they went, perhaps, and one when all were gone.
-    expect(linesOf('switch missing').length).toBeLessThanOrEqual(objects.length);
-    for (const object of install.filter(isOfSwitch)) await applier.apply(object);
-    await untilAll('active');
-  });
+  test(
+    'deleted objects are logged once, and stay deleted until they are applied again',
+    { timeout },
+    async () => {
+      await start();
+      await untilAll('active');
+      for (const object of objects) await client.request({ method: 'DELETE', path: pathOf(object) });
+      await vi.waitFor(
+        () =>
+          expect(JSON.stringify(linesOf('switch missing'))).toContain('apply lockwarden’s manifests again'),
+        patience,
+      );
+      await sleep(3_000);
+      expect(await states()).toEqual(allAre(null));
+      // Each deletion may cause one line.
+      expect(linesOf('switch missing').length).toBeLessThanOrEqual(objects.length);
+      for (const object of install.filter(isOfSwitch)) await applier.apply(object);
+      await untilAll('active');
+    },
+  );
 
-  test('who is told to leave the switch off leaves it inert', { timeout }, async () => {
+  test('--stand-in=false makes the objects inert', { timeout }, async () => {
     await start();
     await untilAll('active');
     await replicas?.close();
@@ -242,7 +255,7 @@ describe('several replicas, with the manifests and their rights', () => {
     await untilAll('inert');
   });
 
-  test('who is told to leave the policies to others leaves what those apply', { timeout }, async () => {
+  test('--generate-policies=false leaves the objects to the user', { timeout }, async () => {
     await replicas?.close();
     replicas = await ReplicaSet.create({
       kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
@@ -278,13 +291,13 @@ describe('several replicas, with the manifests and their rights', () => {
     const before = await versions();
     await start();
     await replicas.replicas[0]?.process.untilLine('canary proven');
-    // What was rendered from the cluster is what the leader would write.
+    // The rendered objects equal those that the leader would write.
     await expectQuiet();
     expect(await versions()).toEqual(before);
   });
 
   test(
-    'without the right to the objects everything else goes on, and it is told once',
+    'a missing permission for the objects is logged once, and everything else works',
     { timeout },
     async () => {
       const role = install.find((object) => describeObject(object) === 'clusterrole/lockwarden') ?? {};
@@ -311,7 +324,7 @@ describe('several replicas, with the manifests and their rights', () => {
   );
 });
 
-describe('a process that is alone', () => {
+describe('a standalone process', () => {
   let process: ServeProcess | null = null;
   let own: Namespace;
   let team: Namespace;
@@ -336,7 +349,7 @@ describe('a process that is alone', () => {
     expect((await process?.exit)?.code).toBe(0);
   };
 
-  /** Why somebody who has seen nothing may not take over what `a` has just renewed; null: it may, and has. */
+  /** Lets `b` take a lock that `a` has just acquired. Returns the refusal, or null. */
   async function theft(name: string): ReturnType<typeof failureOf> {
     const renewTime = microTime();
     const spec = { holderIdentity: 'a', leaseDurationSeconds: 600, renewTime, acquireTime: renewTime };
@@ -345,24 +358,24 @@ describe('a process that is alone', () => {
     return failureOf(team.put('leases', name, (object) => withSpec(object, taken)));
   }
 
-  // NB: first, since an API server that has had no binding with a Lease for its parameter for a while sees no change of Leases any more,
-  // until it starts again: https://github.com/kubernetes/kubernetes/issues/130887
+  // NB: this test must be first. An API server that has had no binding with a Lease parameter for a while stops seeing changes of
+  // Leases until it restarts: https://github.com/kubernetes/kubernetes/issues/130887
   test(
-    'killed, leaves them to refuse in its place, and the next one, which has not made them, leaves them inert',
+    'leaves the switch active if it is killed, and its successor makes it inert at shutdown',
     { timeout },
     async () => {
       await serve().untilReady();
       await untilAll('active');
-      // By lockwarden's own user, which is this one.
+      // The test and lockwarden are the same user.
       const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime() };
       await failureOf(own.post('leases', guardLeaseName, { spec }));
       await untilCalled(client);
       expect((await theft('guarded'))?.message).toContain('admission webhook');
       await process?.kill();
       const webhooks = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
-      // Fresh: it is asleep, and nobody answers.
+      // The guard Lease is still fresh, so the switch is asleep, and the webhook does not answer.
       expect(await theft('unguarded')).toBeNull();
-      // Stamps are of whole seconds, so the one of the theft may be as much in the past.
+      // Stamps have whole seconds, so the theft's stamp may be up to a second in the past.
       await sleep(11_500);
       const refused = await theft('stood-in-for');
       expect(refused?.status).toBe(403);
@@ -383,7 +396,7 @@ describe('a process that is alone', () => {
     },
   );
 
-  test('makes the objects once it is registered, and takes them with it', { timeout }, async () => {
+  test('creates the objects once it is registered, and deletes them at shutdown', { timeout }, async () => {
     await serve().untilReady();
     await untilAll('active');
     await expectQuiet();
@@ -391,14 +404,14 @@ describe('a process that is alone', () => {
     expect(await states()).toEqual(allAre(null));
   });
 
-  test('makes none with the switch left off', { timeout }, async () => {
+  test('creates no objects if the switch is disabled', { timeout }, async () => {
     await serve('--stand-in=false').untilReady();
     await sleep(2_000);
     expect(await states()).toEqual(allAre(null));
     await end();
   });
 
-  test('puts back what was deleted', { timeout }, async () => {
+  test('recreates a deleted object', { timeout }, async () => {
     await serve().untilReady();
     await untilAll('active');
     await client.request({ method: 'DELETE', path: pathOf(policyNamed(switchNames.guard)) });
@@ -408,7 +421,7 @@ describe('a process that is alone', () => {
   });
 });
 
-test('collections are those that the manifests grant', () => {
+test('the manifests grant access to the resources of all objects', () => {
   const role = install.find((object) => describeObject(object) === 'clusterrole/lockwarden');
   for (const object of objects)
     expect(JSON.stringify(role)).toContain(collectionOf(object).split('/').at(-1));

@@ -38,7 +38,7 @@ let ns: Namespace;
 let own: Namespace;
 let locks = 0;
 
-/** The guard Lease as it would be had it been renewed `ageMs` ago, for ten seconds. */
+/** Sets the guard Lease to have been renewed `ageMs` ago, for ten seconds. */
 async function renewGuard(ageMs: number): Promise<void> {
   const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime(-ageMs) };
   await own.put('leases', guardLeaseName, (object) => withSpec(object, spec));
@@ -74,11 +74,11 @@ async function lock(seconds = 15, manager = 'elector'): Promise<string> {
 
 const taken = (): JsonObject => ({ holderIdentity: 'b', renewTime: microTime(), acquireTime: microTime() });
 
-/** Why `b` may not take the lock over; null: it may, and has. */
+/** Lets `b` take the lock. Returns the refusal, or null. */
 const take = (name: string, manager = 'elector'): Promise<KubeError | null> =>
   failureOf(ns.put('leases', name, (object) => withSpec(object, taken()), manager));
 
-/** The policies are taken in within a second or so. */
+/** The policies take effect within about a second. */
 async function untilAwake(): Promise<void> {
   for (let attempt = 0; attempt < 200; attempt += 1) {
     const failure = await take(await lock());
@@ -96,8 +96,8 @@ function expectRefusal(failure: KubeError | null, what: string): void {
 const entriesIn = (object: JsonObject): readonly JsonObject[] =>
   arrayAt(objectAt(object, 'metadata'), 'managedFields') as readonly JsonObject[];
 
-describe('awake', () => {
-  test('it refuses a premature takeover, says that lockwarden is down, and how long to wait', async () => {
+describe('while awake, the switch', () => {
+  test('refuses a premature takeover, and says that lockwarden is down and how long to wait', async () => {
     const name = await lock(60);
     const failure = await take(name);
     expectRefusal(failure, `lockwarden is down: lease/${ns.name}/${name}: another identity takes the lock`);
@@ -106,14 +106,14 @@ describe('awake', () => {
     );
   });
 
-  test.each(['merge', 'strategic', 'apply'] as const)('and by %s patch', async (type) =>
+  test.each(['merge', 'strategic', 'apply'] as const)('refuses a takeover by %s patch', async (type) =>
     expectRefusal(
       await failureOf(ns.patch('leases', await lock(), type, { spec: taken() }, 'b')),
       'takes the lock',
     ),
   );
 
-  test('and one that writes no time at all', async () => {
+  test('refuses a takeover without times', async () => {
     const name = await lock();
     const bare = { holderIdentity: 'b', renewTime: null, leaseDurationSeconds: null };
     expectRefusal(
@@ -122,7 +122,7 @@ describe('awake', () => {
     );
   });
 
-  test('lets a takeover pass once the lease has run out, and a little before, and never much before', async () => {
+  test('allows a takeover only from shortly before the lease expires', async () => {
     const name = await lock(3);
     const beganAt = Date.now();
     let failure = await take(name);
@@ -131,12 +131,12 @@ describe('awake', () => {
       await sleep(50);
       failure = await take(name);
     }
-    // A tolerance of a second, and the second of each stamp.
+    // The tolerance is one second, and stamps have whole seconds.
     expect(Date.now() - beganAt).toBeGreaterThan(1_000);
     expect(Date.now() - beganAt).toBeLessThan(3_000);
   });
 
-  test('lets renewals, releases and acquisitions pass', async () => {
+  test('allows renewals, releases and acquisitions', async () => {
     const name = await lock();
     const renewed = { renewTime: microTime(1_000) };
     expect(await failureOf(ns.put('leases', name, (object) => withSpec(object, renewed)))).toBeNull();
@@ -165,7 +165,7 @@ describe('awake', () => {
     ['the renew time', { renewTime: null }],
     ['the duration', { leaseDurationSeconds: null }],
     ['both', { renewTime: null, leaseDurationSeconds: null }],
-  ])('refuses that %s is stripped', async (_what, change) => {
+  ])('refuses a write that strips %s', async (_what, change) => {
     const name = await lock();
     expectRefusal(
       await failureOf(ns.put('leases', name, (object) => withSpec(object, change))),
@@ -177,7 +177,7 @@ describe('awake', () => {
     );
   });
 
-  test('refuses that another cuts the lease short, and lets the holder’s own program', async () => {
+  test('lets only the holder’s field manager shorten the lease', async () => {
     const name = await lock();
     const short = (ms: number): JsonObject => ({
       spec: { leaseDurationSeconds: 1, renewTime: microTime(ms) },
@@ -196,7 +196,7 @@ describe('awake', () => {
   test.each([
     ['emptied', []],
     ['reset', [{}]],
-  ])('refuses that stamps are %s, with a takeover or without', async (_what, managedFields) => {
+  ])('refuses a write whose stamps are %s, with or without a takeover', async (_what, managedFields) => {
     const name = await lock();
     expectRefusal(
       await failureOf(ns.put('leases', name, (object) => withMetadata(object, { managedFields }))),
@@ -218,7 +218,7 @@ describe('awake', () => {
     ['in the past', -3_600_000],
     ['in the future', 3_600_000],
     ['of now', 0],
-  ])('refuses an entry planted %s, and a takeover that brings one', async (_what, ms) => {
+  ])('refuses a forged entry with a time %s, and a takeover that includes one', async (_what, ms) => {
     const name = await lock();
     const plant = (object: JsonObject): JsonObject =>
       withMetadata(object, { managedFields: [...entriesIn(object), forged(ms, 'planted')] });
@@ -231,7 +231,7 @@ describe('awake', () => {
     );
   });
 
-  test('lets a backup tool restore the stamps of what it has created, which gains a thief nothing', async () => {
+  test('lets a backup tool restore the stamps of a lock that it created, which does not help a thief', async () => {
     const renewTime = microTime(-3_600_000);
     const held = { holderIdentity: 'a', leaseDurationSeconds: 4, renewTime, acquireTime: renewTime };
     const name = 'restored';
@@ -244,7 +244,7 @@ describe('awake', () => {
     expect(await take(name)).toBeNull();
   });
 
-  test('refuses the same of a lock that was renewed since its creation', async () => {
+  test('refuses restored stamps if the lock was renewed since its creation', async () => {
     const name = await lock();
     await sleep(1_000);
     await ns.put('leases', name, (object) => withSpec(object, { renewTime: microTime() }));
@@ -255,9 +255,9 @@ describe('awake', () => {
     );
   });
 
-  test('refuses that the holder’s own stamp is moved back', async () => {
+  test('refuses backdating the holder’s stamp', async () => {
     const name = await lock();
-    // NB: a write that changes nothing but times changes nothing at all: the label makes it one.
+    // NB: the API server ignores a write that changes only these times, so a label changes too.
     const backdate = (object: JsonObject): JsonObject =>
       withMetadata(object, {
         labels: { team: 'thief' },
@@ -268,18 +268,18 @@ describe('awake', () => {
       await failureOf(ns.put('leases', name, (object) => backdate(withSpec(object, taken())), 'thief')),
       '',
     );
-    // Under the holder's own name the API server stamps that very entry anew.
+    // With the holder's field manager, the API server stamps that entry again.
     expect(await failureOf(ns.put('leases', name, backdate))).toBeNull();
     expectRefusal(await take(name), 'takes the lock');
   });
 
-  describe('refuses that the stamp is walked back in steps that are small enough each', () => {
+  describe('refuses backdating a stamp in small steps', () => {
     const toldBack = (entry: JsonObject): JsonObject => ({
       ...entry,
       time: `${new Date(Date.parse(String(entry['time'])) - 2_000).toISOString().slice(0, 19)}Z`,
     });
 
-    /** Writes again and again, until that is refused. */
+    /** Repeats the step until it is refused. */
     async function walkBack(
       name: string,
       step: (object: JsonObject, count: number) => JsonObject,
@@ -288,7 +288,7 @@ describe('awake', () => {
         const failure = await failureOf(ns.put('leases', name, (object) => step(object, count), 'thief'));
         if (failure !== null) {
           expectRefusal(failure, 'EvidenceTampered');
-          // One step may pass; the lease of fifteen seconds is far from over by it.
+          // One step may pass, which is far too little to end a lease of fifteen seconds.
           expect(count).toBeLessThanOrEqual(2);
           break;
         }
@@ -296,7 +296,7 @@ describe('awake', () => {
       expectRefusal(await take(name), 'takes the lock');
     }
 
-    test('in an entry that only the API server itself has', async () => {
+    test('in an entry that is reserved for the API server', async () => {
       const renewTimeOnly = { 'f:spec': { 'f:renewTime': {} } };
       const others = { 'f:spec': { 'f:holderIdentity': {}, 'f:leaseDurationSeconds': {} } };
       await walkBack(await lock(), (object, count) => {
@@ -314,7 +314,7 @@ describe('awake', () => {
       });
     });
 
-    test('in the holder’s own, beside a label that goes', async () => {
+    test('in the holder’s entry, while a label is removed', async () => {
       const name = await lock();
       const labels = { a: '', b: '', c: '', d: '', e: '', f: '', g: '' };
       await ns.patch('leases', name, 'merge', { metadata: { labels } }, 'labeller');
@@ -329,7 +329,7 @@ describe('awake', () => {
     });
   });
 
-  test('lets a release pass that takes away all that its writer had written, and so all stamps', async () => {
+  test('allows a release that removes all fields of its writer, and so all stamps', async () => {
     const name = `released-${String(locks)}`;
     const spec = {
       holderIdentity: 'a',
@@ -344,7 +344,7 @@ describe('awake', () => {
     expect(await take(name)).toBeNull();
   });
 
-  test('an owner without a time, as a forced apply of the same values leaves one, makes no lock look expired, nor alive for ever', async () => {
+  test('ignores an owner without a time, as left by a forced apply of the same values', async () => {
     const name = await lock(4);
     const { spec } = (await ns.get('leases', name)) as { spec: JsonObject };
     await ns.patch('leases', name, 'apply', { spec }, 'applier');
@@ -353,13 +353,13 @@ describe('awake', () => {
     expect(await take(name)).toBeNull();
   });
 
-  test('a lock without stamps, or held without times, passes', async () => {
+  test('allows the takeover of a lock that is held without times', async () => {
     const untimed = 'untimed';
     await ns.post('leases', untimed, { spec: { holderIdentity: 'a' } });
     expect(await take(untimed)).toBeNull();
   });
 
-  test('labels and such are nobody’s business', async () => {
+  test('allows changes of labels', async () => {
     const name = await lock();
     const labels = { metadata: { labels: { team: 'a' } } };
     expect(await failureOf(ns.patch('leases', name, 'merge', labels, 'kubectl-label'))).toBeNull();
@@ -367,7 +367,7 @@ describe('awake', () => {
     expectRefusal(await take(name), 'takes the lock');
   });
 
-  test('what is left out by name, or who is exempt, passes', async () => {
+  test('allows the takeover of locks that are excluded by name', async () => {
     const renewTime = microTime();
     for (const name of ['left-out', 'known-stealer']) {
       await ns.post('leases', name, { spec: { holderIdentity: 'a', leaseDurationSeconds: 60, renewTime } });
@@ -375,14 +375,14 @@ describe('awake', () => {
     }
   });
 
-  test('a namespace that is not guarded is left alone', async () => {
+  test('ignores an unguarded namespace', async () => {
     const spec = { holderIdentity: 'a', leaseDurationSeconds: 60, renewTime: microTime() };
     await own.post('leases', 'mine', { spec });
     expect(await failureOf(own.put('leases', 'mine', (object) => withSpec(object, taken())))).toBeNull();
   });
 });
 
-describe('whatever is written', () => {
+describe('with arbitrary writes', () => {
   const text = fc.oneof(
     fc.constantFrom('', 'a', 'b', '2026-13-45T99:99:99Z'),
     fc.string({ maxLength: 600, unit: 'grapheme' }),
@@ -474,7 +474,7 @@ describe('whatever is written', () => {
   }
 });
 
-test('ten thousand tenants have their own policy each, whatever it says, and none disturbs another', async () => {
+test('the policies of ten thousand tenants do not affect each other, whatever they contain', async () => {
   const odd = { usernames: ['carriage\rreturn', `'"\\ \u0000 \u2028 \ud800`], groups: [] };
   const tenantsScope = scopeOfTenants(10_000);
   const classes = [...tenantsScope.classes, { namespaces: [ns.name], terms: { ...terms, exempt: odd } }];
@@ -485,7 +485,7 @@ test('ten thousand tenants have their own policy each, whatever it says, and non
   for (const name of ['known-9999', 'known-9998']) await last.post('leases', name, { spec });
   const takeOfLast = (name: string, holderIdentity: string): ReturnType<typeof failureOf> =>
     failureOf(last.put('leases', name, (object) => withSpec(object, { ...taken(), holderIdentity })));
-  // NB: before the change, both may be taken. Each attempt is of another holder, since the same one would only renew.
+  // NB: before the change, both may be taken. Each attempt uses a new holder, since the same one would only renew.
   let attempts = 0;
   const refusal = async (): Promise<string | undefined> =>
     (await takeOfLast('known-9998', `taker-${String((attempts += 1))}`))?.message;
@@ -499,7 +499,7 @@ describe('the guard Lease', () => {
   test('puts the switch to sleep when it is renewed, and wakes it when it is not', async () => {
     await renewGuard(0);
     const name = await lock(600);
-    // A write of the parameter is taken in within some milliseconds.
+    // A change of the parameter takes effect within milliseconds.
     await sleep(500);
     expect(await take(name)).toBeNull();
     const other = await lock(600);
@@ -507,7 +507,7 @@ describe('the guard Lease', () => {
     expectRefusal(await take(other), 'takes the lock');
   });
 
-  test('says nothing with a renew time far ahead, or without a holder', async () => {
+  test('leaves the switch awake if it has a renew time far ahead, or no holder', async () => {
     await renewGuard(-3_600_000);
     await sleep(500);
     expectRefusal(await take(await lock()), 'takes the lock');
@@ -518,7 +518,7 @@ describe('the guard Lease', () => {
     expectRefusal(await take(await lock()), 'takes the lock');
   });
 
-  test('is nobody’s but lockwarden’s', async () => {
+  test('may be written only by lockwarden', async () => {
     const stranger = await createTestNamespace(controlPlane.kubeconfig, 'stranger');
     await stranger.serviceAccount('candidate');
     const candidate = await createCandidate(stranger, 'candidate', 'stranger');
@@ -558,7 +558,7 @@ describe('the guard Lease', () => {
     candidate.close();
   });
 
-  test('once it is gone, the switch refuses no write at all', async () => {
+  test('disables the switch if it is deleted', async () => {
     await own.delete('leases', guardLeaseName);
     await sleep(500);
     expect(await take(await lock())).toBeNull();

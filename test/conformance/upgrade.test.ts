@@ -26,7 +26,7 @@ import { ownProgram, sumOf, untilCalled } from './support/serve-process.ts';
 const failing = 'fail.leases.lockwarden.dev';
 const replicaCount = 2;
 const present: BuiltRelease = { program: ownProgram, manifests: read('manifests/install.yaml') };
-/** Stands in every refusal, as long as a replica knows the policy. */
+/** Appears in every refusal, as long as a replica knows the policy. */
 const policyMessage = 'this lock has an owner';
 /** LIMIT: what takes seconds on an idle machine takes ten times that on one that runs everything else too. */
 const patience = { timeout: 60_000, interval: 100 };
@@ -73,7 +73,7 @@ describe.each(there ?? [])('an upgrade from $name', (release) => {
   }, timeout);
 
   afterAll(async () => {
-    // NB: against their types, where what comes before has failed.
+    // NB: despite their types, these are undefined if the setup has failed.
     await Promise.all([(load as Load | undefined)?.stop(), (locks as LiveLocks | undefined)?.stop()]);
     await (replicas as ReplicaSet | undefined)?.close();
     client.close();
@@ -101,7 +101,7 @@ describe.each(there ?? [])('an upgrade from $name', (release) => {
       const entries = arrayAt(await authority.configuration(), 'webhooks');
       expect(entries.map((each) => stringAt(each, 'name'))).toContain(failing);
     }, patience);
-    // What an API server has heard of only now it does not do yet.
+    // The API server needs a moment to apply the new configuration.
     await sleep(1_000);
   }
 
@@ -114,7 +114,7 @@ describe.each(there ?? [])('an upgrade from $name', (release) => {
    */
   async function untilSwitchSleeps(): Promise<void> {
     await vi.waitUntil(async () => {
-      // LIMIT: API servers take up changed policies once a second.
+      // LIMIT: API servers load changed policies once a second.
       await sleep(3_000);
       const answers = otherAnswers();
       for (const answer of answers) expect(answer).toContain('[lockwarden U15 PrematureTakeover, switch]');
@@ -180,7 +180,7 @@ describe.each(there ?? [])('an upgrade from $name', (release) => {
     await expectAllIsWell();
   });
 
-  test('causes no errors, neither in the logs nor in what the API server counts', async () => {
+  test('causes no errors in the logs or in the API server’s metrics', async () => {
     await Promise.all([load.stop(), locks.stop()]);
     const metrics = await textOf(loadKubeconfig({ file: controlPlane.kubeconfig }), '/metrics');
     const failed = { name: failing, error_type: 'calling_webhook_error' };

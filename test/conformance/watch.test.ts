@@ -24,7 +24,7 @@ import {
 import { RecordingLogger, RecordingSink } from '../api-server/support/recorder.ts';
 import { testContext, untilListed } from '../serve/context.ts';
 
-/** Keeps the objects that arrive, and can wait for a line anywhere. */
+/** A recording sink that also keeps the objects. */
 class KeepingSink extends RecordingSink {
   readonly objects: JsonObject[] = [];
 
@@ -50,7 +50,7 @@ class KeepingSink extends RecordingSink {
   }
 }
 
-/** A client whose streams can be cut and held off, as a network does. */
+/** A client whose streams can be cut and delayed, to simulate network faults. */
 class Cuttable implements KubeClient {
   readonly server: string;
   readonly #client: KubeClient;
@@ -90,7 +90,7 @@ let watch: Watch | null = null;
 let sink: KeepingSink;
 
 beforeAll(async () => {
-  // Of its own: the tests restart it.
+  // A dedicated control plane, because the tests restart it.
   controlPlane = await startControlPlane({
     binaries: inject('binaries'),
     apiserverFlags: ['--etcd-compaction-interval=1s'],
@@ -145,7 +145,7 @@ describe('leases', () => {
     expect(objectAt(sink.objects.at(-1), 'spec')).toEqual({ holderIdentity: 'b' });
   });
 
-  test('of more than a page are listed to the end', { timeout: 60_000 }, async () => {
+  test('are listed completely across pages', { timeout: 60_000 }, async () => {
     for (let index = 0; index < 510; index += 1)
       await ns.post('leases', `lock-${String(index)}`, { spec: {} });
     await start(leases);
@@ -183,7 +183,7 @@ describe('the Leases of nodes', () => {
     expect(known(nodeNamespace)).toEqual([]);
   });
 
-  test('are both once they are asked for', async () => {
+  test('are listed and watched once they are included', async () => {
     watches.includeNodes();
     await vi.waitFor(() => expect(known(nodeNamespace)).toEqual(['node-1', 'node-2']), 10_000);
     await nodes().post('leases', 'node-3', { spec: { holderIdentity: 'node-3' } });
@@ -232,7 +232,7 @@ describe('ConfigMaps', () => {
     await start(records);
     expect(watch?.status().tracked).toBe(1);
     expect(sink.lines).toEqual(['listed watched/lock', 'synced', 'connected']);
-    // LIMIT: their data is 30 MiB; what is kept of them is a key of one.
+    // LIMIT: their data is 30 MiB, and only the key of one object is kept.
     expect(heapBytes() - before).toBeLessThan(3 * 1024 * 1024);
   });
 });
@@ -258,7 +258,7 @@ async function untilCompacted(version: string): Promise<void> {
 }
 
 describe('interruptions', () => {
-  test('a cut connection goes on where it was, without a list', async () => {
+  test('a cut connection resumes without a new list', async () => {
     await start(leases);
     await ns.post('leases', 'one');
     await sink.until('added watched/one');
@@ -283,7 +283,7 @@ describe('interruptions', () => {
   });
 
   test(
-    'a version that the API server has forgotten: a list tells what was missed',
+    'after an expired resource version, a new list reports the missed changes',
     { timeout: 120_000 },
     async () => {
       await ns.post('leases', 'stays');
@@ -319,7 +319,7 @@ describe('interruptions', () => {
   );
 });
 
-test('who may not list is told what is missing', async () => {
+test('a forbidden list names the missing permission', async () => {
   const config = loadKubeconfig({ file: controlPlane.kubeconfig });
   const user = config.getCurrentUser();
   config.users = [{ ...user, name: user?.name ?? '', impersonateUser: 'nobody' }];

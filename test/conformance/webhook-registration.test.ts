@@ -23,7 +23,7 @@ let client: KubeClient;
 let webhook: CountingWebhook;
 
 beforeAll(async () => {
-  // Of its own: the configuration has one name, and other tests have lockwardens of theirs.
+  // A dedicated control plane, because the configuration has a fixed name that other tests use, too.
   controlPlane = await startControlPlane({ binaries: inject('binaries') });
   client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
   webhook = await startCountingWebhook();
@@ -52,7 +52,7 @@ function options(): ConfigurationOptions {
 }
 
 const inspecting: CallClasses = { unguarded: [], renewals: 'inspect', special: [] };
-/** Every class that there is. */
+/** Every class of namespaces. */
 const classes: CallClasses = {
   unguarded: ['kube-system'],
   renewals: 'skip',
@@ -77,7 +77,7 @@ test.for([
       address: { kind: 'service', namespace: 'a', name: 'b', port: 443, path: '/admit' },
     }),
   ],
-] as const)('what the API server stores of a configuration %s does not differ from it', async ([, given]) => {
+] as const)('a configuration %s has no drift after the API server has stored it', async ([, given]) => {
   const desired = desiredConfiguration(given());
   const collection = path.replace(/\/lockwarden$/u, '');
   await client.request({ method: 'POST', path: collection, body: desired });
@@ -85,7 +85,7 @@ test.for([
   await client.request({ method: 'DELETE', path });
 });
 
-test('two lockwardens that want different things do not write without a pause', async () => {
+test('two lockwardens with conflicting configurations back off', async () => {
   const clock = systemClock();
   const { signal } = new AbortController();
   const terms = { signal, writeTimeoutMs: () => 5_000, mayCreate: true };
@@ -100,7 +100,7 @@ test('two lockwardens that want different things do not write without a pause', 
   });
   const until = clock.monotonicMs() + 1_000;
   while (clock.monotonicMs() < until) for (const keep of keepers) await keep();
-  // Created, changed by the other, and then a repair each, and one more each after a pause of 0.25 to 0.5 s, and of 0.5 to 1 s.
+  // One creation and one change, then three repairs each: at once, after 0.25 to 0.5 s, and after 0.5 to 1 s.
   expect(objectAt(await stored(), 'metadata')['generation']).toBeLessThanOrEqual(8);
   await client.request({ method: 'DELETE', path });
 });

@@ -1,8 +1,8 @@
-/** Whether the API server asks lockwarden: it takes in a webhook configuration a moment after it was written. */
+/** Checks whether the API server calls lockwarden. A webhook configuration takes effect a moment after it is written. */
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { KubeError } from '../../../src/api-server/errors.ts';
 
-/** A promise of long ago, which lockwarden always warns about; release 407db8d refuses it. */
+/** An outdated lock record. lockwarden always warns about it, and release 407db8d refuses it. */
 export const staleRecord = {
   holderIdentity: 'nobody',
   leaseDurationSeconds: 15,
@@ -11,7 +11,7 @@ export const staleRecord = {
 
 const comment = '[lockwarden S1 StaleRenewTime';
 
-/** Whether lockwarden comments on the creation of `body`, a lock with that record. A dry run: nothing is left behind. */
+/** Creates `body`, a lock with that record, in a dry run, and returns whether lockwarden warned about it or refused it. */
 export async function isAsked(client: KubeClient, path: string, body: object): Promise<boolean> {
   try {
     const { warnings } = await client.request({ method: 'POST', path, query: { dryRun: 'All' }, body });

@@ -1,4 +1,4 @@
-/** The authority of a cluster, as somebody with rights on its Secret and configuration sees it. */
+/** Reads and rotates a cluster's CA through its Secret and the webhook configuration. */
 import { vi } from 'vitest';
 
 import { splitBundle } from '../../../src/certificates/bundle.ts';
@@ -14,12 +14,11 @@ export const secretPath = `${secretsOf(ownNamespace)}/${authoritySecretName}`;
 export const configurationPath =
   '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
 
-/** LIMIT: a rotation with a leader that dies in the middle takes some ten seconds; a busy machine three times that. */
+/** LIMIT: a rotation takes about ten seconds if the leader dies during it, and three times as long on a busy machine. */
 const patience = { timeout: 60_000, interval: 50 };
 
-/** A rotation that was asked for. */
 export interface Rotation {
-  /** By which the state tells that it was honoured. */
+  /** The stored state contains this token once the request has been handled. */
   readonly token: string;
   untilDone(): Promise<void>;
 }
@@ -37,7 +36,7 @@ export class ClusterAuthority {
     return body as JsonObject;
   }
 
-  /** What a key of the Secret holds, decoded; empty where there is none. */
+  /** The decoded value of a key of the Secret; empty if the key is missing. */
   async text(key: string): Promise<string> {
     return Buffer.from(stringAt(objectAt(await this.secret(), 'data'), key), 'base64').toString('utf8');
   }
@@ -61,7 +60,7 @@ export class ClusterAuthority {
     return (bundlesIn(await this.configuration()) ?? []).map((bundle) => splitBundle(bundle).length);
   }
 
-  /** Asks for a rotation, and resolves to what tells whether it is over. */
+  /** Requests a rotation without waiting for it to finish. */
   async rotate(what: 'leaf' | 'authority'): Promise<Rotation> {
     this.#tokens += 1;
     const token = `test-${String(this.#tokens)}`;
@@ -76,7 +75,7 @@ export class ClusterAuthority {
       untilDone: () =>
         vi.waitFor(async () => {
           const { rotatedFor, prepared, confirmed } = await this.state();
-          // NB: what was confirmed may be the authority before, as long as the next one is only prepared.
+          // NB: while the next CA is only prepared, `confirmed` may still refer to the previous one.
           if (rotatedFor !== token || prepared !== null || typeof confirmed !== 'string') {
             throw new Error(`${what} not rotated`);
           }
@@ -88,7 +87,7 @@ export class ClusterAuthority {
     };
   }
 
-  /** Resolves once the configuration has entries of which every one trusts somebody. */
+  /** Waits until the configuration has webhooks and each of them has a CA bundle. */
   async untilRegistered(): Promise<void> {
     await vi.waitFor(async () => {
       const failure = await failureOf(this.configuration());

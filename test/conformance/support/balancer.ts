@@ -1,9 +1,8 @@
 /**
- * A small TCP balancer in the place of a Service: each connection goes to a replica that says it is ready. It knows
- * nothing of TLS, so what it forwards is what the API server and the replica say to each other.
+ * A small TCP load balancer that replaces a Service: each connection goes to a ready replica. TLS passes through unchanged.
  *
- * Unlike kube-proxy it tries the next replica when one does not take the connection: for how long a cluster goes on
- * sending connections to a process that is dead is the cluster's doing, and not what is under test.
+ * Unlike kube-proxy, it tries the next replica if one refuses the connection. How long a cluster keeps routing to a dead process
+ * is not under test.
  */
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
@@ -19,7 +18,7 @@ export interface Backend {
 
 interface Member extends Backend {
   ready: boolean;
-  /** Probes in a row that nobody has answered. */
+  /** Consecutive probes without a response. */
   silent: number;
 }
 
@@ -78,13 +77,13 @@ export class Balancer {
     return this.#open.get(name) ?? 0;
   }
 
-  /** Sends every new connection to one replica (null: to all again), and closes the present ones: for quiet moments. */
+  /** Routes all new connections to one replica (null: to all again) and closes the open ones. Call it only while there is no traffic. */
   pin(name: string | null): void {
     this.#pinned = name;
     this.hangUp();
   }
 
-  /** From now on connections are accepted and nothing is ever said on them: a path that is blocked. */
+  /** Simulates a blocked path: connections are accepted, but nothing is forwarded. */
   block(blocked: boolean): void {
     this.#blocked = blocked;
     this.hangUp();
@@ -142,7 +141,7 @@ export class Balancer {
   }
 }
 
-/** What a replica says of itself; null: nothing. */
+/** Whether a replica reports that it is ready; null if it does not respond. */
 async function readiness({ healthPort }: Member): Promise<boolean | null> {
   try {
     const url = `http://${host}:${String(healthPort)}/readyz`;
@@ -160,7 +159,7 @@ function connected({ port }: Member): Promise<Socket | null> {
   });
 }
 
-/** Each end learns at once what becomes of the other: an end of file as one, a reset as a close. */
+/** Pipes both sockets together. An end of file is forwarded as such, and a reset as a close. */
 function join(caller: Socket, replica: Socket): void {
   caller.pipe(replica);
   replica.pipe(caller);

@@ -1,4 +1,4 @@
-/** A candidate that writes when a test says so, whether it may or not, in the form that client-go writes. */
+/** A candidate that writes in client-go's format whenever a test calls it, even if the write is illegitimate. */
 import { createKubeClient } from '../../../src/api-server/client.ts';
 import type { KubeError } from '../../../src/api-server/errors.ts';
 import { objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
@@ -6,7 +6,7 @@ import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../../api-server/support/cluster.ts';
 import type { TestNamespace } from '../../support/identities.ts';
 
-/** A pod's own writes to Leases. Each resolves to why it was refused, or to null. */
+/** A pod's writes to Leases. Each resolves to the refusal, or to null. */
 export interface Candidate {
   /** Its identity, which is its pod's name. */
   readonly name: string;
@@ -16,14 +16,13 @@ export interface Candidate {
   /** The Leases of its namespace, for writes in other forms. */
   readonly locks: Namespace;
   create(lock: string, leaseDurationSeconds: number): Promise<KubeError | null>;
-  /** Renews what it holds. */
   renew(lock: string): Promise<KubeError | null>;
-  /** Puts itself, or `as` whoever, in the place of whoever holds the lock, at once. */
+  /** Immediately replaces the holder with this candidate, or with the identity `as`. */
   take(lock: string, as?: string): Promise<KubeError | null>;
   close(): void;
 }
 
-/** A candidate that speaks for a pod of its name; a pod of that name is replaced. */
+/** Creates a candidate that authenticates as the pod `name`. An existing pod of that name is replaced. */
 export async function createCandidate(
   namespace: TestNamespace,
   serviceAccount: string,
@@ -69,7 +68,6 @@ export async function createCandidate(
   };
 }
 
-/** Who holds a lock. */
 export async function holderOf(locks: Namespace, lock: string): Promise<string> {
   return stringAt(objectAt(await locks.get('leases', lock), 'spec'), 'holderIdentity');
 }

@@ -1,6 +1,6 @@
 /**
- * One election that candidates of two kinds contest, each behind a network of its own: lockwarden's elector and
- * client-go's. What they did is read from what they said, by the clock of the one machine they all run on.
+ * An election between lockwarden's and client-go's electors, each behind its own proxy. Their output shows when they acted. They
+ * all run on this machine, so they share one clock.
  */
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ import { FaultyProxy } from '../../support/faulty-proxy.ts';
 
 export type Kind = 'ours' | 'client-go';
 
-/** Somebody acted, from then to then, in milliseconds since the Unix epoch. */
+/** An interval in which a candidate acted as the leader, in milliseconds since the Unix epoch. */
 export interface Act {
   readonly identity: string;
   readonly fromMs: number;
@@ -23,9 +23,9 @@ export interface Act {
 export interface ContestOptions {
   readonly kubeconfig: string;
   readonly namespace: string;
-  /** Of the Lease. */
+  /** Name of the Lease. */
   readonly name: string;
-  /** Of client-go's program. */
+  /** Path of the client-go elector. */
   readonly clientGo: string;
 }
 
@@ -34,12 +34,12 @@ export const timing = { leaseDurationMs: 4_000, renewDeadlineMs: 2_500, retryPer
 
 const program = fileURLToPath(new URL('election-candidate.ts', import.meta.url));
 
-/** A candidate and what stands between it and the API server. */
+/** A candidate and its proxy to the API server. */
 export class Contestant {
   readonly kind: Kind;
   readonly process: Elector;
   readonly network: FaultyProxy;
-  /** When it was frozen first; nothing that it says of itself later is known to it to be true. */
+  /** When it was first frozen. Its later claims to lead are unreliable. */
   #frozenAtMs = Infinity;
   #goneAtMs = Infinity;
 
@@ -73,10 +73,9 @@ export class Contestant {
   }
 
   /**
-   * When it acted. One of ours says so each time, and its guard is asked in vain where it hung. A client-go candidate
-   * acts from `started-leading` to `stopped-leading` or its end; frozen, it does not, and *after* it was frozen it goes
-   * on believing that it leads until it next looks: that is client-go's own limit (its package says that it does not
-   * fence), so what follows is not counted against either of them.
+   * When it acted. Our candidate reports every action that `guard()` permits. A client-go candidate acts from `started-leading`
+   * until it stops leading, exits or is frozen. After a freeze it believes that it leads until its next check. client-go
+   * documents that it does not fence, so that time is not counted.
    */
   acts(): readonly Act[] {
     const { identity } = this;
@@ -105,7 +104,6 @@ export class Contestant {
     );
   }
 
-  /** Whether it has said that it leads, and not that it no longer does. */
   get leads(): boolean {
     return !this.isOut && this.process.events.some(({ event }) => event === 'started-leading');
   }
@@ -123,7 +121,7 @@ export class Contest {
 
   static async create(options: ContestOptions): Promise<Contest> {
     const folder = await mkdtemp(join(tmpdir(), 'lockwarden-contest-'));
-    // NB: so that ours is started as client-go's: a program with flags. `exec` keeps the process that signals are for.
+    // NB: this wrapper lets both electors be started in the same way. With `exec`, signals reach the elector itself.
     const ours = `#!/bin/sh\nexec '${process.execPath}' '${program}' "$@"\n`;
     await writeFile(join(folder, 'ours'), ours);
     await chmod(join(folder, 'ours'), 0o755);
@@ -135,10 +133,10 @@ export class Contest {
   }
 
   /**
-   * `releases`: whether it gives the lease back when it is told to stop.
+   * `releases`: whether the candidate releases the lease when it is stopped.
    *
-   * NB: with it, client-go lets two act at once by itself: it gives the lease back before it cancels its work, and one
-   * that hung in the middle of a renewal gives back whatever lease it finds, another's too (lockwarden refuses that).
+   * NB: with that option, client-go itself lets two candidates act at once, because it releases the lease before it cancels its
+   * work. If it hung during a renewal, it even releases another holder's lease (lockwarden refuses that).
    */
   async enter(kind: Kind, releases = kind === 'ours'): Promise<Contestant> {
     const { kubeconfig, clientGo, namespace, name } = this.#options;
@@ -162,7 +160,7 @@ export class Contest {
     return contestant;
   }
 
-  /** The first besides `before` to lead, as soon as there is one. */
+  /** Waits for a leader other than `before`. */
   async next(before: Contestant | null = null): Promise<Contestant> {
     const waiting = this.#all.filter((each) => each !== before && !each.isOut);
     const leading = waiting.find((each) => each.leads);
@@ -185,7 +183,7 @@ export class Contest {
     return found;
   }
 
-  /** The fences of ours in the order of their acts, each once in a row. */
+  /** The fencing tokens of our candidates in the order of their actions, without consecutive duplicates. */
   fences(): readonly number[] {
     const acts = this.#all.flatMap((each) => each.acts()).toSorted((a, b) => a.fromMs - b.fromMs);
     const fences = acts.flatMap(({ fence }) => (fence === null ? [] : [fence]));

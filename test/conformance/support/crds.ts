@@ -1,4 +1,4 @@
-/** The kinds of policies, as a cluster gets them. */
+/** The policy CRDs. */
 import { vi } from 'vitest';
 import { parse } from 'yaml';
 
@@ -9,7 +9,7 @@ import { files, read } from '../../style/tree.ts';
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 
-/** Installs them, and others besides, and resolves once the API server serves them. */
+/** Installs the policy CRDs and `others`, and waits until the API server serves them. */
 export async function installCrds(client: KubeClient, others: readonly JsonObject[] = []): Promise<void> {
   const ours = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as JsonObject);
   const crds = [...ours, ...others];

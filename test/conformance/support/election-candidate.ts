@@ -1,15 +1,14 @@
 /**
- * One candidate of an election with lockwarden's elector, as a process of its own. Flags, output and exit codes are those
- * of client-go's (test/client-go/elector), so that both are run alike.
+ * A process that runs lockwarden's elector. Its flags, output and exit codes match those of test/client-go/elector.
  *
- * While it leads it acts, some dozens of times a second: it asks the guard, and writes down when it was let pass.
+ * While it leads, it calls `guard()` many times a second and reports each action that was permitted.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Elector, leaseLock, NotLeading, type Term } from '../../../src/election/elector.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 
-/** For how long an act takes: the guard vouches for that. */
+/** The duration of one action, which `guard()` has to cover. */
 const actMs = 50;
 
 const { values } = parseArgs({
@@ -39,7 +38,7 @@ async function act(term: Term): Promise<void> {
     } catch (error) {
       if (!(error instanceof NotLeading)) throw error;
     }
-    // What has begun is brought to its end, also where the term ends meanwhile.
+    // An action that has started runs to completion, even if the term ends meanwhile.
     await sleep(actMs);
   }
 }

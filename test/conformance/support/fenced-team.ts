@@ -23,7 +23,7 @@ export interface FencedTeam {
   pod(name: string, serviceAccount?: string): Promise<Namespace>;
   /** The writes of one pod of `operator` at several API servers. */
   podAt(name: string, servers: readonly KubeConfig[]): Promise<readonly Namespace[]>;
-  /** Writes a lock, whatever it was. By default it is `operator`, and has just been renewed for 15 s. */
+  /** Overwrites a lock. By default it is named `operator` and has just been renewed for 15 s. */
   hold(holderIdentity: string, spec?: JsonObject, lock?: string): Promise<void>;
 }
 
@@ -70,7 +70,7 @@ export async function createFencedTeam(
   };
 }
 
-/** The anchor is there already if there was a fence before. */
+/** Creates an object unless it exists: all fences share the anchor. */
 export async function install(client: KubeClient, object: JsonObject): Promise<void> {
   const failure = await failureOf(
     client.request({ method: 'POST', path: collectionOf(object), body: object }),

@@ -1,4 +1,4 @@
-/** Kinds of others that components of the manifests use, from their makers' Go modules: the same files that they release. */
+/** Third-party CRDs that the manifest components use. They come from the projects' Go modules and equal the released files. */
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import type { JsonObject } from '../../../src/api-server/json.ts';
 interface Source {
   /** Module and version. */
   readonly module: string;
-  /** As go.sum would have it. */
+  /** The checksum, as in go.sum. */
   readonly sum: string;
   readonly files: readonly string[];
 }
@@ -29,7 +29,7 @@ const sources: readonly Source[] = [
   },
 ];
 
-/** Downloads them, once a machine. */
+/** Downloads the CRDs, or takes them from the Go module cache. */
 export async function foreignCrds(): Promise<readonly JsonObject[]> {
   return (await Promise.all(sources.map(crdsOf))).flat();
 }

@@ -1,4 +1,4 @@
-/** A guard in this process, as `serve` would run it, and the lines of its log. */
+/** Runs the server of `lockwarden serve` in the test's own process and records its log. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { pino } from 'pino';
@@ -13,14 +13,12 @@ import type { RejectionRecord } from '../../../src/records/record-schema.ts';
 import { failureOf, leaderAnnotation } from '../../api-server/support/cluster.ts';
 import { isAsked, staleRecord } from './asked.ts';
 
-/** A line of the log. */
 export interface LogLine {
   readonly level: number;
   readonly msg: string;
   readonly [key: string]: unknown;
 }
 
-/** A guard that the API server asks. */
 export interface Guarded {
   /** Every line of its log so far. */
   lines(): readonly LogLine[];
@@ -29,12 +27,12 @@ export interface Guarded {
   stop(): Promise<void>;
 }
 
-/** LIMIT: an API server takes in a new configuration within a second; a machine that is busy takes its time. */
+/** LIMIT: an API server applies a new configuration within a second, or later on a busy machine. */
 const patienceMs = 20_000;
 const pollMs = 50;
 const ownNamespace = 'lockwarden-system';
 
-/** Starts a guard of the cluster of `kubeconfig`, and resolves once the API server calls it for every kind of lock. */
+/** Starts a server for the cluster of `kubeconfig`, and waits until the API server calls it for every kind of lock. */
 export async function startGuarded(
   kubeconfig: string,
   options: Partial<ServeOptions> = {},
@@ -78,7 +76,7 @@ function configOf(kubeconfig: string, options: Partial<ServeOptions>): ServeConf
   });
 }
 
-/** Where its canary lives; another test may have created it. */
+/** The canary needs this namespace. Another test may have created it already. */
 async function createOwnNamespace(kubeconfig: string): Promise<void> {
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
   const body = { metadata: { name: ownNamespace } };

@@ -1,18 +1,18 @@
-/** What another Node process really needs of its heap: what is left once garbage is collected. */
+/** Measures the heap of another Node process after garbage collection. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { loopback } from '../../../src/sandbox/free-port.ts';
 
-/** LIMIT: the inspector of a process that is asked for it listens within milliseconds. */
+/** LIMIT: the inspector normally listens within milliseconds of the signal. */
 const patienceMs = 10_000;
 
-/** The flags by which a process takes questions at `port` once it gets SIGUSR1, and not before; it says nothing of it. */
+/** Node flags that make a process silently open its inspector on `port` when it receives SIGUSR1. */
 export const inspectable = (port: number): readonly string[] => [
   `--inspect-port=${loopback}:${String(port)}`,
   '--inspect-publish-uid=http',
 ];
 
-/** Has a process that was started with `inspectable(port)` collect its garbage, and says what it then uses, in MiB. */
+/** Forces garbage collection in a process that was started with `inspectable(port)`, and returns its used heap in MiB. */
 export async function collectedHeapMiB(pid: number, port: number): Promise<number> {
   process.kill(pid, 'SIGUSR1');
   const socket = new WebSocket(await inspectorOf(port));
@@ -21,7 +21,7 @@ export async function collectedHeapMiB(pid: number, port: number): Promise<numbe
       socket.addEventListener('open', resolve, { once: true });
       socket.addEventListener('error', () => reject(new Error('the inspector hangs up')));
     });
-    // Twice: what finalizers let go of is left to the second.
+    // The second run collects what finalizers released during the first.
     await ask(socket, 1, 'HeapProfiler.collectGarbage');
     await ask(socket, 2, 'HeapProfiler.collectGarbage');
     return (await ask(socket, 3, 'Runtime.getHeapUsage')).usedSize / 1_024 ** 2;

@@ -1,4 +1,4 @@
-/** Pods of lockwarden that nobody runs, and a kubelet that has their logs. */
+/** A fake kubelet that serves the logs of lockwarden's pods. */
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { KubeClient } from '../../../src/api-server/client.ts';
@@ -7,7 +7,7 @@ import { issueServingCertificate } from '../../support/serving-certificate.ts';
 const nodeName = 'kubelet';
 const pods = '/api/v1/namespaces/lockwarden-system/pods';
 
-/** Creates the pods on a node of their own. `logOf` gives the log of one by its name. Resolves to what removes everything. */
+/** Creates the pods on their own node. `logOf` returns a pod's log. Resolves to a cleanup function. */
 export async function runKubelet(
   client: KubeClient,
   names: readonly string[],
@@ -16,7 +16,7 @@ export async function runKubelet(
   const times = { nowMs: Date.now(), validityMs: 3_600_000, backdateMs: 60_000 };
   const { certPem, keyPem } = await issueServingCertificate({ hosts: ['127.0.0.1'], ...times });
   const server = createServer({ cert: certPem, key: keyPem }, (request, response) => {
-    // `/containerLogs/NAMESPACE/POD/CONTAINER`, asked for with times
+    // The path is `/containerLogs/NAMESPACE/POD/CONTAINER`, and the caller expects timestamps.
     const log = logOf(request.url?.split('/')[3] ?? '');
     response.end(log.replaceAll(/^(?=.)/gm, `${new Date().toISOString()} `));
   });

@@ -1,4 +1,4 @@
-/** A second API server of the same cluster, which learns late of what happens to Leases. */
+/** A second API server of the same cluster, which sees changes of Leases with a delay. */
 import { dirname } from 'node:path';
 
 import type { KubeConfig } from '@kubernetes/client-node';

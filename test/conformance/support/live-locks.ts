@@ -11,9 +11,9 @@ const theftPauseMs = 100;
 
 export class LiveLocks {
   readonly counts = { renewed: 0, refused: 0 };
-  /** Renewals that failed, and takeovers that were let pass. */
+  /** Renewals that failed, and takeovers that were allowed. */
   readonly lost: string[] = [];
-  /** What the thieves were told, each text once. */
+  /** The distinct refusal messages. */
   readonly #answers = new Set<string>();
   readonly #candidates: readonly Candidate[];
   readonly #stopping = new AbortController();
@@ -68,7 +68,7 @@ export class LiveLocks {
 
   async #steal(thief: Candidate, lock: string): Promise<void> {
     const failure = await thief.take(lock);
-    // The holder has renewed between the thief's reading and writing, so nobody was asked.
+    // The holder renewed between the thief's read and write, so the webhook was not called.
     if (failure?.kind === 'conflict') return;
     if (failure === null) this.lost.push(`${lock} was taken over`);
     else {

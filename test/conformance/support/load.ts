@@ -1,6 +1,6 @@
 /**
- * Steady elections: workers that create locks, take over those whose leases have run out, and delete them, every write
- * one that lockwarden is asked about and must allow. Whatever fails is kept with what the API server said.
+ * A steady load: workers create locks, take over expired ones and delete them. Every write reaches lockwarden and must be
+ * allowed. Failures are recorded with the API server's message.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,21 +10,19 @@ import { KubeError } from '../../../src/api-server/errors.ts';
 import { type JsonObject } from '../../../src/api-server/json.ts';
 import { microTime, Namespace, withSpec } from '../../api-server/support/cluster.ts';
 
-/** A write that failed. */
 export interface Failure {
   readonly what: 'create' | 'takeover' | 'delete';
   readonly at: string;
   readonly message: string;
 }
 
-/** How much, and how fast. */
 export interface LoadOptions {
   readonly workers: number;
   /** Pause of a worker between two writes, in milliseconds. */
   readonly pauseMs: number;
 }
 
-/** LIMIT: the shortest lease that guards anything, with the tolerance and a margin, so that takeovers need not wait long. */
+/** LIMIT: the shortest lease that protects a lock, so that takeovers need not wait long. The wait adds the tolerance and a margin. */
 const leaseDurationSeconds = 1;
 const takeOverAfterMs = 2_500;
 /** LIMIT: taken over three times before it is deleted, so most writes are takeovers. */
@@ -37,10 +35,9 @@ interface Held {
   takeovers: number;
 }
 
-/** Elections that go on until they are stopped. */
 export class Load {
   readonly failures: Failure[] = [];
-  /** Writes that went as they should, by what they were. */
+  /** Successful writes by type. */
   readonly done = { create: 0, takeover: 0, delete: 0 };
   /** An earlier load may have left its locks in the namespace. */
   readonly #id = randomUUID().slice(0, 8);
@@ -60,10 +57,7 @@ export class Load {
     return this.done.create + this.done.takeover + this.done.delete;
   }
 
-  /**
-   * Runs `act` at a moment when no write is under way: a call that a process has in its hands when it is killed is lost
-   * with it, whatever anybody does.
-   */
+  /** Runs `act` while no write is in flight. A call that a process is handling when it is killed is always lost. */
   async between(act: () => void | Promise<void>): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     this.#held = promise;
@@ -89,7 +83,7 @@ export class Load {
     const { signal } = this.#stopping;
     const held: Held[] = [];
     for (let turn = 0; !signal.aborted; turn += 1) {
-      // INVARIANT: no `await` between the last look and the count, so that nobody slips in while a write is held off.
+      // INVARIANT: there is no `await` between the last check and the increment, so no write starts during a pause.
       while (this.#held !== null) await this.#held;
       this.#inFlight += 1;
       await this.#turn(held, `w${this.#id}-${String(index)}-${String(turn)}`);
@@ -99,7 +93,7 @@ export class Load {
     }
   }
 
-  /** One write: what has waited longest, or where nothing is due, a new lock. */
+  /** Makes one write: to the oldest lock if it has expired, otherwise to a new lock. */
   async #turn(held: Held[], name: string): Promise<void> {
     const [oldest] = held;
     const due = oldest !== undefined && performance.now() - oldest.renewedAtMs > takeOverAfterMs;

@@ -1,4 +1,4 @@
-/** What `kubectl apply -k` would apply, and applying it object by object. */
+/** Renders the manifests like `kubectl apply -k`, and applies them object by object. */
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -24,7 +24,7 @@ export function describeObject(object: JsonObject): string {
   return `${stringAt(object, 'kind')}/${stringAt(objectAt(object, 'metadata'), 'name')}`;
 }
 
-/** Path of a kubeconfig with a token of the ServiceAccount that the manifests make, as its pods get one. */
+/** Writes a kubeconfig with a token of lockwarden's ServiceAccount, and returns its path. */
 export async function kubeconfigOfServiceAccount(
   { kubeconfig, server, authority }: ControlPlane,
   client: KubeClient,
@@ -38,7 +38,10 @@ export async function kubeconfigOfServiceAccount(
   return path;
 }
 
-/** Who empties a namespace that is deleted, which no controller does here: lockwarden's guard Lease is for nobody else to delete. */
+/**
+ * A client with the identity of the namespace controller, which does not run here. Unlike an administrator, it may delete the
+ * guard Lease.
+ */
 export async function namespaceController(
   { kubeconfig, server, authority }: ControlPlane,
   client: KubeClient,
@@ -60,7 +63,7 @@ export async function namespaceController(
   return createKubeClient(loadKubeconfig({ file }));
 }
 
-/** Writes objects of any kind that the API server serves, as somebody with kubectl does. */
+/** Writes objects of any kind that the API server serves, like kubectl. */
 export class Applier {
   readonly #client: KubeClient;
 
@@ -68,7 +71,7 @@ export class Applier {
     this.#client = client;
   }
 
-  /** Server-side apply. @throws KubeError; `not-found` where the API server does not know the kind, or has not its namespace */
+  /** Server-side apply. @throws KubeError; `not-found` if the kind or the namespace does not exist */
   async apply(object: JsonObject, query: Readonly<Record<string, string>> = {}): Promise<KubeResponse> {
     return this.#client.request({
       method: 'PATCH',

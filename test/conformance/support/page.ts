@@ -1,4 +1,4 @@
-/** The commands of a document, run as a reader would. */
+/** Runs the commands of a documentation page. */
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,8 +9,8 @@ import { read } from '../../style/tree.ts';
 import { ownProgram } from './serve-process.ts';
 
 /**
- * Runs each block of commands with bash, and expects what the next block shows, in which `…` stands for any text. A command may
- * fail only where an error is shown.
+ * Runs each block of commands with bash and expects the output shown in the next block, in which `…` matches any text. A command
+ * may fail only if the page shows an error.
  */
 export async function followPage(path: string, kubeconfig: string): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-page-'));
@@ -33,7 +33,7 @@ export async function followPage(path: string, kubeconfig: string): Promise<void
   }
 }
 
-/** Documents break lines elsewhere, and columns are as wide as their content. */
+/** Normalizes whitespace, because line breaks and column widths differ from those on the page. */
 function oneLine(output: string): string {
   return output.replaceAll(/\s+/g, ' ').trim();
 }

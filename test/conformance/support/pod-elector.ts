@@ -1,10 +1,13 @@
-/** client-go's electors as pods run them. */
+/** Runs client-go's electors with the credentials of pods. */
 import { inject } from 'vitest';
 
 import { Elector, type ElectorOptions } from '../../../src/sandbox/demo/elector.ts';
 import type { TestNamespace } from '../../support/identities.ts';
 
-/** Starts a candidate for the Lease `name` that speaks for a pod of its identity, of the ServiceAccount `candidate`; a pod of that name is replaced. */
+/**
+ * Starts a candidate for the Lease `name`, as the pod `identity` of the ServiceAccount `candidate`. An existing pod of that name
+ * is replaced.
+ */
 export async function startElector(
   namespace: TestNamespace,
   name: string,

@@ -1,17 +1,16 @@
-/** The read API as a program in the cluster uses it: a token of the cluster's, and the bundle that the webhook configuration has. */
+/** Calls the read API like a program in the cluster: with a ServiceAccount token and the CA bundle of the webhook configuration. */
 import { request } from 'node:https';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
 import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
 
-/** Where it listens, and who vouches for it (PEM text). */
+/** The port of the read API, and its CA as PEM text. */
 export interface ReadApi {
   readonly port: number;
   readonly ca: string;
 }
 
-/** An answer. */
 export interface Reply {
   readonly status: number;
   readonly body: JsonObject;
@@ -37,7 +36,6 @@ export async function publishedBundle(client: KubeClient): Promise<string> {
   return Buffer.from(bundle, 'base64').toString();
 }
 
-/** Asks, with a token or without. */
 export async function readApi({ port, ca }: ReadApi, path: string, token: string | null): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const headers = token === null ? {} : { authorization: `Bearer ${token}` };

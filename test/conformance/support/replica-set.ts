@@ -1,4 +1,4 @@
-/** Several replicas of lockwarden, each a process, behind one address: what a Deployment and a Service make of it. */
+/** Several lockwarden processes behind one address, as with a Deployment and a Service. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
@@ -11,21 +11,19 @@ import { ownProgram, startServe, type ServeProcess } from './serve-process.ts';
 /** lockwarden's namespace. */
 export const ownNamespace = 'lockwarden-system';
 
-/** A replica and its process. */
 export interface Replica {
   readonly name: string;
-  /** Where it takes reviews. */
+  /** The webhook's port. */
   readonly port: number;
   readonly process: ServeProcess;
 }
 
-/** How to run them. */
 export interface ReplicaSetOptions {
   readonly kubeconfig: string;
   readonly client: KubeClient;
   /** Further flags of every replica. */
   readonly args?: readonly string[];
-  /** Whether lockwarden's namespace is there from the start; true where it is left out. */
+  /** Whether to create lockwarden's namespace. Default: true. */
   readonly withNamespace?: boolean;
 }
 
@@ -41,8 +39,8 @@ export const electionFlags: readonly string[] = [
 ];
 
 /**
- * LIMIT: how long an API server on a busy machine takes to notice that a connection was closed. A call that it sends on one
- * before that is lost, as is one that the dead process had in its hands.
+ * LIMIT: how long an API server on a busy machine takes to notice a closed connection. Calls that it sends on the connection
+ * until then are lost.
  */
 const hangUpMs = 500;
 
@@ -50,7 +48,7 @@ export class ReplicaSet {
   readonly balancer: Balancer;
   readonly #options: ReplicaSetOptions;
   readonly #replicas = new Map<string, Replica>();
-  /** Every process there ever was, for what they said. */
+  /** All replicas that were ever started, for their logs. */
   readonly history: Replica[] = [];
   #count = 0;
 
@@ -68,7 +66,7 @@ export class ReplicaSet {
     return [...this.#replicas.values()];
   }
 
-  /** Starts `count` more, at once, of this checkout or of another program; resolves without waiting for them. */
+  /** Starts `count` more replicas in parallel, without waiting until they are ready. */
   async start(count: number, program = ownProgram): Promise<readonly Replica[]> {
     return Promise.all(Array.from({ length: count }, () => this.#startOne(program)));
   }
@@ -88,7 +86,7 @@ export class ReplicaSet {
     return this.replicas.find(({ name }) => holder.startsWith(name)) ?? null;
   }
 
-  /** SIGKILL; resolves once whoever had a connection to it has seen that it is gone. */
+  /** Sends SIGKILL, and waits until the replica's clients have noticed. */
   async kill(name: string): Promise<void> {
     const { process } = this.#take(name);
     this.balancer.remove(name);
@@ -97,7 +95,7 @@ export class ReplicaSet {
     await sleep(hangUpMs);
   }
 
-  /** SIGTERM; resolves with the exit code once it has ended in good order. */
+  /** Sends SIGTERM, and resolves to the exit code. */
   async end(name: string): Promise<number | null> {
     const { process } = this.#take(name);
     process.signal('SIGTERM');
@@ -144,7 +142,6 @@ export class ReplicaSet {
   }
 }
 
-/** Creates lockwarden's namespace. */
 export async function createOwnNamespace(client: KubeClient): Promise<void> {
   const body = { metadata: { name: ownNamespace } };
   await client.request({ method: 'POST', path: '/api/v1/namespaces', body });

@@ -1,7 +1,6 @@
 /**
- * Replicas in this process, without the HTTPS edge and the registration of a guard: what each has seen, its watch on Leases, its
- * judge, and what they tell one another. One webhook takes the API server's reviews and hands each to the replica that the
- * test has chosen.
+ * Replicas in the test's own process, without their HTTPS server and registration. Each watches Leases, judges writes and shares
+ * facts. One webhook receives the API server's reviews and routes them to the replica that the test has chosen.
  */
 import { EventEmitter, once } from 'node:events';
 import { createServer } from 'node:https';
@@ -29,7 +28,7 @@ import { testContext, untilListed } from '../../serve/context.ts';
 const patienceMs = 45_000;
 const clock = systemClock();
 
-/** What a replica has come to know of a lock from others, and when (`performance.now()`). */
+/** Facts about a lock, and when they were published or received (`performance.now()`). */
 export interface Heard {
   readonly lock: string;
   readonly facts: LockFacts;
@@ -37,7 +36,7 @@ export interface Heard {
 }
 
 export class Replica {
-  /** What it judged and saw stored, as it was handed over to be told. */
+  /** Facts about writes that this replica judged and then saw stored. */
   readonly told: Heard[] = [];
   readonly heard: Heard[] = [];
   readonly handler: ReturnType<typeof createHandler>;
@@ -82,7 +81,7 @@ export class Replica {
     this.#synced = [time.promise, untilListed(context, 'Lease', 'SharedFacts')];
   }
 
-  /** Resolves once it knows what there is. */
+  /** Resolves after the initial sync. */
   async start(): Promise<void> {
     for (const part of this.#parts) part.start();
     await Promise.all(this.#synced);
@@ -92,7 +91,7 @@ export class Replica {
     await Promise.all(this.#parts.map((part) => part.stop()));
   }
 
-  /** Resolves once it has heard of a lock what `isIt` looks for. */
+  /** Waits until the replica has received matching facts about a lock. */
   async hears(lock: string, isIt: (facts: LockFacts) => boolean = () => true): Promise<Heard> {
     const signal = AbortSignal.timeout(patienceMs);
     for (;;) {
@@ -109,7 +108,7 @@ export class Replica {
   }
 }
 
-/** The webhook in front of the replicas. `judge` is who judges from now on. */
+/** The webhook in front of the replicas. It routes reviews to `judge`. */
 export interface Router {
   judge: Replica | null;
   /** The registration, for one namespace. */
@@ -119,7 +118,7 @@ export interface Router {
   close(): Promise<void>;
 }
 
-/** Starts it, on a port of its own; `name` is that of the registration, which is the test's to create. */
+/** Starts the router on a free port. The test has to create the webhook configuration, which is called `name`. */
 export async function startRouter(name: string, namespace: string): Promise<Router> {
   const certificate = await issueServingCertificate({
     hosts: ['127.0.0.1'],

@@ -1,9 +1,9 @@
-/** What somebody may do, by roles, and what they did, by the API server's audit log. */
+/** Compares the permissions of roles with the requests in the API server's audit log. */
 import { readFile } from 'node:fs/promises';
 
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
 
-/** One thing that may be done: a verb on a resource. */
+/** One permission: a verb on a resource. */
 export interface Grant {
   /** Role or ClusterRole. */
   readonly role: string;
@@ -11,9 +11,9 @@ export interface Grant {
   /** With the subresource, as RBAC has it: `lockpolicies/status`. */
   readonly resource: string;
   readonly verb: string;
-  /** The only object that it holds for; null: all. */
+  /** The only object that it applies to; null: all. */
   readonly name: string | null;
-  /** The only namespace that it holds for; null: all, and what is in none. */
+  /** The only namespace that it applies to; null: the whole cluster. */
   readonly namespace: string | null;
 }
 
@@ -57,10 +57,10 @@ export function grantsOf(role: JsonObject): readonly Grant[] {
   });
 }
 
-/** Requests for resources, in an audit log; others (`/version`) everybody may make. */
+/** The resource requests in an audit log. Other requests, such as `/version`, need no permission. */
 export async function usesIn(auditLog: string): Promise<readonly Use[]> {
   const text = await readFile(auditLog, 'utf8');
-  // NB: the last line may be on its way.
+  // NB: the last line may be incomplete.
   const lines = text.slice(0, text.lastIndexOf('\n') + 1).split('\n');
   return lines.filter((line) => line !== '').flatMap((line) => useOf(JSON.parse(line) as JsonObject));
 }
@@ -82,7 +82,7 @@ function useOf(event: JsonObject): readonly Use[] {
   ];
 }
 
-/** Whether `grant` lets `use` through, as RBAC decides. */
+/** Whether RBAC allows `use` because of `grant`. */
 export function permits(grant: Grant, use: Use): boolean {
   return (
     grant.group === use.group &&
@@ -94,8 +94,8 @@ export function permits(grant: Grant, use: Use): boolean {
 }
 
 /**
- * Grants that no request was let through by. What a Role lets through counts for the Role alone, so that a ClusterRole does not
- * stand for what is needed in one namespace.
+ * Grants that no request needed. A request that a Role allows counts only for the Role, so that it does not justify a
+ * cluster-wide grant.
  */
 export function unused(grants: readonly Grant[], uses: readonly Use[]): readonly string[] {
   const local = grants.filter(({ namespace }) => namespace !== null);

@@ -1,4 +1,4 @@
-/** The command as a user runs it: a process of its own, known by its flags, its output, its health port and its end. */
+/** Runs lockwarden as a child process, and observes its output, health port and exit. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,7 +12,6 @@ import { isAsked, staleRecord } from './asked.ts';
 /** The command of this checkout. */
 export const ownProgram = fileURLToPath(new URL('../../../bin/lockwarden.js', import.meta.url));
 
-/** One line of the log. */
 export interface LogLine {
   readonly level: string;
   readonly time: string;
@@ -20,7 +19,6 @@ export interface LogLine {
   readonly [key: string]: unknown;
 }
 
-/** How a process ended. */
 export interface Exit {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -33,8 +31,8 @@ export interface Finished extends Exit {
 }
 
 /**
- * Flags that serve on free ports of the loopback address. With port 0 the URL gets the port that is really listened on,
- * so no other process can come in between.
+ * Flags for free ports on the loopback address. With port 0 the URL gets the port that was actually bound, so there is no race
+ * with other processes.
  */
 export const onAnyPort: readonly string[] = [
   '--port=0',
@@ -43,11 +41,10 @@ export const onAnyPort: readonly string[] = [
   '--webhook-url=https://127.0.0.1',
 ];
 
-/** What to serve, and how. */
 export interface ServeOptions {
   /** Default: `serve`. */
   readonly command?: 'serve' | 'start';
-  /** Path of a kubeconfig; left out, the flag is not given. */
+  /** Path of a kubeconfig. If omitted, the flag is not passed. */
   readonly kubeconfig?: string;
   /** The other flags. Default: `onAnyPort`. */
   readonly args?: readonly string[];
@@ -63,19 +60,18 @@ export interface ServeProcess {
   readonly lines: readonly LogLine[];
   /** Everything it has written so far, to standard output and standard error. */
   readonly output: string;
-  /** How it ended. */
   readonly exit: Promise<Exit>;
-  /** The refusals of real writes, which dry runs are not, among its lines. */
+  /** The logged refusals, without those of dry runs. */
   rejections(): readonly LogLine[];
-  /** The first line with this message for which `where` holds, logged already or yet to come. */
+  /** Waits for the first matching line with this message, which may have been logged already. */
   untilLine(message: string, where?: (line: LogLine) => boolean): Promise<LogLine>;
-  /** Asks the health port. */
+  /** Sends a request to the health port. */
   get(path: string): Promise<{ readonly status: number; readonly text: string }>;
   /** Resolves once `/readyz` says 200. */
   untilReady(): Promise<void>;
-  /** The sum of the samples of a metric that have all of `labels`; null where there is none. */
+  /** The sum of the samples of a metric that have all of `labels`; null if there is none. */
   metric(name: string, labels?: Readonly<Record<string, string>>): Promise<number | null>;
-  /** Resolves once `holds` holds for the metric. */
+  /** Waits until the metric satisfies the predicate. */
   untilMetric(
     name: string,
     labels: Readonly<Record<string, string>>,
@@ -87,7 +83,7 @@ export interface ServeProcess {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** LIMIT: the back-off after failures goes up to 10 s, and a machine that is busy takes its time besides. */
+/** LIMIT: the back-off after failures goes up to 10 s, and a busy machine adds to that. */
 const patienceMs = 45_000;
 const pollMs = 50;
 
@@ -194,7 +190,7 @@ export function startServe(options: ServeOptions = {}): ServeProcess {
   };
 }
 
-/** Resolves once the API server asks the lockwarden that is registered. */
+/** Waits until the API server calls the registered webhook. */
 export async function untilCalled(client: KubeClient): Promise<void> {
   const deadline = AbortSignal.timeout(patienceMs);
   const path = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
@@ -210,7 +206,7 @@ function spawnLockwarden(
   env: Readonly<Record<string, string>>,
   program = ownProgram,
 ): ChildProcess {
-  // NB: whatever the machine's own user has set must not reach a cluster of theirs.
+  // NB: the developer's own variables are removed, so that a test never reaches a real cluster.
   const inherited = Object.entries(process.env).filter(([name]) => !/^(LOCKWARDEN_|KUBE)/.test(name));
   const child = spawn(process.execPath, [program, ...args], {
     env: { ...Object.fromEntries(inherited), ...env },
@@ -234,7 +230,7 @@ async function textOf(stream: ChildProcess['stdout']): Promise<string> {
   return text;
 }
 
-/** A line that is no JSON becomes one without a level, for a test to find. */
+/** A line that is not JSON gets an empty level, so that a test can detect it. */
 function parse(line: string): LogLine {
   try {
     return JSON.parse(line) as LogLine;
@@ -244,7 +240,7 @@ function parse(line: string): LogLine {
 }
 
 /**
- * The sum of the samples of a metric that have all of `labels`; null where there is none.
+ * The sum of the samples of a metric that have all of `labels`; null if there is none.
  * SOURCE: https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format
  */
 export function sumOf(text: string, name: string, labels: Readonly<Record<string, string>>): number | null {

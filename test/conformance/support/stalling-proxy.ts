@@ -1,11 +1,11 @@
-/** A way through which everything passes, or nothing: what a NetworkPolicy that drops packets looks like from both ends. */
+/** A TCP proxy that can drop all traffic, like a NetworkPolicy. */
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 
 export interface StallingProxy {
   readonly port: number;
-  /** From now on connections are accepted, and nothing that is sent arrives: on new ones, or on old ones neither. */
+  /** Keeps accepting connections, but drops the data of new ones, or of all. */
   stall(which: 'new' | 'all'): void;
-  /** What was held up is lost; what comes passes. */
+  /** Forwards data again. Dropped data stays lost. */
   pass(): void;
   close(): Promise<void>;
 }

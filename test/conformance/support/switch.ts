@@ -21,7 +21,7 @@ export async function installSwitch(client: KubeClient, scope: SwitchScope): Pro
   return own;
 }
 
-/** Has the policies that are in force say something else. */
+/** Updates the installed policies for another scope. */
 export async function changeSwitch(client: KubeClient, scope: SwitchScope): Promise<void> {
   const contentType = 'application/merge-patch+json';
   for (const object of await objectsFor(client, scope))
@@ -34,7 +34,7 @@ export async function changeSwitch(client: KubeClient, scope: SwitchScope): Prom
     });
 }
 
-/** What the switch is to do where so many tenants have a namespace and a policy each: everybody may take the lock `known-N` of tenant N. */
+/** The scope for `count` tenants with a namespace and a policy each. Anybody may take the lock `known-N` of tenant N. */
 export function scopeOfTenants(count: number): SwitchScope {
   const store = new PolicyStore(ownNamespace);
   for (let index = 0; index < count; index += 1) {
@@ -50,7 +50,7 @@ async function objectsFor(client: KubeClient, scope: SwitchScope): Promise<reado
   return switchObjects({ scope, ownNamespace, username }).map(strict);
 }
 
-/** With an expression that fails told: as it is shipped, the write would pass in silence. */
+/** Makes a failing expression refuse the write. The shipped policies would silently allow it. */
 function strict(object: JsonObject): JsonObject {
   if (!isPolicy(object)) return object;
   return { ...object, spec: { ...objectAt(object, 'spec'), failurePolicy: 'Fail' } };

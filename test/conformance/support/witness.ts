@@ -1,6 +1,6 @@
 /**
- * Somebody who shakes hands with every replica all the time and writes down what it must never be shown: a leaf that has
- * expired, one that the webhook configuration did not vouch for when it was taken up, one that is nobody's business.
+ * Makes TLS handshakes with every replica continuously, and records certificates that must never be served: expired ones,
+ * forbidden ones, and ones that the webhook configuration did not trust when they first appeared.
  */
 import { connect, type DetailedPeerCertificate } from 'node:tls';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,7 +13,6 @@ import { isObject } from '../../../src/api-server/json.ts';
 import { bundlesIn } from '../../../src/certificates/observed-bundle.ts';
 import { configurationPath } from './authority.ts';
 
-/** Somebody to shake hands with. */
 export interface Server {
   readonly name: string;
   readonly port: number;
@@ -27,11 +26,11 @@ interface Sight {
   readonly at: number;
 }
 
-/** LIMIT: what is served for less than this nobody could have been shown on purpose. */
+/** LIMIT: a certificate that is served for less than this may be missed. */
 const pauseMs = 50;
-/** LIMIT: a process that is frozen accepts connections and says nothing; one that is merely busy says something within this. */
+/** LIMIT: a frozen process accepts connections and never responds. A busy one responds within this time. */
 const handshakeMs = 5_000;
-/** LIMIT: a replica on a busy machine goes by what it has last heard of the configuration; seconds old, never this much. */
+/** LIMIT: on a busy machine a replica's view of the configuration may be seconds old, but never this old. */
 const hearsayMs = 15_000;
 
 export class Witness {
@@ -63,12 +62,12 @@ export class Witness {
     this.#forbidden.set(fingerprint, why);
   }
 
-  /** The fingerprint of what a server showed last; null: it turned the last one away, or was not asked yet. */
+  /** The fingerprint of the last certificate of a server; null if it rejected the last handshake, or there was none yet. */
   shownBy(server: string): string | null {
     return this.#latest.get(server) ?? null;
   }
 
-  /** What was wrong so far. */
+  /** The violations so far. */
   wrongs(): readonly string[] {
     const unvouched = this.#sights.filter((sight) => !this.#isVouchedFor(sight));
     return [
@@ -134,7 +133,7 @@ export class Witness {
     }
   }
 
-  /** Whether every entry of some configuration of about then leads to an authority of the chain. */
+  /** Whether all webhooks trusted the chain in some version of the configuration around that time. */
   #isVouchedFor({ chainPem, at }: Sight): boolean {
     const before = this.#bundles.filter((each) => each.at < at - hearsayMs).slice(-1);
     const around = this.#bundles.filter((each) => Math.abs(each.at - at) <= hearsayMs);
@@ -148,7 +147,7 @@ function iso(ms: number): string {
   return new Date(ms).toISOString();
 }
 
-/** What stands for a server that has accepted a connection and says nothing. */
+/** The result for a server that accepts the connection and does not respond. */
 const silence = 'silence';
 
 /** The chain in PEM text, `silence`, or null when the connection is closed without any. */
@@ -169,7 +168,7 @@ function chainShownAt(port: number): Promise<string | null> {
 
 function pemOf(leaf: DetailedPeerCertificate): string {
   const blocks = new Map<string, string>();
-  // NB: an issuer that was not sent is missing, against its type, and one that signed itself is its own issuer.
+  // NB: despite its type, the issuer is undefined if it was not sent. A self-signed certificate is its own issuer.
   let each: Partial<DetailedPeerCertificate> = leaf;
   while (each.raw !== undefined && !blocks.has(each.fingerprint256 ?? '')) {
     const lines = each.raw.toString('base64').match(/.{1,64}/g) ?? [];
