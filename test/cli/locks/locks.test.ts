@@ -4,6 +4,7 @@ import { parse } from 'yaml';
 import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
 import { ClusterView } from '../../../src/cli/locks/cluster-view.ts';
 import { locks, type LocksOptions } from '../../../src/cli/locks/locks.ts';
+import { buildProgram } from '../../../src/cli/program.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
@@ -180,6 +181,14 @@ describe('lockwarden locks', () => {
       kind: 'forbidden',
       message: expect.stringContaining('grant it the verb `list` on `leases`') as string,
     });
+  });
+
+  it.each(['--output', '--sort-by'])('does not take an unknown word for %s', async (flag) => {
+    const program = buildProgram('0.0.0');
+    for (const command of program.commands) command.configureOutput({ writeErr: () => undefined });
+    const args = ['locks', '--kubeconfig', kubeconfig, flag, 'luck'];
+    await expect(program.parseAsync(args, { from: 'user' })).rejects.toThrow(flag);
+    expect(cluster.asked).toEqual([]);
   });
 
   it.each<[string, Partial<LocksOptions>]>([
