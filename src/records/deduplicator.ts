@@ -127,7 +127,8 @@ export class Deduplicator {
     const known = this.#groups.get(key);
     if (known !== undefined) return known;
     if (!this.#makeRoom()) return null;
-    this.#groupsOfWriter.set(writer, ofWriter + 1);
+    // Read again, because the evicted group may have belonged to this writer.
+    this.#groupsOfWriter.set(writer, (this.#groupsOfWriter.get(writer) ?? 0) + 1);
     return {
       ...{ key, writer, isMixed, number: 0, first: null, unreported: null },
       ...{ seenAt: now, dueAt: now, intervalMs: firstIntervalMs },

@@ -128,6 +128,11 @@ describe('a storm', () => {
     expect(reported + dropped + deduplicator.flush().length).toBe(60_000);
   });
 
+  it('does not count evicted groups against their writer', () => {
+    const deduplicator = new Deduplicator({ ...deduplicatorLimits, groupsMax: 2 });
+    for (let each = 0; each < 40; each += 1) expect(add(deduplicator, each, thief(each))).toHaveLength(1);
+  });
+
   it('has the group forgotten that was seen longest ago, and none that is still to be reported', () => {
     const deduplicator = new Deduplicator({
       ...{ groupsMax: 2, perWriterMax: 2, reports: { burst: 100, perSecond: 0 } },
