@@ -7,14 +7,14 @@ import type { EventRecorder } from '../api-server/event-recorder.ts';
 import type { Logger, MonotonicClock } from '../api-server/ports.ts';
 import type { Decision } from '../core/decision.ts';
 import type { LockRef, LockWrite } from '../core/lock.ts';
-import type { Enforcement } from '../core/reasons.ts';
 import type { MonotonicMs } from '../core/time.ts';
 import { Deduplicator, type Report } from './deduplicator.ts';
+import { setNewest } from './lru.ts';
 import type { RecentRejections } from './recent-rejections.ts';
 import { changeMessage, changeRecord, recordMessages, rejectionRecord, mergeRecords } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 import { refusalEvent } from './refusal-event.ts';
-import { TokenBucket, TokenBuckets, type RateLimit } from './token-bucket.ts';
+import { TokenBucket, type RateLimit } from './token-bucket.ts';
 
 export interface DecisionReporterOptions {
   readonly instance: string;
@@ -39,37 +39,34 @@ const tickMs = 1_000;
  * LIMIT: an election takes seconds, so a lock that changes holders more often than every ten seconds is unhealthy, and twenty lines are
  * enough to show that. The loss of a zone may change the holders of ten thousand locks in a minute, and all of these must be logged.
  */
-const changesOfLock: RateLimit = { burst: 20, perSecond: 0.1 };
-const changesInAll: RateLimit = { burst: 20_000, perSecond: 50 };
+const changesPerLock: RateLimit = { burst: 20, perSecond: 0.1 };
+const changesInTotal: RateLimit = { burst: 20_000, perSecond: 50 };
 const changingLocksMax = 10_000;
 /** LIMIT: a lock that is still needed exists again within minutes; at 6 KiB each, these records take 6 MiB at most. */
 const creationsKeptMs = 600_000;
 const creationsMax = 1_000;
 
-/** Refusals are logged as warnings, everything else as info. */
-const levels: Readonly<Record<Enforcement, 'warn' | 'info'>> = { Deny: 'warn', Warn: 'info', Audit: 'info' };
-
 export class DecisionReporter {
   readonly #options: DecisionReporterOptions;
   readonly #violations = new Deduplicator();
-  readonly #changes = new TokenBucket(changesInAll);
-  readonly #changesByLock = new TokenBuckets(changesOfLock, changingLocksMax);
+  readonly #changes = new TokenBucket(changesInTotal);
+  readonly #changesByLock = new Map<string, TokenBucket>();
   /** Refused creations of locks that do not exist, by the number of their group. */
   readonly #creations = new Map<number, RejectionRecord>();
-  #ticking: NodeJS.Timeout | null = null;
+  #timer: NodeJS.Timeout | null = null;
 
   constructor(options: DecisionReporterOptions) {
     this.#options = options;
   }
 
   start(): void {
-    this.#ticking ??= setInterval(() => this.tick(), tickMs).unref();
+    this.#timer ??= setInterval(() => this.tick(), tickMs).unref();
   }
 
   /** Stops, and reports all pending violations. */
   stop(): void {
-    if (this.#ticking !== null) clearInterval(this.#ticking);
-    this.#ticking = null;
+    if (this.#timer !== null) clearInterval(this.#timer);
+    this.#timer = null;
     this.#write(this.#violations.flush());
   }
 
@@ -94,7 +91,9 @@ export class DecisionReporter {
     if (change === null) return;
     // The key uses the record's truncated names, because a review may hold names of any length.
     const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
-    if (this.#changesByLock.take(lock, now) && this.#changes.take(now)) log.info(change, changeMessage);
+    const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);
+    setNewest(this.#changesByLock, lock, bucket, changingLocksMax);
+    if (bucket.take(now) && this.#changes.take(now)) log.info(change, changeMessage);
     else dropped.inc({ record: 'change' });
   }
 
@@ -102,7 +101,7 @@ export class DecisionReporter {
     const { log, recent } = this.#options;
     for (const report of reports) {
       const { record } = report;
-      log[levels[record.enforcement]](record, recordMessages[record.enforcement]);
+      log[record.enforcement === 'Deny' ? 'warn' : 'info'](record, recordMessages[record.enforcement]);
       // A dry run must leave nothing behind in the cluster.
       if (!record.dryRun) this.#recordEvent(report);
       recent.add(report);

@@ -3,27 +3,17 @@
  * counted, and reported less and less often. So a client in a loop fills neither a log nor etcd. Time is passed in.
  */
 import type { MonotonicMs } from '../core/time.ts';
+import { setNewest } from './lru.ts';
 import { mergeRecords } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
-import { TokenBucket, type RateLimit } from './token-bucket.ts';
+import { TokenBucket } from './token-bucket.ts';
 
-export interface DeduplicatorLimits {
-  readonly groupsMax: number;
-  /** The most groups per writer and lock. Further writes are counted together in one overflow group. */
-  readonly perWriterMax: number;
-  readonly reports: RateLimit;
-}
-
-/**
- * LIMIT: a record has at most 6 KiB, so 1,000 of them take 6 MiB; a writer uses few identities; ten lines a second are 36 MB an hour at the
- * very worst, and half of the Events that an API server handles easily.
- */
-export const deduplicatorLimits: DeduplicatorLimits = {
-  groupsMax: 1_000,
-  perWriterMax: 16,
-  reports: { burst: 500, perSecond: 10 },
-};
-
+/** LIMIT: a record has at most 6 KiB, so these take 6 MiB. */
+const groupsMaxDefault = 1_000;
+/** LIMIT: a writer uses few identities for one lock. Its further writes are counted together in one overflow group. */
+const groupsPerWriterMax = 16;
+/** LIMIT: ten lines a second are 36 MB an hour at the very worst, and half of the Events that an API server handles easily. */
+const reportRate = { burst: 500, perSecond: 10 };
 /** LIMIT: the second report comes after ten seconds, so that a loop is noticed while it lasts; each further one after twice as long. */
 const firstIntervalMs = 10_000;
 /** LIMIT: below the six minutes within which a repetition is counted in the existing Event. */
@@ -39,39 +29,38 @@ export interface Report {
   readonly record: RejectionRecord;
 }
 
-interface Group {
-  readonly key: string;
+class Group {
+  number = 0;
+  first: RejectionRecord | null = null;
+  unreported: RejectionRecord | null = null;
+  seenAt = -Infinity;
+  dueAt = -Infinity;
+  intervalMs = firstIntervalMs;
   readonly writer: string;
-  /** Whether this is the overflow group for `perWriterMax`. Its writes differ, so each report uses a new first record. */
-  readonly isMixed: boolean;
-  number: number;
-  first: RejectionRecord | null;
-  unreported: RejectionRecord | null;
-  seenAt: MonotonicMs;
-  dueAt: number;
-  intervalMs: number;
+
+  constructor(writer: string) {
+    this.writer = writer;
+  }
 }
 
 export class Deduplicator {
-  readonly #limits: DeduplicatorLimits;
-  readonly #reports: TokenBucket;
-  /** The least recently seen group comes first. */
+  readonly #groupsMax: number;
+  readonly #reports = new TokenBucket(reportRate);
+  /** The least recently seen group comes first. The key of an overflow group is its writer. */
   readonly #groups = new Map<string, Group>();
   readonly #groupsOfWriter = new Map<string, number>();
   #lastNumber = 0;
 
-  constructor(limits: DeduplicatorLimits = deduplicatorLimits) {
-    this.#limits = limits;
-    this.#reports = new TokenBucket(limits.reports);
-  }
-
-  get size(): number {
-    return this.#groups.size;
+  constructor(groupsMax = groupsMaxDefault) {
+    this.#groupsMax = groupsMax;
   }
 
   /** Counts a write that was judged `now`. False: there is no room for one more group, so it will not be reported. */
   add(record: RejectionRecord, now: MonotonicMs): boolean {
-    const group = this.#groupOf(record, now);
+    const { writer, attempt } = keysOf(record);
+    const isOverflow = !this.#groups.has(attempt) && this.#countOf(writer) >= groupsPerWriterMax;
+    const key = isOverflow ? writer : attempt;
+    const group = this.#groups.get(key) ?? this.#createGroup(writer);
     if (group === null) return false;
     if (group.first === null) {
       group.first = record;
@@ -83,22 +72,22 @@ export class Deduplicator {
         ? { ...group.first, count, firstSeen, lastSeen }
         : mergeRecords(group.unreported, record);
     group.seenAt = now;
-    this.#groups.delete(group.key);
-    this.#groups.set(group.key, group);
+    setNewest(this.#groups, key, group);
     return true;
   }
 
   /** Takes the reports that are due at `now`. */
   due(now: MonotonicMs): readonly Report[] {
     const reports: Report[] = [];
-    for (const group of this.#groups.values()) {
+    for (const [key, group] of this.#groups) {
       if (group.unreported === null) {
-        if (now - group.seenAt >= forgetMs) this.#forget(group);
+        if (now - group.seenAt >= forgetMs) this.#forget(key, group);
       } else if (now >= group.dueAt) {
         if (!this.#reports.take(now)) break;
         reports.push({ group: group.number, record: group.unreported });
         group.unreported = null;
-        if (group.isMixed) group.first = null;
+        // The writes of an overflow group differ, so each report uses a new first record.
+        if (key === group.writer) group.first = null;
         group.dueAt = now + group.intervalMs;
         group.intervalMs = Math.min(intervalMaxMs, group.intervalMs * 2);
       }
@@ -116,50 +105,33 @@ export class Deduplicator {
     return reports;
   }
 
-  /** The group that a write belongs to; null if there is no room for a new one. */
-  #groupOf(record: RejectionRecord, now: MonotonicMs): Group | null {
-    const ownKey = keyOf(record);
-    const { lockKind, namespace, name, requester, podUid } = record;
-    const writer = JSON.stringify([lockKind, namespace, name, requester, podUid]);
-    const ofWriter = this.#groupsOfWriter.get(writer) ?? 0;
-    const isMixed = !this.#groups.has(ownKey) && ofWriter >= this.#limits.perWriterMax;
-    const key = isMixed ? writer : ownKey;
-    const known = this.#groups.get(key);
-    if (known !== undefined) return known;
-    if (!this.#makeRoom()) return null;
-    // Read again, because the evicted group may have belonged to this writer.
-    this.#groupsOfWriter.set(writer, (this.#groupsOfWriter.get(writer) ?? 0) + 1);
-    return {
-      ...{ key, writer, isMixed, number: 0, first: null, unreported: null },
-      ...{ seenAt: now, dueAt: now, intervalMs: firstIntervalMs },
-    };
-  }
-
-  /** If full, evicts the least recently seen group that has no pending report. */
-  #makeRoom(): boolean {
-    if (this.#groups.size < this.#limits.groupsMax) return true;
-    for (const group of this.#groups.values()) {
-      if (group.unreported !== null) continue;
-      this.#forget(group);
-      return true;
+  /** If there is no room, evicts the least recently seen group that has no pending report. Null if there is none. */
+  #createGroup(writer: string): Group | null {
+    for (const [key, group] of this.#groups) {
+      if (this.#groups.size < this.#groupsMax) break;
+      if (group.unreported === null) this.#forget(key, group);
     }
-    return false;
+    if (this.#groups.size >= this.#groupsMax) return null;
+    this.#groupsOfWriter.set(writer, this.#countOf(writer) + 1);
+    return new Group(writer);
   }
 
-  #forget({ key, writer }: Group): void {
+  #forget(key: string, { writer }: Group): void {
     this.#groups.delete(key);
-    const left = (this.#groupsOfWriter.get(writer) ?? 1) - 1;
-    if (left === 0) this.#groupsOfWriter.delete(writer);
-    else this.#groupsOfWriter.set(writer, left);
+    if (this.#countOf(writer) === 1) this.#groupsOfWriter.delete(writer);
+    else this.#groupsOfWriter.set(writer, this.#countOf(writer) - 1);
+  }
+
+  #countOf(writer: string): number {
+    return this.#groupsOfWriter.get(writer) ?? 0;
   }
 }
 
-/** Who did what to which lock. The time, the review and what was left of the lease differ with every attempt. */
-function keyOf(record: RejectionRecord): string {
-  const { lockKind, namespace, name, lockUid, operation, transition, enforcement, rule, reason } = record;
-  const { policy, holder, wouldBeHolder, requester, podUid, dryRun } = record;
-  return JSON.stringify([
-    ...[lockKind, namespace, name, lockUid, operation, transition, enforcement, rule, reason],
-    ...[policy, holder, wouldBeHolder, requester, podUid, dryRun],
-  ]);
+/** Who wrote to which lock, and what they tried. The time, the review and what was left of the lease differ with every attempt. */
+function keysOf(record: RejectionRecord): Record<'writer' | 'attempt', string> {
+  const { lockKind, namespace, name, requester, podUid } = record;
+  const writer = JSON.stringify([lockKind, namespace, name, requester, podUid]);
+  const write = [record.lockUid, record.operation, record.holder, record.wouldBeHolder, record.dryRun];
+  const verdict = [record.transition, record.enforcement, record.rule, record.reason, record.policy];
+  return { writer, attempt: writer + JSON.stringify([write, verdict]) };
 }

@@ -13,8 +13,6 @@ export type Log = Pick<Logger, LogLevel>;
 
 export interface Logging {
   readonly log: Log;
-  /** How many lines could not be written so far. */
-  dropped(): number;
   /** Flushes and stops. Lines that cannot be written are dropped. May be called more than once. */
   close(): Promise<void>;
   /** Flushes synchronously, just before the process exits. Never throws. */
@@ -29,33 +27,19 @@ export interface LoggerOptions {
   readonly onDrop?: () => void;
 }
 
-/**
- * Opens the log. No pid and no hostname in the lines: the container runtime knows the pod, and each line would repeat it.
- */
-export function createLogging(options: LoggerOptions): Logging {
-  let dropped = 0;
-  const sink = new LineSink(options.fd, () => {
-    dropped++;
-    options.onDrop?.();
-  });
-  const render = options.pretty ? prettyLine() : (line: string) => line;
-  const write = (line: string): void => sink.write(render(withoutSecrets(line)));
-  return {
-    log: pino(pinoOptions(options.level), { write }),
-    dropped: () => dropped,
-    close: () => sink.close(),
-    flush: () => sink.flush(),
-  };
-}
-
-function pinoOptions(level: LogLevel): pino.LoggerOptions {
-  return {
+export function createLogging({ level, fd, pretty, onDrop }: LoggerOptions): Logging {
+  const sink = new LineSink(fd, () => onDrop?.());
+  const render = pretty ? prettyLine() : (line: string) => line;
+  const options: pino.LoggerOptions = {
     level,
+    // No pid and no hostname: the container runtime knows the pod, and each line would repeat it.
     base: null,
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
     redact: { paths: secretKeys.flatMap((key) => [key, `*.${key}`, `*.*.${key}`]), censor: '[secret]' },
   };
+  const log = pino(options, { write: (line) => sink.write(render(withoutSecrets(line))) });
+  return { log, close: () => sink.close(), flush: () => sink.flush() };
 }
 
 const secretKeys = ['token', 'authorization', 'Authorization', 'password', 'keyPem', 'clientKey', 'bearer'];
@@ -75,12 +59,10 @@ function withoutSecrets(line: string): string {
 }
 
 /** Keys that pretty output hides, because `detail` already covers them or only programs need them. */
-const unreadKeys = [
-  ...['recordVersion', 'namespace', 'name', 'lockUid', 'operation', 'transition', 'holder', 'podUid', 'rule'],
-  ...['policy', 'alsoViolated', 'evidence', 'elapsedMinMs', 'elapsedMaxMs', 'leaseDurationMs', 'newHolder'],
-  ...['remainingMinMs', 'remainingMaxMs', 'dryRun', 'enforcement', 'firstSeen', 'lastSeen', 'instance'],
-  ...['count', 'leaseTransitions'],
-];
+const hiddenKeys =
+  'recordVersion,namespace,name,lockUid,operation,transition,holder,podUid,rule,policy,alsoViolated,' +
+  'evidence,elapsedMinMs,elapsedMaxMs,leaseDurationMs,newHolder,remainingMinMs,remainingMaxMs,' +
+  'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions';
 
 /** The message in pretty output. A change of holder has no `detail`, so its sentence is built here. */
 function sentenceOf(line: Readonly<Record<string, unknown>>, messageKey: string): string {
@@ -97,7 +79,7 @@ function prettyLine(): (line: string) => string {
     translateTime: 'SYS:HH:MM:ss.l',
     singleLine: true,
     messageFormat: sentenceOf,
-    ignore: unreadKeys.join(','),
+    ignore: hiddenKeys,
   });
   return (line) => {
     try {

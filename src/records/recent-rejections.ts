@@ -3,6 +3,7 @@
  * from the namespace that has the most, so a noisy namespace cannot displace a quiet one.
  */
 import type { Report } from './deduplicator.ts';
+import { setNewest } from './lru.ts';
 import { mergeRecords } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
@@ -31,7 +32,7 @@ export interface RecentPage {
 }
 
 /** Called for each group that is new or has grown. Must be quick, and must not throw: it runs between two reviews. */
-export type RecentListener = (rejection: RecentRejection, kind: 'added' | 'modified') => void;
+type RecentListener = (rejection: RecentRejection, kind: 'added' | 'modified') => void;
 
 /** LIMIT: some 2 KiB each, so 2 MiB; as many as a person could look through, and ten times a bad night. */
 const groupsMaxDefault = 1_000;
@@ -46,18 +47,13 @@ export class RecentRejections {
     this.#groupsMax = groupsMax;
   }
 
-  get size(): number {
-    return this.#groups.size;
-  }
-
   add({ group, record }: Report): void {
     const known = this.#groups.get(group);
     const rejection = {
       sequence: group,
       record: known === undefined ? record : mergeRecords(known.record, record),
     };
-    this.#groups.delete(group);
-    this.#groups.set(group, rejection);
+    setNewest(this.#groups, group, rejection);
     if (this.#groups.size > this.#groupsMax) this.#evict();
     for (const listener of this.#listeners) listener(rejection, known === undefined ? 'added' : 'modified');
   }

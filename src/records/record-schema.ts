@@ -16,8 +16,8 @@ export const detailMaxLength = 1024;
 
 const text = z.string().max(textMaxLength);
 const textOrNull = text.nullable();
-const ms = z.int().min(0);
-const msOrNull = ms.nullable();
+const msOrNull = z.int().min(0).nullable();
+const reason = z.enum(Object.keys(reasons) as Reason[]);
 const instant = z.iso.datetime({ precision: 3 });
 
 /** The record is flat, because log stores index fields. Untrusted text is made printable. Durations are whole milliseconds. */
@@ -33,9 +33,9 @@ export const rejectionRecordSchema = z.strictObject({
     .enum(Object.keys(severity) as [Enforcement, ...Enforcement[]])
     .describe('What became of it: Deny (refused), Warn (passed, the client was warned), Audit (passed).'),
   rule: text.describe('Clause of docs/semantics.md of the first violation, the severest.'),
-  reason: z.enum(Object.keys(reasons) as [Reason, ...Reason[]]).describe('Reason of the first violation.'),
+  reason: reason.describe('Reason of the first violation.'),
   alsoViolated: z
-    .array(z.enum(Object.keys(reasons) as [Reason, ...Reason[]]))
+    .array(reason)
     .max(Object.keys(reasons).length)
     .describe('Reasons of the other violations of the same write.'),
   policy: text.describe('What set the rules: `built-in defaults` or a policy.'),

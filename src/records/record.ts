@@ -4,7 +4,7 @@
  */
 import type { Decision } from '../core/decision.ts';
 import { isTimed } from '../core/expiry.ts';
-import type { LockState, LockWrite } from '../core/lock.ts';
+import type { LockWrite } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';
 import { detailMaxLength, recordVersion, textMaxLength, type RejectionRecord } from './record-schema.ts';
 import { printable } from '../print/text.ts';
@@ -31,7 +31,7 @@ export interface Judged {
 }
 
 /** A change of holder that was allowed. Durations in milliseconds; null if unknown. */
-export type ChangeRecord = CommonFields & {
+type ChangeRecord = ReturnType<typeof commonFields> & {
   /** Null: the lock was released or deleted. */
   readonly newHolder: string | null;
   readonly leaseTransitions: number | null;
@@ -54,8 +54,8 @@ export function rejectionRecord(
     // Empty for a creation, because the API server generates a new uid for each attempt.
     lockUid: short(write.before?.uid ?? ''),
     enforcement: first.enforcement,
-    wouldBeHolder: shortOrNull(recordOf(write.after)?.holder ?? null),
-    podUid: shortOrNull(write.requester.pod?.uid ?? null),
+    wouldBeHolder: shortOrNull(recordOf(write.after)?.holder),
+    podUid: shortOrNull(write.requester.pod?.uid),
     rule: first.clause,
     reason: first.reason,
     alsoViolated: others.map(({ reason }) => reason),
@@ -102,26 +102,7 @@ export function mergeRecords<R extends Repeats>(known: R, more: Repeats): R {
   };
 }
 
-type CommonFields = Pick<
-  RejectionRecord,
-  | 'lockKind'
-  | 'namespace'
-  | 'name'
-  | 'lockUid'
-  | 'operation'
-  | 'transition'
-  | 'holder'
-  | 'requester'
-  | 'pod'
-  | 'evidence'
-  | 'elapsedMinMs'
-  | 'elapsedMaxMs'
-  | 'leaseDurationMs'
-  | 'reviewUid'
-  | 'instance'
->;
-
-function commonFields(write: LockWrite, decision: Decision, { reviewUid, instance }: Judged): CommonFields {
+function commonFields(write: LockWrite, decision: Decision, { reviewUid, instance }: Judged) {
   const { lock, before, after, requester, operation } = write;
   return {
     lockKind: lock.kind,
@@ -130,9 +111,9 @@ function commonFields(write: LockWrite, decision: Decision, { reviewUid, instanc
     lockUid: short(before?.uid ?? after?.uid ?? ''),
     operation,
     transition: decision.transition,
-    holder: shortOrNull(holderOf(decision, before)),
+    holder: shortOrNull('holder' in decision.expiry ? decision.expiry.holder : recordOf(before)?.holder),
     requester: short(requester.username),
-    pod: shortOrNull(requester.pod?.name ?? null),
+    pod: shortOrNull(requester.pod?.name),
     ...elapsedOf(decision),
     reviewUid: short(reviewUid),
     instance: short(instance),
@@ -162,14 +143,10 @@ function remainingOf({ expiry }: Decision): Pick<RejectionRecord, 'remainingMinM
   };
 }
 
-function holderOf({ expiry }: Decision, before: LockState | null): string | null {
-  return 'holder' in expiry ? expiry.holder : (recordOf(before)?.holder ?? null);
-}
-
 function short(text: string): string {
   return printable(text, textMaxLength);
 }
 
-function shortOrNull(text: string | null): string | null {
+function shortOrNull(text: string | null = null): string | null {
   return text === null ? null : short(text);
 }

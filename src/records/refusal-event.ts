@@ -1,14 +1,9 @@
 /** The Event on a lock about a violation. */
 import { cutNote, type EventContent } from '../api-server/event.ts';
-import type { Enforcement } from '../core/reasons.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
-const actions: Readonly<Record<Enforcement, string>> = { Deny: 'Reject', Warn: 'Warn', Audit: 'Audit' };
-const apiVersions: Readonly<Record<RejectionRecord['lockKind'], string>> = {
-  Lease: 'coordination.k8s.io/v1',
-  ConfigMap: 'v1',
-  Endpoints: 'v1',
-};
+const actions = { Deny: 'Reject', Warn: 'Warn', Audit: 'Audit' };
+const apiVersions = { Lease: 'coordination.k8s.io/v1', ConfigMap: 'v1', Endpoints: 'v1' };
 
 /**
  * The Event has the message to the client, the writer, and the review's uid, by which the record can be found in the log.
@@ -16,11 +11,9 @@ const apiVersions: Readonly<Record<RejectionRecord['lockKind'], string>> = {
  */
 export function refusalEvent(record: RejectionRecord): EventContent {
   const { lockKind: kind, namespace, name, lockUid, enforcement, reason, reviewUid } = record;
+  const lock = { apiVersion: apiVersions[kind], kind, namespace, name };
   return {
-    regarding: {
-      ...{ apiVersion: apiVersions[kind], kind, namespace, name },
-      ...(lockUid !== '' && { uid: lockUid }),
-    },
+    regarding: lockUid === '' ? lock : { ...lock, uid: lockUid },
     type: enforcement === 'Audit' ? 'Normal' : 'Warning',
     reason,
     action: actions[enforcement],

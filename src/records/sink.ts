@@ -10,28 +10,28 @@ import { systemCodeOf } from '../errors.ts';
 
 /** LIMIT: a rejection's line is about 1 KiB, so a reader may stall for four thousand of them. */
 const waitingLengthMax = 4 * 1024 * 1024;
-/** LIMIT: the size of a pipe's buffer on Linux. A larger write would not fit. */
-const batchLengthMax = 64 * 1024;
 /** LIMIT: a pipe takes nothing (EAGAIN) while its reader is busy, which is a matter of milliseconds. */
 const retryMs = 10;
 /** LIMIT: the remaining lines take milliseconds to write, unless the reader is gone. */
 const closeTimeoutMs = 500;
 
+type WriteBytes = (fd: number, bytes: Buffer) => number;
+
 export class LineSink {
   readonly #fd: number;
   readonly #onDrop: () => void;
   readonly #write: WriteBytes;
-  #waiting: string[] = [];
-  #waitingLength = 0;
-  #batch: Batch | null = null;
-  /** A line was cut short by a failed write: the next one starts a line of its own. */
-  #torn = false;
-  #closed = false;
+  /** The bytes that the descriptor has not taken yet, and the lines that were queued after them. */
+  #writing = Buffer.alloc(0);
+  #waiting = '';
+  /** Whether the output ends within a line. After a failed write, the next line then needs a line break first. */
+  #isMidLine = false;
+  #isClosed = false;
   #scheduled: NodeJS.Immediate | NodeJS.Timeout | null = null;
 
   /**
    * @param onDrop called for each line that is dropped
-   * @param write writes bytes from an offset on and returns how many it wrote, or throws a system error
+   * @param write returns how many bytes it wrote, or throws a system error
    */
   constructor(fd: number, onDrop: () => void, write: WriteBytes = writeSync) {
     this.#fd = fd;
@@ -42,22 +42,21 @@ export class LineSink {
 
   /** Queues a line, including its line break. Lines are written together after the current turn of the event loop. */
   write(line: string): void {
-    if (this.#closed || this.#waitingLength + line.length > waitingLengthMax) {
+    if (this.#isClosed || this.#writing.length + this.#waiting.length + line.length > waitingLengthMax) {
       this.#onDrop();
       return;
     }
-    this.#waiting.push(line);
-    this.#waitingLength += line.length;
+    this.#waiting += line;
     this.#scheduled ??= setImmediate(() => this.#run());
   }
 
   /** Accepts no more lines. Resolves when all are written, or after `closeTimeoutMs`. */
   async close(): Promise<void> {
-    this.#closed = true;
+    this.#isClosed = true;
     for (let waitedMs = 0; !this.#writeOut() && waitedMs < closeTimeoutMs; waitedMs += retryMs) {
       await new Promise((resolve) => setTimeout(resolve, retryMs));
     }
-    this.#abandon();
+    this.#dropQueue();
   }
 
   /** Writes the queue synchronously, just before the process exits. Waits briefly for a busy reader. */
@@ -66,68 +65,39 @@ export class LineSink {
     for (let waitedMs = 0; !this.#writeOut() && waitedMs < closeTimeoutMs; waitedMs += retryMs) {
       Atomics.wait(sleeper, 0, 0, retryMs);
     }
-    this.#abandon();
+    this.#dropQueue();
   }
 
   #run(): void {
-    this.#scheduled = null;
-    if (this.#writeOut()) return;
-    this.#scheduled = setTimeout(() => this.#run(), retryMs).unref();
+    this.#scheduled = this.#writeOut() ? null : setTimeout(() => this.#run(), retryMs).unref();
   }
 
   /** Writes until the queue is empty (true) or the descriptor would block (false). */
   #writeOut(): boolean {
-    for (this.#batch ??= this.#next(); this.#batch !== null; this.#batch = this.#next()) {
-      const { bytes, lines } = this.#batch;
-      try {
-        while (this.#batch.written < bytes.length) {
-          this.#batch.written += this.#write(this.#fd, bytes, this.#batch.written);
+    try {
+      while (this.#writing.length > 0 || this.#waiting !== '') {
+        if (this.#writing.length === 0) {
+          this.#writing = Buffer.from(this.#isMidLine ? `\n${this.#waiting}` : this.#waiting);
+          this.#waiting = '';
         }
-        this.#torn = false;
-      } catch (error) {
-        const code = systemCodeOf(error);
-        if (code === 'EAGAIN' || code === 'EBUSY') return false;
-        this.#torn ||= this.#batch.written > 0;
-        this.#drop(lines);
+        const written = this.#write(this.#fd, this.#writing);
+        this.#isMidLine = this.#writing[written - 1] !== 0x0a;
+        this.#writing = this.#writing.subarray(written);
       }
+    } catch (error) {
+      const code = systemCodeOf(error);
+      if (code === 'EAGAIN' || code === 'EBUSY') return false;
+      this.#dropQueue();
     }
     return true;
   }
 
-  #abandon(): void {
-    this.#drop((this.#batch?.lines ?? 0) + this.#waiting.length);
-    this.#torn ||= this.#batch !== null && this.#batch.written > 0;
-    this.#batch = null;
-    this.#waiting = [];
-    this.#waitingLength = 0;
+  #dropQueue(): void {
+    const lines = (this.#writing.toString() + this.#waiting).split('\n');
+    this.#writing = Buffer.alloc(0);
+    this.#waiting = '';
+    for (const line of lines) if (line !== '') this.#onDrop();
   }
-
-  #drop(lines: number): void {
-    for (let line = 0; line < lines; line++) this.#onDrop();
-  }
-
-  #next(): Batch | null {
-    let length = 0;
-    let lines = 0;
-    for (const line of this.#waiting) {
-      if (lines > 0 && length + line.length > batchLengthMax) break;
-      length += line.length;
-      lines++;
-    }
-    if (lines === 0) return null;
-    const text = this.#waiting.splice(0, lines).join('');
-    this.#waitingLength -= length;
-    const bytes = Buffer.from(this.#torn ? `\n${text}` : text);
-    return { bytes, lines, written: 0 };
-  }
-}
-
-type WriteBytes = (fd: number, bytes: Buffer, offset: number) => number;
-
-interface Batch {
-  readonly bytes: Buffer;
-  readonly lines: number;
-  written: number;
 }
 
 /** Makes writes to standard output or error fail with EAGAIN instead of blocking, if it is a pipe or a socket. */

@@ -28,26 +28,3 @@ export class TokenBucket {
     return true;
   }
 }
-
-/** One bucket for each key. Beyond `keysMax` keys, the least recently used is evicted. */
-export class TokenBuckets {
-  readonly #limit: RateLimit;
-  readonly #keysMax: number;
-  readonly #buckets = new Map<string, TokenBucket>();
-
-  constructor(limit: RateLimit, keysMax: number) {
-    this.#limit = limit;
-    this.#keysMax = keysMax;
-  }
-
-  take(key: string, now: MonotonicMs): boolean {
-    const bucket = this.#buckets.get(key) ?? new TokenBucket(this.#limit);
-    this.#buckets.delete(key);
-    this.#buckets.set(key, bucket);
-    if (this.#buckets.size > this.#keysMax) {
-      const [oldest = key] = this.#buckets.keys();
-      this.#buckets.delete(oldest);
-    }
-    return bucket.take(now);
-  }
-}

@@ -3,12 +3,15 @@ import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { logLevels } from '../../src/records/log-level.ts';
 import { createLogging, type Log, type LoggerOptions } from '../../src/records/logger.ts';
 
 let folder: string;
+const onDrop = vi.fn();
 
 beforeEach(() => {
+  onDrop.mockClear();
   folder = mkdtempSync(join(tmpdir(), 'lockwarden-log-'));
 });
 
@@ -18,10 +21,10 @@ afterEach(() => rmSync(folder, { recursive: true }));
 async function logged(write: (log: Log) => void, options: Partial<LoggerOptions> = {}): Promise<string> {
   const path = join(folder, 'log');
   const fd = openSync(path, 'w');
-  const logging = createLogging({ level: 'info', pretty: false, fd, ...options });
+  const logging = createLogging({ level: 'info', pretty: false, fd, onDrop, ...options });
   write(logging.log);
   await logging.close();
-  expect(logging.dropped()).toBe(0);
+  expect(onDrop).toHaveBeenCalledTimes(0);
   return readFileSync(path, 'utf8');
 }
 
@@ -33,7 +36,7 @@ function parse(text: string): Record<string, unknown>[] {
 }
 
 describe('the log', () => {
-  it('is one JSON line each: level, time, fields, message, and no noise', async () => {
+  it('has JSON lines with only the level, time, fields and message', async () => {
     const [line] = parse(await logged((log) => log.warn({ holder: 'a\nb' }, 'lock write rejected')));
     expect(line).toEqual({
       level: 'warn',
@@ -43,35 +46,15 @@ describe('the log', () => {
     });
   });
 
-  it('holds nothing below its level', async () => {
-    const write = (log: Log): void => {
-      log.debug('d');
-      log.info('i');
-      log.warn('w');
-      log.error('e');
-    };
-    expect(parse(await logged(write, { level: 'warn' })).map(({ msg }) => msg)).toEqual(['w', 'e']);
-    expect(parse(await logged(write, { level: 'debug' })).map(({ msg }) => msg)).toEqual([
-      'd',
-      'i',
-      'w',
-      'e',
-    ]);
+  it.each([
+    ['warn', ['error', 'warn']],
+    ['debug', logLevels],
+  ] as const)('has nothing below the level %s', async (level, expected) => {
+    const text = await logged((log) => logLevels.forEach((each) => log[each](each)), { level });
+    expect(parse(text).map(({ msg }) => msg)).toEqual(expected);
   });
 
-  it('is readable on a terminal, in this thread, and complete when it is closed', async () => {
-    const text = await logged(
-      (log) => {
-        for (let n = 0; n < 100; n++) log.info({ n }, 'line');
-      },
-      { pretty: true },
-    );
-    expect(text.split('\n')).toHaveLength(101);
-    expect(text).toContain('INFO');
-    expect(text).not.toContain('"level"');
-  });
-
-  it('says on a terminal whom a lock went to', async () => {
+  it('has readable lines on a terminal, including changes of holder', async () => {
     const change = { namespace: 'team', name: 'orders', holder: null, newHolder: 'a-0' };
     const text = await logged(
       (log) => {
@@ -83,10 +66,12 @@ describe('the log', () => {
     );
     expect(text).toContain('lock changed hands: team/orders, from nobody to a-0');
     expect(text).toContain('lock changed hands: team/orders, from a-0 to nobody');
+    expect(text).toMatch(/^(.*INFO.*\n){2}.*WARN.*\n$/);
+    expect(text).not.toContain('"level"');
     expect(text).toMatch(/lock write rejected.*held by `a-0`/);
   });
 
-  it('shows no credentials, under whatever name or in whatever text they come', async () => {
+  it('redacts credentials in keys and in text', async () => {
     const jwt = 'eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJzeXN0ZW0ifQ.c2lnbmF0dXJl-_';
     const key = '-----BEGIN EC PRIVATE KEY-----\nMHcCAQEE\n-----END EC PRIVATE KEY-----';
     const text = await logged((log) => {
@@ -116,50 +101,38 @@ describe('the log', () => {
 
   it('may be flushed and closed more than once, and drops what comes after', async () => {
     const fd = openSync(join(folder, 'log'), 'w');
-    const logging = createLogging({ level: 'info', pretty: false, fd });
+    const logging = createLogging({ level: 'info', pretty: false, fd, onDrop });
     logging.log.info('one');
     logging.flush();
     expect(readFileSync(join(folder, 'log'), 'utf8')).toContain('one');
     await Promise.all([logging.close(), logging.close()]);
     logging.log.info('two');
     logging.flush();
-    expect(logging.dropped()).toBe(1);
+    expect(onDrop).toHaveBeenCalledTimes(1);
     expect(parse(readFileSync(join(folder, 'log'), 'utf8'))).toHaveLength(1);
   });
 });
 
 describe('a log that cannot be written', () => {
-  it('on a full disk keeps the process going, and counts what it had to drop', async () => {
+  it.each(['is full', 'is closed'])('counts the dropped lines if the file %s', async (state) => {
     // Each write to /dev/full fails with ENOSPC.
     const fd = openSync('/dev/full', 'w');
-    let told = 0;
-    const logging = createLogging({ level: 'info', pretty: false, fd, onDrop: () => told++ });
-    const text = 'x'.repeat(1024);
-    for (let n = 0; n < 2_000; n++) logging.log.info({ n, text }, 'line');
+    const logging = createLogging({ level: 'info', pretty: false, fd, onDrop });
+    if (state === 'is closed') closeSync(fd);
+    for (let n = 0; n < 2_000; n++) logging.log.info('x'.repeat(1024));
     await logging.close();
     logging.flush();
-    expect(logging.dropped()).toBeGreaterThan(900);
-    expect(told).toBe(logging.dropped());
+    expect(onDrop).toHaveBeenCalledTimes(2_000);
   });
 
-  it('on a closed descriptor keeps the process going', async () => {
-    const fd = openSync(join(folder, 'log'), 'w');
-    const logging = createLogging({ level: 'info', pretty: false, fd });
-    closeSync(fd);
-    logging.log.info('line');
-    await logging.close();
-    logging.flush();
-  });
-
-  /** A program that logs to its standard output, and tells on its standard error how it went. */
+  /** A program that logs to its standard output, and reports on its standard error. */
   function run(body: string): ReturnType<typeof spawn> {
     const source = `
       import { createLogging } from '${new URL('../../src/records/logger.ts', import.meta.url).pathname}';
-      const logging = createLogging({ level: 'info', pretty: false, fd: 1 });
+      let dropped = 0;
+      const logging = createLogging({ level: 'info', pretty: false, fd: 1, onDrop: () => dropped++ });
       ${body}`;
-    return spawn(process.execPath, ['--input-type=module', '-e', source], {
-      stdio: ['pipe', 'pipe', 'pipe'],
-    });
+    return spawn(process.execPath, ['--input-type=module', '-e', source]);
   }
 
   async function outcome(child: ReturnType<typeof spawn>): Promise<{ code: number; stderr: string }> {
@@ -170,7 +143,7 @@ describe('a log that cannot be written', () => {
     return { code, stderr };
   }
 
-  it('because its reader has gone keeps the process going', async () => {
+  it('does not end the process if its reader is gone', async () => {
     const child = run(`
       process.stdin.once('data', async () => {
         for (let n = 0; n < 10; n++) { logging.log.info({ n }, 'line'); await new Promise(setImmediate); }
@@ -187,12 +160,12 @@ describe('a log that cannot be written', () => {
     expect(code).toBe(0);
   });
 
-  it('because its reader has stalled does not hold the process up', async () => {
+  it('does not block the process if its reader stalls', async () => {
     const child = run(`
       const text = 'x'.repeat(1024);
       for (let n = 0; n < 5000; n++) logging.log.info({ n, text }, 'line');
       await logging.close();
-      console.error('dropped', logging.dropped() > 1000);
+      console.error('dropped', dropped > 1000);
       process.exit(0);`);
     const { code, stderr } = await outcome(child);
     expect(stderr).toContain('dropped true');

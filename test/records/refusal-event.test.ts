@@ -3,17 +3,21 @@ import { refusalEvent } from '../../src/records/refusal-event.ts';
 import { record } from './support/records.ts';
 
 describe('the Event of a record', () => {
-  it('is about the lock, and says what the client was told, who wrote, and which review it was', () =>
-    expect(refusalEvent(record())).toEqual({
+  it.each([{}, { count: 7, lastSeen: '2026-03-01T03:13:00.000Z' }])('is the same with %o', (more) =>
+    expect(refusalEvent(record(more))).toEqual({
       regarding: {
-        ...{ apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', namespace: 'team', name: 'orders' },
+        apiVersion: 'coordination.k8s.io/v1',
+        kind: 'Lease',
+        namespace: 'team',
+        name: 'orders',
         uid: 'lock-uid',
       },
       type: 'Warning',
       reason: 'PrematureTakeover',
       action: 'Reject',
       note: 'lease/team/orders: held by `a-0` (by pod b-0 as system:serviceaccount:team:candidate for b-0; review review-1)',
-    }));
+    }),
+  );
 
   it.each([
     ['Deny', 'Warning', 'Reject'],
@@ -23,21 +27,16 @@ describe('the Event of a record', () => {
     expect(refusalEvent(record({ enforcement }))).toMatchObject({ type, action }),
   );
 
-  it('of an older client’s lock names its kind; of a lock that was to be made, no uid; of nobody, none', () => {
+  it('leaves out a missing uid, pod and would-be holder', () => {
     const older = record({ lockKind: 'ConfigMap', lockUid: '', pod: null, wouldBeHolder: null });
     const { regarding, note } = refusalEvent(older);
     expect(regarding).toEqual({ apiVersion: 'v1', kind: 'ConfigMap', namespace: 'team', name: 'orders' });
     expect(note).toContain('(by system:serviceaccount:team:candidate; review review-1)');
   });
 
-  it.each(['x', 'ä'])('tells who wrote however long the sentence is: %s', (letter) => {
+  it.each(['x', 'ä'])('keeps the writer if it cuts a long message of %s', (letter) => {
     const { note } = refusalEvent(record({ detail: letter.repeat(1_024) }));
     expect(Buffer.byteLength(note)).toBeOneOf([1_023, 1_024]);
     expect(note).toMatch(/^[xä]+… \(by pod b-0 .*; review review-1\)$/);
-  });
-
-  it('is the same for all reports of a group', () => {
-    const later = { count: 7, lastSeen: '2026-03-01T03:13:00.000Z' };
-    expect(refusalEvent(record(later))).toEqual(refusalEvent(record()));
   });
 });

@@ -14,10 +14,10 @@ class Descriptor {
     this.sink = new LineSink(
       -1,
       () => this.dropped++,
-      (_fd, bytes, offset) => {
+      (_fd, bytes) => {
         const step = this.script.shift() ?? Infinity;
         if (typeof step === 'string') throw Object.assign(new Error(step), { code: step });
-        const taken = bytes.subarray(offset, offset + step);
+        const taken = bytes.subarray(0, step);
         this.written += taken.toString();
         return taken.length;
       },
@@ -25,7 +25,7 @@ class Descriptor {
   }
 }
 
-describe('a sink for lines', () => {
+describe('LineSink', () => {
   it('writes the lines of one turn together, after it', async () => {
     const descriptor = new Descriptor(Infinity, 'EIO');
     descriptor.sink.write('a\n');
@@ -36,15 +36,8 @@ describe('a sink for lines', () => {
     expect(descriptor.script).toEqual(['EIO']);
   });
 
-  it('goes on where a short write stopped', async () => {
-    const descriptor = new Descriptor(1, 2, Infinity);
-    descriptor.sink.write('hello\n');
-    await descriptor.sink.close();
-    expect(descriptor).toMatchObject({ written: 'hello\n', dropped: 0 });
-  });
-
-  it('waits for a busy reader, and keeps the order', async () => {
-    const descriptor = new Descriptor(2, 'EAGAIN', 'EAGAIN', Infinity);
+  it('resumes after short writes and a busy reader, in order', async () => {
+    const descriptor = new Descriptor(1, 2, 'EAGAIN', 'EAGAIN', Infinity);
     descriptor.sink.write('one\n');
     await nextTurn();
     descriptor.sink.write('two\n');
@@ -52,7 +45,7 @@ describe('a sink for lines', () => {
     expect(descriptor.dropped).toBe(0);
   });
 
-  it('drops what fails, counts it, and goes on with the next line, on a line of its own', async () => {
+  it('counts failed lines, and starts a new line after a partial one', async () => {
     const descriptor = new Descriptor(3, 'ENOSPC', 'ENOSPC', Infinity);
     descriptor.sink.write('a line cut short\n');
     await nextTurn();
@@ -73,15 +66,11 @@ describe('a sink for lines', () => {
     expect(descriptor.dropped).toBe(2);
   });
 
-  it('gives up on a reader that does not come back, when it is closed or flushed', async () => {
-    const closed = new Descriptor(...Array.from({ length: 1_000 }, () => 'EAGAIN'));
-    closed.sink.write('a\n');
-    await closed.sink.close();
-    expect(closed).toMatchObject({ written: '', dropped: 1 });
-
-    const flushed = new Descriptor(...Array.from({ length: 1_000 }, () => 'EAGAIN'));
-    flushed.sink.write('a\n');
-    flushed.sink.flush();
-    expect(flushed).toMatchObject({ written: '', dropped: 1 });
+  it.each(['close', 'flush'] as const)('gives up on a stalled reader in %s', async (end) => {
+    const descriptor = new Descriptor(2, ...Array<string>(1_000).fill('EAGAIN'));
+    descriptor.sink.write('a\n');
+    descriptor.sink.write('b\n');
+    await descriptor.sink[end]();
+    expect(descriptor).toMatchObject({ written: 'a\n', dropped: 1 });
   });
 });
