@@ -43,17 +43,17 @@ export const pastMs = 86_400_000;
 /** LIMIT: a day of changes in a busy cluster. Older ones are in the log. */
 const changesMax = 10_000;
 /** LIMIT: the retry interval for logs. lockwarden may be installed, or a permission granted, while the page is open. */
-const logsAgainMs = 15_000;
+const logRetryMs = 15_000;
 
 export class LiveLocks {
   readonly #context: string;
-  readonly #look: ClusterView;
+  readonly #view: ClusterView;
   readonly #live: LiveClusterView;
   readonly #io: ReviewIo;
-  readonly #ending = new AbortController();
+  readonly #stopping = new AbortController();
   readonly #logs = new NewestEntries();
-  #seen: readonly Change[] = [];
-  #unread: readonly string[] = [];
+  #watchedChanges: readonly Change[] = [];
+  #logErrors: readonly string[] = [];
   #snapshot: (Snapshot & { readonly untilMs: number }) | null = null;
 
   /** @throws KubeError if no kind of lock can be listed */
@@ -62,21 +62,21 @@ export class LiveLocks {
     const namespace = options.namespace === undefined ? null : namespaceOf(options.namespace);
     const config = loadKubeconfig({ file: options.kubeconfig, context: options.context });
     const client = createKubeClient(config);
-    const look = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
+    const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
     try {
-      await look.load();
+      await view.load();
     } catch (error) {
       client.close();
       throw error;
     }
-    return new LiveLocks(config.currentContext, look, options, io);
+    return new LiveLocks(config.currentContext, view, options, io);
   }
 
-  private constructor(context: string, look: ClusterView, options: ReviewSourceOptions, io: ReviewIo) {
+  private constructor(context: string, view: ClusterView, options: ReviewSourceOptions, io: ReviewIo) {
     this.#context = context;
-    this.#look = look;
+    this.#view = view;
     this.#io = io;
-    this.#live = new LiveClusterView(look, (seen) => this.#wrote(seen));
+    this.#live = new LiveClusterView(view, (seen) => this.#onWrite(seen));
     void this.#followLogs(options);
   }
 
@@ -90,7 +90,7 @@ export class LiveLocks {
     if (this.#snapshot !== null && clock.monotonicMs() < this.#snapshot.untilMs) return this.#snapshot;
     await this.#live.refresh();
     const atMs = clock.monotonicMs();
-    const limits = [...this.#live.limits, ...this.#unread];
+    const limits = [...this.#live.limits, ...this.#logErrors];
     const snapshot = { context: this.#context, nowMs: this.#nowMs(), locks: this.#locks(), limits };
     const tookMs = clock.monotonicMs() - atMs;
     this.#snapshot = { ...snapshot, untilMs: atMs + Math.max(snapshotMs, tookMs / snapshotPart) };
@@ -98,30 +98,32 @@ export class LiveLocks {
   }
 
   async stop(): Promise<void> {
-    this.#ending.abort();
+    this.#stopping.abort();
     await this.#live.stop();
-    this.#look.scope.client.close();
+    this.#view.scope.client.close();
   }
 
   #locks(): readonly ShownLock[] {
-    const told = Map.groupBy([...this.#logs.entries(), ...this.#seen], ({ record }) => lockKey(record));
-    const existing = this.#look.rows().map((row): ShownLock => {
+    const byLock = Map.groupBy([...this.#logs.entries(), ...this.#watchedChanges], ({ record }) =>
+      lockKey(record),
+    );
+    const existing = this.#view.rows().map((row): ShownLock => {
       const lock = { lockKind: row.kind, namespace: row.namespace, name: row.name };
-      const entries = withoutDuplicateChanges(told.get(lockKey(lock)) ?? []);
-      told.delete(lockKey(lock));
-      return { ...lock, row, now: { ...this.#heldNow(row), expiredMs: this.#expiredMs(row) }, entries };
+      const entries = withoutDuplicateChanges(byLock.get(lockKey(lock)) ?? []);
+      byLock.delete(lockKey(lock));
+      return { ...lock, row, now: { ...this.#holderOf(row), expiredMs: this.#expiredMs(row) }, entries };
     });
     const now = { holder: null, sinceMs: null, expiredMs: null };
-    const deleted = [...told.values()].flatMap((entries) =>
-      entries.slice(0, 1).map(({ record: { lockKind, namespace, name } }): ShownLock => {
-        return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
-      }),
-    );
+    const deleted = [...byLock.values()].map((entries): ShownLock => {
+      const [{ record }] = entries as [Entry];
+      const { lockKind, namespace, name } = record;
+      return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
+    });
     return [...existing, ...deleted];
   }
 
-  #heldNow(lock: LockRef): Omit<CurrentHolder, 'expiredMs'> {
-    const record = this.#look.locks.get(lock)?.record ?? null;
+  #holderOf(lock: LockRef): Omit<CurrentHolder, 'expiredMs'> {
+    const record = this.#view.locks.get(lock)?.record ?? null;
     const holder = record?.holder ?? null;
     return {
       holder: holder === null ? null : printable(holder, textMaxLength),
@@ -135,38 +137,38 @@ export class LiveLocks {
   }
 
   /** Records changes of holder from the watch. Logs also name the writer, but omit unguarded locks and not every user may read them. */
-  #wrote(seen: SeenWrite): void {
+  #onWrite(seen: SeenWrite): void {
     const { kind, namespace, name } = seen.lock;
-    const { holder } = this.#heldNow(seen.lock);
-    this.#look.locks.wrote(seen);
-    const { holder: newHolder } = this.#heldNow(seen.lock);
+    const { holder } = this.#holderOf(seen.lock);
+    this.#view.locks.wrote(seen);
+    const { holder: newHolder } = this.#holderOf(seen.lock);
     if (holder === newHolder) return;
     const change = parseChange({ lockKind: kind, namespace, name, holder, newHolder }, this.#nowMs());
-    if (change !== null) this.#seen = [...this.#seen.slice(1 - changesMax), change];
+    if (change !== null) this.#watchedChanges = [...this.#watchedChanges.slice(1 - changesMax), change];
   }
 
   async #followLogs(options: ReviewSourceOptions): Promise<void> {
-    const { signal } = this.#ending;
-    const { namespace } = this.#look.scope;
-    const take = (entry: Entry): void => {
+    const { signal } = this.#stopping;
+    const { namespace } = this.#view.scope;
+    const onEntry = (entry: Entry): void => {
       if (namespace === null || entry.record.namespace === namespace) this.#logs.add(entry);
     };
     while (!signal.aborted) {
       try {
-        this.#unread = [];
-        const since = `${String(pastMs / 60_000)}m`;
-        await readEntries({ ...options, since }, this.#io, take, signal);
+        this.#logErrors = [];
+        const since = `${pastMs / 60_000}m`;
+        await readEntries({ ...options, since }, this.#io, onEntry, signal);
         return;
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
-        this.#unread = [`refusals are not known: ${error.message}`];
+        this.#logErrors = [`refusals are not known: ${error.message}`];
       }
-      await this.#io.sleep(logsAgainMs, signal);
+      await this.#io.sleep(logRetryMs, signal);
     }
   }
 
   #nowMs(): number {
-    const now = this.#look.locks.serverTimeAt(this.#io.clock.monotonicMs());
+    const now = this.#view.locks.serverTimeAt(this.#io.clock.monotonicMs());
     return now === null ? this.#io.clock.wallMs() : Math.round((now.min + now.max) / 2);
   }
 }

@@ -18,7 +18,7 @@ const pageLength = 50;
 /** LIMIT: `lockwarden review` shows the remaining refusals of a lock. */
 const refusalsMax = 100;
 /** LIMIT: a drawing that moves more often is distracting. */
-const drawnEveryMs = 5_000;
+const redrawEveryMs = 5_000;
 
 /** LIMIT: pods of one application have names that differ in the last 5 characters: these are never cut off. */
 const tailLength = 8;
@@ -42,7 +42,7 @@ interface Query {
   readonly page: number;
 }
 
-function queryOf(params: URLSearchParams): Query {
+function parseQuery(params: URLSearchParams): Query {
   const text = (key: string): string => (params.get(key) ?? '').trim();
   return {
     lock: text('lock').toLowerCase(),
@@ -53,7 +53,7 @@ function queryOf(params: URLSearchParams): Query {
   };
 }
 
-function addressOf(path: string, query: Query, more: Readonly<Record<string, string>> = {}): string {
+function urlOf(path: string, query: Query, more: Readonly<Record<string, string>> = {}): string {
   const { window, page, ...filters } = query;
   const when = window === windowDefault ? '' : window;
   const all = { ...filters, for: when, page: page === 1 ? '' : String(page), ...more };
@@ -65,9 +65,8 @@ function pathOf({ lockKind, namespace, name }: LockName): string {
   return `/${[lockKind.toLowerCase(), namespace, name].map(encodeURIComponent).join('/')}`;
 }
 
-/** The lock's history in the selected time window. */
-function historyOf({ entries, now, ...lock }: ShownLock, { nowMs }: Snapshot, query: Query): Timeline {
-  const toMs = Math.ceil(nowMs / drawnEveryMs) * drawnEveryMs;
+function timelineInWindow({ entries, now, ...lock }: ShownLock, { nowMs }: Snapshot, query: Query): Timeline {
+  const toMs = Math.ceil(nowMs / redrawEveryMs) * redrawEveryMs;
   return timelineOf(lock, entries, { fromMs: toMs - windowMs(query), toMs }, now);
 }
 
@@ -77,59 +76,59 @@ function problemsOf({ row, entries }: ShownLock, { nowMs }: Snapshot, query: Que
   const found = entries.map(
     (each) => each.kind === 'rejection' && each.lastMs >= sinceMs && outcomes[each.record.enforcement],
   );
-  const told = Object.values(outcomes).filter((each) => found.includes(each));
-  return [...told, ...(row?.findings.map(({ code }) => code) ?? [])];
+  const violations = Object.values(outcomes).filter((each) => found.includes(each));
+  return [...violations, ...(row?.findings.map(({ code }) => code) ?? [])];
 }
 
 /** Being unguarded does not count as a problem. */
-const isTrouble = (problem: string): boolean => problem !== 'unguarded';
+const isSerious = (problem: string): boolean => problem !== 'unguarded';
 
-interface Found {
+interface LockWithProblems {
   readonly lock: ShownLock;
   readonly problems: readonly string[];
 }
 
 /** The page of all locks that match the filters, those with problems first. */
 export function locksPage(snapshot: Snapshot, params: URLSearchParams): string {
-  const query = queryOf(params);
-  const named = snapshot.locks
-    .filter((lock) => isNamed(lock, query))
-    .map((lock): Found => ({ lock, problems: problemsOf(lock, snapshot, query) }));
-  const wanted = named
+  const query = parseQuery(params);
+  const searched = snapshot.locks
+    .filter((lock) => matchesSearch(lock, query))
+    .map((lock): LockWithProblems => ({ lock, problems: problemsOf(lock, snapshot, query) }));
+  const matching = searched
     .filter((found) => hasProblem(found, query.problem))
-    .sort((a, b) => b.problems.filter(isTrouble).length - a.problems.filter(isTrouble).length);
-  const pages = Math.max(1, Math.ceil(wanted.length / pageLength));
+    .sort((a, b) => b.problems.filter(isSerious).length - a.problems.filter(isSerious).length);
+  const pages = Math.max(1, Math.ceil(matching.length / pageLength));
   const page = Math.min(query.page, pages);
-  const shown = wanted.slice((page - 1) * pageLength, page * pageLength);
+  const shown = matching.slice((page - 1) * pageLength, page * pageLength);
   const rows = shown.map(({ lock, problems }) => lockRow(lock, problems, snapshot, query)).join('\n');
-  const title = titleOf(named);
+  const title = titleOf(searched);
   return document(
     title,
     snapshot,
     `${filters(query)}
 <div id="live">
 <h1>${title}</h1>
-${problemLinks(named, query)}
+${problemLinks(searched, query)}
 ${notes(snapshot)}
 <div class="scale">${drawLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${query.window} ago</span><span>now</span></p></div>
 <ol class="locks">
 ${rows}
 </ol>
-${wanted.length === 0 ? '<p class="empty">No lock matches these filters.</p>' : ''}
-${pager(wanted.length, page, pages, query)}
+${matching.length === 0 ? '<p class="empty">No lock matches these filters.</p>' : ''}
+${pager(matching.length, page, pages, query)}
 </div>
 <footer><kbd>/</kbd> search <kbd>j</kbd> <kbd>k</kbd> next and previous <kbd>Enter</kbd> open <kbd>Esc</kbd> back</footer>`,
   );
 }
 
-function titleOf(found: readonly Found[]): string {
-  const troubled = found.filter((each) => hasProblem(each, 'any')).length;
+function titleOf(found: readonly LockWithProblems[]): string {
+  const affected = found.filter((each) => hasProblem(each, 'any')).length;
   const all = counted(found.length, 'lock');
-  if (troubled === 0) return found.length === 0 ? 'No locks' : `${all}, no problems`;
-  return `${troubled} of ${all} ${troubled === 1 ? 'has' : 'have'} a problem`;
+  if (affected === 0) return found.length === 0 ? 'No locks' : `${all}, no problems`;
+  return `${affected} of ${all} ${affected === 1 ? 'has' : 'have'} a problem`;
 }
 
-function isNamed({ namespace, name, now, entries }: ShownLock, query: Query): boolean {
+function matchesSearch({ namespace, name, now, entries }: ShownLock, query: Query): boolean {
   if (!`${namespace}/${name}`.toLowerCase().includes(query.lock)) return false;
   if (query.holder === '') return true;
   const holders = entries.flatMap(({ kind, record }) => [
@@ -139,9 +138,9 @@ function isNamed({ namespace, name, now, entries }: ShownLock, query: Query): bo
   return [now.holder, ...holders].some((each) => each?.toLowerCase().includes(query.holder));
 }
 
-function hasProblem({ problems }: Found, problem: string): boolean {
+function hasProblem({ problems }: LockWithProblems, problem: string): boolean {
   if (problem === '') return true;
-  return problem === 'any' ? problems.some(isTrouble) : problems.includes(problem);
+  return problem === 'any' ? problems.some(isSerious) : problems.includes(problem);
 }
 
 function filters({ lock, holder, problem, window }: Query): string {
@@ -160,16 +159,13 @@ ${input('Holder', 'holder', holder, 'orders-0')}
 }
 
 /** A filter link for each problem, with the number of affected locks. */
-function problemLinks(found: readonly Found[], query: Query): string {
-  const links = [
-    ['', 'all'],
-    ['any', 'any problem'],
-    ...[...Object.values(outcomes), ...findingCodes].map((each) => [each, each]),
-  ].map(([problem = '', name = '']) => {
+function problemLinks(found: readonly LockWithProblems[], query: Query): string {
+  const links = ['', 'any', ...Object.values(outcomes), ...findingCodes].map((problem) => {
+    const name = problem === 'any' ? 'any problem' : problem || 'all';
     const count = found.filter((each) => hasProblem(each, problem)).length;
     const current = problem === query.problem;
     if (count === 0 && !current && problem !== '') return '';
-    const address = addressOf('/', { ...query, problem, page: 1 });
+    const address = urlOf('/', { ...query, problem, page: 1 });
     return `<a class="${problem}" href="${escape(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
   });
   return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
@@ -185,11 +181,11 @@ function lockRow(lock: ShownLock, problems: readonly string[], snapshot: Snapsho
   const { lockKind, namespace, name, now, row } = lock;
   const holder = now.holder ?? (row === null ? 'deleted' : 'nobody');
   const chips = problems.map((each) => `<i class="${each}">${each}</i>`).join(' ');
-  return `<li><a href="${escape(addressOf(pathOf(lock), query))}">
+  return `<li><a href="${escape(urlOf(pathOf(lock), query))}">
 <span class="name"><b>${escape(name)}</b><small>${escape(lockKind.toLowerCase())} in ${escape(namespace)}</small></span>
 <span class="holder${now.holder === null ? ' none' : ''}" title="${escape(holder)}"><span>${escape(holder.slice(0, -tailLength))}</span><span>${escape(holder.slice(-tailLength))}</span></span>
 <span class="chips">${chips}</span>
-${drawStrip(historyOf(lock, snapshot, query))}</a></li>`;
+${drawStrip(timelineInWindow(lock, snapshot, query))}</a></li>`;
 }
 
 function pager(count: number, page: number, pages: number, query: Query): string {
@@ -197,7 +193,7 @@ function pager(count: number, page: number, pages: number, query: Query): string
   const link = (to: number, text: string, rel: string): string =>
     to < 1 || to > pages
       ? ''
-      : `<a rel="${rel}" href="${escape(addressOf('/', { ...query, page: to }))}">${text}</a>`;
+      : `<a rel="${rel}" href="${escape(urlOf('/', { ...query, page: to }))}">${text}</a>`;
   const first = (page - 1) * pageLength + 1;
   const last = Math.min(count, page * pageLength);
   return `<nav class="pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
@@ -207,22 +203,22 @@ function pager(count: number, page: number, pages: number, query: Query): string
 export function lockPage(snapshot: Snapshot, path: string, params: URLSearchParams): string | null {
   const lock = snapshot.locks.find((each) => pathOf(each) === path);
   if (lock === undefined) return null;
-  const query = queryOf(params);
-  const history = historyOf(lock, snapshot, query);
-  const linkTo = (refusal: string): string => `${addressOf(path, query, { refusal })}#story`;
+  const query = parseQuery(params);
+  const history = timelineInWindow(lock, snapshot, query);
+  const linkTo = (refusal: string): string => `${urlOf(path, query, { refusal })}#story`;
   const refusals = history.rejections.toReversed();
-  const chosen = refusals.find(({ record }) => record.reviewUid === params.get('refusal')) ?? refusals[0];
+  const selected = refusals.find(({ record }) => record.reviewUid === params.get('refusal')) ?? refusals[0];
   return document(
     `${lock.name} in ${lock.namespace}`,
     snapshot,
-    `<p class="back"><a rel="up" href="${escape(addressOf('/', query))}">All locks</a></p>
+    `<p class="back"><a rel="up" href="${escape(urlOf('/', query))}">All locks</a></p>
 <div id="live">
 <h1>${escape(lock.name)} <small>${escape(lock.lockKind.toLowerCase())} in ${escape(lock.namespace)}</small></h1>
 <p class="state">${stateOf(lock, snapshot)}</p>
 ${findings(lock)}
 ${notes(snapshot)}
 ${drawFigure(history, linkTo)}
-${chosen === undefined ? '<p class="none">No refusals are known of the last day.</p>' : refusalsOf(refusals, chosen, lock, linkTo)}
+${selected === undefined ? '<p class="none">No refusals are known of the last day.</p>' : refusalSection(refusals, selected, lock, linkTo)}
 <h2>Holders</h2>
 ${spanTable(history)}
 </div>`,
@@ -245,25 +241,25 @@ function findings({ row }: ShownLock): string {
   return items === undefined || items.length === 0 ? '' : `<ul class="findings">${items.join('')}</ul>`;
 }
 
-function refusalsOf(
+function refusalSection(
   refusals: readonly Rejection[],
-  chosen: Rejection,
+  selected: Rejection,
   { entries }: ShownLock,
   linkTo: (reviewUid: string) => string,
 ): string {
   const items = refusals.slice(0, refusalsMax).map((each) => {
     const { record, atMs } = each;
-    const current = each === chosen ? ' aria-current="true"' : '';
+    const current = each === selected ? ' aria-current="true"' : '';
     const times = record.count === 1 ? '' : `, ${record.count} times`;
     return `<li><a href="${escape(linkTo(record.reviewUid))}"${current}><b class="${record.enforcement}">${escape(record.reason)}</b><small>${instant(atMs)}<br>${escape(`${outcomeOf(each)}${times}, by ${writerOf(record)}`)}</small></a></li>`;
   });
-  const { chapters } = storyOf(chosen, entries);
-  const told = chapters.map(
+  const { chapters } = storyOf(selected, entries);
+  const definitions = chapters.map(
     ({ title, sentences, lines = [] }) =>
       `<dt>${title}</dt><dd>${sentences.map(withCode).join(' ')}${lines.map((line) => `<pre>${escape(line)}</pre>`).join('')}</dd>`,
   );
   return `<section class="refusals"><ol>${items.join('')}</ol>
-<article id="story"><h2>${escape(chosen.record.reason)} <small>${outcomeOf(chosen)}, ${instant(chosen.atMs)}</small></h2><dl>${told.join('')}</dl></article></section>`;
+<article id="story"><h2>${escape(selected.record.reason)} <small>${outcomeOf(selected)}, ${instant(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;
 }
 
 /** Shows quoted words as code. */
@@ -297,6 +293,7 @@ ${body}
 `;
 }
 
-export function errorPage(message: string, snapshot: Snapshot): string {
-  return document('Not found', snapshot, `<h1>${escape(message)}</h1><p><a href="/">All locks</a></p>`);
+export function notFoundPage(snapshot: Snapshot): string {
+  const body = '<h1>There is no such lock, or not any more</h1><p><a href="/">All locks</a></p>';
+  return document('Not found', snapshot, body);
 }

@@ -1,5 +1,5 @@
 /** `lockwarden ui`: serves a live page of a cluster's locks, with the permissions of the user's kubeconfig. */
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage } from 'node:http';
 import { portOf } from '../../config.ts';
 import { messageOf } from '../../errors.ts';
 import { printable } from '../../print/text.ts';
@@ -7,7 +7,7 @@ import { listenOn } from '../../webhook/listen.ts';
 import { processReviewIo, type ReviewIo, type ReviewSourceOptions } from '../review/io.ts';
 import { script, style } from './assets.ts';
 import { LiveLocks } from './live-locks.ts';
-import { errorPage, lockPage, locksPage } from './page.ts';
+import { lockPage, locksPage, notFoundPage } from './page.ts';
 
 export interface UiOptions extends Omit<ReviewSourceOptions, 'cluster' | 'previous' | 'since'> {
   readonly port: string;
@@ -38,11 +38,14 @@ export async function serveUi({ port, ...options }: UiOptions, io: ReviewIo): Pr
   const cluster = options.files.length === 0 && options.live !== true;
   const locks = await LiveLocks.start({ ...options, cluster, previous: false }, io);
   const server = createServer((request, response) => {
-    answer(locks, request, response).catch((error: unknown) => {
-      io.stderr.write(`lockwarden: ${printable(messageOf(error))}\n`);
-      if (response.headersSent) response.destroy();
-      else response.writeHead(500, headers).end();
-    });
+    answer(locks, request).then(
+      ([status, type, body]) =>
+        response.writeHead(status, { ...headers, 'Content-Type': `text/${type}; charset=utf-8` }).end(body),
+      (error: unknown) => {
+        io.stderr.write(`lockwarden: ${printable(messageOf(error))}\n`);
+        response.writeHead(500, headers).end();
+      },
+    );
   });
   const stop = async (): Promise<void> => {
     server.close();
@@ -50,7 +53,7 @@ export async function serveUi({ port, ...options }: UiOptions, io: ReviewIo): Pr
     await locks.stop();
   };
   try {
-    const url = `http://${loopback}:${String(await listenOn(server, portNumber, loopback, '--port'))}/`;
+    const url = `http://${loopback}:${await listenOn(server, portNumber, loopback, '--port')}/`;
     return { url, watching: locks.watching, stop };
   } catch (error) {
     await stop();
@@ -73,29 +76,17 @@ const headers = {
   'X-Content-Type-Options': 'nosniff',
 };
 
-async function answer(locks: LiveLocks, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const reply = (status: number, type: string, text: string): void => {
-    response.writeHead(status, { ...headers, 'Content-Type': `text/${type}; charset=utf-8` }).end(text);
-  };
-  if (!ownHosts.test(request.headers.host ?? '')) {
-    reply(403, 'plain', 'this page is for the machine that serves it: open it by a loopback address\n');
-    return;
-  }
-  if (request.method !== 'GET' && request.method !== 'HEAD') {
-    reply(405, 'plain', 'use GET\n');
-    return;
-  }
+type Answer = readonly [status: number, type: string, body: string];
+
+async function answer(locks: LiveLocks, request: IncomingMessage): Promise<Answer> {
+  if (!ownHosts.test(request.headers.host ?? ''))
+    return [403, 'plain', 'this page is for the machine that serves it: open it by a loopback address\n'];
+  if (request.method !== 'GET' && request.method !== 'HEAD') return [405, 'plain', 'use GET\n'];
   const [path = '/', query = ''] = (request.url ?? '/').split('?', 2);
-  if (path === '/style.css') reply(200, 'css', style);
-  else if (path === '/live.js') reply(200, 'javascript', script);
-  else {
-    const params = new URLSearchParams(query);
-    const snapshot = await locks.snapshot();
-    const page = path === '/' ? locksPage(snapshot, params) : lockPage(snapshot, path, params);
-    reply(
-      page === null ? 404 : 200,
-      'html',
-      page ?? errorPage('There is no such lock, or not any more', snapshot),
-    );
-  }
+  if (path === '/style.css') return [200, 'css', style];
+  if (path === '/live.js') return [200, 'javascript', script];
+  const params = new URLSearchParams(query);
+  const snapshot = await locks.snapshot();
+  const page = path === '/' ? locksPage(snapshot, params) : lockPage(snapshot, path, params);
+  return page === null ? [404, 'html', notFoundPage(snapshot)] : [200, 'html', page];
 }
