@@ -53,7 +53,7 @@ export class LiveLocks {
   readonly #stopping = new AbortController();
   readonly #logs = new NewestEntries();
   #watchedChanges: readonly Change[] = [];
-  #logErrors: readonly string[] = [];
+  readonly #logErrors = new Map<ReviewSourceOptions, string>();
   #snapshot: (Snapshot & { readonly untilMs: number }) | null = null;
 
   /** @throws KubeError if no kind of lock can be listed */
@@ -77,7 +77,9 @@ export class LiveLocks {
     this.#view = view;
     this.#io = io;
     this.#live = new LiveClusterView(view, (seen) => this.#onWrite(seen));
-    void this.#followLogs(options);
+    // Each file is retried by itself, so that one that fails does not open the others again.
+    for (const file of new Set(options.files)) void this.#followLogs({ ...options, files: [file] });
+    if (options.files.length === 0) void this.#followLogs(options);
   }
 
   /** Rejects when no locks can be watched any more. */
@@ -90,7 +92,7 @@ export class LiveLocks {
     if (this.#snapshot !== null && clock.monotonicMs() < this.#snapshot.untilMs) return this.#snapshot;
     await this.#live.refresh();
     const atMs = clock.monotonicMs();
-    const limits = [...this.#live.limits, ...this.#logErrors];
+    const limits = [...this.#live.limits, ...this.#logErrors.values()];
     const snapshot = { context: this.#context, nowMs: this.#nowMs(), locks: this.#locks(), limits };
     const tookMs = clock.monotonicMs() - atMs;
     this.#snapshot = { ...snapshot, untilMs: atMs + Math.max(snapshotMs, tookMs / snapshotPart) };
@@ -155,13 +157,13 @@ export class LiveLocks {
     };
     while (!signal.aborted) {
       try {
-        this.#logErrors = [];
+        this.#logErrors.delete(options);
         const since = `${pastMs / 60_000}m`;
         await readEntries({ ...options, since }, this.#io, onEntry, signal);
         return;
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
-        this.#logErrors = [`refusals are not known: ${error.message}`];
+        this.#logErrors.set(options, `refusals are not known: ${error.message}`);
       }
       await this.#io.sleep(logRetryMs, signal);
     }

@@ -6,12 +6,13 @@ import { tmpdir } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { processReviewIo } from '../../../src/cli/review/io.ts';
 import { lockPage, locksPage } from '../../../src/cli/ui/page.ts';
 import { serveUi, type ServedUi } from '../../../src/cli/ui/ui.ts';
 import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';
 import { lease, t0 } from '../../history/support/leases.ts';
+import { fakeIo } from '../review/support/commands.ts';
 import { changeLine, refusalLine } from '../review/support/log-lines.ts';
 import { Cluster } from '../support/cluster.ts';
 import { recordMessages } from '../../../src/records/record.ts';
@@ -53,9 +54,9 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-function serve(file = 'log'): Promise<ServedUi> {
+function serve(files = [join(folder, 'log')], io = processReviewIo()): Promise<ServedUi> {
   const options = { kubeconfig: join(folder, 'kubeconfig'), lockwardenNamespace: 'lockwarden-system' };
-  return serveUi({ ...options, files: [join(folder, file)], port: '0' }, processReviewIo());
+  return serveUi({ ...options, files, port: '0' }, io);
 }
 
 async function get(path: string, { method = 'GET', host = 'localhost' } = {}) {
@@ -157,9 +158,18 @@ describe('lockwarden ui', () => {
     expect((await get('/', { method: 'POST' })).status).toBe(405);
   });
 
+  it('retries only the log that cannot be read', async () => {
+    const { io } = fakeIo([]);
+    const [stdin, sleep] = [vi.fn(io.stdin), vi.fn(io.sleep)];
+    const other = await serve(['-', join(folder, 'none')], { ...io, stdin, sleep });
+    onTestFinished(() => other.stop());
+    await expect.poll(() => sleep.mock.calls.length, { timeout: 15_000 }).toBeGreaterThan(1);
+    expect(stdin).toHaveBeenCalledOnce();
+  });
+
   it('reports a log that cannot be read, and still shows the locks', async () => {
     const before = served;
-    served = await serve('none');
+    served = await serve([join(folder, 'none')]);
     try {
       await expect
         .poll(async () => (await get('/')).body, { timeout: 15_000 })
