@@ -67,7 +67,7 @@ beforeEach(() => {
     nowMs: () => Date.parse(record().firstSeen) + now,
     log: { info: logAt('info'), warn: logAt('warn') },
     events: {
-      record: ({ action, regarding: { uid = '-' } }, times = 1) => events.push(`${action} ${uid} x${times}`),
+      record: ({ action, regarding: { uid = '-' } }, times) => events.push(`${action} ${uid} x${times}`),
     },
     recent: { add: ({ record }) => records.push(rejectionRecordSchema.parse(record)) },
     memories: { shown: () => storedLock && { state: storedLock } },

@@ -8,8 +8,7 @@ import { outcomeOf, outcomeStyles, writerOf } from './records/rejections.ts';
 import { printable } from '../../print/text.ts';
 import { painter, type Style } from '../../print/terminal.ts';
 
-export const reviewFormats = ['table', 'wide', 'json', 'yaml', 'csv'] as const;
-export type ReviewFormat = (typeof reviewFormats)[number];
+export type ReviewFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
 
 export interface RejectionList {
   readonly rejections: readonly Rejection[];

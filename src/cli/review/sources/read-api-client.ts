@@ -104,7 +104,7 @@ async function withConnection(
     socket = await dial(endpoint);
     const agent = singleSocketAgent(socket);
     await use(async (params) => {
-      const path = `${reviewRoot}/rejections?${new URLSearchParams({ ...query.params, ...params })}`;
+      const path = `${reviewRoot}/rejections?${new URLSearchParams({ ...query.params, ...params }).toString()}`;
       const headers = { authorization: `Bearer ${query.token}`, accept: 'application/json' };
       const outgoing = request({ agent, host: endpoint.name, path, headers, signal: query.signal }).end();
       const response = await waitFor<IncomingMessage>(outgoing, 'response', answerTimeoutMs);
