@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../src/clock.ts';
 
 /** A machine whose clocks are set by hand. */
@@ -23,18 +23,22 @@ class Machine {
 }
 
 describe('the monotonic clock', () => {
+  let machine: Machine;
+  let clock: ReturnType<typeof systemClock>;
+  let start: number;
+
+  beforeEach(() => {
+    machine = new Machine();
+    clock = machine.clock();
+    start = clock.monotonicMs();
+  });
+
   it('runs with the machine', () => {
-    const machine = new Machine();
-    const clock = machine.clock();
-    const start = clock.monotonicMs();
     machine.run(1234);
     expect(clock.monotonicMs() - start).toBe(1234);
   });
 
   it('counts the time that the machine was suspended, each time', () => {
-    const machine = new Machine();
-    const clock = machine.clock();
-    const start = clock.monotonicMs();
     machine.sleep(60_000);
     expect(clock.monotonicMs() - start).toBe(60_000);
     machine.run(10);
@@ -44,9 +48,6 @@ describe('the monotonic clock', () => {
   });
 
   it.each([3_600_000, -3_600_000, 70])('does not follow the wall clock when it is set by %i ms', (step) => {
-    const machine = new Machine();
-    const clock = machine.clock();
-    const start = clock.monotonicMs();
     machine.wallMs += step;
     machine.run(100);
     expect(clock.monotonicMs() - start).toBe(100);
@@ -54,8 +55,6 @@ describe('the monotonic clock', () => {
   });
 
   it('never goes backwards, whatever the boot clock says', () => {
-    const machine = new Machine();
-    const clock = machine.clock();
     machine.sleep(60_000);
     const after = clock.monotonicMs();
     machine.bootMs = 0;

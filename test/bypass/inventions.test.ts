@@ -8,9 +8,7 @@ import { LockMemories } from '../../src/webhook/lock-memories.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { create, lock, pod, record, remove, stored, t0, update } from '../support/locks.ts';
-
-const heldByA = stored(record({ holder: 'a' }), t0, 'a');
+import { create, heldByA, lock, pod, record, remove, stored, t0, update } from '../support/locks.ts';
 
 let memories: LockMemories;
 let nowMs: number;

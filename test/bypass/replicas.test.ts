@@ -3,8 +3,8 @@
  * the honest, who must not suffer for what a replica does not know.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Decision } from '../../src/core/decision.ts';
 import { Fleet } from '../support/fleet.ts';
+import { ruleOf } from '../support/decisions.ts';
 import { pod, t0, user } from '../support/locks.ts';
 
 const holder = pod('a');
@@ -24,19 +24,16 @@ beforeEach(async () => {
   fleet.advance(500);
 });
 
-const ruleOf = ({ violations }: Decision): string | undefined =>
-  violations[0] === undefined ? undefined : `${violations[0].enforcement} ${violations[0].clause}`;
-
 describe('steps spread over replicas', () => {
   it('acquired at A, released by another at B: refused', async () => {
     fleet.deliverToAll();
-    expect(ruleOf(await fleet.write('B', thief, release))).toBe('Deny U11');
+    expect(ruleOf(await fleet.write('B', thief, release))).toBe('U11 Deny');
   });
 
   it('acquired at A, cut short by another at B: refused', async () => {
     fleet.deliverToAll();
     expect(ruleOf(await fleet.write('B', thief, { holder: 'a', durationS: 1, renewed: t0 + 2000 }))).toBe(
-      'Deny U6',
+      'U6 Deny',
     );
   });
 
@@ -44,14 +41,14 @@ describe('steps spread over replicas', () => {
     fleet.deliverToAll();
     expect((await fleet.delete('A', thief)).outcome).toBe('Allow');
     fleet.deliverToAll();
-    expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('Deny C3');
+    expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('C3 Deny');
   });
 
   it('deleted at B, which knows the holder’s pod from A only, and re-created at A: refused', async () => {
     fleet.deliverToAll();
     await fleet.delete('B', thief);
     fleet.deliverToAll();
-    expect(ruleOf(await fleet.write('A', thief, { holder: 'b' }))).toBe('Deny C3');
+    expect(ruleOf(await fleet.write('A', thief, { holder: 'b' }))).toBe('C3 Deny');
   });
 
   it('deleted at A, re-created without a holder at B, acquired at B: refused', async () => {
@@ -59,14 +56,14 @@ describe('steps spread over replicas', () => {
     await fleet.delete('A', thief);
     fleet.deliverToAll();
     expect((await fleet.write('B', user('operator'), nothing)).outcome).toBe('Allow');
-    expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('Deny U3');
+    expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('U3 Deny');
   });
 
   it('deleted at A, re-created in the holder’s name for a second at B: refused', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.deliverToAll();
-    expect(ruleOf(await fleet.write('B', thief, { holder: 'a', durationS: 1 }))).toBe('Deny C3');
+    expect(ruleOf(await fleet.write('B', thief, { holder: 'a', durationS: 1 }))).toBe('C3 Deny');
   });
 
   it('a thief who led once, at A, renews in the holder’s name at B: refused', async () => {
@@ -76,7 +73,7 @@ describe('steps spread over replicas', () => {
     await fleet.write('B', holder, { holder: 'a', transitions: 2 });
     fleet.deliverToAll();
     fleet.advance(1000);
-    expect(ruleOf(await fleet.write('B', thief, { holder: 'a', transitions: 2 }))).toBe('Deny U8');
+    expect(ruleOf(await fleet.write('B', thief, { holder: 'a', transitions: 2 }))).toBe('U8 Deny');
   });
 });
 
@@ -84,7 +81,7 @@ describe('steps spread over a restart', () => {
   it('released by another at a replica that has just started: refused', async () => {
     fleet.join('C');
     fleet.deliver('C');
-    expect(ruleOf(await fleet.write('C', thief, release))).toBe('Deny U11');
+    expect(ruleOf(await fleet.write('C', thief, release))).toBe('U11 Deny');
   });
 
   it('deleted before all replicas restart, re-created after: refused', async () => {
@@ -94,8 +91,8 @@ describe('steps spread over a restart', () => {
     fleet.join('B');
     fleet.deliverToAll();
     fleet.advance(3000);
-    expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('Deny C3');
-    expect(ruleOf(await fleet.write('A', thief, { holder: 'a', durationS: 1 }))).toBe('Deny C3');
+    expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('C3 Deny');
+    expect(ruleOf(await fleet.write('A', thief, { holder: 'a', durationS: 1 }))).toBe('C3 Deny');
   });
 
   it('the same with an empty lock in its place: refused', async () => {
@@ -104,10 +101,10 @@ describe('steps spread over a restart', () => {
     await fleet.write('B', user('operator'), nothing);
     fleet.join('C');
     fleet.deliver('C');
-    expect(ruleOf(await fleet.write('C', thief, { holder: 'b' }))).toBe('Deny U3');
+    expect(ruleOf(await fleet.write('C', thief, { holder: 'b' }))).toBe('U3 Deny');
     fleet.join('D');
     fleet.deliver('D');
-    expect(ruleOf(await fleet.write('D', thief, { holder: 'b' }))).toBe('Deny U3');
+    expect(ruleOf(await fleet.write('D', thief, { holder: 'b' }))).toBe('U3 Deny');
   });
 });
 
@@ -173,7 +170,7 @@ describe('who is no thief', () => {
 
   it('a deletion that nobody has told of warns, and refuses nothing', async () => {
     await fleet.delete('A', thief);
-    expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('Warn C3');
+    expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('C3 Warn');
   });
 
   it('a lock that was deleted by a thief, taken back and released is free, told late or not', async () => {

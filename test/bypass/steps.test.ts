@@ -10,6 +10,7 @@ import { World, type WorldOptions } from '../support/world.ts';
 
 const holder = pod('a');
 const thief = pod('b');
+const empty = { holder: null, durationS: null, renewed: null, acquired: null, transitions: null };
 
 /** `a` holds the lock for 15 s and has renewed it once; two seconds have passed since. */
 async function heldWorld(options: WorldOptions = {}): Promise<World> {
@@ -67,14 +68,12 @@ describe.each([
 
   it('deletes it, has it re-created without a holder, then takes it: refused at the taking', async () => {
     await world.delete(thief);
-    const empty = { holder: null, durationS: null, renewed: null, acquired: null, transitions: null };
     expect((await world.write(user('operator'), empty)).allowed).toBe(true);
     expect((await world.write(thief, { holder: 'b' })).decision.violations[0]?.clause).toBe('U3');
   });
 
   it('launders through two deletions: refused all the same', async () => {
     await world.delete(thief);
-    const empty = { holder: null, durationS: null, renewed: null, acquired: null, transitions: null };
     await world.write(thief, empty);
     await world.delete(thief);
     expect((await world.write(thief, { holder: 'b' })).allowed).toBe(false);

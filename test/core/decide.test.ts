@@ -4,27 +4,28 @@ import { decide } from '../../src/core/decide.ts';
 import type { Facts } from '../../src/core/facts.ts';
 import type { LockWrite } from '../../src/core/lock.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
+import { clausesOf } from '../support/decisions.ts';
 import {
   at,
   create,
   facts,
+  heldByA,
+  holderPod,
   observedFor,
   pod,
   record,
   remove,
   stored,
   t0,
+  tombstone,
+  untracked,
   update,
   user,
   withEntries,
   type RecordOptions,
 } from '../support/locks.ts';
 
-const heldByA = stored(record({ holder: 'a' }), t0, 'a');
-/** The same without stamps: judged by what was observed alone. */
-const untracked = stored(record({ holder: 'a' }), t0, null);
 const free = stored(record({ holder: null, renewed: null, durationS: null }), t0, 'operator');
-const podA = { namespace: 'team', name: 'a', uid: 'a' };
 
 /** What `b`’s pod stores over `before` two seconds after `t0`. */
 function then(options: RecordOptions, before = untracked, requester = pod('b')): LockWrite {
@@ -82,24 +83,13 @@ describe('violations', () => {
   it('by the exempt keep their clause, but for an early takeover', () => {
     const settings = { ...builtInDefaults, exempt: { usernames: ['jane'], groups: [] } };
     const clauses = (options: RecordOptions) =>
-      decide(
-        then(options, heldByA, user()),
-        facts({ observation: observedFor(2000) }),
-        settings,
-      ).violations.map((each) => `${each.clause} ${each.enforcement}`);
+      clausesOf(decide(then(options, heldByA, user()), facts({ observation: observedFor(2000) }), settings));
     expect(clauses({ holder: 'b', transitions: 1 })).toEqual(['U14 Warn']);
     expect(clauses({ durationS: null })).toEqual(['U7 Warn']);
   });
 });
 
 describe('the promise that a decision reports', () => {
-  const tombstone = {
-    state: heldByA,
-    observation: observedFor(3000),
-    attribution: 'other',
-    holderPod: null,
-  } as const;
-
   it('is that of the lock, while somebody holds it', () => {
     const heldByC = stored(record({ holder: 'c' }), t0, 'c');
     const known = facts({ observation: observedFor(2000), tombstone });
@@ -124,13 +114,18 @@ describe('the promise that a decision reports', () => {
 
 describe('whether the holder’s process still runs', () => {
   const bound = (ageMs: number, bindings: Partial<Facts['bindings']> = {}) =>
-    facts({ observation: observedFor(ageMs), bindings: { holderPod: podA, ...bindings } });
+    facts({ observation: observedFor(ageMs), bindings: { holderPod, ...bindings } });
   const live = bound(2000);
   const expired = bound(15_000);
   const superseded = { requesterSuperseded: true };
-  const predecessor = (ageMs: number, holderPod: typeof podA | null = podA) =>
+  const predecessor = (ageMs: number, boundPod: typeof holderPod | null = holderPod) =>
     facts({
-      tombstone: { state: untracked, observation: observedFor(ageMs), attribution: 'other', holderPod },
+      tombstone: {
+        state: untracked,
+        observation: observedFor(ageMs),
+        attribution: 'other',
+        holderPod: boundPod,
+      },
     });
   const createdFor = (holder: string, requester = pod('b')) =>
     create(stored(record({ holder, renewed: t0 + 2000 }), t0 + 2000, 'b'), requester);
@@ -146,21 +141,21 @@ describe('whether the holder’s process still runs', () => {
     ['a lengthening by another pod', then({ durationS: 60 }), live],
     ['a renewal by a pod that another has superseded', then({}), bound(2000, superseded)],
     ['a deletion by another pod', remove(untracked), live],
-  ])('is asked for %s', (_, write, known) => expect(asked(write, known)).toEqual(podA));
+  ])('is asked for %s', (_, write, known) => expect(asked(write, known)).toEqual(holderPod));
 
   it('is asked of the deleted lock’s holder, when another pod re-creates the lock in its name', () => {
-    expect(asked(createdFor('a'), predecessor(2000))).toEqual(podA);
-    expect(asked(then({ holder: 'a' }, free), predecessor(2000))).toEqual(podA);
+    expect(asked(createdFor('a'), predecessor(2000))).toEqual(holderPod);
+    expect(asked(then({ holder: 'a' }, free), predecessor(2000))).toEqual(holderPod);
   });
 
   it('is asked before another identity is refused a lock that was deleted: the holder may have ended since', () => {
-    expect(asked(createdFor('b'), predecessor(2000))).toEqual(podA);
+    expect(asked(createdFor('b'), predecessor(2000))).toEqual(holderPod);
     expect(decide(createdFor('b'), predecessor(2000), builtInDefaults).violations).toEqual([]);
   });
 
   it('tells when the lock was renewed last, and by which identity', () =>
     expect(decide(releasedBy(), live, builtInDefaults).question).toEqual({
-      pod: podA,
+      pod: holderPod,
       tenancy: { holder: 'a', acquiredAt: t0, renewedAt: t0 },
       version: untracked.version,
     }));
@@ -190,7 +185,7 @@ describe('whether the holder’s process still runs', () => {
   it('is not asked when the write is refused anyway', () => {
     const renewal = then({}, heldByA);
     const reset = { ...renewal, after: withEntries(renewal.after ?? heldByA, []) };
-    expect(asked(renewal, bound(2000, superseded))).toEqual(podA);
+    expect(asked(renewal, bound(2000, superseded))).toEqual(holderPod);
     expect(decide(reset, bound(2000, superseded), builtInDefaults)).toMatchObject({
       outcome: 'Deny',
       question: null,
@@ -220,7 +215,7 @@ describe('what an allowed write leaves to remember', () => {
     [
       'a first renew time is a renewal',
       then({}, heldWithout({ renewed: null, acquired: t0 }), pod('a')),
-      { kind: 'asserted', holder: 'a', renewTime: new Date(t0 + 2000).toISOString(), pod: podA },
+      { kind: 'asserted', holder: 'a', renewTime: new Date(t0 + 2000).toISOString(), pod: holderPod },
     ],
     [
       'a lengthening that renews nothing asserts nothing',

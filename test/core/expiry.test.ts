@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { expiryOf } from '../../src/core/expiry.ts';
 import { serverMs } from '../../src/core/time.ts';
-import { entry, observedFor, record, stored, t0, withEntries } from '../support/locks.ts';
+import { entry, observedFor, record, stored, t0, untracked, withEntries } from '../support/locks.ts';
 
 const toleranceMs = 1000;
 const now = (ms: number) => ({ min: t0 + ms, max: t0 + ms });
@@ -71,7 +71,6 @@ describe('the evidence of an age', () => {
   });
 
   it('turns at the tolerance before the end, to the millisecond', () => {
-    const untracked = stored(record({ holder: 'a' }), t0, null);
     const verdict = (min: number, max: number) =>
       expiryOf(untracked, { ageMs: { min, max }, stampedAt: null }, null, toleranceMs).verdict;
     expect(verdict(0, 14_000)).toBe('live');

@@ -3,9 +3,7 @@ import type { Bindings } from '../../src/core/facts.ts';
 import { nothingKnown } from '../../src/core/facts.ts';
 import { isOfOnePod, podOf, relationTo } from '../../src/core/identity.ts';
 import type { Requester } from '../../src/core/lock.ts';
-import { pod, user } from '../support/locks.ts';
-
-const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
+import { holderPod, pod, user } from '../support/locks.ts';
 
 /** What is known of who goes by what, with `holderPod` bound to the holder. */
 const boundWhile = (

@@ -11,13 +11,22 @@ import {
 } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { create, pod, record, remove, stored, t0, update, user } from '../support/locks.ts';
+import {
+  create,
+  heldByA,
+  holderPod,
+  pod,
+  record,
+  remove,
+  stored,
+  t0,
+  update,
+  user,
+} from '../support/locks.ts';
 
 const ms = monotonicMs;
-const heldByA = stored(record({ holder: 'a' }), t0, 'a');
 const renewedByA = stored(record({ holder: 'a', renewed: t0 + 2000, acquired: t0 }), t0 + 2000, 'a', heldByA);
 const heldByB = stored(record({ holder: 'b', renewed: t0 + 20_000 }), t0 + 20_000, 'b', heldByA);
-const podA = { namespace: 'team', name: 'a', uid: 'a' };
 
 const asserted = (state: LockState, podUid: string | null = null): Effect => {
   if (state.reading.kind !== 'record' || state.reading.record.holder === null)
@@ -35,12 +44,35 @@ const known = (memory: LockMemory, write: LockWrite, at: number, voidBefore: num
   factsFor(memory, write, ms(at), null, voidBefore === null ? null : ms(voidBefore));
 const takeover = (before: LockState) => update(before, heldByB);
 
+/** Admits a write by `podUid`, and then stores it as the watch would. */
+function afterWrite(
+  memory: LockMemory,
+  state: LockState,
+  podUid: string | null,
+  admittedAt: number,
+  storedAt = admittedAt + 1,
+): LockMemory {
+  return afterStored(
+    afterAdmission(memory, asserted(state, podUid), ms(admittedAt)),
+    state,
+    ms(storedAt),
+    true,
+  );
+}
+
 describe('a lock that was never seen', () => {
   it('has nothing in its memory', () => {
     const nothing = { asserted: [], deleted: null };
     expect(emptyMemory).toEqual({
-      ...{ stored: null, pending: [], promised: [], allowedDeletion: null, deletedLock: null, heldAt: 0 },
-      ...{ own: nothing, known: nothing, learntAt: null },
+      stored: null,
+      pending: [],
+      promised: [],
+      allowedDeletion: null,
+      deletedLock: null,
+      heldAt: 0,
+      own: nothing,
+      known: nothing,
+      learntAt: null,
     });
   });
 
@@ -80,12 +112,7 @@ describe('what was observed of a promise', () => {
   });
 
   it('admission and watch together bound it on both sides', () => {
-    const memory = afterStored(
-      afterAdmission(emptyMemory, asserted(heldByA), ms(100)),
-      heldByA,
-      ms(130),
-      true,
-    );
+    const memory = afterWrite(emptyMemory, heldByA, null, 100, 130);
     expect(known(memory, takeover(heldByA), 1100).observation?.ageMs).toEqual({ min: 970, max: 1000 });
   });
 
@@ -119,12 +146,7 @@ describe('what was observed of a promise', () => {
   });
 
   it('what was measured before the clock stood still bounds the age from below only', () => {
-    const memory = afterStored(
-      afterAdmission(emptyMemory, asserted(heldByA), ms(100)),
-      heldByA,
-      ms(130),
-      true,
-    );
+    const memory = afterWrite(emptyMemory, heldByA, null, 100, 130);
     expect(known(memory, takeover(heldByA), 1100, 500).observation?.ageMs).toEqual({
       min: 970,
       max: Infinity,
@@ -135,12 +157,7 @@ describe('what was observed of a promise', () => {
   });
 
   it('measures alike wherever the monotonic clock began', () => {
-    const memory = afterStored(
-      afterAdmission(emptyMemory, asserted(heldByA), ms(-900)),
-      heldByA,
-      ms(-870),
-      true,
-    );
+    const memory = afterWrite(emptyMemory, heldByA, null, -900, -870);
     expect(known(memory, takeover(heldByA), 100).observation?.ageMs).toEqual({ min: 970, max: 1000 });
   });
 
@@ -178,16 +195,11 @@ describe('what was observed of a promise', () => {
 });
 
 describe('who asserted what', () => {
-  const boundToA = afterStored(
-    afterAdmission(emptyMemory, asserted(heldByA, 'a'), ms(0)),
-    heldByA,
-    ms(1),
-    true,
-  );
+  const boundToA = afterWrite(emptyMemory, heldByA, 'a', 0);
 
   it('a stored write binds its holder to its pod', () => {
     expect(known(boundToA, takeover(heldByA), 10).bindings).toMatchObject({
-      holderPod: podA,
+      holderPod,
       requesterAsserted: null,
     });
     expect(known(boundToA, update(heldByA, heldByB, pod('a')), 10).bindings.requesterAsserted).toBe('a');
@@ -195,26 +207,21 @@ describe('who asserted what', () => {
 
   it('a pending one does as soon as it shows up as an old object', () => {
     const memory = afterAdmission(emptyMemory, asserted(heldByA, 'a'), ms(0));
-    expect(known(memory, takeover(heldByA), 10).bindings.holderPod).toEqual(podA);
+    expect(known(memory, takeover(heldByA), 10).bindings.holderPod).toEqual(holderPod);
   });
 
   it('a pair that is stored already is not attributed anew', () => {
     const memory = afterAdmission(boundToA, asserted(heldByA, 'stranger'), ms(500));
-    expect(known(memory, takeover(heldByA), 1000).bindings.holderPod).toEqual(podA);
+    expect(known(memory, takeover(heldByA), 1000).bindings.holderPod).toEqual(holderPod);
   });
 
   it('a renewal that was never seen on its way in leaves the binding', () => {
     const memory = afterStored(boundToA, renewedByA, ms(2000), true);
-    expect(known(memory, takeover(renewedByA), 3000).bindings.holderPod).toEqual(podA);
+    expect(known(memory, takeover(renewedByA), 3000).bindings.holderPod).toEqual(holderPod);
   });
 
   it('a new pod under the same identity supersedes the old', () => {
-    const memory = afterStored(
-      afterAdmission(boundToA, asserted(renewedByA, 'a2'), ms(2000)),
-      renewedByA,
-      ms(2001),
-      true,
-    );
+    const memory = afterWrite(boundToA, renewedByA, 'a2', 2000);
     const facts = known(memory, update(renewedByA, heldByB, pod('a')), 3000).bindings;
     expect(facts).toMatchObject({ holderPod: { uid: 'a2' }, requesterSuperseded: true });
     expect(known(memory, update(renewedByA, heldByB, pod('a2')), 3000).bindings.requesterSuperseded).toBe(
@@ -226,8 +233,7 @@ describe('who asserted what', () => {
   const renewedBy = (holder: string, uids: readonly string[], from = boundToA): LockMemory =>
     uids.reduce((memory, uid, i) => {
       const next = stored(record({ holder, renewed: t0 + (i + 1) * 2000 }), t0 + (i + 1) * 2000, 'a');
-      const at = (i + 1) * 2000;
-      return afterStored(afterAdmission(memory, asserted(next, uid), ms(at)), next, ms(at + 1), true);
+      return afterWrite(memory, next, uid, (i + 1) * 2000);
     }, from);
   const isSuperseded = (memory: LockMemory, uid: string, holder = 'a'): boolean =>
     known(memory, update(stored(record({ holder }), t0), heldByB, pod(uid)), 100_000).bindings
@@ -290,12 +296,7 @@ describe('who asserted what', () => {
 
   it('what a pod asserted counts once it is known who made the present holder the holder', () => {
     for (const author of ['b', null]) {
-      const memory = afterStored(
-        afterAdmission(boundToA, asserted(heldByB, author), ms(5)),
-        heldByB,
-        ms(6),
-        true,
-      );
+      const memory = afterWrite(boundToA, heldByB, author, 5);
       const facts = known(memory, update(heldByB, heldByA, pod('a')), 10).bindings;
       expect(facts).toMatchObject({
         holderPod: author === null ? null : { uid: 'b' },
@@ -305,8 +306,8 @@ describe('who asserted what', () => {
   });
 
   it('a pod is remembered by what it asserted last', () => {
-    let memory = afterStored(afterAdmission(boundToA, asserted(heldByB, 'a'), ms(5)), heldByB, ms(6), true);
-    memory = afterStored(afterAdmission(memory, asserted(heldByA), ms(6)), heldByA, ms(7), true);
+    let memory = afterWrite(boundToA, heldByB, 'a', 5);
+    memory = afterWrite(memory, heldByA, null, 6);
     expect(known(memory, update(heldByA, heldByB, pod('a')), 10).bindings.requesterAsserted).toBe('b');
   });
 
@@ -367,14 +368,14 @@ describe('which renew times an identity has stored', () => {
 });
 
 describe('what was deleted', () => {
-  const live = afterStored(afterAdmission(emptyMemory, asserted(heldByA, 'a'), ms(0)), heldByA, ms(1), true);
+  const live = afterWrite(emptyMemory, heldByA, 'a', 0);
   const again = create(heldByB);
 
   it('by another: guarded, with the age that was known', () => {
     const memory = afterDeleted(afterAdmission(live, deleted(heldByA, 'other'), ms(1000)), heldByA, ms(1010));
     expect(known(memory, again, 2000).tombstone).toMatchObject({
       attribution: 'other',
-      holderPod: podA,
+      holderPod,
       observation: { ageMs: { min: 1999, max: 2000 }, stampedAt: t0 },
     });
   });
@@ -385,7 +386,7 @@ describe('what was deleted', () => {
       again,
       2000,
     ).tombstone;
-    expect(deletedLock).toMatchObject({ attribution: 'other', state: heldByA, holderPod: podA });
+    expect(deletedLock).toMatchObject({ attribution: 'other', state: heldByA, holderPod });
   });
 
   it('not guarded if the watch has never shown it: whoever reaches the port could have invented it', () => {
@@ -475,7 +476,7 @@ describe('what was deleted', () => {
     const { tombstone } = known(afterDeleted(live, renewedByA, ms(3000)), again, 3500);
     expect(tombstone).toMatchObject({
       state: renewedByA,
-      holderPod: podA,
+      holderPod,
       observation: { ageMs: { min: 500, max: Infinity } },
     });
   });

@@ -4,9 +4,22 @@ import type { Facts } from '../../src/core/facts.ts';
 import type { LockWrite } from '../../src/core/lock.ts';
 import { quote } from '../../src/core/message.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
-import { create, facts, lock, observedFor, record, stored, t0, update, user } from '../support/locks.ts';
+import {
+  create,
+  facts,
+  heldByA,
+  holderPod,
+  lock,
+  observedFor,
+  record,
+  stored,
+  t0,
+  tombstone,
+  untracked,
+  update,
+  user,
+} from '../support/locks.ts';
 
-const heldByA = stored(record({ holder: 'a' }), t0, 'a');
 const takenAfter = (ms: number) =>
   update(heldByA, stored(record({ holder: 'b', renewed: t0 + ms, transitions: 1 }), t0 + ms, 'b', heldByA));
 const messageOf = (write: LockWrite, known: Facts) =>
@@ -23,7 +36,6 @@ describe('the sentence that a person reads', () => {
   });
 
   it('says at least how long where nothing bounds it', () => {
-    const untracked = stored(record({ holder: 'a' }), t0, null);
     const observation = { ageMs: { min: 2500, max: Infinity }, stampedAt: null };
     const taken = update(
       untracked,
@@ -48,12 +60,6 @@ describe('the sentence that a person reads', () => {
   });
 
   it('speaks of the deleted lock where that is what stands in the way', () => {
-    const tombstone = {
-      state: heldByA,
-      observation: observedFor(3000),
-      attribution: 'other',
-      holderPod: null,
-    } as const;
     const message = messageOf(create(stored(record({ holder: 'b' }), t0 + 3000, 'b')), facts({ tombstone }));
     expect(message).toBe(
       'lease/team/election: a live lock was deleted, and another identity takes it before its lease has run out; ' +
@@ -63,12 +69,6 @@ describe('the sentence that a person reads', () => {
   });
 
   it('speaks of it too where the lock was re-created without a holder', () => {
-    const tombstone = {
-      state: heldByA,
-      observation: observedFor(3000),
-      attribution: 'other',
-      holderPod: null,
-    } as const;
     const free = {
       ...stored(record({ holder: null, renewed: null }), t0 + 2000, 'operator'),
       uid: 'made anew',
@@ -116,7 +116,6 @@ describe('the sentence that a person reads', () => {
     expect(after(60)).not.toContain('lockwarden release');
     expect(after(61)).toContain(`; if its holder is dead: ${command}; [lockwarden U15`);
     const freed = stored(record({ holder: null }), t0 + 1000, 'jane', heldByA);
-    const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
     const known = facts({
       observation: observedFor(1000),
       bindings: { holderPod, holderProcess: 'running' },

@@ -9,20 +9,22 @@ import {
   create,
   entry,
   facts,
+  heldByA,
+  holderPod,
   observedFor,
   pod,
   record,
   remove,
   stored,
   t0,
+  tombstone,
+  untracked,
   update,
   user,
   withEntries,
   type RecordOptions,
 } from '../support/locks.ts';
 
-const heldByA = stored(record({ holder: 'a' }), t0, 'a');
-const untracked = stored(record({ holder: 'a' }), t0, null);
 const free = {
   ...stored(record({ holder: null, renewed: null, durationS: null, transitions: null }), t0, 'a'),
   uid: 'made anew',
@@ -40,20 +42,10 @@ const taken = (options: RecordOptions = {}, before = heldByA, manager: string | 
 
 const live = facts({ observation: observedFor(3000) });
 const expired = facts({ observation: observedFor(15_000), serverNow: at(t0 + 15_000) });
-const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
 const liveWith = (bindings: Partial<Facts['bindings']>) =>
   facts({ ...live, bindings: { holderPod, ...bindings } });
 const predecessor = (known: Partial<Tombstone> = {}, bindings: Partial<Facts['bindings']> = {}) =>
-  facts({
-    tombstone: {
-      state: heldByA,
-      observation: observedFor(3000),
-      attribution: 'other',
-      holderPod: null,
-      ...known,
-    },
-    bindings,
-  });
+  facts({ tombstone: { ...tombstone, ...known }, bindings });
 const created = (holder: string) => create(stored(record({ holder, renewed: t0 + 3000 }), t0 + 3000, 'b'));
 const strictDeletion: Settings = { ...builtInDefaults, deletion: 'Deny' };
 

@@ -27,7 +27,11 @@ const says = (
   podUid: string | null,
   more: Partial<Assertion> = {},
 ): Assertion => ({
-  ...{ uid: 'uid-1', version, holder, acquireTime: null, transitions: null },
+  uid: 'uid-1',
+  version,
+  holder,
+  acquireTime: null,
+  transitions: null,
   pod: podUid === null ? null : podRef(podUid),
   ...more,
 });
@@ -119,7 +123,13 @@ describe('facts of one lock', () => {
 
 describe('who made a holder the holder', () => {
   const span = (more: Partial<Span> = {}): Span => ({
-    ...{ uid: 'uid-1', holder: 'a', after: 0, upTo: 100, seenFrom: 0, acquireTime: null, transitions: null },
+    uid: 'uid-1',
+    holder: 'a',
+    after: 0,
+    upTo: 100,
+    seenFrom: 0,
+    acquireTime: null,
+    transitions: null,
     ...more,
   });
   const early = says(5, 'a', 'p', { acquireTime: 'then', transitions: 1 });

@@ -90,13 +90,16 @@ beforeAll(async () => {
   await cluster.kubectl('create', 'namespace', namespace);
   const applier = new Applier(cluster.client);
   await applier.apply({
-    ...{ apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'RoleBinding' },
+    apiVersion: 'rbac.authorization.k8s.io/v1',
+    kind: 'RoleBinding',
     metadata: { name: 'lockwarden-failover', namespace },
     roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'lockwarden-failover' },
     subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: ownNamespace }],
   });
   await applier.apply({
-    ...{ apiVersion: 'lockwarden.dev/v1alpha1', kind: 'LockPolicy', metadata: { name: 'fast', namespace } },
+    apiVersion: 'lockwarden.dev/v1alpha1',
+    kind: 'LockPolicy',
+    metadata: { name: 'fast', namespace },
     spec: { match: { kinds: ['Lease'], names: ['fast-*'] }, deadHolder: { action: 'Release' } },
   });
 });

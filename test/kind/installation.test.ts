@@ -90,7 +90,11 @@ async function underLoad(work: () => Promise<void>): Promise<{ readonly calls: n
   return { calls: load.calls };
 }
 
-/** Resolves once no pod of lockwarden is on its way out any more. */
+function forceDelete(namespace: string, ...what: readonly string[]): Promise<string> {
+  return cluster.kubectl('-n', namespace, 'delete', ...what, '--grace-period=0', '--force');
+}
+
+/** Waits until no lockwarden pod is terminating. */
 async function untilNoneEnds(): Promise<void> {
   await vi.waitFor(
     async () => {
@@ -134,10 +138,15 @@ describe('an installation', () => {
     const holder = await holderOf(cluster, elections, lock);
     await applier.apply(rogue(elections, lock, cluster.state.images.lockwarden));
     await cluster.kubectl(
-      ...['-n', elections, 'wait', 'pod/rogue', '--for=jsonpath={.status.phase}=Succeeded', '--timeout=2m'],
+      '-n',
+      elections,
+      'wait',
+      'pod/rogue',
+      '--for=jsonpath={.status.phase}=Succeeded',
+      '--timeout=2m',
     );
     const answer = JSON.parse(await cluster.kubectl('-n', elections, 'logs', 'rogue')) as object;
-    await cluster.kubectl('-n', elections, 'delete', 'pod', 'rogue', '--grace-period=0', '--force');
+    await forceDelete(elections, 'pod', 'rogue');
     expect(answer).toMatchObject({
       status: 403,
       text: expect.stringContaining('U15 PrematureTakeover') as string,
@@ -161,7 +170,8 @@ describe('an installation', () => {
   test('a takeover that client-go attempts is one record in the logs of all replicas, on the lock, and in the read API', async () => {
     const { images, kubeconfig } = cluster.state;
     await applier.apply({
-      ...{ apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'RoleBinding' },
+      apiVersion: 'rbac.authorization.k8s.io/v1',
+      kind: 'RoleBinding',
       metadata: { name: 'reads', namespace: elections },
       roleRef: {
         apiGroup: 'rbac.authorization.k8s.io',
@@ -184,10 +194,16 @@ describe('an installation', () => {
       expect(await review('--live', '--service-account', lock)).toEqual(ofLogs);
       return ofLogs;
     }, patience);
-    await cluster.kubectl('-n', elections, 'delete', 'pod', 'impatient', '--grace-period=0', '--force');
+    await forceDelete(elections, 'pod', 'impatient');
     expect(record).toMatchObject({
-      ...{ lockKind: 'Lease', name: lock, namespace: elections, holder, wouldBeHolder: 'impatient' },
-      ...{ pod: 'impatient', reason: 'PrematureTakeover', enforcement: 'Deny' },
+      lockKind: 'Lease',
+      name: lock,
+      namespace: elections,
+      holder,
+      wouldBeHolder: 'impatient',
+      pod: 'impatient',
+      reason: 'PrematureTakeover',
+      enforcement: 'Deny',
     });
     await vi.waitFor(async () => {
       const described = await cluster.kubectl('-n', elections, 'describe', 'lease', lock);
@@ -203,7 +219,7 @@ describe('an installation', () => {
         ({ name, pod }) => name === lock && pod !== 'rogue' && pod !== 'impatient',
       ).length;
     const holder = await holderOf(cluster, elections, lock);
-    await cluster.kubectl('-n', elections, 'delete', 'pod', holder, '--grace-period=0', '--force');
+    await forceDelete(elections, 'pod', holder);
     await vi.waitFor(async () => {
       const next = await holderOf(cluster, elections, lock);
       expect(['', holder]).not.toContain(next);
@@ -264,7 +280,12 @@ describe('under load', () => {
     try {
       const { calls } = await underLoad(async () => {
         await cluster.kubectl(
-          ...['drain', node, '--ignore-daemonsets', '--delete-emptydir-data', '--force', '--timeout=10m'],
+          'drain',
+          node,
+          '--ignore-daemonsets',
+          '--delete-emptydir-data',
+          '--force',
+          '--timeout=10m',
         );
         await cluster.untilRolledOut();
       });
@@ -291,7 +312,7 @@ describe('under load', () => {
 
   test('a leader that is killed is followed by another, which is asked', async () => {
     const leader = await vi.waitUntil(() => cluster.leader(), patience);
-    await cluster.kubectl('-n', ownNamespace, 'delete', 'pod', leader, '--grace-period=0', '--force');
+    await forceDelete(ownNamespace, 'pod', leader);
     const next = await vi.waitUntil(() => cluster.leader(), patience);
     expect(next).not.toBe(leader);
     await cluster.untilRolledOut();
@@ -316,10 +337,7 @@ describe('beside others', () => {
     const holder = await holderOf(cluster, elections, lock);
     const renewed = async (): Promise<unknown> => (await cluster.spec(elections, lock))['renewTime'];
     const before = await renewed();
-    await cluster.kubectl(
-      ...['-n', ownNamespace, 'delete', 'pods', '-l', 'app.kubernetes.io/component=webhook'],
-      ...['--grace-period=0', '--force'],
-    );
+    await forceDelete(ownNamespace, 'pods', '-l', 'app.kubernetes.io/component=webhook');
     await vi.waitFor(async () => expect(await renewed()).not.toBe(before), takeover);
     expect(await holderOf(cluster, elections, lock)).toBe(holder);
     await cluster.untilRolledOut();
@@ -329,11 +347,9 @@ describe('beside others', () => {
   test('with no replica left, the API server stands in: thefts are refused, failover works, and nobody else notices', async () => {
     const holder = await holderOf(cluster, elections, lock);
     await cluster.kubectl('-n', ownNamespace, 'scale', 'deployment/lockwarden', '--replicas=0');
-    await cluster.kubectl(
-      ...['-n', ownNamespace, 'delete', 'pods', '-l', replicaSelector, '--grace-period=0', '--force'],
-    );
+    await forceDelete(ownNamespace, 'pods', '-l', replicaSelector);
     const awakeMs = await untilStoodIn();
-    await cluster.kubectl('-n', elections, 'delete', 'pod', holder, '--grace-period=0', '--force');
+    await forceDelete(elections, 'pod', holder);
     await vi.waitFor(async () => {
       const next = await holderOf(cluster, elections, lock);
       expect(['', holder]).not.toContain(next);
@@ -356,7 +372,11 @@ describe('beside others', () => {
     const { ingress } = objectAt(JSON.parse(rules), 'spec');
     const patch = (spec: object): Promise<string> =>
       cluster.kubectl(
-        ...['-n', ownNamespace, 'patch', 'networkpolicy/lockwarden', '--type=merge'],
+        '-n',
+        ownNamespace,
+        'patch',
+        'networkpolicy/lockwarden',
+        '--type=merge',
         `--patch=${JSON.stringify({ spec })}`,
       );
     await patch({ ingress: [] });
@@ -384,12 +404,10 @@ describe('beside others', () => {
       '--timeout=5m',
     );
     const left = await cluster.kubectl(
-      ...[
-        'get',
-        'validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings,clusterroles,crds',
-        '-o',
-        'name',
-      ],
+      'get',
+      'validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings,clusterroles,crds',
+      '-o',
+      'name',
     );
     expect(left.match(/lockwarden.*/g)).toEqual(['lockwarden-anchor', 'lockwarden-anchor']);
     const namespaces = await cluster.kubectl('get', 'namespaces', '-o', 'name');

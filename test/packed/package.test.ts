@@ -77,7 +77,13 @@ describe('the package', () => {
     ];
     const others = places.filter((path) => !/^(?:dist|policies|manifests|certs)\//.test(path));
     expect(others).toEqual([
-      ...['CHANGELOG.md', 'LICENSE', 'README.md', 'bin/', 'package.json', 'src/sandbox/', 'test/client-go/'],
+      'CHANGELOG.md',
+      'LICENSE',
+      'README.md',
+      'bin/',
+      'package.json',
+      'src/sandbox/',
+      'test/client-go/',
     ]);
     expect(packed).toContain('dist/THIRD_PARTY_LICENSES');
     expect(packed.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))).toEqual([]);

@@ -1,23 +1,20 @@
 import { describe, expect, it } from 'vitest';
-import { decide } from '../../src/core/decide.ts';
 import type { Tombstone } from '../../src/core/facts.ts';
-import { builtInDefaults } from '../../src/core/settings.ts';
+import { judge, reasonsOf } from '../support/decisions.ts';
 import {
   create,
+  entry,
   facts,
+  holderPod,
   observedFor,
   pod,
   record,
   stored,
   t0,
+  untracked,
   user,
   withEntries,
-  entry,
 } from '../support/locks.ts';
-
-const judge = (write: Parameters<typeof decide>[0], known = facts()) => decide(write, known, builtInDefaults);
-const reasonsOf = (decision: ReturnType<typeof decide>) =>
-  decision.violations.map((each) => `${each.clause} ${each.reason} ${each.enforcement}`);
 
 /** A lock of `a` that was deleted `ageMs` after its last renewal. */
 function predecessor(ageMs: number, attribution: Tombstone['attribution'] = 'other'): Tombstone {
@@ -93,7 +90,6 @@ describe('C3: a deleted live lock is not taken by another before its lease has r
   });
 
   it('C3: nothing is refused once the process that held it has ended; the API server is asked first', () => {
-    const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
     const known = facts({ tombstone: { ...predecessor(3000), holderPod } });
     expect(judge(create(after), known)).toMatchObject({ question: { pod: holderPod }, violations: [] });
     const knowing = (holderProcess: 'ended' | 'running' | 'unknown') =>
@@ -110,7 +106,6 @@ describe('C3: a deleted live lock is not taken by another before its lease has r
   });
 
   it('C3: only warned when the age of the predecessor promise is in doubt', () => {
-    const untracked = stored(record({ holder: 'a' }), t0, null);
     const observation = { ageMs: { min: 0, max: 20_000 }, stampedAt: null };
     const tombstone: Tombstone = { state: untracked, observation, attribution: 'other', holderPod: null };
     expect(reasonsOf(judge(create(after), facts({ tombstone })))).toEqual(['C3 UncertainExpiry Warn']);
@@ -124,7 +119,6 @@ describe('C3: a deleted live lock is not taken by another before its lease has r
 
 describe('C3: in the name of the holder that the deleted lock had', () => {
   const after = stored(record({ holder: 'a', renewed: t0 + 3000 }), t0 + 3000);
-  const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
   const runs = { holderProcess: 'running' } as const;
 
   it('C3: refused while the pod that held it runs', () => {
@@ -144,7 +138,6 @@ describe('C3: in the name of the holder that the deleted lock had', () => {
   });
 
   it('C3: allowed in doubt, without a warning: nobody else takes it', () => {
-    const untracked = stored(record({ holder: 'a' }), t0, null);
     const observation = { ageMs: { min: 0, max: 20_000 }, stampedAt: null };
     const tombstone: Tombstone = { state: untracked, observation, attribution: 'other', holderPod };
     expect(judge(create(after), facts({ tombstone, bindings: runs }))).toMatchObject({

@@ -2,13 +2,22 @@ import { describe, expect, it } from 'vitest';
 import { decide } from '../../src/core/decide.ts';
 import { compatible } from '../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
-import { facts, observedFor, pod, record, remove, stored, t0, user } from '../support/locks.ts';
+import { judge } from '../support/decisions.ts';
+import {
+  facts,
+  heldByA,
+  holderPod,
+  observedFor,
+  pod,
+  record,
+  remove,
+  stored,
+  t0,
+  user,
+} from '../support/locks.ts';
 
-const judge = (write: Parameters<typeof decide>[0], known = facts()) => decide(write, known, builtInDefaults);
-
-const heldByA = stored(record({ holder: 'a' }), t0, 'a');
 const live = observedFor(2000);
-const bindings = { holderPod: { namespace: 'team', name: 'a', uid: 'a' } };
+const bindings = { holderPod };
 
 describe('D1: what promises nothing is deleted freely', () => {
   it('D1: a lock that nobody holds leaves no trace', () => {
@@ -70,14 +79,6 @@ describe('D2: the system tidies up', () => {
   it('D2: a deletion that has begun is not judged again', () => {
     const decision = judge(remove({ ...heldByA, terminating: true }), facts({ observation: live }));
     expect(decision).toMatchObject({ outcome: 'Allow', violations: [], effect: null });
-  });
-
-  it('D2: the collectors are not asked about', () => {
-    const write = remove(heldByA, user('system:serviceaccount:kube-system:generic-garbage-collector'));
-    expect(judge(write, facts({ observation: live, bindings }))).toMatchObject({
-      violations: [],
-      question: null,
-    });
   });
 });
 

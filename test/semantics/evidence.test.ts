@@ -1,21 +1,23 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../src/core/decide.ts';
-import type { Decision } from '../../src/core/decision.ts';
 import { expiryOf, timeOfWrite } from '../../src/core/expiry.ts';
 import type { Facts } from '../../src/core/facts.ts';
 import type { LockState } from '../../src/core/lock.ts';
 import { compatible, strict } from '../../src/core/reasons.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 import { serverMs } from '../../src/core/time.ts';
+import { clausesOf } from '../support/decisions.ts';
 import {
   at,
   create,
   entry,
   facts,
+  heldByA,
   observedFor,
   record,
   stored,
   t0,
+  untracked,
   update,
   withEntries,
 } from '../support/locks.ts';
@@ -23,8 +25,6 @@ import {
 const tolerance = 1000;
 const now = (ms: number) => ({ min: t0 + ms, max: t0 + ms });
 const stampedNow = (ms: number) => timeOfWrite(serverMs(t0 + ms), null);
-const heldByA = stored(record({ holder: 'a' }), t0, 'a');
-const untracked = stored(record({ holder: 'a' }), t0, null);
 
 describe('E1: an observed age is judged exactly', () => {
   const verdict = (ageMs: number) => expiryOf(untracked, observedFor(ageMs), null, tolerance).verdict;
@@ -210,8 +210,6 @@ describe('S: a new promise that is worth nothing', () => {
     const after = stored(record({ holder: 'b', renewed, transitions: 1 }), t0 + 15_000, null);
     return decide(update(untracked, after), facts({ serverNow: at(t0 + 15_000), ...known }), builtInDefaults);
   };
-  const clausesOf = ({ violations }: Decision) =>
-    violations.map((each) => `${each.clause} ${each.enforcement}`);
 
   it('S1: a takeover whose own lease has already run out is refused', () =>
     expect(clausesOf(judge(taken(t0 - 1000)))).toEqual(['S1 Deny']));

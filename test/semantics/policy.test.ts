@@ -5,10 +5,12 @@ import type { LockWrite } from '../../src/core/lock.ts';
 import { builtInDefaults, type Condition, type Settings } from '../../src/core/settings.ts';
 import { strict } from '../../src/core/reasons.ts';
 import type { DecisionView } from '../../src/core/view.ts';
+import { reasonsOf } from '../support/decisions.ts';
 import {
   at,
   create,
   facts,
+  heldByA,
   observedFor,
   pod,
   record,
@@ -20,7 +22,6 @@ import {
   type RecordOptions,
 } from '../support/locks.ts';
 
-const heldByA = stored(record({ holder: 'a' }), t0, 'a');
 const freed = stored(record({ holder: null, durationS: 1 }), t0, 'a');
 /** Long after the lease of `a` has run out. */
 const expired = facts({ observation: observedFor(20_000), serverNow: at(t0 + 20_000) });
@@ -46,9 +47,7 @@ function taken(options: RecordOptions = {}, requester = pod('b')): LockWrite {
 }
 
 function judged(write: LockWrite, under: Settings, known: Facts = expired): readonly string[] {
-  return decide(write, known, under).violations.map(
-    (each) => `${each.clause} ${each.reason} ${each.enforcement}`,
-  );
+  return reasonsOf(decide(write, known, under));
 }
 
 function condition(holds: (view: DecisionView) => boolean | null): Condition {

@@ -1,11 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Decision } from '../../src/core/decision.ts';
 import { Fleet } from '../support/fleet.ts';
+import { ruleOf } from '../support/decisions.ts';
 import { pod, t0 } from '../support/locks.ts';
 
 const release = { holder: null, durationS: 1 };
-const ruleOf = ({ violations }: Decision): string | undefined =>
-  violations[0] === undefined ? undefined : `${violations[0].enforcement} ${violations[0].clause}`;
 
 let fleet: Fleet;
 
@@ -44,7 +42,7 @@ describe('E7: what other replicas have judged', () => {
   it('E7: not told is unknown, and refuses nothing', async () => {
     expect((await fleet.attempt('B', pod('b'), release)).violations).toEqual([]);
     fleet.deliver('B');
-    expect(ruleOf(await fleet.attempt('B', pod('b'), release))).toBe('Deny U11');
+    expect(ruleOf(await fleet.attempt('B', pod('b'), release))).toBe('U11 Deny');
   });
 
   it('E7: of an earlier tenure nothing counts, as the marks in the record show', async () => {
@@ -59,7 +57,7 @@ describe('E7: what other replicas have judged', () => {
     await fleet.delete('A', pod('b'));
     fleet.join('C');
     fleet.deliver('C');
-    expect(ruleOf(await fleet.attempt('C', pod('b'), { holder: 'b' }))).toBe('Deny C3');
+    expect(ruleOf(await fleet.attempt('C', pod('b'), { holder: 'b' }))).toBe('C3 Deny');
     fleet.advance(16_500);
     fleet.join('C');
     fleet.deliver('C');
@@ -75,7 +73,7 @@ describe('E8: etcd was restored from a backup', () => {
     await fleet.write('A', pod('a'), { holder: 'a' });
     await fleet.delete('A', pod('b'));
     fleet.deliverToAll();
-    expect(ruleOf(await fleet.attempt('B', pod('b'), { holder: 'b' }))).toBe('Deny C3');
+    expect(ruleOf(await fleet.attempt('B', pod('b'), { holder: 'b' }))).toBe('C3 Deny');
     restore();
     expect((await fleet.attempt('A', pod('b'), { holder: 'b' })).violations).toEqual([]);
     expect((await fleet.attempt('B', pod('b'), { holder: 'b' })).violations).toEqual([]);
@@ -92,7 +90,7 @@ describe('E8: etcd was restored from a backup', () => {
       fleet.deliverToAll();
       restore(raised);
       for (const name of ['A', 'B']) {
-        expect(ruleOf(await fleet.attempt(name, pod('b'), release))).toBe('Deny U11');
+        expect(ruleOf(await fleet.attempt(name, pod('b'), release))).toBe('U11 Deny');
         expect((await fleet.attempt(name, pod('a'), release)).violations).toEqual([]);
       }
     },
@@ -106,9 +104,9 @@ describe('E8: etcd was restored from a backup', () => {
     fleet.deliverToAll();
     restore();
     await fleet.delete('A', pod('b'));
-    expect(ruleOf(await fleet.attempt('B', pod('b'), { holder: 'b' }))).toBe('Warn C3');
+    expect(ruleOf(await fleet.attempt('B', pod('b'), { holder: 'b' }))).toBe('C3 Warn');
     fleet.deliverToAll();
-    expect(ruleOf(await fleet.attempt('B', pod('b'), { holder: 'b' }))).toBe('Deny C3');
+    expect(ruleOf(await fleet.attempt('B', pod('b'), { holder: 'b' }))).toBe('C3 Deny');
   });
 });
 
@@ -118,9 +116,9 @@ describe('E9: a watch that is silent', () =>
       ruleOf(await fleet.attempt('A', pod('b'), release)),
       ruleOf(await fleet.attempt('A', pod('b'), { holder: 'b', transitions: 4 })),
     ];
-    expect(await judged()).toEqual(['Deny U11', 'Deny U15']);
+    expect(await judged()).toEqual(['U11 Deny', 'U15 Deny']);
     fleet.watched('A', false);
-    expect(await judged()).toEqual([undefined, 'Deny U15']);
+    expect(await judged()).toEqual([undefined, 'U15 Deny']);
     fleet.watched('A', true);
-    expect(await judged()).toEqual(['Deny U11', 'Deny U15']);
+    expect(await judged()).toEqual(['U11 Deny', 'U15 Deny']);
   }));

@@ -5,10 +5,12 @@ import type { Facts } from '../../src/core/facts.ts';
 import type { LockState, Requester } from '../../src/core/lock.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 import { serverMs } from '../../src/core/time.ts';
+import { clausesOf, reasonsOf } from '../support/decisions.ts';
 import {
   create,
   entry,
   facts,
+  holderPod,
   observedFor,
   pod,
   record,
@@ -25,9 +27,7 @@ const heldByA = withEntries(stored(record({ holder: 'a' }), t0, 'a'), [owner]);
 const live = facts({ observation: observedFor(5000) });
 
 const judge = (before: LockState, after: LockState, known = live) =>
-  decide(update(before, after, user()), known, builtInDefaults).violations.map(
-    (each) => `${each.clause} ${each.reason} ${each.enforcement}`,
-  );
+  reasonsOf(decide(update(before, after, user()), known, builtInDefaults));
 
 describe('U18: the stamps of a live lock stay as the API server wrote them', () => {
   it('U18: a reset is refused', () =>
@@ -196,9 +196,7 @@ describe('U18 and U19: a backup tool gives an object that it has created the ent
   });
   const backup = [entry('a', longAgo, { renewTime: true, holder: true }), entry('kubectl', longAgo - 60_000)];
   const restore = (before: LockState, by: Requester, known: Facts, entries = backup) =>
-    decide(update(before, withEntries(before, entries), by), known, builtInDefaults).violations.map(
-      (each) => `${each.clause} ${each.enforcement}`,
-    );
+    clausesOf(decide(update(before, withEntries(before, entries), by), known, builtInDefaults));
   const justStored = { observation: observedFor(50) };
   const byTheRestorer = { holderPod: { namespace: 'team', name: 'velero', uid: 'velero' } };
   const old = restored({ holder: 'a', renewed: longAgo }, 'velero');
@@ -220,7 +218,7 @@ describe('U18 and U19: a backup tool gives an object that it has created the ent
   });
 
   it('U18: a new lock of a candidate whose clock is behind looks the same, and only its own pod may do so', () => {
-    const bindings = { holderPod: { namespace: 'team', name: 'a', uid: 'a' } };
+    const bindings = { holderPod };
     expect(restore(old, pod('b'), facts({ ...justStored, bindings }))).toContain('U18 Deny');
   });
 

@@ -1,26 +1,27 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../src/core/decide.ts';
+import type { Bindings } from '../../src/core/facts.ts';
 import { releasersGroup } from '../../src/core/identity.ts';
 import type { LockState } from '../../src/core/lock.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
+import { judge, reasonsOf } from '../support/decisions.ts';
 import {
   at,
   facts,
+  heldByA,
+  holderPod,
   observedFor,
   pod,
   record,
   stored,
   t0,
+  tombstone,
+  untracked,
   update,
   user,
   type RecordOptions,
 } from '../support/locks.ts';
 
-const judge = (write: Parameters<typeof decide>[0], known = facts()) => decide(write, known, builtInDefaults);
-const reasonsOf = (decision: ReturnType<typeof decide>) =>
-  decision.violations.map((each) => `${each.clause} ${each.reason} ${each.enforcement}`);
-
-const heldByA = stored(record({ holder: 'a' }), t0, 'a');
 const freed = stored(record({ holder: null, durationS: 1 }), t0, 'a');
 
 /** What `manager` stores over `before` at `t0 + ms`. */
@@ -83,12 +84,6 @@ describe('U3: a lock re-created without a holder is still its deleted predecesso
     t0 + 2000,
     'operator',
   );
-  const tombstone = {
-    state: heldByA,
-    observation: observedFor(3000),
-    attribution: 'other',
-    holderPod: null,
-  } as const;
 
   it('U3: another identity is refused', () => {
     const decision = judge(update(recreated, then(recreated, 3000, { holder: 'b' })), facts({ tombstone }));
@@ -146,7 +141,7 @@ describe('U4: the holder renews', () => {
 
 describe('U5 and U6: the lease is cut short while its holder stays', () => {
   const shortened = then(heldByA, 2000, { holder: 'a', durationS: 1 }, 'a');
-  const bindings = { holderPod: { namespace: 'team', name: 'a', uid: 'a' } };
+  const bindings = { holderPod };
   const observation = observedFor(2000);
 
   it('U5: by the holder’s own pod: that is how fabric8 leaves', () => {
@@ -204,7 +199,6 @@ describe('U7: timing is not stripped from a live lock', () => {
 });
 
 describe('U8: a promise is not renewed by somebody else', () => {
-  const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
   const renewed = then(heldByA, 2000, { holder: 'a', acquired: t0, transitions: 0 }, 'b');
   const observation = observedFor(2000);
 
@@ -243,7 +237,7 @@ describe('U8: a promise is not renewed by somebody else', () => {
       { holder: 'a', acquired: t0, transitions: 0, durationS: 9000 },
       'b',
     );
-    const bindings = { holderPod: { namespace: 'team', name: 'a', uid: 'a' } };
+    const bindings = { holderPod };
     expect(judge(update(heldByA, lengthened), facts({ observation, bindings })).question?.pod).toEqual(
       bindings.holderPod,
     );
@@ -254,10 +248,8 @@ describe('U8: a promise is not renewed by somebody else', () => {
 
 describe('U8: what proves nothing against whoever renews', () => {
   const renewed = then(heldByA, 2000, { holder: 'a', acquired: t0, transitions: 0 }, 'b');
-  const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
 
   it('U8: an expired lease is renewed by whoever likes: there is nothing left to protect', () => {
-    const untracked = stored(record({ holder: 'a' }), t0, null);
     const late = then(untracked, 15_000, { holder: 'a', acquired: t0, transitions: 0 });
     for (const bindings of [
       { requesterAsserted: 'b' },
@@ -297,13 +289,10 @@ describe('U8: what proves nothing against whoever renews', () => {
 });
 
 describe('U9 to U11: release', () => {
-  const released = stored(
-    record({ holder: null, durationS: 1, renewed: t0 + 2000 }),
-    t0 + 2000,
-    'a',
-    heldByA,
-  );
-  const bindings = { holderPod: { namespace: 'team', name: 'a', uid: 'a' } };
+  const released = then(heldByA, 2000, { holder: null, durationS: 1, transitions: 0 }, 'a');
+  const bindings = { holderPod };
+  const liveWhile = (holderProcess: Bindings['holderProcess']) =>
+    facts({ observation: observedFor(2000), bindings: { holderPod, holderProcess } });
 
   it('U9: an expired lease is released by anybody', () => {
     const known = facts({
@@ -360,35 +349,21 @@ describe('U9 to U11: release', () => {
   });
 
   it('U11: a pod that was deleted by force may still run: another pod is refused, a person is not', () => {
-    const known = facts({
-      observation: observedFor(2000),
-      bindings: { ...bindings, holderProcess: 'abandoned' },
-    });
+    const known = liveWhile('abandoned');
     expect(reasonsOf(judge(update(heldByA, released), known))).toEqual(['U11 ForeignRelease Deny']);
     expect(judge(update(heldByA, released, user()), known).violations).toEqual([]);
   });
 
   it('U11: a person without a pod is refused while the holder’s pod runs', () => {
-    const known = facts({
-      observation: observedFor(2000),
-      bindings: { ...bindings, holderProcess: 'running' },
-    });
+    const known = liveWhile('running');
     expect(reasonsOf(judge(update(heldByA, released, user()), known))).toEqual(['U11 ForeignRelease Deny']);
   });
 
   it('U11: it passes with a warning for whoever may go by the group of those who free locks by hand', () => {
-    const known = facts({
-      observation: observedFor(2000),
-      bindings: { ...bindings, holderProcess: 'running' },
-    });
+    const known = liveWhile('running');
     const releaser = user('jane', [releasersGroup]);
     expect(reasonsOf(judge(update(heldByA, released, releaser), known))).toEqual(['U11 ForeignRelease Warn']);
-    const taken = stored(
-      record({ holder: 'b', renewed: t0 + 2000, transitions: 1 }),
-      t0 + 2000,
-      'b',
-      heldByA,
-    );
+    const taken = then(heldByA, 2000, { holder: 'b' });
     expect(reasonsOf(judge(update(heldByA, taken, releaser), known))).toEqual(['U15 PrematureTakeover Deny']);
   });
 
@@ -398,10 +373,7 @@ describe('U9 to U11: release', () => {
     const byJane = decide(update(heldByA, released, user('jane')), known, exempt);
     expect(reasonsOf(byJane)).toEqual(['U11 ForeignRelease Warn']);
     expect(byJane.question).toBeNull();
-    const ended = facts({
-      observation: observedFor(2000),
-      bindings: { ...bindings, holderProcess: 'ended' },
-    });
+    const ended = liveWhile('ended');
     expect(decide(update(heldByA, released, user('jane')), ended, exempt).violations).toEqual([]);
   });
 
@@ -413,18 +385,12 @@ describe('U9 to U11: release', () => {
   });
 
   it('U11: a restarted StatefulSet pod releases, the bound pod being gone', () => {
-    const known = facts({
-      observation: observedFor(2000),
-      bindings: { ...bindings, holderProcess: 'ended' },
-    });
+    const known = liveWhile('ended');
     expect(judge(update(heldByA, released, pod('a', 'new')), known).violations).toEqual([]);
   });
 
   it('U11: allowed with a warning when the question was not answered', () => {
-    const known = facts({
-      observation: observedFor(2000),
-      bindings: { ...bindings, holderProcess: 'unknown' },
-    });
+    const known = liveWhile('unknown');
     expect(reasonsOf(judge(update(heldByA, released), known))).toEqual(['U11 ForeignRelease Warn']);
   });
 });

@@ -2,7 +2,7 @@
  * Lock states and writes for tests of the core, with a small model of what the API server does to the stamps: the
  * writer's entry takes over every field it changed and is stamped in whole seconds, untouched entries stay as they are.
  */
-import type { Facts, Observation } from '../../src/core/facts.ts';
+import type { Facts, Observation, Tombstone } from '../../src/core/facts.ts';
 import { nothingKnown } from '../../src/core/facts.ts';
 import type {
   LockRecord,
@@ -100,6 +100,15 @@ export function stored(
   };
 }
 
+/** Acquired by `a` at `t0`, for 15 s. */
+export const heldByA = stored(record({ holder: 'a' }), t0, 'a');
+
+/** The same lock without stamps. */
+export const untracked = stored(record({ holder: 'a' }), t0, null);
+
+/** The pod of the holder `a`. */
+export const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
+
 /** A pod of the candidates' ServiceAccount; `uid` defaults to the name. */
 export function pod(name: string, uid = name): Requester {
   return {
@@ -142,3 +151,11 @@ export function at(ms: number): Facts['serverNow'] {
 export function observedFor(ageMs: number): Observation {
   return { ageMs: { min: ageMs, max: ageMs }, stampedAt: null };
 }
+
+/** The tombstone of `heldByA`, which another pod deleted. Its last renewal is 3 s old. */
+export const tombstone: Tombstone = {
+  state: heldByA,
+  observation: observedFor(3000),
+  attribution: 'other',
+  holderPod: null,
+};

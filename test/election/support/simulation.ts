@@ -9,14 +9,12 @@ import {
   certainForMs,
   initialState,
   type Effect,
-  type Event,
   type Instant,
   type State,
 } from '../../../src/election/state.ts';
 import { rulesOf, type Rules, type Timing } from '../../../src/election/timing.ts';
 import { wallStartMs } from './election-clock.ts';
-
-type Happening = Event extends infer E ? (E extends Event ? Omit<E, 'at' | 'random'> : never) : never;
+import type { BareEvent } from './walk.ts';
 
 /** Something that goes wrong with one machine, or is done to it. */
 export interface Disturbance {
@@ -174,7 +172,7 @@ export class Simulation {
     if (acting.length > 1) this.#violations.push(`${acting.join(' and ')} act at ${String(this.#nowMs)} ms`);
   }
 
-  #happen(each: Candidate, event: Happening): void {
+  #happen(each: Candidate, event: BareEvent): void {
     const { incarnation } = each;
     if (this.#nowMs < each.hangsUntilMs) {
       // NB: what has come meanwhile is met in any order by a process that runs again.
@@ -195,7 +193,7 @@ export class Simulation {
 
   #perform(each: Candidate, effect: Effect): void {
     const { incarnation } = each;
-    const later = (ms: number, event: Happening): void =>
+    const later = (ms: number, event: BareEvent): void =>
       this.#at(this.#nowMs + ms, () => {
         if (each.incarnation === incarnation) this.#happen(each, event);
       });
@@ -256,7 +254,7 @@ export class Simulation {
   }
 
   /** The API server: compare and swap. */
-  #serve(request: Extract<Effect, { readonly id: number }>): Happening {
+  #serve(request: Extract<Effect, { readonly id: number }>): BareEvent {
     const { id } = request;
     const stored = this.#view();
     if (request.type === 'read') return { type: 'read', id, stored };

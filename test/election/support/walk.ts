@@ -15,7 +15,8 @@ import { objectAt, stringAt } from '../../../src/api-server/json.ts';
 import { wallStartMs } from './election-clock.ts';
 import { MemoryLease } from './memory-lock.ts';
 
-type Happening = Event extends infer E ? (E extends Event ? Omit<E, 'at' | 'random'> : never) : never;
+/** An event without the time and the random number, which the driver adds. */
+export type BareEvent = Event extends infer E ? (E extends Event ? Omit<E, 'at' | 'random'> : never) : never;
 type Asked = Extract<Effect, { readonly id: number }>;
 
 export class Walk {
@@ -50,7 +51,7 @@ export class Walk {
     return certainForMs(this.rules, this.state, this.at);
   }
 
-  happen(event: Happening): this {
+  happen(event: BareEvent): this {
     const { state, effects } = step(this.rules, this.state, { ...event, at: this.at, random: this.random });
     this.state = state;
     for (const effect of effects) this.#note(effect);
@@ -82,7 +83,7 @@ export class Walk {
   }
 
   /** The request under way reaches the Lease; its answer is for the test to bring, or not. */
-  reach(): Happening {
+  reach(): BareEvent {
     const { request, lease } = this;
     if (request === null) throw new Error('no request is under way');
     this.request = null;

@@ -73,7 +73,11 @@ export class KindCluster {
   /** Resolves once every replica of lockwarden is of the present revision and ready. */
   async untilRolledOut(): Promise<void> {
     await this.kubectl(
-      ...['-n', ownNamespace, 'rollout', 'status', 'deployment/lockwarden'],
+      '-n',
+      ownNamespace,
+      'rollout',
+      'status',
+      'deployment/lockwarden',
       `--timeout=${rolloutTimeout}`,
     );
   }
@@ -81,7 +85,13 @@ export class KindCluster {
   /** What lockwarden has refused, as its pods' logs have it. */
   async rejections(): Promise<readonly JsonObject[]> {
     const logs = await this.kubectl(
-      ...['-n', ownNamespace, 'logs', '-l', replicaSelector, '--tail=-1', '--max-log-requests=20'],
+      '-n',
+      ownNamespace,
+      'logs',
+      '-l',
+      replicaSelector,
+      '--tail=-1',
+      '--max-log-requests=20',
     );
     return logs
       .split('\n')

@@ -80,7 +80,14 @@ export async function startGround(
     guarded = await guardWith(kubeconfig);
     const rejections = (): ReturnType<Guarded['rejections']> => guarded?.rejections() ?? [];
     return {
-      ...{ kubeconfig, namespace: namespace.name, admin, a, b, c, pod, stop },
+      kubeconfig,
+      namespace: namespace.name,
+      admin,
+      a,
+      b,
+      c,
+      pod,
+      stop,
       auditLog: controlPlane.auditLog ?? '',
       lines: () => guarded?.lines() ?? [],
       uidOf: async (name) =>

@@ -55,17 +55,19 @@ const offsetTime = (clockMs = 0): string => fineTime(clockMs).replace(/Z$/u, '+0
 
 const bothTimes = (now: string): Fields => ({ acquireTime: now, renewTime: now });
 
+/** The holder, duration and times of a new claim. */
+function claimed({ holder, durationS, clockMs }: Claim, time = fineTime): Fields {
+  return { holderIdentity: holder, leaseDurationSeconds: durationS, ...bothTimes(time(clockMs)) };
+}
+
+/** A new claim that also increments the transition count of the stored object. */
+function takeover(claim: Claim, time = fineTime): (object: JsonObject) => Fields {
+  return (object) => ({ ...claimed(claim, time), leaseTransitions: transitionsOf(object) + 1 });
+}
+
 /** A creation with all five fields, as client-go and those who follow it write one. */
-function createAsClientGo(
-  writer: Writer,
-  lock: Place,
-  { holder, durationS, clockMs }: Claim,
-): Promise<Answer> {
-  const times = bothTimes(fineTime(clockMs));
-  return writer.post(
-    lock,
-    lease(lock, { holderIdentity: holder, leaseDurationSeconds: durationS, ...times, leaseTransitions: 0 }),
-  );
+function createAsClientGo(writer: Writer, lock: Place, claim: Claim, metadata?: JsonObject): Promise<Answer> {
+  return writer.post(lock, lease(lock, { ...claimed(claim), leaseTransitions: 0 }, metadata));
 }
 
 /** SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/leaderelection.go */
@@ -73,13 +75,7 @@ export function clientGo(pod: Writer): Client {
   const writer = pod.using('manager/v0.0.0 (linux/amd64) kubernetes/$Format');
   return {
     create: (lock, claim) => createAsClientGo(writer, lock, claim),
-    take: (lock, { holder, durationS, clockMs }) =>
-      replace(writer, lock, (object) => ({
-        holderIdentity: holder,
-        leaseDurationSeconds: durationS,
-        ...bothTimes(fineTime(clockMs)),
-        leaseTransitions: transitionsOf(object) + 1,
-      })),
+    take: (lock, claim) => replace(writer, lock, takeover(claim)),
     renew: (lock, clockMs) =>
       replace(writer, lock, (object) => ({ ...specOf(object), renewTime: fineTime(clockMs) })),
     release: (lock, clockMs) =>
@@ -101,18 +97,7 @@ export function java(pod: Writer): Client {
   });
   return {
     ...clientGo(pod),
-    take: (lock, { holder, durationS, clockMs }) =>
-      replace(
-        writer,
-        lock,
-        (object) => ({
-          holderIdentity: holder,
-          leaseDurationSeconds: durationS,
-          ...bothTimes(milliTime(clockMs)),
-          leaseTransitions: transitionsOf(object) + 1,
-        }),
-        metadata,
-      ),
+    take: (lock, claim) => replace(writer, lock, takeover(claim, milliTime), metadata),
     renew: (lock, clockMs) =>
       replace(writer, lock, (object) => ({ ...specOf(object), renewTime: milliTime(clockMs) }), metadata),
     release: (lock) =>
@@ -137,13 +122,7 @@ export function fabric8(pod: Writer): Client {
   };
   return {
     create: (lock, claim) => createAsClientGo(writer, lock, claim),
-    take: (lock, { holder, durationS, clockMs }) =>
-      patch(lock, (object) => ({
-        ...bothTimes(fineTime(clockMs)),
-        holderIdentity: holder,
-        leaseDurationSeconds: durationS,
-        leaseTransitions: transitionsOf(object) + 1,
-      })),
+    take: (lock, claim) => patch(lock, takeover(claim)),
     renew: (lock, clockMs) => patch(lock, (object) => ({ ...specOf(object), renewTime: fineTime(clockMs) })),
     release: (lock, clockMs) =>
       patch(lock, (object) => ({
@@ -161,16 +140,12 @@ export function fabric8(pod: Writer): Client {
  */
 export function python(pod: Writer): Omit<Client, 'release'> {
   const writer = pod.using('OpenAPI-Generator/37.0.2/python');
-  const spec = ({ holder, durationS, clockMs }: Claim): Fields => ({
-    holderIdentity: holder,
-    leaseDurationSeconds: durationS,
-    ...bothTimes(microTime(clockMs, 468)),
-  });
+  const time = (clockMs = 0): string => microTime(clockMs, 468);
   return {
-    create: (lock, claim) => writer.post(lock, lease(lock, spec(claim))),
-    take: (lock, claim) => replace(writer, lock, () => spec(claim)),
+    create: (lock, claim) => writer.post(lock, lease(lock, claimed(claim, time))),
+    take: (lock, claim) => replace(writer, lock, () => claimed(claim, time)),
     renew: (lock, clockMs) =>
-      replace(writer, lock, (object) => ({ ...specOf(object), renewTime: microTime(clockMs, 468) })),
+      replace(writer, lock, (object) => ({ ...specOf(object), renewTime: time(clockMs) })),
   };
 }
 
@@ -205,13 +180,8 @@ export function codedependant(pod: Writer): Client {
           ...bothTimes(milliTime(clockMs)),
         }),
       ),
-    take: (lock, { holder, durationS, clockMs }) =>
-      replace(writer, lock, (object) => ({
-        ...specOf(object),
-        holderIdentity: holder,
-        leaseDurationSeconds: durationS,
-        ...bothTimes(milliTime(clockMs)),
-      })),
+    take: (lock, claim) =>
+      replace(writer, lock, (object) => ({ ...specOf(object), ...claimed(claim, milliTime) })),
     renew: (lock, clockMs) =>
       replace(writer, lock, (object) => ({ ...specOf(object), renewTime: milliTime(clockMs) })),
     release: (lock) =>
@@ -225,14 +195,9 @@ export function kubeLeaderElection(pod: Writer, manager: string): Client {
     pod.patch(lock, 'merge', lease(lock, spec), { manager });
   return {
     create: (lock, claim) => clientGo(pod).create(lock, claim),
-    take: async (lock, { holder, durationS, clockMs }) => {
+    take: async (lock, claim) => {
       const { body } = await pod.get(lock);
-      return patch(lock, {
-        ...bothTimes(offsetTime(clockMs)),
-        leaseTransitions: transitionsOf(body) + 1,
-        holderIdentity: holder,
-        leaseDurationSeconds: durationS,
-      });
+      return patch(lock, takeover(claim, offsetTime)(body));
     },
     renew: async (lock, clockMs) => {
       const { leaseDurationSeconds } = specOf((await pod.get(lock)).body);
@@ -260,11 +225,9 @@ export function kubert(pod: Writer): Client {
   return {
     // Resource version 0: only if there is none yet.
     create: (lock) => pod.patch(lock, 'apply', objectOf(lock, { resourceVersion: '0' }), { manager }),
-    take: (lock, { holder, durationS, clockMs }) =>
+    take: (lock, claim) =>
       guarded(lock, 'apply', (object) => ({
-        ...bothTimes(fineTime(clockMs)),
-        holderIdentity: holder,
-        leaseDurationSeconds: durationS,
+        ...claimed(claim),
         leaseTransitions: (transitionsOf(object) > 0xffff ? 0 : transitionsOf(object)) + 1,
       })),
     renew: (lock, clockMs) =>
@@ -296,17 +259,7 @@ export function kubeLeaseManager(pod: Writer, identity: string): KubeLeaseManage
   const manager = `kube-lease-manager-${identity}`;
   return {
     createEmpty: (lock) => pod.post(lock, lease(lock, {})),
-    take: (lock, { holder, durationS, clockMs }) =>
-      pod.patch(
-        lock,
-        'apply',
-        lease(lock, {
-          ...bothTimes(fineTime(clockMs)),
-          holderIdentity: holder,
-          leaseDurationSeconds: durationS,
-        }),
-        { manager },
-      ),
+    take: (lock, claim) => pod.patch(lock, 'apply', lease(lock, claimed(claim)), { manager }),
     count: async (lock) => {
       const leaseTransitions = transitionsOf((await pod.get(lock)).body) + 1;
       return pod.patch(lock, 'strategic', lease(lock, { leaseTransitions }), { manager });
@@ -324,37 +277,25 @@ export function kubeLeaseManager(pod: Writer, identity: string): KubeLeaseManage
 /** A standby knows no resource version. SOURCE: https://github.com/thedodd/kube-coordinate (src/lib.rs) */
 export function kubeCoordinate(pod: Writer): Pick<Client, 'take'> {
   return {
-    take: (lock, { holder, durationS, clockMs }) =>
-      pod.patch(
-        lock,
-        'apply',
-        lease(lock, {
-          ...bothTimes(fineTime(clockMs)),
-          holderIdentity: holder,
-          leaseDurationSeconds: durationS,
-          leaseTransitions: 1,
-        }),
-        { manager: 'kube-coordinate', force: true },
-      ),
+    take: (lock, claim) =>
+      pod.patch(lock, 'apply', lease(lock, { ...claimed(claim), leaseTransitions: 1 }), {
+        manager: 'kube-coordinate',
+        force: true,
+      }),
   };
 }
 
 /** Elixir. SOURCE: https://github.com/coryodaniel/bonny (lib/bonny/operator/leader_elector.ex) */
 export function bonny(pod: Writer): Pick<Client, 'create' | 'take' | 'release'> {
   const writer = pod.using('hackney/1.20.1');
-  const spec = ({ holder, durationS, clockMs }: Claim): Fields => ({
-    holderIdentity: holder,
-    leaseDurationSeconds: durationS,
-    ...bothTimes(fineTime(clockMs)),
-  });
   const apply = async (lock: Place, change: (object: JsonObject) => Fields): Promise<Answer> => {
     const { body } = await writer.get(lock);
     const object = lease(lock, change(body), { resourceVersion: versionOf(body) });
     return writer.patch(lock, 'apply', object, { manager: 'Bonny', force: true });
   };
   return {
-    create: (lock, claim) => writer.post(lock, lease(lock, spec(claim))),
-    take: (lock, claim) => apply(lock, () => spec(claim)),
+    create: (lock, claim) => writer.post(lock, lease(lock, claimed(claim))),
+    take: (lock, claim) => apply(lock, () => claimed(claim)),
     release: (lock) => apply(lock, (object) => ({ ...specOf(object), leaseDurationSeconds: 1 })),
   };
 }
@@ -368,18 +309,7 @@ export function zio(pod: Writer): Client {
   };
   return {
     create: (lock, claim) => clientGo(writer).create(lock, claim),
-    take: (lock, { holder, durationS, clockMs }) =>
-      replace(
-        writer,
-        lock,
-        () => ({
-          holderIdentity: holder,
-          leaseDurationSeconds: durationS,
-          ...bothTimes(fineTime(clockMs)),
-          leaseTransitions: 0,
-        }),
-        bare,
-      ),
+    take: (lock, claim) => replace(writer, lock, () => ({ ...claimed(claim), leaseTransitions: 0 }), bare),
     renew: (lock, clockMs) =>
       replace(
         writer,
@@ -438,21 +368,11 @@ export function ruby(
   const writer = pod.using('kubeclient/4.11.0');
   const seconds = (clockMs?: number): string => fineTime(clockMs).replace(/\.\d+Z$/u, '.000000Z');
   return {
-    create: (lock, { holder, durationS, clockMs }) =>
-      writer.post(
-        lock,
-        lease(
-          lock,
-          {
-            acquireTime: seconds(clockMs),
-            holderIdentity: holder,
-            leaseDurationSeconds: durationS,
-            leaseTransitions: 0,
-            renewTime: seconds(clockMs),
-          },
-          { ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', ...owner }] },
-        ),
-      ),
+    create: (lock, claim) => {
+      const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', ...owner }];
+      const spec = { ...claimed(claim, seconds), leaseTransitions: 0 };
+      return writer.post(lock, lease(lock, spec, { ownerReferences }));
+    },
     renew: (lock, clockMs) => writer.patch(lock, 'strategic', { spec: { renewTime: seconds(clockMs) } }),
   };
 }
@@ -462,23 +382,9 @@ export function istio(pod: Writer, holderKey: string): Pick<Client, 'create' | '
   const writer = pod.using('pilot-discovery/v0.0.0 (linux/amd64) kubernetes/$Format');
   const annotations = { 'leader.istio.io/holder-key': holderKey };
   return {
-    create: (lock, { holder, durationS, clockMs }) => {
-      const times = bothTimes(fineTime(clockMs));
-      const spec = { holderIdentity: holder, leaseDurationSeconds: durationS, ...times, leaseTransitions: 0 };
-      return writer.post(lock, lease(lock, spec, { annotations }));
-    },
-    take: (lock, { holder, durationS, clockMs }) =>
-      replace(
-        writer,
-        lock,
-        (object) => ({
-          holderIdentity: holder,
-          leaseDurationSeconds: durationS,
-          ...bothTimes(fineTime(clockMs)),
-          leaseTransitions: transitionsOf(object) + 1,
-        }),
-        (object) => ({ ...objectAt(object, 'metadata'), annotations }),
-      ),
+    create: (lock, claim) => createAsClientGo(writer, lock, claim, { annotations }),
+    take: (lock, claim) =>
+      replace(writer, lock, takeover(claim), (object) => ({ ...objectAt(object, 'metadata'), annotations })),
   };
 }
 
@@ -486,17 +392,8 @@ export function istio(pod: Writer, holderKey: string): Pick<Client, 'create' | '
 export function camel(pod: Writer): Pick<Client, 'create' | 'take'> {
   const writer = pod.using('fabric8-kubernetes-client/6.13.4');
   return {
-    create: (lock, { holder, durationS, clockMs }) => {
-      const times = bothTimes(fineTime(clockMs));
-      const spec = { holderIdentity: holder, leaseDurationSeconds: durationS, ...times };
-      return writer.post(lock, lease(lock, spec, { labels: { provider: 'camel' } }));
-    },
-    take: (lock, { holder, durationS, clockMs }) =>
-      replace(writer, lock, (object) => ({
-        holderIdentity: holder,
-        leaseDurationSeconds: durationS,
-        ...bothTimes(fineTime(clockMs)),
-        leaseTransitions: transitionsOf(object) + 1,
-      })),
+    create: (lock, claim) =>
+      writer.post(lock, lease(lock, claimed(claim), { labels: { provider: 'camel' } })),
+    take: (lock, claim) => replace(writer, lock, takeover(claim)),
   };
 }
