@@ -1,16 +1,16 @@
 /** The API server must keep watching Leases after the last mutating policy with a Lease parameter is deleted (kubernetes#130887). */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { isUnserved } from '../../src/api-server/errors.ts';
 import type { JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { anchorObjects } from '../../src/cel/anchors.ts';
 import { collectionOf, pathOf } from '../../src/cel/admission-paths.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, Namespace, withSpec } from '../api-server/support/cluster.ts';
+import { startCluster } from './support/cluster.ts';
 
 const patience = { timeout: 30_000, interval: 100 };
 
@@ -19,8 +19,7 @@ let client: KubeClient;
 let team: Namespace;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   team = await Namespace.create(client, 'team');
 });
 

@@ -1,10 +1,10 @@
 /** The audit-only installation, applied once to a cluster that has never seen lockwarden. */
-import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, Namespace, withSpec } from '../api-server/support/cluster.ts';
+import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount, objectsOf } from './support/manifests.ts';
 import { ReplicaSet } from './support/replica-set.ts';
 
@@ -16,8 +16,7 @@ let client: KubeClient;
 let replicas: ReplicaSet | null = null;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
 });
 
 afterAll(async () => {

@@ -7,20 +7,25 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { V1PolicyRule } from '@kubernetes/client-node';
-import { pino } from 'pino';
-import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { systemClock, type Clock } from '../../src/clock.ts';
-import { serveConfigOf } from '../../src/config.ts';
-import { Server } from '../../src/serve/server.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, objectAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { rejectionMessage } from '../../src/records/record.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type PodIdentity, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
+import { createRecordedServer } from './support/guarded.ts';
+import {
+  bindClusterRole,
+  configurationPath,
+  createOwnNamespace,
+  findObject,
+  ownNamespace,
+} from './support/requests.ts';
 import {
   onAnyPort,
   runLockwarden,
@@ -30,9 +35,6 @@ import {
   type ServeProcess,
 } from './support/serve-process.ts';
 
-const configurations = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
-const configurationPath = `${configurations}/lockwarden`;
-const ownNamespace = 'lockwarden-system';
 const lockKinds = ['Lease', 'ConfigMap', 'Endpoints'];
 const leaseDurationSeconds = 3;
 /** LIMIT: a busy machine takes several times what an idle one does. */
@@ -46,10 +48,9 @@ let bob: Candidate;
 let lockwarden: ServeProcess;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'bad-days');
-  await namespace.admin.core.createNamespace({ body: { metadata: { name: ownNamespace } } });
+  await createOwnNamespace(client);
   await namespace.serviceAccount('candidate');
   alice = await createCandidate(namespace, 'candidate', 'alice');
   bob = await createCandidate(namespace, 'candidate', 'bob');
@@ -63,12 +64,7 @@ afterAll(async () => {
 });
 
 /** The webhook configuration, or null if there is none. */
-async function registered(): Promise<JsonObject | null> {
-  const failure = await failureOf(client.request({ method: 'GET', path: configurationPath }));
-  if (failure?.kind === 'not-found') return null;
-  const { body } = await client.request({ method: 'GET', path: configurationPath });
-  return objectAt({ body }, 'body');
-}
+const registered = (): Promise<JsonObject | null> => findObject(client, configurationPath);
 
 function linesOf(message: string): readonly LogLine[] {
   return lockwarden.lines.filter(({ msg }) => msg === message);
@@ -261,13 +257,7 @@ describe('with minimal permissions', () => {
     await rbac.createClusterRole({
       body: { metadata, rules: without({ endpoints: ['list'], webhooks: ['create'] }) },
     });
-    await rbac.createClusterRoleBinding({
-      body: {
-        metadata,
-        roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'lockwarden' },
-        subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: namespace.name }],
-      },
-    });
+    await bindClusterRole(client, metadata, 'lockwarden', { name: 'lockwarden', namespace: namespace.name });
     await grantCanary();
     account = await namespace.unbound('lockwarden');
     lockwarden = startServe({ kubeconfig: account.kubeconfig });
@@ -407,27 +397,6 @@ describe('this machine’s clock', () => {
 
   afterAll(() => Promise.all(stopping));
 
-  async function startGuard(): Promise<{ readonly guard: Server; readonly lines: readonly LogLine[] }> {
-    const lines: LogLine[] = [];
-    const write = (line: string): void => {
-      lines.push(JSON.parse(line) as LogLine);
-    };
-    const config = serveConfigOf({
-      kubeconfig: controlPlane.kubeconfig,
-      namespace: ownNamespace,
-      port: '0',
-      healthPort: '0',
-      bindAddress: '127.0.0.1',
-      webhookUrl: 'https://127.0.0.1',
-      inspectRenewals: false,
-      logLevel: 'info',
-    });
-    const guard = new Server(config, { log: pino({ base: null }, { write }), clock });
-    await guard.start();
-    await untilCalled(client);
-    return { guard, lines };
-  }
-
   test.for([
     ['is right', [0, 0, 0]],
     ['is an hour fast', [hourMs, hourMs, hourMs]],
@@ -438,7 +407,10 @@ describe('this machine’s clock', () => {
     async ([how, [atFirst, then, atLast]]) => {
       const lock = how.replaceAll(/\W+/g, '-');
       wallOffsetMs = atFirst;
-      const { guard, lines } = await startGuard();
+      const options = { kubeconfig: controlPlane.kubeconfig, webhookUrl: 'https://127.0.0.1' };
+      const { guard, lines } = createRecordedServer(options, { clock, level: 'info' });
+      await guard.start();
+      await untilCalled(client);
       try {
         expect(await alice.create(lock, leaseDurationSeconds)).toBeNull();
         expect(await bob.take(lock)).toMatchObject({ status: 403 });

@@ -4,23 +4,25 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 
-import { afterAll, afterEach, beforeAll, expect, inject, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { fingerprintOf, readChain } from '../../src/certificates/certificate.ts';
-import { issueServingCertificate, type ServingCertificate } from '../support/serving-certificate.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { ServingCertificate } from '../support/serving-certificate.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, stringAt } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { secretsOf } from '../../src/certificates/secret-store.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, Namespace } from '../api-server/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';
+import { startCluster } from './support/cluster.ts';
 import { installCrds } from './support/crds.ts';
+import { loopbackCertificate } from './support/https.ts';
 import { Load } from './support/load.ts';
 import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
-import { startServe } from './support/serve-process.ts';
+import { createPolicy } from './support/requests.ts';
+import { onAnyPort, startServe } from './support/serve-process.ts';
 
 const namespace = 'closed';
 const secretName = 'lockwarden-tls';
@@ -32,17 +34,12 @@ let client: KubeClient;
 let authority: ClusterAuthority;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   authority = new ClusterAuthority(client);
   await installCrds(client);
   await Namespace.create(client, namespace);
   const spec = { match: { kinds: ['Lease'] }, failurePolicy: 'Fail' };
-  await client.request({
-    method: 'POST',
-    path: `/apis/lockwarden.dev/v1alpha1/namespaces/${namespace}/lockpolicies`,
-    body: { apiVersion: 'lockwarden.dev/v1alpha1', kind: 'LockPolicy', metadata: { name: 'closed' }, spec },
-  });
+  await createPolicy(client, { name: 'closed', namespace }, spec);
 });
 
 afterEach(async () => {
@@ -53,9 +50,6 @@ afterAll(async () => {
   client.close();
   await controlPlane.stop();
 });
-
-const bring = (validityMs = 3_600_000): Promise<ServingCertificate> =>
-  issueServingCertificate({ hosts: ['127.0.0.1'], nowMs: Date.now(), validityMs, backdateMs: 3_600_000 });
 
 const filesOf = ({ certPem, keyPem, caPem }: ServingCertificate): Readonly<Record<string, string>> => ({
   'tls.crt': certPem,
@@ -103,7 +97,7 @@ test(
           text: expect.stringContaining('[-]certificate the Secret does not exist') as string,
         });
       }, patience);
-      const first = await bring();
+      const first = await loopbackCertificate();
       await write('POST', first);
       await replicas.untilReady();
       await authority.untilRegistered();
@@ -114,7 +108,7 @@ test(
         expect(names).toContain('fail.leases.lockwarden.dev');
       }, patience);
       load = new Load(client, namespace, { workers: 4, pauseMs: 10 });
-      const second = await bring();
+      const second = await loopbackCertificate();
       await write('PATCH', second);
       for (const { process } of [one!, two!]) {
         const wanted = leafOf(second);
@@ -161,19 +155,12 @@ test(
       await symlink(name, join(root, 'new'));
       await rename(join(root, 'new'), join(root, 'tls'));
     };
-    const [first, second] = await Promise.all([bring(), bring()]);
+    const [first, second] = await Promise.all([loopbackCertificate(), loopbackCertificate()]);
     await place('one', first);
     try {
       await using lockwarden = startServe({
         kubeconfig: controlPlane.kubeconfig,
-        args: [
-          '--port=0',
-          '--health-port=0',
-          '--bind-address=127.0.0.1',
-          '--webhook-url=https://127.0.0.1',
-          `--tls-dir=${join(root, 'tls')}`,
-          '--publish-dwell=1s',
-        ],
+        args: [...onAnyPort, `--tls-dir=${join(root, 'tls')}`, '--publish-dwell=1s'],
       });
       await lockwarden.untilReady();
       const port = Number((await lockwarden.untilLine('webhook listening'))['port']);

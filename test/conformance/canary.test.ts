@@ -2,28 +2,22 @@
 import { networkInterfaces } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { pino } from 'pino';
-import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
-import { parse } from 'yaml';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { issueServingCertificate } from '../support/serving-certificate.ts';
-import { systemClock } from '../../src/clock.ts';
-import { serveConfigOf } from '../../src/config.ts';
 import { Server } from '../../src/serve/server.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { freePorts, loopback } from '../../src/sandbox/free-port.ts';
 import { failureOf, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
-import { files, read } from '../style/tree.ts';
-import type { LogLine } from './support/guarded.ts';
+import { startCluster } from './support/cluster.ts';
+import { crdsPath, policyCrds } from './support/crds.ts';
+import { createRecordedServer, type LogLine } from './support/guarded.ts';
+import { loopbackCertificate } from './support/https.ts';
+import { configurationPath, createPolicy, getObject, ownNamespace } from './support/requests.ts';
 import { startStallingProxy } from './support/stalling-proxy.ts';
+import { logDuration } from './support/timing.ts';
 
-const configurationPath = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
-const crdCollection = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
-const crds = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as JsonObject);
-const ownNamespace = 'lockwarden-system';
 const lease = 'lockwarden-canary';
 /** The documented detection time. */
 const foundWithinMs = 10_000;
@@ -37,8 +31,7 @@ let own: Namespace;
 beforeAll(async () => {
   // There is no kube-proxy, so the API server has to resolve the endpoints of a Service itself.
   const apiserverFlags = ['--enable-aggregator-routing=true'];
-  controlPlane = await startControlPlane({ binaries: inject('binaries'), apiserverFlags });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster({ apiserverFlags }));
   own = await Namespace.create(client, ownNamespace);
 });
 
@@ -78,23 +71,15 @@ async function start({
   bindAddress = loopback,
   ...address
 }: Address = {}): Promise<Watched> {
-  const lines: LogLine[] = [];
-  const write = (line: string): void => {
-    lines.push(JSON.parse(line) as LogLine);
-  };
   const [healthPort = 0] = await freePorts(1);
-  const config = serveConfigOf({
+  const { guard, lines } = createRecordedServer({
     kubeconfig: controlPlane.kubeconfig,
     namespace,
     port: String(port),
     healthPort: String(healthPort),
     bindAddress,
-    inspectRenewals: false,
-    logLevel: 'debug',
     ...address,
   });
-  const log = pino({ level: 'debug', base: null }, { write });
-  const guard = new Server(config, { log, clock: systemClock() });
   running.push(guard);
   await guard.start();
   const get = async (path: string): Promise<string> =>
@@ -128,14 +113,6 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<number> {
   return performance.now() - begunAt;
 }
 
-function report(what: string, ms: number): void {
-  console.log(`${what}: ${String(Math.round(ms))} ms`);
-}
-
-async function configuration(): Promise<JsonObject> {
-  return objectAt(await client.request({ method: 'GET', path: configurationPath }), 'body');
-}
-
 /** Updates the canary's Lease, and retries on failure. */
 async function edit(change: (object: JsonObject) => JsonObject): Promise<void> {
   await until(async () => (await failureOf(own.put('leases', lease, change))) === null);
@@ -143,7 +120,7 @@ async function edit(change: (object: JsonObject) => JsonObject): Promise<void> {
 
 /** Replaces the CA bundle of all webhooks. */
 async function writeBundle(caPem: string): Promise<void> {
-  const found = await configuration();
+  const found = await getObject(client, configurationPath);
   const webhooks = arrayAt(found, 'webhooks').map((entry) => ({
     ...(entry as JsonObject),
     clientConfig: { ...objectAt(entry, 'clientConfig'), caBundle: btoa(caPem) },
@@ -216,12 +193,7 @@ function ownAddress(): string {
 }
 
 async function foreignAuthority(): Promise<string> {
-  const { caPem } = await issueServingCertificate({
-    hosts: ['127.0.0.1'],
-    nowMs: Date.now(),
-    validityMs: 3_600_000,
-    backdateMs: 3_600_000,
-  });
+  const { caPem } = await loopbackCertificate();
   return caPem;
 }
 
@@ -238,7 +210,7 @@ describe('the canary', () => {
   test('is proven within seconds, and shows only in its metrics, in readiness and in one log line', async () => {
     const begunAt = performance.now();
     const { guard, lines, linesOf, metric, metrics, readyz } = await startProven();
-    report('proven after the start', performance.now() - begunAt);
+    logDuration('proven after the start', performance.now() - begunAt);
     expect(await metric('lockwarden_canary_proven')).toBe(1);
     expect(await metric('lockwarden_canary_last_proof_age_seconds')).toBeLessThan(4);
     expect(await readyz()).toContain('[+]canary ok\n');
@@ -249,7 +221,7 @@ describe('the canary', () => {
     expect(linesOf('lock write rejected')).toEqual([]);
     expect(await metric('lockwarden_canary_reviews_total{outcome="Deny"}')).toBeGreaterThan(before);
     expect(decisionsCounted(await metrics())).toEqual([]);
-    report(
+    logDuration(
       'time of a proof, on average',
       ((await metric('lockwarden_canary_duration_seconds_sum')) /
         (await metric('lockwarden_canary_duration_seconds_count'))) *
@@ -278,7 +250,7 @@ describe('the canary', () => {
           stringAt(objectAt(await own.get('leases', lease).catch(() => ({})), 'spec'), 'holderIdentity') ===
             lease && (await metric(provenAttempts)) > before,
       );
-      report(`proven again after its Lease was ${what}`, ms);
+      logDuration(`proven again after its Lease was ${what}`, ms);
       expect(ms, what).toBeLessThan(foundWithinMs);
       expect(objectAt(await own.get('leases', lease), 'spec')).toMatchObject({
         holderIdentity: lease,
@@ -292,18 +264,9 @@ describe('the canary', () => {
   test('is not affected by an Audit policy', async () => {
     const { linesOf, metric } = await startProven();
     const spec = { match: { namespaces: ['*'] }, enforcement: 'Audit' };
-    for (const crd of crds) await client.request({ method: 'POST', path: crdCollection, body: crd });
+    for (const crd of policyCrds) await client.request({ method: 'POST', path: crdsPath, body: crd });
     const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
-    const policy = {
-      apiVersion: 'lockwarden.dev/v1alpha1',
-      kind: 'ClusterLockPolicy',
-      metadata: { name: 'all' },
-      spec,
-    };
-    await until(
-      async () =>
-        (await failureOf(client.request({ method: 'POST', path: policies, body: policy }))) === null,
-    );
+    await until(async () => (await failureOf(createPolicy(client, { name: 'all' }, spec))) === null);
     await until(() => linesOf('lock policy in force').length > 0);
     const before = await metric(provenAttempts);
     await until(async () => (await metric(provenAttempts)) > before + 1);
@@ -327,7 +290,7 @@ describe('the canary detects within ten seconds', () => {
     const { linesOf, lines, metric } = await startProven();
     const putBack = 'webhook configuration put back';
     await writeBundle(await foreignAuthority());
-    report('bundle put back by the watch', await until(() => linesOf(putBack).length > 0));
+    logDuration('bundle put back by the watch', await until(() => linesOf(putBack).length > 0));
 
     // A writer that keeps overwriting the configuration wins for a while, and the canary reports it.
     const authority = await foreignAuthority();
@@ -336,12 +299,12 @@ describe('the canary detects within ten seconds', () => {
     const endFight = again(() => writeBundle(authority));
     await until(() => linesOf('canary not proven', from).length > 0);
     const ms = performance.now() - begunAt;
-    report('foreign bundle found', ms);
+    logDuration('foreign bundle found', ms);
     expect(ms).toBeLessThan(foundWithinMs);
     expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'untrusted' }]);
     expect(await metric('lockwarden_canary_proven')).toBe(0);
     await endFight();
-    report('proven again after the fight', await until(() => linesOf('canary proven', from).length > 0));
+    logDuration('proven again after the fight', await until(() => linesOf('canary proven', from).length > 0));
     expect(linesOf('canary proven', from)).toMatchObject([{ unprovenForMs: expect.any(Number) as number }]);
   });
 
@@ -349,7 +312,7 @@ describe('the canary detects within ten seconds', () => {
     const { linesOf, lines } = await startProven();
     const from = lines.length;
     await client.request({ method: 'DELETE', path: configurationPath });
-    report(
+    logDuration(
       'registration put back',
       await until(() => linesOf('webhook configuration put back', from).length > 0),
     );
@@ -358,11 +321,11 @@ describe('the canary detects within ten seconds', () => {
     const endFight = again(() => client.request({ method: 'DELETE', path: configurationPath }));
     await until(() => linesOf('canary not proven', from).length > 0);
     const ms = performance.now() - begunAt;
-    report('missing registration found', ms);
+    logDuration('missing registration found', ms);
     expect(ms).toBeLessThan(foundWithinMs);
     expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'allowed' }]);
     await endFight();
-    report('proven again after the fight', await until(() => linesOf('canary proven', from).length > 0));
+    logDuration('proven again after the fight', await until(() => linesOf('canary proven', from).length > 0));
   });
 
   test('a missing Service and missing endpoints, and the recovery', async () => {
@@ -370,7 +333,7 @@ describe('the canary detects within ten seconds', () => {
     const [port = 0] = await freePorts(1);
     const { linesOf, lines, metric, readyz, guard } = await start({ port, bindAddress: address });
     const ms = await until(() => linesOf('canary not proven').length > 0);
-    report('missing Service found', ms);
+    logDuration('missing Service found', ms);
     expect(ms).toBeLessThan(foundWithinMs);
     expect(linesOf('canary not proven')).toMatchObject([{ cause: 'noService' }]);
     expect(await readyz()).toContain('[~]canary not proven: noService: ');
@@ -380,12 +343,12 @@ describe('the canary detects within ten seconds', () => {
     await until(async () => (await metric(`lockwarden_canary_attempts_total{outcome="noEndpoints"}`)) > 0);
     await client.request({ method: 'POST', path: slicePath, body: sliceOf(address, port) });
     await client.request({ method: 'POST', path: endpointsPath, body: endpointsOf(address, port) });
-    report('proven through a Service', await until(() => linesOf('canary proven').length > 0));
+    logDuration('proven through a Service', await until(() => linesOf('canary proven').length > 0));
 
     const from = lines.length;
     for (const path of [slicePath, endpointsPath])
       await client.request({ method: 'DELETE', path: `${path}/lockwarden` });
-    report('missing endpoints found', await until(() => linesOf('canary not proven', from).length > 0));
+    logDuration('missing endpoints found', await until(() => linesOf('canary not proven', from).length > 0));
     expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'noEndpoints' }]);
     await client.request({ method: 'DELETE', path: `${servicePath}/lockwarden` });
     // The servers of other tests would take a leftover configuration for an installation.
@@ -406,16 +369,16 @@ describe('the canary detects within ten seconds', () => {
         const from = lines.length;
         proxy.stall(which);
         const foundMs = await until(() => linesOf('canary not proven', from).length > 0);
-        report('blocked path found', foundMs);
+        logDuration('blocked path found', foundMs);
         expect(foundMs).toBeLessThan(foundWithinMs);
         expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'timeout' }]);
         expect(await metric('lockwarden_canary_proven')).toBe(0);
         expect(guard.readiness.ready).toBe(true);
         proxy.pass();
-        report('open path found', await until(() => linesOf('canary proven', from).length > 0));
+        logDuration('open path found', await until(() => linesOf('canary proven', from).length > 0));
         expect(await metric('lockwarden_canary_proven')).toBe(1);
         await proxy.close();
-        report('closed port found', await until(() => linesOf('canary not proven', from).length > 1));
+        logDuration('closed port found', await until(() => linesOf('canary not proven', from).length > 1));
         expect(linesOf('canary not proven', from)[1]).toMatchObject({ cause: 'refused' });
       } finally {
         await proxy.close();

@@ -1,13 +1,13 @@
 /** `lockwarden certs` and `lockwarden status` on a cluster with several replicas. */
-import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, objectAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';
+import { startCluster } from './support/cluster.ts';
 import { Load } from './support/load.ts';
 import { ReplicaSet } from './support/replica-set.ts';
 import { runLockwarden, type Finished } from './support/serve-process.ts';
@@ -21,8 +21,7 @@ let authority: ClusterAuthority;
 let replicas: ReplicaSet;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   authority = new ClusterAuthority(client);
   await Namespace.create(client, 'team');
 });

@@ -9,9 +9,9 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { startControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Elector } from '../../src/sandbox/demo/elector.ts';
 import { connect, createTestNamespace, type TestNamespace } from '../support/identities.ts';
+import { startElector } from './support/pod-elector.ts';
 
 const kubeconfig = inject('kubeconfig');
-const elector = inject('elector');
 const binaries = inject('binaries');
 
 let namespace: TestNamespace;
@@ -63,15 +63,7 @@ describe('client-go electors without lockwarden', () => {
   afterAll(() => Promise.all(electors.map((candidate) => candidate.kill())));
 
   const start = async (identity: string, name: string, releaseOnCancel = false): Promise<Elector> => {
-    const pod = await namespace.pod(identity, 'candidate');
-    const candidate = new Elector({
-      binary: elector,
-      kubeconfig: pod.kubeconfig,
-      namespace: namespace.name,
-      name,
-      identity,
-      releaseOnCancel,
-    });
+    const candidate = await startElector(namespace, name, identity, { releaseOnCancel });
     electors.push(candidate);
     return candidate;
   };

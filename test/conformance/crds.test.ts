@@ -1,27 +1,27 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
-import { parse, parseAllDocuments } from 'yaml';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { parseAllDocuments } from 'yaml';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { readManifests, type Manifest } from '../../src/input/manifests.ts';
 import type { Finding, LintRule } from '../../src/lint/finding.ts';
 import { lint } from '../../src/lint/lint.ts';
 import { isPolicy } from '../../src/lint/read-policy.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, Namespace } from '../api-server/support/cluster.ts';
 import { refusals } from '../policy/refusals.ts';
 import { files, read } from '../style/tree.ts';
+import { startCluster } from './support/cluster.ts';
+import { crdsPath, policyCrds } from './support/crds.ts';
+import { createPolicy, nameOf } from './support/requests.ts';
 
 // A dedicated control plane, because a cluster-wide policy would affect other tests on the shared one.
 let plane: ControlPlane;
 let client: KubeClient;
-const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const group = '/apis/lockwarden.dev/v1alpha1';
 const name = 'team';
-const crds = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as JsonObject);
 const run = promisify(execFile);
 
 /** The tests of kubectl are skipped if it is not installed. The API that it uses is always tested. */
@@ -80,12 +80,11 @@ async function refusalOf(kind: string, spec: object, rest: JsonObject = {}): Pro
 }
 
 beforeAll(async () => {
-  plane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
+  ({ controlPlane: plane, client } = await startCluster());
   await Namespace.create(client, name);
-  for (const crd of crds) await client.request({ method: 'POST', path: definitions, body: crd });
-  for (const crd of crds) {
-    const path = `${definitions}/${stringAt(objectAt(crd, 'metadata'), 'name')}`;
+  for (const crd of policyCrds) await client.request({ method: 'POST', path: crdsPath, body: crd });
+  for (const crd of policyCrds) {
+    const path = `${crdsPath}/${nameOf(crd)}`;
     await until(`the condition Established of ${path}`, async () =>
       stringAt(conditionsOf(await get(path)).get('Established'), 'status') === 'True' ? true : null,
     );
@@ -144,10 +143,10 @@ const clusterSpec = {
 };
 
 describe('the CRDs', () => {
-  test.each(crds.map((crd) => [stringAt(objectAt(crd, 'metadata'), 'name')]))(
+  test.each(policyCrds.map((crd) => [nameOf(crd)]))(
     '%s is established and structural, and its names are accepted',
     async (crd) => {
-      const conditions = conditionsOf(await get(`${definitions}/${crd}`));
+      const conditions = conditionsOf(await get(`${crdsPath}/${crd}`));
       expect(stringAt(conditions.get('NamesAccepted'), 'status')).toBe('True');
       expect(stringAt(conditions.get('Established'), 'status')).toBe('True');
       expect(conditions.get('NonStructuralSchema')).toBeUndefined();
@@ -259,7 +258,7 @@ describe('every policy of policies/', () => {
 
   test.each(shipped)('%s is accepted', async (_, policy) => {
     // The policy's namespace does not exist, so the test uses its own.
-    const metadata = { name: stringAt(objectAt(policy, 'metadata'), 'name') };
+    const metadata = { name: nameOf(policy) };
     const stored = await offerObject({ ...policy, metadata }, name);
     expect(objectAt(stored, 'spec')).toMatchObject(objectAt(policy, 'spec'));
   });
@@ -416,19 +415,12 @@ describe('users see', () => {
   };
 
   beforeAll(async () => {
-    for (const kind of ['LockPolicy', 'ClusterLockPolicy']) {
-      const path = collectionOf(kind, name);
-      const body = {
-        apiVersion: 'lockwarden.dev/v1alpha1',
-        kind,
-        metadata: { name: 'seen' },
-        spec: { enforcement: 'Warn' },
-      };
-      await client.request({ method: 'POST', path, body });
+    for (const policy of [{ name: 'seen', namespace: name }, { name: 'seen' }]) {
+      const path = await createPolicy(client, policy, { enforcement: 'Warn' });
       const query = { fieldValidation: 'Strict' };
       await client.request({
         method: 'PATCH',
-        path: `${path}/seen/status`,
+        path: `${path}/status`,
         query,
         body: { status },
         contentType: 'application/merge-patch+json',

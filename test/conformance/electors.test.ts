@@ -4,16 +4,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { changeMessage } from '../../src/records/record.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
 import type { Elector, ElectorOptions } from '../../src/sandbox/demo/elector.ts';
 import { failureOf } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
-import { startElector } from './support/pod-elector.ts';
+import { ElectorGroup } from './support/pod-elector.ts';
+import { clientFor } from './support/requests.ts';
 import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 /** The default of `Elector`. */
@@ -23,21 +22,19 @@ let controlPlane: ControlPlane;
 let namespace: TestNamespace;
 let lockwarden: ServeProcess;
 let rogue: Candidate;
-let electors: Elector[] = [];
+let electors: ElectorGroup;
 
 beforeAll(async () => {
   controlPlane = await startControlPlane({ binaries: inject('binaries'), audit: true });
   lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'electors');
+  electors = new ElectorGroup(namespace);
   await namespace.serviceAccount('candidate');
   rogue = await createCandidate(namespace, 'candidate', 'rogue');
   await untilGuarded();
 });
 
-afterEach(async () => {
-  await Promise.all(electors.map((each) => each.kill()));
-  electors = [];
-});
+afterEach(() => electors.killAll());
 
 afterAll(async () => {
   await lockwarden.kill();
@@ -48,20 +45,9 @@ afterAll(async () => {
 /** Resolves once lockwarden is ready and called. */
 async function untilGuarded(): Promise<void> {
   await lockwarden.untilReady();
-  const client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  const client = clientFor(controlPlane.kubeconfig);
   await untilCalled(client);
   client.close();
-}
-
-/** Starts a candidate that speaks for a pod of its name; a pod of that name is replaced. */
-async function start(
-  name: string,
-  identity: string,
-  options: Partial<ElectorOptions> = {},
-): Promise<Elector> {
-  const elector = await startElector(namespace, name, identity, options);
-  electors.push(elector);
-  return elector;
 }
 
 interface Election {
@@ -72,7 +58,7 @@ interface Election {
 /** Starts an election, and waits until all candidates know the leader. They are named after the lock: `crash-0`, `crash-1`... */
 async function elect(name: string, count: number, options: Partial<ElectorOptions> = {}): Promise<Election> {
   const candidates = await Promise.all(
-    Array.from({ length: count }, (_, index) => start(name, `${name}-${String(index)}`, options)),
+    Array.from({ length: count }, (_, index) => electors.start(name, `${name}-${String(index)}`, options)),
   );
   const { identity } = await Promise.race(candidates.map((each) => each.until('started-leading')));
   await Promise.all(candidates.map((each) => each.until('new-leader', ({ leader }) => leader === identity)));
@@ -161,7 +147,9 @@ async function expectNoneRefused(lock: string): Promise<void> {
   expect(refused).toEqual([]);
   const said = lockwarden.lines.filter(({ name, msg }) => name === lock && msg !== changeMessage);
   expect(said).toEqual([]);
-  const denials = electors.flatMap(({ events }) => events.filter(({ error }) => error?.includes('denied')));
+  const denials = electors.all.flatMap(({ events }) =>
+    events.filter(({ error }) => error?.includes('denied')),
+  );
   expect(denials).toEqual([]);
 }
 
@@ -218,7 +206,7 @@ describe('under lockwarden', () => {
   test('a leader that is restarted under its identity, in another pod, renews at once', async () => {
     const { leader } = await elect('restart', 2);
     await leader.kill();
-    const again = await start('restart', leader.identity);
+    const again = await electors.start('restart', leader.identity);
     const [began, leads] = await Promise.all([again.until('started'), again.until('started-leading')]);
     expect(Date.parse(leads.at) - Date.parse(began.at)).toBeLessThan((leaseDurationMs * 2) / 3);
     await untilWritten('restart', 3);

@@ -2,15 +2,14 @@
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 
 import { systemClock } from '../../src/clock.ts';
-import { createKubeClient } from '../../src/api-server/client.ts';
 import { EventRecorder } from '../../src/api-server/event-recorder.ts';
 import type { EventContent } from '../../src/api-server/event.ts';
 import { arrayAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { clientFor } from './support/requests.ts';
 
-const client = createKubeClient(loadKubeconfig({ file: inject('kubeconfig') }));
+const client = clientFor(inject('kubeconfig'));
 const name = `events-${String(process.pid)}`;
 const logger = new RecordingLogger();
 const dropped: string[] = [];

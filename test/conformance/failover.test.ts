@@ -3,18 +3,21 @@
  * the end of a container as a kubelet would.
  */
 import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/api-server/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Elector } from '../../src/sandbox/demo/elector.ts';
 import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { files, read } from '../style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { objectsIn } from '../../tools/render.ts';
+import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
+import { bindClusterRole, createPolicy, mergePatch } from './support/requests.ts';
 import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 const account = { namespace: 'lockwarden-system', name: 'lockwarden' };
@@ -37,29 +40,15 @@ let lockwarden: ServeProcess;
 const electors: Elector[] = [];
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   const applier = new Applier(client);
   for (const object of manifests.flatMap((path) => objectsIn(read(path)))) await applier.apply(object);
   team = await createTestNamespace(controlPlane.kubeconfig, 'team');
   await team.serviceAccount('candidate');
-  await client.request({
-    method: 'POST',
-    path: `/apis/rbac.authorization.k8s.io/v1/namespaces/${team.name}/rolebindings`,
-    body: {
-      metadata: { name: 'lockwarden-failover' },
-      roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'lockwarden-failover' },
-      subjects: [{ kind: 'ServiceAccount', ...account }],
-    },
-  });
-  await client.request({
-    method: 'POST',
-    path: `/apis/lockwarden.dev/v1alpha1/namespaces/${team.name}/lockpolicies`,
-    body: {
-      ...{ apiVersion: 'lockwarden.dev/v1alpha1', kind: 'LockPolicy', metadata: { name: 'failover' } },
-      spec: { match: { names: ['fast-*'] }, deadHolder: { action: 'Release' } },
-    },
-  });
+  const role = 'lockwarden-failover';
+  await bindClusterRole(client, { name: role, namespace: team.name }, role, account);
+  const spec = { match: { names: ['fast-*'] }, deadHolder: { action: 'Release' } };
+  await createPolicy(client, { name: 'failover', namespace: team.name }, spec);
   lockwarden = startServe({
     kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
     args: [...onAnyPort, '--leader-elect'],
@@ -116,28 +105,24 @@ async function nextLeaderMs(others: readonly Candidate[], sinceMs: number): Prom
 async function report(pod: string, killedAtMs: number | null): Promise<void> {
   const now = new Date().toISOString();
   const terminated = {
-    ...{ containerID: 'containerd://1', exitCode: 137, reason: 'Error', startedAt: now },
+    containerID: 'containerd://1',
+    exitCode: 137,
+    reason: 'Error',
+    startedAt: now,
     finishedAt: new Date(killedAtMs ?? 0).toISOString(),
   };
   const container = {
-    ...{
-      name: 'candidate',
-      image: 'candidate',
-      imageID: '',
-      ready: true,
-      restartCount: killedAtMs === null ? 0 : 1,
-    },
-    ...{ state: { running: { startedAt: now } }, lastState: killedAtMs === null ? {} : { terminated } },
+    name: 'candidate',
+    image: 'candidate',
+    imageID: '',
+    ready: true,
+    restartCount: killedAtMs === null ? 0 : 1,
+    state: { running: { startedAt: now } },
+    lastState: killedAtMs === null ? {} : { terminated },
   };
-  await client.request({
-    method: 'PATCH',
-    path: `/api/v1/namespaces/${team.name}/pods/${pod}/status`,
-    contentType: 'application/merge-patch+json',
-    body: { status: { phase: 'Running', containerStatuses: [container] } },
-  });
+  const status = { phase: 'Running', containerStatuses: [container] };
+  await mergePatch(client, `/api/v1/namespaces/${team.name}/pods/${pod}/status`, { status });
 }
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Lets the leader lead for a while, kills it as `kill -9` does, and has the kubelet report it. Resolves to how long nobody led. */
 async function crash(name: string): Promise<number> {

@@ -11,12 +11,13 @@ import { fenceSuggest } from '../../src/cli/fence/suggest.ts';
 import { systemClock } from '../../src/clock.ts';
 import { FenceKeeper } from '../../src/fence/keeper.ts';
 import { fenceObjects } from '../../src/fence/objects.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Elector } from '../../src/sandbox/demo/elector.ts';
 import { objectsWith } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, textOf } from '../api-server/support/cluster.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { allRights, type PodIdentity } from '../support/identities.ts';
+import { startCluster } from './support/cluster.ts';
 import {
   createFencedTeam,
   createWork,
@@ -28,6 +29,7 @@ import {
 } from './support/fenced-team.ts';
 import { startLateApiServer } from './support/late-api-server.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
+import { clientFor } from './support/requests.ts';
 
 /** LIMIT: an API server learns of a new policy within a second or so, and of a Lease within milliseconds. */
 const patience = { timeout: 20_000, interval: 20 };
@@ -40,8 +42,7 @@ let leader: Namespace;
 let standby: Namespace;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries'), audit: true });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster({ audit: true }));
   team = await createFencedTeam(controlPlane.kubeconfig, client, 'fence', {
     writes: [{ resources: ['configmaps', 'namespaces'] }, { apiGroups: ['apps'], resources: ['*'] }],
   });
@@ -248,11 +249,12 @@ test('with the component, the leader maintains the policies of LockFences, and l
   const logger = new RecordingLogger();
   const ending = new AbortController();
   // It has the rights of the manifests, and no others.
-  const own = createKubeClient(
-    loadKubeconfig({ file: await kubeconfigOfServiceAccount(controlPlane, client) }),
-  );
+  const own = clientFor(await kubeconfigOfServiceAccount(controlPlane, client));
   const keeper = new FenceKeeper({
-    ...{ client: own, clock: systemClock(), nowMs: Date.now, logger },
+    client: own,
+    clock: systemClock(),
+    nowMs: Date.now,
+    logger,
     sleep: () => sleep(200),
   });
   const term = {
@@ -368,9 +370,15 @@ async function freezeLeader(enforcement: 'Deny' | 'Audit'): Promise<{
   const { namespace } = await createFencedTeam(controlPlane.kubeconfig, client, 'numbers', { enforcement });
   const start = ({ pod, kubeconfig }: PodIdentity, retryPeriodMs: number): Elector =>
     new Elector({
-      ...{ binary: inject('elector'), kubeconfig, identity: pod, numbers: 'work' },
-      ...{ namespace: namespace.name, name: 'operator' },
-      ...{ leaseDurationMs: 4_000, renewDeadlineMs: 3_000, retryPeriodMs },
+      binary: inject('elector'),
+      kubeconfig,
+      identity: pod,
+      numbers: 'work',
+      namespace: namespace.name,
+      name: 'operator',
+      leaseDurationMs: 4_000,
+      renewDeadlineMs: 3_000,
+      retryPeriodMs,
     });
   const oldPod = await namespace.pod(first, 'operator');
   // A leader that is frozen during a renewal stops as soon as it resumes, so this one renews rarely.

@@ -1,15 +1,16 @@
 /** The guard Lease, with a real API server and real processes. It is renewed only while the API server calls lockwarden. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { microTime, Namespace } from '../api-server/support/cluster.ts';
+import { startCluster } from './support/cluster.ts';
 import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import { logDuration } from './support/timing.ts';
 
 const lease = 'lockwarden-guard';
 const leasePath = `/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases/${lease}`;
@@ -23,8 +24,7 @@ let team: Namespace;
 let running: ServeProcess[] = [];
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   own = await Namespace.create(client, ownNamespace);
   team = await Namespace.create(client, 'team');
 });
@@ -81,10 +81,6 @@ async function until(holds: (reading: Reading) => boolean): Promise<number> {
   return performance.now() - begunAt;
 }
 
-function report(what: string, ms: number): void {
-  console.log(`${what}: ${String(Math.round(ms))} ms`);
-}
-
 describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
   test('is renewed while it runs, in API-server time, whatever its own clock says', async () => {
     // src/clock.ts reads the wall clock in this way and in no other.
@@ -112,7 +108,7 @@ describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
     const before = await read();
     await own.delete('leases', lease);
     const ms = await until(({ uid, renewedMs }) => uid !== before.uid && renewedMs >= before.renewedMs);
-    report('guard Lease back', ms);
+    logDuration('guard Lease back', ms);
     expect(ms).toBeLessThan(2_000);
     expect(isHeld(await read())).toBe(true);
   });
@@ -148,7 +144,7 @@ describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
     const process = await start();
     await until(isHeld);
     process.signal('SIGTERM');
-    report('guard Lease emptied', await until((reading) => !isHeld(reading)));
+    logDuration('guard Lease emptied', await until((reading) => !isHeld(reading)));
     await process.exit;
     const said = process.lines.map(({ msg }) => msg);
     expect(said.indexOf('switch awake')).toBeGreaterThan(0);
@@ -200,13 +196,13 @@ describe('the guard Lease of three replicas', { timeout: 120_000 }, () =>
       const ended = await holder();
       expect(await replicas.end(ended)).toBe(0);
       expect(await holder()).not.toBe('');
-      report('renewed by another', await until(({ spec }) => spec['holderIdentity'] !== ended));
+      logDuration('renewed by another', await until(({ spec }) => spec['holderIdentity'] !== ended));
       await until(({ serverMs, renewedMs }) => serverMs - renewedMs < 4_000);
       await replicas.start(1);
       await replicas.untilReady();
       const killed = await holder();
       await replicas.kill(killed);
-      report('renewed after a kill', await until(({ spec }) => spec['holderIdentity'] !== killed));
+      logDuration('renewed after a kill', await until(({ spec }) => spec['holderIdentity'] !== killed));
       await until(({ serverMs, renewedMs }) => serverMs - renewedMs < 4_000);
       for (const { process } of replicas.history)
         expect(process.lines.map(({ msg }) => msg)).not.toContain('switch stood watch');
@@ -216,7 +212,7 @@ describe('the guard Lease of three replicas', { timeout: 120_000 }, () =>
       const last = replicas.replicas;
       for (const { process } of last) process.signal('SIGTERM');
       const ms = await until((reading) => !isHeld(reading));
-      report('emptied by the last of those that ended together', ms);
+      logDuration('emptied by the last of those that ended together', ms);
       expect(ms).toBeLessThan(3_000);
       await Promise.all(last.map(({ process }) => process.exit));
       const awake = last.flatMap(({ process }) => process.lines.filter(({ msg }) => msg === 'switch awake'));

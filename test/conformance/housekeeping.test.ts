@@ -16,6 +16,7 @@ import {
   type Plural,
 } from '../api-server/support/cluster.ts';
 import { installCrds } from './support/crds.ts';
+import { configurationPath, createPolicy } from './support/requests.ts';
 import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 /** LIMIT: a policy change has to reach lockwarden, and its configuration the API server, which is slow on a busy machine. */
@@ -93,12 +94,9 @@ async function guarded(
 ): Promise<Namespace> {
   const namespace = await Namespace.create(admin, name);
   for (const each of names) for (const plural of plurals) await createLive(namespace, plural, each);
-  const path = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
-  const kind = { apiVersion: 'lockwarden.dev/v1alpha1', kind: 'ClusterLockPolicy' };
-  await admin.request({ method: 'POST', path, body: { ...kind, metadata: { name }, spec: spec(name) } });
-  const configuration = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
+  await createPolicy(admin, { name }, spec(name));
   await vi.waitFor(async () => {
-    const { body } = await admin.request({ method: 'GET', path: configuration });
+    const { body } = await admin.request({ method: 'GET', path: configurationPath });
     const { webhooks } = body as { webhooks: readonly { name: string; namespaceSelector: object }[] };
     const closed = webhooks.filter((each) => /^fail(-inspect)?\./.test(each.name));
     expect(JSON.stringify(closed.map((each) => each.namespaceSelector))).toContain(`"${name}"`);

@@ -5,17 +5,17 @@
 import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { anchorName } from '../../src/cel/anchors.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, Namespace } from '../api-server/support/cluster.ts';
 import { read } from '../style/tree.ts';
 import { configurationPath } from './support/authority.ts';
+import { startCluster } from './support/cluster.ts';
 import { runKubelet } from './support/kubelet.ts';
 import { Load } from './support/load.ts';
 import {
@@ -26,6 +26,7 @@ import {
 } from './support/manifests.ts';
 import { followPage } from './support/page.ts';
 import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
+import { nameOf } from './support/requests.ts';
 import { untilCalled } from './support/serve-process.ts';
 
 const install = objectsIn(read('manifests/install.yaml'));
@@ -44,8 +45,7 @@ let load: Load;
 let namespaces: NamespaceLoad;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   controller = await namespaceController(controlPlane, client);
   applier = new Applier(client);
   await Namespace.create(client, 'team');
@@ -143,7 +143,7 @@ async function untilUp(): Promise<void> {
 
 /** The anchor stays, as docs/install.md says. Without it, the switch of the next installation would see an outdated guard Lease. */
 function isRemoved(object: JsonObject): boolean {
-  return stringAt(objectAt(object, 'metadata'), 'name') !== anchorName;
+  return nameOf(object) !== anchorName;
 }
 
 /** Deletes the objects in order. Some may have been deleted with their namespace already. */

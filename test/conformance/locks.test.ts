@@ -7,17 +7,18 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { locks, type LocksOptions } from '../../src/cli/locks/locks.ts';
 import { systemClock } from '../../src/clock.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import type { LockRow } from '../../src/history/lock-rows.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Elector } from '../../src/sandbox/demo/elector.ts';
 import { withRecord } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
 import { installCrds } from './support/crds.ts';
 import { startGuarded, type Guarded } from './support/guarded.ts';
 import { testIo } from '../cli/support/io.ts';
+import { createPolicy } from './support/requests.ts';
 
 let controlPlane: ControlPlane;
 let admin: KubeClient;
@@ -30,9 +31,8 @@ const identity = `orders-0_${randomUUID()}`;
 let reader: string;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
+  ({ controlPlane, client: admin } = await startCluster());
   const { kubeconfig } = controlPlane;
-  admin = createKubeClient(loadKubeconfig({ file: kubeconfig }));
   await installCrds(admin);
   namespace = await createTestNamespace(kubeconfig, 'locks');
   await namespace.serviceAccount('candidate');
@@ -55,19 +55,10 @@ afterAll(async () => {
 });
 
 async function policies(): Promise<void> {
-  const group = '/apis/lockwarden.dev/v1alpha1';
-  const policy = async (kind: string, path: string, name: string, spec: object): Promise<void> => {
-    const body = { apiVersion: 'lockwarden.dev/v1alpha1', kind, metadata: { name }, spec };
-    await admin.request({ method: 'POST', path: `${group}/${path}`, body });
-  };
-  await policy('ClusterLockPolicy', 'clusterlockpolicies', 'strict', {
-    match: { namespaces: [namespace.name] },
-    profile: 'Strict',
-  });
-  await policy('LockPolicy', `namespaces/${namespace.name}/lockpolicies`, 'lenient', {
-    match: { names: ['left-alone'] },
-    enforcement: 'Warn',
-  });
+  const strict = { match: { namespaces: [namespace.name] }, profile: 'Strict' };
+  await createPolicy(admin, { name: 'strict' }, strict);
+  const lenient = { match: { names: ['left-alone'] }, enforcement: 'Warn' };
+  await createPolicy(admin, { name: 'lenient', namespace: namespace.name }, lenient);
 }
 
 async function candidate(name: string): Promise<Candidate> {

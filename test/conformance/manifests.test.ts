@@ -1,18 +1,19 @@
 /** Checks the content of the manifests, and that an API server accepts every field. */
-import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { labelsOf } from '../../src/api-server/resource.ts';
 import { labelledEnforcement } from '../../src/policy/built-in.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { objectsIn, objectsWith, renderedInstall } from '../../tools/render.ts';
 import { files, read } from '../style/tree.ts';
+import { startCluster } from './support/cluster.ts';
 import { installCrds } from './support/crds.ts';
 import { foreignCrds } from './support/foreign-crds.ts';
 import { Applier, describeObject, objectsOf } from './support/manifests.ts';
+import { createOwnNamespace } from './support/requests.ts';
 
 /** LIMIT: kustomize is built once, which takes two minutes on a busy machine. */
 const buildTimeoutMs = 600_000;
@@ -60,16 +61,11 @@ let base: readonly JsonObject[];
 
 beforeAll(async () => {
   base = await objectsOf('base');
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   applier = new Applier(client);
   await installCrds(client, await foreignCrds());
   // A dry run does not create the namespace that the other objects need.
-  await client.request({
-    method: 'POST',
-    path: '/api/v1/namespaces',
-    body: { metadata: { name: 'lockwarden-system' } },
-  });
+  await createOwnNamespace(client);
 }, buildTimeoutMs);
 
 afterAll(async () => {

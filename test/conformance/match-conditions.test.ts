@@ -21,10 +21,10 @@ import {
   type Call,
   type CountingWebhook,
 } from '../api-server/support/counting-webhook.ts';
+import { configurationsPath } from './support/requests.ts';
 
 const config = loadKubeconfig({ file: inject('kubeconfig') });
 const client = createKubeClient(config);
-const configurations = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
 const name = `match-conditions-${String(process.pid)}`;
 
 let webhook: CountingWebhook;
@@ -64,6 +64,12 @@ async function untilCalled(): Promise<void> {
   throw new Error('the webhook is not called');
 }
 
+/** Deletes one lock with a `deletecollection` request. */
+function deleteBySelector(plural: Plural, lock: string): Promise<unknown> {
+  const query = { fieldSelector: `metadata.name=${lock}` };
+  return client.request({ method: 'DELETE', path: ns.collection(plural), query });
+}
+
 async function callsOf(work: () => Promise<unknown>): Promise<readonly Call[]> {
   webhook.take();
   await work();
@@ -73,12 +79,12 @@ async function callsOf(work: () => Promise<unknown>): Promise<readonly Call[]> {
 beforeAll(async () => {
   webhook = await startCountingWebhook();
   ns = await Namespace.create(client, name);
-  await client.request({ method: 'POST', path: configurations, body: configuration('Ignore') });
+  await client.request({ method: 'POST', path: configurationsPath, body: configuration('Ignore') });
   await untilCalled();
 });
 
 afterAll(async () => {
-  await client.request({ method: 'DELETE', path: `${configurations}/${name}` });
+  await client.request({ method: 'DELETE', path: `${configurationsPath}/${name}` });
   await webhook.close();
   client.close();
 });
@@ -250,11 +256,7 @@ describe('writes that do not concern a lock are not sent', () => {
       await ns.patch('leases', 'health', 'merge', { spec: { holderIdentity: 'b' } });
       await ns.delete('leases', 'health');
       await ns.post('leases', 'health', held());
-      await client.request({
-        method: 'DELETE',
-        path: ns.collection('leases'),
-        query: { fieldSelector: 'metadata.name=health' },
-      });
+      await deleteBySelector('leases', 'health');
     });
     expect(calls).toEqual([]);
   });
@@ -291,6 +293,25 @@ const lease = (write: Sent['write'], object: Sent['object'] = held): Sent => ({
   write,
 });
 
+/** A renewal that also changes the stamps. */
+function renewWithStamps(change: (stamps: readonly JsonObject[]) => readonly JsonObject[]): Sent['write'] {
+  return putLease((object) =>
+    withMetadata(withSpec(object, { renewTime: microTime() }), { managedFields: change(stampsOf(object)) }),
+  );
+}
+
+/** Another manager sets a label, and then a renewal changes that manager's entry. */
+function renewWithOtherEntry(change: JsonObject): Sent['write'] {
+  const renew = renewWithStamps((stamps) =>
+    stamps.map((each) => (each['manager'] === 'operator' ? { ...each, ...change } : each)),
+  );
+  return async (lock) => {
+    await ns.patch('leases', lock, 'merge', { metadata: { labels: { by: 'operator' } } }, 'operator');
+    webhook.take();
+    return renew(lock);
+  };
+}
+
 const sentLeases: Readonly<Record<string, Sent>> = {
   takeover: lease((lock) => spec({ holderIdentity: 'b', renewTime: microTime() })(lock)),
   'takeover by apply': lease((lock) =>
@@ -313,12 +334,8 @@ const sentLeases: Readonly<Record<string, Sent>> = {
     spec({ renewTime: '9999-12-31T23:59:59.999999-14:00' }),
   ),
   'renew time in the year 0': lease(spec({ renewTime: '0000-01-01T00:00:00.000000Z' })),
-  'stamps reset by [{}]': lease(
-    putLease((object) => withMetadata(withSpec(object, { renewTime: microTime() }), { managedFields: [{}] })),
-  ),
-  'stamps reset by []': lease(
-    putLease((object) => withMetadata(withSpec(object, { renewTime: microTime() }), { managedFields: [] })),
-  ),
+  'stamps reset by [{}]': lease(renewWithStamps(() => [{}])),
+  'stamps reset by []': lease(renewWithStamps(() => [])),
   'stamp back-dated beside a label': lease(
     putLease(
       (object) =>
@@ -329,59 +346,13 @@ const sentLeases: Readonly<Record<string, Sent>> = {
       'thief',
     ),
   ),
-  'stamps planted in a renewal (3)': lease(
-    putLease((object) =>
-      withMetadata(withSpec(object, { renewTime: microTime() }), {
-        managedFields: [...stampsOf(object), ...planted(3)],
-      }),
-    ),
+  'stamps planted in a renewal (3)': lease(renewWithStamps((stamps) => [...stamps, ...planted(3)])),
+  'one stamp planted in a renewal': lease(renewWithStamps((stamps) => [...stamps, ...planted(1)])),
+  'stamps planted in a renewal (100)': lease(renewWithStamps((stamps) => [...stamps, ...planted(100)])),
+  'an older entry given the holder in a renewal': lease(
+    renewWithOtherEntry({ fieldsV1: { 'f:spec': { 'f:holderIdentity': {} } } }),
   ),
-  'one stamp planted in a renewal': lease(
-    putLease((object) =>
-      withMetadata(withSpec(object, { renewTime: microTime() }), {
-        managedFields: [...stampsOf(object), ...planted(1)],
-      }),
-    ),
-  ),
-  'stamps planted in a renewal (100)': lease(
-    putLease((object) =>
-      withMetadata(withSpec(object, { renewTime: microTime() }), {
-        managedFields: [...stampsOf(object), ...planted(100)],
-      }),
-    ),
-  ),
-  'an older entry given the holder in a renewal': {
-    plural: 'leases',
-    object: held,
-    write: async (lock) => {
-      await ns.patch('leases', lock, 'merge', { metadata: { labels: { by: 'operator' } } }, 'operator');
-      webhook.take();
-      return ns.put('leases', lock, (object) =>
-        withMetadata(withSpec(object, { renewTime: microTime() }), {
-          managedFields: stampsOf(object).map((each) =>
-            each['manager'] === 'operator'
-              ? { ...each, fieldsV1: { 'f:spec': { 'f:holderIdentity': {} } } }
-              : each,
-          ),
-        }),
-      );
-    },
-  },
-  'another entry back-dated in a renewal': {
-    plural: 'leases',
-    object: held,
-    write: async (lock) => {
-      await ns.patch('leases', lock, 'merge', { metadata: { labels: { by: 'operator' } } }, 'operator');
-      webhook.take();
-      return ns.put('leases', lock, (object) =>
-        withMetadata(withSpec(object, { renewTime: microTime() }), {
-          managedFields: stampsOf(object).map((each) =>
-            each['manager'] === 'operator' ? { ...each, time: '2026-01-01T00:00:00Z' } : each,
-          ),
-        }),
-      );
-    },
-  },
+  'another entry back-dated in a renewal': lease(renewWithOtherEntry({ time: '2026-01-01T00:00:00Z' })),
   'renewal of an untracked lock': lease(
     (lock) => spec({ renewTime: microTime() })(lock),
     () => ({ ...held(), metadata: { managedFields: [{}] } }),
@@ -396,13 +367,7 @@ const sentLeases: Readonly<Record<string, Sent>> = {
     () => held('a'.repeat(600)),
   ),
   delete: lease((lock) => ns.delete('leases', lock)),
-  deletecollection: lease((lock) =>
-    client.request({
-      method: 'DELETE',
-      path: ns.collection('leases'),
-      query: { fieldSelector: `metadata.name=${lock}` },
-    }),
-  ),
+  deletecollection: lease((lock) => deleteBySelector('leases', lock)),
 };
 
 const goRecord = (holder: string, renewTime: string, more = ''): string =>
@@ -552,12 +517,7 @@ const sentRecords: Readonly<Record<string, Sent>> = Object.fromEntries(
       {
         plural,
         object: carried,
-        write: (lock) =>
-          client.request({
-            method: 'DELETE',
-            path: ns.collection(plural),
-            query: { fieldSelector: `metadata.name=${lock}` },
-          }),
+        write: (lock) => deleteBySelector(plural, lock),
       },
     ],
   ]),
@@ -630,9 +590,9 @@ describe('locks with many field managers', () => {
 
 describe('no expression ever fails', () => {
   beforeAll(async () => {
-    const read = await client.request({ method: 'GET', path: `${configurations}/${name}` });
+    const read = await client.request({ method: 'GET', path: `${configurationsPath}/${name}` });
     const body = withMetadata(configuration('Fail'), objectAt(read.body, 'metadata'));
-    await client.request({ method: 'PUT', path: `${configurations}/${name}`, body });
+    await client.request({ method: 'PUT', path: `${configurationsPath}/${name}`, body });
     await untilCalled();
   });
 
@@ -775,7 +735,7 @@ describe('no expression ever fails', () => {
       matchConditions: [{ name: 'fails', expression: "object.spec.absent == 'x'" }],
     };
     const own = { ...configuration('Fail'), metadata: { name: `${name}-failing` }, webhooks: [failing] };
-    await client.request({ method: 'POST', path: configurations, body: own });
+    await client.request({ method: 'POST', path: configurationsPath, body: own });
     try {
       let refusal = null;
       for (let attempt = 0; attempt < 200 && refusal === null; attempt += 1) {
@@ -787,7 +747,7 @@ describe('no expression ever fails', () => {
         /^apiserver_admission_match_condition_evaluation_errors_total\{.*"failing\.lockwarden\.dev"/mu,
       );
     } finally {
-      await client.request({ method: 'DELETE', path: `${configurations}/${name}-failing` });
+      await client.request({ method: 'DELETE', path: `${configurationsPath}/${name}-failing` });
     }
   });
 });

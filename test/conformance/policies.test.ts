@@ -2,21 +2,18 @@
 import { readFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { parse } from 'yaml';
 
 import { explain } from '../../src/cli/explain/explain.ts';
 import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { files, read } from '../style/tree.ts';
 import { startGround, type Ground } from './cases/support/ground.ts';
 import { clientGo } from './cases/support/leases.ts';
 import type { Trial } from './cases/support/trial.ts';
 import { messageOf, type Answer } from './cases/support/writer.ts';
 import { testIo } from '../cli/support/io.ts';
+import { crdsPath, policyCrds } from './support/crds.ts';
+import { configurationPath, nameOf } from './support/requests.ts';
 
 const group = '/apis/lockwarden.dev/v1alpha1';
-const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
-const webhooks = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
-const crds = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as JsonObject);
 /** The time within which a change must take effect on every replica. */
 const inForce = { timeout: 2_000, interval: 20 };
 /** LIMIT: a new kind is served and watched within seconds, or later on a busy machine. */
@@ -33,10 +30,10 @@ beforeAll(async () => {
 afterAll(() => ground.stop());
 
 async function install(): Promise<void> {
-  for (const crd of crds) await accepted(ground.admin.send('POST', definitions, { body: crd }));
+  for (const crd of policyCrds) await accepted(ground.admin.send('POST', crdsPath, { body: crd }));
   await vi.waitFor(async () => {
-    for (const crd of crds) {
-      const name = stringAt(objectAt(crd, 'metadata'), 'name').split('.')[0] ?? '';
+    for (const crd of policyCrds) {
+      const name = nameOf(crd).split('.')[0] ?? '';
       expect((await ground.admin.send('GET', `${group}/${name}`)).status).toBe(200);
     }
   }, eventually);
@@ -95,7 +92,9 @@ async function status({ collection, name }: Place, check: (status: Status) => vo
     const { locksMatched, rejections, observedGeneration, conditions } = objectAt(body, 'status');
     const all = arrayAt({ conditions }, 'conditions').filter(isObject);
     check({
-      ...{ locksMatched, rejections, observedGeneration },
+      locksMatched,
+      rejections,
+      observedGeneration,
       conditions: new Map(
         all.map((each) => [
           stringAt(each, 'type'),
@@ -282,7 +281,7 @@ describe('the status', () =>
 
 describe('the webhook configuration', () => {
   const entries = async (): Promise<Readonly<Record<string, string>>> => {
-    const { body } = await ground.admin.send('GET', webhooks);
+    const { body } = await ground.admin.send('GET', configurationPath);
     const all = arrayAt(body, 'webhooks').filter(isObject);
     return Object.fromEntries(
       all.map((each) => [
@@ -369,21 +368,16 @@ describe('a CRD that is removed', () =>
     const lock = await held();
     await put(local('team'), { enforcement: 'Audit' });
     await vi.waitFor(async () => expect((await tryTheft(lock)).status).toBe(200), inForce);
-    for (const crd of crds) {
-      await accepted(
-        ground.admin.send('DELETE', `${definitions}/${stringAt(objectAt(crd, 'metadata'), 'name')}`),
-      );
+    for (const crd of policyCrds) {
+      await accepted(ground.admin.send('DELETE', `${crdsPath}/${nameOf(crd)}`));
     }
     await vi.waitFor(
       async () => expect(messageOf(await tryTheft(lock))).toContain('built-in defaults]'),
       eventually,
     );
     await vi.waitFor(async () => {
-      for (const crd of crds) {
-        const { status: code } = await ground.admin.send(
-          'GET',
-          `${definitions}/${stringAt(objectAt(crd, 'metadata'), 'name')}`,
-        );
+      for (const crd of policyCrds) {
+        const { status: code } = await ground.admin.send('GET', `${crdsPath}/${nameOf(crd)}`);
         expect(code).toBe(404);
       }
     }, eventually);

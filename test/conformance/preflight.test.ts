@@ -1,19 +1,18 @@
 /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
 /** `lockwarden preflight` on a real cluster with client-go's electors and one theft. The watch and the audit log give the same result. */
-import { afterAll, afterEach, beforeAll, describe, expect, inject, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 
 import { preflight, type PreflightOptions } from '../../src/cli/preflight/preflight.ts';
 import { systemClock } from '../../src/clock.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import type { LockReport } from '../../src/history/lock-report.ts';
 import type { PreflightReport } from '../../src/history/preflight-report.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
-import type { Elector, ElectorOptions } from '../../src/sandbox/demo/elector.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { microTime, withRecord, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
-import { startElector } from './support/pod-elector.ts';
+import { startCluster } from './support/cluster.ts';
+import { ElectorGroup } from './support/pod-elector.ts';
 import { testIo } from '../cli/support/io.ts';
 
 /** A running preflight. `end()` stops it and returns its report. */
@@ -30,12 +29,12 @@ let namespace: TestNamespace;
 let rogue: Candidate;
 /** Kubeconfig of a pod that may only read the locks of its namespace. */
 let reader: string;
-let electors: Elector[] = [];
+let electors: ElectorGroup;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries'), audit: true });
-  admin = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client: admin } = await startCluster({ audit: true }));
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'preflight');
+  electors = new ElectorGroup(namespace);
   await namespace.serviceAccount('candidate');
   const verbs = ['get', 'list', 'watch'];
   await namespace.serviceAccount('reader', [
@@ -46,26 +45,13 @@ beforeAll(async () => {
   reader = (await namespace.pod('reader', 'reader')).kubeconfig;
 });
 
-afterEach(async () => {
-  await Promise.all(electors.map((each) => each.kill()));
-  electors = [];
-});
+afterEach(() => electors.killAll());
 
 afterAll(async () => {
   rogue.close();
   admin.close();
   await controlPlane.stop();
 });
-
-async function start(
-  lock: string,
-  identity: string,
-  options: Partial<ElectorOptions> = {},
-): Promise<Elector> {
-  const elector = await startElector(namespace, lock, identity, options);
-  electors.push(elector);
-  return elector;
-}
 
 const common: PreflightOptions = { for: '10m', output: 'json', lockwardenNamespace: 'lockwarden-system' };
 
@@ -124,9 +110,9 @@ async function untilRenewed(lock: string, times: number): Promise<void> {
 
 describe('a well-behaved election', () =>
   test('would have no write denied, including the takeover after a crash', async () => {
-    const first = await start('lawful', 'lawful-0');
+    const first = await electors.start('lawful', 'lawful-0');
     await first.until('started-leading');
-    const second = await start('lawful', 'lawful-1');
+    const second = await electors.start('lawful', 'lawful-1');
     await second.untilFollowing('lawful-0');
     const looking = look({ kubeconfig: controlPlane.kubeconfig, namespace: namespace.name });
     await looking.begun();
@@ -161,7 +147,7 @@ describe('a well-behaved election', () =>
 
 describe('a rogue that takes a lock', () => {
   test('would be denied, according to both the watch and the audit log', async () => {
-    const leader = await start('stolen', 'stolen-0');
+    const leader = await electors.start('stolen', 'stolen-0');
     await leader.until('started-leading');
     const looking = look({ kubeconfig: controlPlane.kubeconfig });
     await looking.begun();
@@ -248,7 +234,7 @@ describe('a client whose clock is behind by more than its lease', () =>
 
 describe('a user with limited permissions', () => {
   test('gets a partial report that names the missing permissions', async () => {
-    const leader = await start('readable', 'readable-0');
+    const leader = await electors.start('readable', 'readable-0');
     await leader.until('started-leading');
     const looking = look({ kubeconfig: reader, namespace: namespace.name });
     await looking.begun();

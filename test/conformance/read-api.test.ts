@@ -1,22 +1,23 @@
 /** The read API on a real API server, with the permissions of the manifests, real tokens and RBAC for one namespace. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { request } from 'node:https';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
+import { arrayAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
 import { rejectionMessage } from '../../src/records/record.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { objectsWith } from '../../tools/render.ts';
+import { startAuditedCluster } from './support/cluster.ts';
+import { getText } from './support/https.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { issueToken, publishedBundle, readApi, type Reply } from './support/read-api.ts';
-import { auditPolicyFor, grantsOf, unused, usesIn } from './support/rights.ts';
+import { bindClusterRole, nameOf } from './support/requests.ts';
+import { grantsOf, unused, usesIn } from './support/rights.ts';
 import {
   onAnyPort,
   runLockwarden,
@@ -42,14 +43,7 @@ let installed: readonly JsonObject[];
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-read-api-'));
-  const auditPolicy = join(dirname(inject('kubeconfig')), 'audit-policy-read-api.yaml');
-  await writeFile(auditPolicy, auditPolicyFor(serviceAccount));
-  controlPlane = await startControlPlane({
-    binaries: inject('binaries'),
-    audit: true,
-    apiserverFlags: [`--audit-policy-file=${auditPolicy}`],
-  });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startAuditedCluster('read-api', serviceAccount));
   installed = await objectsWith(['read-api']);
   const applier = new Applier(client);
   for (const object of installed) await applier.apply(object);
@@ -57,7 +51,7 @@ beforeAll(async () => {
     ['team', 'other'].map((name) => createTestNamespace(controlPlane.kubeconfig, name)),
   )) as [TestNamespace, TestNamespace];
   await team.serviceAccount('reader', []);
-  await bind(team.name, 'reader', team.name);
+  await allowReading(team.name, 'reader');
   for (const namespace of [team, other]) await namespace.serviceAccount('candidate');
   lockwarden = startServe({
     kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
@@ -75,19 +69,10 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-/** Lets a ServiceAccount of `namespace` read in `where`. */
-async function bind(namespace: string, name: string, where: string): Promise<void> {
-  await client.request({
-    method: 'POST',
-    path: `/apis/rbac.authorization.k8s.io/v1/namespaces/${where}/rolebindings`,
-    body: {
-      metadata: { name: `${name}-reads` },
-      roleRef: {
-        ...{ apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'lockwarden-review-reader' },
-      },
-      subjects: [{ kind: 'ServiceAccount', name, namespace }],
-    },
-  });
+/** Lets a ServiceAccount use the read API for its own namespace. */
+async function allowReading(namespace: string, name: string): Promise<void> {
+  const binding = { name: `${name}-reads`, namespace };
+  await bindClusterRole(client, binding, 'lockwarden-review-reader', { name, namespace });
 }
 
 const tokenOf = (namespace: string, name: string, audiences: readonly string[]): Promise<string> =>
@@ -137,8 +122,15 @@ test('the API lists the watched locks', async () => {
   expect(status).toBe(200);
   expect(arrayAt(body, 'items')).toMatchObject([
     {
-      ...{ kind: 'Lease', namespace: team.name, name: 'orders', holder: 'alice', lease: 'live' },
-      ...{ evidence: 'watched', leaseDurationMs: 60_000, guarded: true, enforcement: 'Deny' },
+      kind: 'Lease',
+      namespace: team.name,
+      name: 'orders',
+      holder: 'alice',
+      lease: 'live',
+      evidence: 'watched',
+      leaseDurationMs: 60_000,
+      guarded: true,
+      enforcement: 'Deny',
     },
   ]);
 });
@@ -164,7 +156,7 @@ test('a request needs a valid token with lockwarden’s audience', async () => {
 
 test('the token of a deleted ServiceAccount soon stops working, and its streams end', async () => {
   await team.serviceAccount('leaver', []);
-  await bind(team.name, 'leaver', team.name);
+  await allowReading(team.name, 'leaver');
   const token = await tokenOf(team.name, 'leaver', ['lockwarden-review']);
   const path = `${rejections}?namespace=${team.name}`;
   expect((await get(path, token)).status).toBe(200);
@@ -179,24 +171,13 @@ test('the token of a deleted ServiceAccount soon stops working, and its streams 
 }, 90_000);
 
 /** The lines of a stream, once it has ended. */
-function followed(path: string, token: string): Promise<readonly JsonObject[]> {
-  return new Promise((resolve, reject) => {
-    const headers = { authorization: `Bearer ${token}` };
-    request({ host: '127.0.0.1', port: readPort, path, headers, ca, agent: false }, (response) => {
-      let text = '';
-      response.setEncoding('utf8').on('data', (chunk: string) => (text += chunk));
-      response.on('end', () =>
-        resolve(
-          text
-            .trim()
-            .split('\n')
-            .map((line) => JSON.parse(line) as JsonObject),
-        ),
-      );
-    })
-      .on('error', reject)
-      .end();
-  });
+async function followed(path: string, token: string): Promise<readonly JsonObject[]> {
+  const headers = { authorization: `Bearer ${token}` };
+  const { text } = await getText(`https://127.0.0.1:${String(readPort)}${path}`, { headers, ca });
+  return text
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as JsonObject);
 }
 
 test('`review --live` reads the API as a ServiceAccount, and shows the same as for the log', async () => {
@@ -235,9 +216,7 @@ test('these tests needed exactly the permissions of the manifests', async () => 
   const refused = uses.filter(({ code, name }) => [401, 403].includes(code) && name !== 'lockwarden-canary');
   expect(refused).toEqual([]);
   const role = installed.find(
-    (each) =>
-      stringAt(each, 'kind') === 'ClusterRole' &&
-      stringAt(objectAt(each, 'metadata'), 'name') === 'lockwarden-read-api',
+    (each) => stringAt(each, 'kind') === 'ClusterRole' && nameOf(each) === 'lockwarden-read-api',
   );
   expect(unused(grantsOf(role ?? {}), uses)).toEqual([]);
 });

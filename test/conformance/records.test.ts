@@ -7,21 +7,20 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { afterAll, afterEach, beforeAll, expect, inject, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { changeMessage, rejectionMessage } from '../../src/records/record.ts';
 import { rejectionRecordSchema, type RejectionRecord } from '../../src/records/record-schema.ts';
 import { refusalEvent } from '../../src/records/refusal-event.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { freePorts } from '../../src/sandbox/free-port.ts';
-import type { Elector, ElectorOptions } from '../../src/sandbox/demo/elector.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
 import { collectedHeapMiB, inspectable } from './support/heap.ts';
-import { startElector } from './support/pod-elector.ts';
+import { ElectorGroup } from './support/pod-elector.ts';
 import { issueToken, publishedBundle, readApi } from './support/read-api.ts';
 import {
   onAnyPort,
@@ -41,13 +40,13 @@ let namespace: TestNamespace;
 let lockwarden: ServeProcess;
 let inspectPort: number;
 let folder: string;
-let electors: Elector[] = [];
+let electors: ElectorGroup;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-records-'));
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'records');
+  electors = new ElectorGroup(namespace);
   await namespace.serviceAccount('candidate');
   const rule = { apiGroups: ['review.lockwarden.dev'], resources: ['rejections'], verbs: ['list'] };
   await namespace.serviceAccount('reader', [rule]);
@@ -60,10 +59,7 @@ beforeAll(async () => {
   await untilCalled(client);
 });
 
-afterEach(async () => {
-  await Promise.all(electors.map((each) => each.kill()));
-  electors = [];
-});
+afterEach(() => electors.killAll());
 
 afterAll(async () => {
   await lockwarden.kill();
@@ -80,13 +76,6 @@ async function toldByApi(): Promise<readonly unknown[]> {
   const api = { port: Number(readPort), ca: await publishedBundle(client) };
   const { body } = await readApi(api, `/apis/review/v1/rejections?namespace=${namespace.name}`, token);
   return arrayAt(body, 'items');
-}
-
-/** A candidate of client-go's that speaks for a pod of its name. */
-async function start(name: string, identity: string, options: Partial<ElectorOptions>): Promise<Elector> {
-  const elector = await startElector(namespace, name, identity, options);
-  electors.push(elector);
-  return elector;
 }
 
 /** Extracts the record from a log line, and validates it against its schema. */
@@ -124,19 +113,22 @@ async function eventsOn({
 /** Refused decisions about Leases, as the metrics count them. */
 const refusals = async (): Promise<number> =>
   (await lockwarden.metric('lockwarden_admission_decisions_total', {
-    ...{ kind: 'Lease', outcome: 'Deny', reason: 'PrematureTakeover', enforcement: 'Deny' },
+    kind: 'Lease',
+    outcome: 'Deny',
+    reason: 'PrematureTakeover',
+    enforcement: 'Deny',
   })) ?? 0;
 
 test('a takeover that client-go attempts is one record in the log, on the lock, in the read API, in reports and in metrics', async () => {
   const [holder, impatient] = ['holder-0', 'impatient-0'] as const;
   const before = await refusals();
-  const leader = await start('orders', holder, {
+  const leader = await electors.start('orders', holder, {
     leaseDurationMs: 15_000,
     renewDeadlineMs: 10_000,
     retryPeriodMs: 3_000,
   });
   await leader.until('started-leading');
-  const rival = await start('orders', impatient, { impatienceMs: 1_000 });
+  const rival = await electors.start('orders', impatient, { impatienceMs: 1_000 });
   await rival.until('error', ({ error }) => error?.includes('PrematureTakeover') === true);
   const line = await lockwarden.untilLine(rejectionMessage, ({ name }) => name === 'orders');
   // The rival keeps trying, and its refusals are grouped.
@@ -144,15 +136,20 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
   await rival.stop();
   const first = recordIn(line);
   expect(first).toMatchObject({
-    ...{ lockKind: 'Lease', namespace: namespace.name, name: 'orders', enforcement: 'Deny', rule: 'U15' },
-    ...{
-      reason: 'PrematureTakeover',
-      holder,
-      wouldBeHolder: impatient,
-      pod: impatient,
-      evidence: 'observed',
-    },
-    ...{ leaseDurationMs: 15_000, count: 1, dryRun: false, transition: 'takeover' },
+    lockKind: 'Lease',
+    namespace: namespace.name,
+    name: 'orders',
+    enforcement: 'Deny',
+    rule: 'U15',
+    reason: 'PrematureTakeover',
+    holder,
+    wouldBeHolder: impatient,
+    pod: impatient,
+    evidence: 'observed',
+    leaseDurationMs: 15_000,
+    count: 1,
+    dryRun: false,
+    transition: 'takeover',
   });
 
   const [event] = await vi.waitFor(async () => {
@@ -223,7 +220,7 @@ test(
   'ten thousand refusals keep memory flat and the log short, and do not disturb renewals',
   { timeout: 300_000 },
   async () => {
-    const leader = await start('steady', 'steady-0', {
+    const leader = await electors.start('steady', 'steady-0', {
       leaseDurationMs: 15_000,
       renewDeadlineMs: 10_000,
       retryPeriodMs: 1_000,

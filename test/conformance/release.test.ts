@@ -4,17 +4,17 @@ import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest'
 import { explain } from '../../src/cli/explain/explain.ts';
 import { release, type ReleaseOptions } from '../../src/cli/release/release.ts';
 import { systemClock } from '../../src/clock.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, objectAt } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 import { changeMessage } from '../../src/records/record.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Elector } from '../../src/sandbox/demo/elector.ts';
 import { switchScope } from '../../src/cel/switch-terms.ts';
 import { failureOf, microTime, Namespace, withRecord, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
 import { startGuarded, type Guarded } from './support/guarded.ts';
 import { installSwitch, ownNamespace } from './support/switch.ts';
 import { testIo } from '../cli/support/io.ts';
@@ -31,9 +31,8 @@ let next: Candidate;
 const longSeconds = 600;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
+  ({ controlPlane, client: admin } = await startCluster());
   const { kubeconfig } = controlPlane;
-  admin = createKubeClient(loadKubeconfig({ file: kubeconfig }));
   namespace = await createTestNamespace(kubeconfig, 'release');
   locks = new Namespace(admin, namespace.name);
   await namespace.serviceAccount('candidate');
@@ -80,7 +79,9 @@ test('it works while lockwarden is down, and the switch guards the locks', async
     });
     const failure = await failureOf(
       admin.request({
-        ...{ method: 'PUT', path: locks.path('leases', 'unwatched'), query: { dryRun: 'All' } },
+        method: 'PUT',
+        path: locks.path('leases', 'unwatched'),
+        query: { dryRun: 'All' },
         body: taken,
       }),
     );
@@ -102,7 +103,10 @@ describe('with lockwarden', () => {
     expect(await leader.create('live', longSeconds)).toBeNull();
     const { kubeconfig } = await namespace.pod('waiting-0', 'candidate');
     const waiting = new Elector({
-      ...{ binary: inject('elector'), kubeconfig, namespace: namespace.name, name: 'live' },
+      binary: inject('elector'),
+      kubeconfig,
+      namespace: namespace.name,
+      name: 'live',
       identity: 'waiting-0',
     });
     const kept = await free('lease/live');
@@ -125,11 +129,17 @@ describe('with lockwarden', () => {
     expect(freed.exitCode).toBe(0);
     expect(freed.errors).toContain('[lockwarden U11 ForeignRelease');
     expect(JSON.parse(freed.text)).toMatchObject({
-      ...{ outcome: 'Released', why: null, reason: 'it hangs', force: true, dryRun: false },
+      outcome: 'Released',
+      why: null,
+      reason: 'it hangs',
+      force: true,
+      dryRun: false,
       was: { holder: 'leader-0', pod: { name: 'leader-0' }, lease: 'live', leaseDurationMs: 600_000 },
     });
     expect(objectAt(await locks.get('leases', 'live'), 'spec')).toMatchObject({
-      ...{ holderIdentity: '', leaseDurationSeconds: 1, leaseTransitions: 0 },
+      holderIdentity: '',
+      leaseDurationSeconds: 1,
+      leaseTransitions: 0,
     });
     // This unmodified client-go candidate would otherwise have waited for ten minutes.
     await waiting.until('started-leading');
@@ -165,7 +175,9 @@ describe('with lockwarden', () => {
     expect(await dead.create('orphan', longSeconds)).toBeNull();
     // The pod was never scheduled, so no process can outlive it.
     await namespace.admin.core.deleteNamespacedPod({
-      ...{ namespace: namespace.name, name: 'dead-0', gracePeriodSeconds: 0 },
+      namespace: namespace.name,
+      name: 'dead-0',
+      gracePeriodSeconds: 0,
     });
     await vi.waitFor(
       async () => expect((await free('lease/orphan', { dryRun: true })).text).toContain('process  has ended'),
@@ -220,7 +232,9 @@ describe('with lockwarden', () => {
     expect(object['data']).toEqual({ kept: 'yes' });
     const { annotations } = objectAt(object, 'metadata') as { annotations: Record<string, string> };
     expect(JSON.parse(annotations['control-plane.alpha.kubernetes.io/leader'] ?? '')).toMatchObject({
-      ...{ holderIdentity: '', leaseDurationSeconds: 1, leaderTransitions: 3 },
+      holderIdentity: '',
+      leaseDurationSeconds: 1,
+      leaderTransitions: 3,
     });
   });
 });

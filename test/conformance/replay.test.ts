@@ -7,35 +7,29 @@ import { replay, type ReplayOptions } from '../../src/cli/replay/replay.ts';
 import type { RejectionRecord } from '../../src/records/record-schema.ts';
 import { rejectionRecordSchema } from '../../src/records/record-schema.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
-import type { Elector } from '../../src/sandbox/demo/elector.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
-import { startElector } from './support/pod-elector.ts';
+import { ElectorGroup } from './support/pod-elector.ts';
 import { testIo } from '../cli/support/io.ts';
 
 let controlPlane: ControlPlane;
 let namespace: TestNamespace;
 let rogue: Candidate;
-let electors: Elector[] = [];
+let electors: ElectorGroup;
 
 beforeAll(async () => {
   controlPlane = await startControlPlane({ binaries: inject('binaries'), audit: true });
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'replay');
+  electors = new ElectorGroup(namespace);
   await namespace.serviceAccount('candidate');
   rogue = await createCandidate(namespace, 'candidate', 'rogue');
 });
 
 afterAll(async () => {
-  await Promise.all(electors.map((each) => each.kill()));
+  await electors.killAll();
   rogue.close();
   await controlPlane.stop();
 });
-
-async function start(lock: string, identity: string): Promise<Elector> {
-  const elector = await startElector(namespace, lock, identity);
-  electors = [...electors, elector];
-  return elector;
-}
 
 interface Told {
   readonly judged: number;
@@ -68,9 +62,9 @@ async function told(options: Partial<ReplayOptions>): Promise<Told> {
 
 describe('the audit log of a real API server', () => {
   test('shows no refusal for an election, a crash and a legitimate takeover', async () => {
-    const first = await start('lawful', 'lawful-0');
+    const first = await electors.start('lawful', 'lawful-0');
     await first.until('started-leading');
-    const second = await start('lawful', 'lawful-1');
+    const second = await electors.start('lawful', 'lawful-1');
     await second.untilFollowing('lawful-0');
     await first.kill();
     await second.until('started-leading');
@@ -83,7 +77,7 @@ describe('the audit log of a real API server', () => {
   });
 
   test('shows a theft by a patch and its requester, with or without response objects', async () => {
-    const leader = await start('stolen', 'stolen-0');
+    const leader = await electors.start('stolen', 'stolen-0');
     await leader.until('started-leading');
     await rogue.locks.patch(
       'leases',

@@ -3,17 +3,17 @@ import { cp, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { objectAt, stringAt } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import type { Elector } from '../../src/sandbox/demo/elector.ts';
 import { factsSelector } from '../../src/serve/fact-shard.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
 import { startElector } from './support/pod-elector.ts';
 import { Replica } from './support/replicas.ts';
 import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
@@ -32,8 +32,7 @@ let a: Candidate;
 let b: Candidate;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   await Namespace.create(client, 'lockwarden-system');
   lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'restore');

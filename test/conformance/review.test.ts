@@ -1,16 +1,16 @@
-/* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
 /** `lockwarden review` on the log of a replica that refused a takeover on a real API server. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, inject, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { rejectionMessage } from '../../src/records/record.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
+import { createOwnNamespace } from './support/requests.ts';
 import { runLockwarden, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 let controlPlane: ControlPlane;
@@ -21,10 +21,9 @@ let folder: string;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-review-'));
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'review');
-  await namespace.admin.core.createNamespace({ body: { metadata: { name: 'lockwarden-system' } } });
+  await createOwnNamespace(client);
   await namespace.serviceAccount('candidate');
   lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
   await untilCalled(client);
@@ -51,21 +50,17 @@ test('a refused takeover appears in the list, in `review show` and in the timeli
   expect(JSON.parse(listed.stdout)).toMatchObject({
     rejections: [
       {
-        ...{
-          lockKind: 'Lease',
-          namespace: namespace.name,
-          name: 'orders',
-          holder: 'alice',
-          wouldBeHolder: 'rogue',
-        },
-        ...{
-          pod: 'rogue',
-          reason: 'PrematureTakeover',
-          rule: 'U15',
-          enforcement: 'Deny',
-          count: 1,
-          reviewUid,
-        },
+        lockKind: 'Lease',
+        namespace: namespace.name,
+        name: 'orders',
+        holder: 'alice',
+        wouldBeHolder: 'rogue',
+        pod: 'rogue',
+        reason: 'PrematureTakeover',
+        rule: 'U15',
+        enforcement: 'Deny',
+        count: 1,
+        reviewUid,
       },
     ],
     leftOut: 0,
@@ -75,7 +70,7 @@ test('a refused takeover appears in the list, in `review show` and in the timeli
   expect(story).toMatchObject({ code: 0, stderr: '' });
   expect(story.stdout).toContain('refused, PrematureTakeover');
   expect(story.stdout).toContain('The write came from the pod `rogue`');
-  expect(story.stdout).toContain('lockwarden itself had seen the last renewal'.replace(/^l/, 'L'));
+  expect(story.stdout).toContain('Lockwarden itself had seen the last renewal');
   expect(story.stdout).toContain(`lockwarden explain lease/orders -n ${namespace.name}`);
 
   const page = await runLockwarden([

@@ -1,20 +1,18 @@
 /** Compares the permissions in the manifests with the requests of replicas: none is missing, and none is unused. */
-import { writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, Namespace, withMetadata } from '../api-server/support/cluster.ts';
 import { secretsOf } from '../../src/certificates/secret-store.ts';
 import { createTestNamespace } from '../support/identities.ts';
-import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { ClusterAuthority } from './support/authority.ts';
 import { createCandidate } from './support/candidate.ts';
+import { startAuditedCluster } from './support/cluster.ts';
+import { loopbackCertificate } from './support/https.ts';
 import { Load } from './support/load.ts';
 import { objectsIn, objectsWith } from '../../tools/render.ts';
 import {
@@ -24,7 +22,15 @@ import {
   namespaceController,
 } from './support/manifests.ts';
 import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
-import { auditPolicyFor, grantsOf, unused, usesIn, type Use } from './support/rights.ts';
+import {
+  clientFor,
+  configurationPath,
+  createPolicy,
+  getObject,
+  mergePatch,
+  nameOf,
+} from './support/requests.ts';
+import { grantsOf, unused, usesIn, type Use } from './support/rights.ts';
 import { untilCalled } from './support/serve-process.ts';
 import { read } from '../style/tree.ts';
 
@@ -34,7 +40,7 @@ const patience = { timeout: 60_000, interval: 250 };
 
 const install = objectsIn(read('manifests/install.yaml'));
 const grants = install
-  .filter((each) => stringAt(objectAt(each, 'metadata'), 'name') === 'lockwarden')
+  .filter((each) => nameOf(each) === 'lockwarden')
   .filter((each) => ['Role', 'ClusterRole'].includes(stringAt(each, 'kind')))
   .flatMap(grantsOf);
 
@@ -46,15 +52,7 @@ let replicas: ReplicaSet;
 let load: Load;
 
 beforeAll(async () => {
-  // NB: the audit policy has to exist before the control plane's own folder does.
-  const auditPolicy = join(dirname(inject('kubeconfig')), 'audit-policy-rights.yaml');
-  await writeFile(auditPolicy, auditPolicyFor(serviceAccount));
-  controlPlane = await startControlPlane({
-    binaries: inject('binaries'),
-    audit: true,
-    apiserverFlags: [`--audit-policy-file=${auditPolicy}`],
-  });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startAuditedCluster('rights', serviceAccount));
   const applier = new Applier(client);
   // No Deployment controller runs here, so the tests start the replicas.
   for (const object of install) await applier.apply(object);
@@ -99,19 +97,10 @@ test(
 );
 
 test('replicas write the status of policies of both kinds', { timeout: 120_000 }, async () => {
-  const group = '/apis/lockwarden.dev/v1alpha1';
-  const places = [`${group}/clusterlockpolicies`, `${group}/namespaces/team/lockpolicies`];
-  for (const collection of places) {
-    const kind = collection.includes('cluster') ? 'ClusterLockPolicy' : 'LockPolicy';
-    const body = {
-      apiVersion: 'lockwarden.dev/v1alpha1',
-      kind,
-      metadata: { name: 'rights' },
-      spec: { tolerance: '1s' },
-    };
-    await client.request({ method: 'POST', path: collection, body });
+  for (const policy of [{ name: 'rights' }, { name: 'rights', namespace: 'team' }]) {
+    const path = await createPolicy(client, policy, { tolerance: '1s' });
     await vi.waitFor(async () => {
-      const { body: found } = await client.request({ method: 'GET', path: `${collection}/rights` });
+      const found = await getObject(client, path);
       expect(arrayAt(objectAt(found, 'status'), 'conditions')).not.toEqual([]);
     }, patience);
   }
@@ -200,10 +189,7 @@ test(
   'replicas repair the registration, and elect a new leader when the old one stops',
   { timeout: 120_000 },
   async () => {
-    const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
-    const body = { webhooks: null };
-    const contentType = 'application/merge-patch+json';
-    await client.request({ method: 'PATCH', path, contentType, body });
+    await mergePatch(client, configurationPath, { webhooks: null });
     await untilCalled(client);
     const leader = await replicas.leader();
     expect(leader).not.toBeNull();
@@ -226,17 +212,10 @@ test('replicas read a shard of facts again after a conflict', { timeout: 120_000
     while (!spoiling.signal.aborted) {
       const { body } = await client.request({ method: 'GET', path: own });
       for (const item of arrayAt(body, 'items')) {
-        const name = stringAt(objectAt(item, 'metadata'), 'name');
+        const name = nameOf(item);
         if (!name.startsWith('lockwarden-facts-')) continue;
         const annotations = { touched: String(performance.now()) };
-        await failureOf(
-          client.request({
-            method: 'PATCH',
-            path: `${own}/${name}`,
-            contentType: 'application/merge-patch+json',
-            body: { metadata: { annotations } },
-          }),
-        );
+        await failureOf(mergePatch(client, `${own}/${name}`, { metadata: { annotations } }));
       }
       await sleep(5);
     }
@@ -278,12 +257,11 @@ test(
     expect(rules).not.toEqual(role['rules']);
     await new Applier(client).apply({ ...role, rules });
     const file = await kubeconfigOfServiceAccount(controlPlane, client);
-    const theirs = createKubeClient(loadKubeconfig({ file }));
+    const theirs = clientFor(file);
     const path = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/lockwarden-switch';
     const { body: whole } = await client.request({ method: 'GET', path });
-    const contentType = 'application/merge-patch+json';
     const spec = { paramKind: null, matchConditions: null, variables: null, validations: null };
-    await client.request({ method: 'PATCH', path, contentType, body: { spec } });
+    await mergePatch(client, path, { spec });
     await vi.waitFor(async () => {
       const { body } = await theirs.request({ method: 'GET', path });
       const mended = { ...objectAt({ body }, 'body'), spec: objectAt(whole, 'spec') };
@@ -302,12 +280,7 @@ test('replicas with a certificate of cert-manager need only that Secret', { time
   const role = objects.find((each) => describeObject(each) === 'Role/lockwarden') ?? {};
   const applier = new Applier(client);
   await applier.apply(role);
-  const { certPem, keyPem, caPem } = await issueServingCertificate({
-    hosts: ['127.0.0.1'],
-    nowMs: Date.now(),
-    validityMs: 3_600_000,
-    backdateMs: 3_600_000,
-  });
+  const { certPem, keyPem, caPem } = await loopbackCertificate();
   await client.request({
     method: 'POST',
     path: secretsOf(ownNamespace),

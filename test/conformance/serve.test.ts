@@ -1,21 +1,26 @@
-/* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects: it serializes by attribute, never by instance */
 /** `lockwarden serve` as a user runs it: flags, ports, registration, log and shutdown. */
 import { X509Certificate } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
-import { request } from 'node:https';
 import { hostname } from 'node:os';
 
-import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { rejectionMessage } from '../../src/records/record.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { freePorts } from '../../src/sandbox/free-port.ts';
-import { failureOf } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type PodIdentity, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
+import { getText } from './support/https.ts';
+import {
+  bindClusterRole,
+  configurationPath,
+  configurationsPath,
+  findObject,
+  getObject,
+} from './support/requests.ts';
 import {
   onAnyPort,
   runLockwarden,
@@ -25,8 +30,6 @@ import {
   type ServeProcess,
 } from './support/serve-process.ts';
 
-const configurationPath = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
-
 let controlPlane: ControlPlane;
 let client: KubeClient;
 let namespace: TestNamespace;
@@ -35,18 +38,12 @@ let administrator: Omit<PodIdentity, 'pod' | 'podUid'>;
 const served: ServeProcess[] = [];
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'serve');
   await namespace.serviceAccount('candidate');
   await namespace.serviceAccount('lockwarden', []);
-  await namespace.admin.rbac.createClusterRoleBinding({
-    body: {
-      metadata: { name: 'lockwarden' },
-      roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'cluster-admin' },
-      subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: namespace.name }],
-    },
-  });
+  const account = { name: 'lockwarden', namespace: namespace.name };
+  await bindClusterRole(client, { name: 'lockwarden' }, 'cluster-admin', account);
   administrator = await namespace.unbound('lockwarden');
 });
 
@@ -64,10 +61,8 @@ function serve(options: ServeOptions = {}): ServeProcess {
 
 /** The registered webhooks, or null if there is no configuration. */
 async function registered(): Promise<readonly JsonObject[] | null> {
-  const failure = await failureOf(client.request({ method: 'GET', path: configurationPath }));
-  if (failure?.kind === 'not-found') return null;
-  const { body } = await client.request({ method: 'GET', path: configurationPath });
-  return arrayAt(body, 'webhooks') as readonly JsonObject[];
+  const configuration = await findObject(client, configurationPath);
+  return configuration === null ? null : (arrayAt(configuration, 'webhooks') as readonly JsonObject[]);
 }
 
 async function leasesEntry(): Promise<JsonObject> {
@@ -294,13 +289,13 @@ describe('next to an installation', () => {
       failurePolicy: 'Ignore',
     },
   ];
-  const stored = async (): Promise<JsonObject> => {
-    const { body } = await client.request({ method: 'GET', path: configurationPath });
-    return objectAt({ body }, 'body');
-  };
+  const stored = (): Promise<JsonObject> => getObject(client, configurationPath);
   const install = async (fields: JsonObject): Promise<JsonObject> => {
-    const path = configurationPath.replace(/\/lockwarden$/, '');
-    await client.request({ method: 'POST', path, body: { metadata: { name: 'lockwarden' }, ...fields } });
+    await client.request({
+      method: 'POST',
+      path: configurationsPath,
+      body: { metadata: { name: 'lockwarden' }, ...fields },
+    });
     return stored();
   };
 
@@ -403,16 +398,10 @@ function anyOf(pattern: RegExp): string {
 }
 
 /** Sends a request to `url`, and verifies the server with `ca`. */
-function answerOf(url: string, ca: string): Promise<{ readonly status: number; readonly review: unknown }> {
-  return new Promise((resolve, reject) => {
-    request(url, { ca, agent: false }, (response) => {
-      let text = '';
-      response.setEncoding('utf8').on('data', (part: string) => {
-        text += part;
-      });
-      response.on('end', () => resolve({ status: response.statusCode ?? 0, review: JSON.parse(text) }));
-    })
-      .on('error', reject)
-      .end();
-  });
+async function answerOf(
+  url: string,
+  ca: string,
+): Promise<{ readonly status: number; readonly review: unknown }> {
+  const { status, text } = await getText(url, { ca });
+  return { status, review: JSON.parse(text) };
 }

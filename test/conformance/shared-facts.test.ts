@@ -1,19 +1,17 @@
 /** Thefts whose steps are spread over replicas and restarts, on a real API server, and the delay of shared facts. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { arrayAt, objectAt, stringAt } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { arrayAt, objectAt } from '../../src/api-server/json.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../api-server/support/cluster.ts';
 import { describeStorm, storm } from '../support/facts-storm.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { Replica, startRouter, type Router } from './support/replicas.ts';
+import { clientFor, configurationsPath, nameOf } from './support/requests.ts';
 
 const kubeconfig = inject('kubeconfig');
-const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
-const configurations = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
+const client = clientFor(kubeconfig);
 const name = `shared-facts-${String(process.pid)}`;
 
 let team: TestNamespace;
@@ -30,7 +28,7 @@ beforeAll(async () => {
   own = await Namespace.create(client, `${team.name}-own`);
   await team.serviceAccount('elector');
   router = await startRouter(name, team.name);
-  await client.request({ method: 'POST', path: configurations, body: router.configuration });
+  await client.request({ method: 'POST', path: configurationsPath, body: router.configuration });
   a = await createCandidate(team, 'elector', 'a-0');
   b = await createCandidate(team, 'elector', 'b-0');
   // A new registration takes effect within a second. These writes may fail, because no replica judges yet.
@@ -41,7 +39,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await client.request({ method: 'DELETE', path: `${configurations}/${name}` });
+  await client.request({ method: 'DELETE', path: `${configurationsPath}/${name}` });
   await router.close();
   await team.clear();
   a.close();
@@ -200,7 +198,7 @@ test('foreign ConfigMaps and corrupt shards are ignored', async () => {
   await own.post('configmaps', 'somebody-elses', { metadata: { labels }, data: { facts: 'x' } });
   const { body } = await client.request({ method: 'GET', path: own.collection('configmaps') });
   for (const item of arrayAt(body, 'items')) {
-    const shard = stringAt(objectAt(item, 'metadata'), 'name');
+    const shard = nameOf(item);
     if (shard.startsWith('lockwarden-facts-'))
       await own.put('configmaps', shard, (object) => ({ ...object, data: { facts: 'nonsense\n[[[\n' } }));
   }

@@ -1,16 +1,16 @@
-/* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
 /** End to end: while lockwarden is dead or frozen, the switch in the API server protects the locks. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
+import { createOwnNamespace } from './support/requests.ts';
 import { runLockwarden, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 /** LIMIT: the guard Lease lasts ten seconds, and a busy machine adds to that. */
@@ -27,10 +27,9 @@ let bob: Candidate;
 let locks = 0;
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   namespace = await createTestNamespace(controlPlane.kubeconfig, 'stand-in');
-  await namespace.admin.core.createNamespace({ body: { metadata: { name: 'lockwarden-system' } } });
+  await createOwnNamespace(client);
   await namespace.serviceAccount('candidate');
   [alice, bob] = [
     await createCandidate(namespace, 'candidate', 'alice'),

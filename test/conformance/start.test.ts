@@ -6,11 +6,10 @@ import { dirname, join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
-import { createKubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { cacheFolder } from '../../src/sandbox/cache-entry.ts';
 import { startControlPlane } from '../../src/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
+import { clientFor } from './support/requests.ts';
 import { runLockwarden, startServe } from './support/serve-process.ts';
 
 const binaries = inject('binaries');
@@ -96,7 +95,7 @@ describe('lockwarden start', () => {
 
   it('registers its own address in a given cluster, and unregisters at shutdown', async () => {
     const plane = await startControlPlane({ binaries });
-    const client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
+    const client = clientFor(plane.kubeconfig);
     const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
     try {
       await using guard = startServe({

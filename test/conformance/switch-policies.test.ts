@@ -1,21 +1,22 @@
 /** How `lockwarden serve` creates, updates and repairs the objects of the dead man's switch. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 
 import { render } from '../../src/cli/policies/render.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { specDrift } from '../../src/cel/webhook-drift.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { collectionOf, describeObject, isPolicy, pathOf } from '../../src/cel/admission-paths.ts';
 import { guardLeaseName, inertObjects, switchNames } from '../../src/cel/switch-policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../api-server/support/cluster.ts';
 import { read } from '../style/tree.ts';
 import { objectsIn } from '../../tools/render.ts';
+import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { createOwnNamespace, ownNamespace, ReplicaSet } from './support/replica-set.ts';
+import { configurationPath, findObject, mergePatch, nameOf } from './support/requests.ts';
 import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 const objects = inertObjects;
@@ -30,8 +31,7 @@ let controlPlane: ControlPlane;
 let client: KubeClient;
 
 async function beginControlPlane(): Promise<void> {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
 }
 
 async function endControlPlane(): Promise<void> {
@@ -42,11 +42,7 @@ async function endControlPlane(): Promise<void> {
 beforeAll(beginControlPlane);
 afterAll(endControlPlane);
 
-async function found(object: JsonObject): Promise<JsonObject | null> {
-  const failure = await failureOf(client.request({ method: 'GET', path: pathOf(object) }));
-  if (failure?.kind === 'not-found') return null;
-  return (await client.request({ method: 'GET', path: pathOf(object) })).body as JsonObject;
-}
+const found = (object: JsonObject): Promise<JsonObject | null> => findObject(client, pathOf(object));
 
 /** The state of each object by name; null if it does not exist. */
 async function states(): Promise<Readonly<Record<string, 'active' | 'inert' | null>>> {
@@ -85,11 +81,6 @@ async function expectQuiet(): Promise<void> {
   expect(await versions()).toEqual(before);
 }
 
-async function mergePatch(object: JsonObject, body: JsonObject): Promise<void> {
-  const contentType = 'application/merge-patch+json';
-  await client.request({ method: 'PATCH', path: pathOf(object), contentType, body });
-}
-
 const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
 const lockPolicy = (name: string, spec: JsonObject): JsonObject => ({
   apiVersion: 'lockwarden.dev/v1alpha1',
@@ -104,15 +95,18 @@ async function follows(
   object: JsonObject,
   says: (text: string) => boolean,
 ): Promise<number> {
-  const name = stringAt(objectAt(body, 'metadata'), 'name');
+  const name = nameOf(body);
   const exists = (await failureOf(client.request({ method: 'GET', path: `${policies}/${name}` }))) === null;
   const beganAt = performance.now();
-  if (exists) {
-    const contentType = 'application/merge-patch+json';
-    await client.request({ method: 'PATCH', path: `${policies}/${name}`, contentType, body });
-  } else await client.request({ method: 'POST', path: policies, body });
+  if (exists) await mergePatch(client, `${policies}/${name}`, body);
+  else await client.request({ method: 'POST', path: policies, body });
   await vi.waitFor(async () => expect(says(JSON.stringify(await found(object)))).toBe(true), patience);
   return performance.now() - beganAt;
+}
+
+async function createReplicas(...args: readonly string[]): Promise<ReplicaSet> {
+  const kubeconfig = await kubeconfigOfServiceAccount(controlPlane, client);
+  return ReplicaSet.create({ kubeconfig, client, args, withNamespace: false });
 }
 
 describe('several replicas, with the manifests and their rights', () => {
@@ -127,11 +121,7 @@ describe('several replicas, with the manifests and their rights', () => {
   }, timeout);
 
   beforeEach(async () => {
-    replicas = await ReplicaSet.create({
-      kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
-      client,
-      withNamespace: false,
-    });
+    replicas = await createReplicas();
   });
 
   afterEach(async () => {
@@ -205,7 +195,7 @@ describe('several replicas, with the manifests and their rights', () => {
       [bindingNamed(switchNames.guard), { validationActions: ['Audit'] }],
     ];
     for (const [object, spec] of edits) {
-      await mergePatch(object, { spec });
+      await mergePatch(client, pathOf(object), { spec });
       await vi.waitFor(async () => {
         const specs = await Promise.all(objects.map(async (each) => objectAt(await found(each), 'spec')));
         expect(specs).toEqual(before);
@@ -245,24 +235,14 @@ describe('several replicas, with the manifests and their rights', () => {
     await start();
     await untilAll('active');
     await replicas?.close();
-    replicas = await ReplicaSet.create({
-      kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
-      client,
-      args: ['--stand-in=false'],
-      withNamespace: false,
-    });
+    replicas = await createReplicas('--stand-in=false');
     await start();
     await untilAll('inert');
   });
 
   test('--generate-policies=false leaves the objects to the user', { timeout }, async () => {
     await replicas?.close();
-    replicas = await ReplicaSet.create({
-      kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
-      client,
-      args: ['--generate-policies=false'],
-      withNamespace: false,
-    });
+    replicas = await createReplicas('--generate-policies=false');
     await start();
     await expectQuiet();
     expect(await states()).toEqual(allAre('inert'));
@@ -283,11 +263,7 @@ describe('several replicas, with the manifests and their rights', () => {
     for (const object of rendered) await applier.apply(object);
     expect(await states()).toEqual(allAre('active'));
     await replicas.close();
-    replicas = await ReplicaSet.create({
-      kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
-      client,
-      withNamespace: false,
-    });
+    replicas = await createReplicas();
     const before = await versions();
     await start();
     await replicas.replicas[0]?.process.untilLine('canary proven');
@@ -372,7 +348,6 @@ describe('a standalone process', () => {
       await untilCalled(client);
       expect((await theft('guarded'))?.message).toContain('admission webhook');
       await process?.kill();
-      const webhooks = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
       // The guard Lease is still fresh, so the switch is asleep, and the webhook does not answer.
       expect(await theft('unguarded')).toBeNull();
       // Stamps have whole seconds, so the theft's stamp may be up to a second in the past.
@@ -380,7 +355,7 @@ describe('a standalone process', () => {
       const refused = await theft('stood-in-for');
       expect(refused?.status).toBe(403);
       expect(refused?.message).toContain('lockwarden is down: lease/team/stood-in-for');
-      await client.request({ method: 'DELETE', path: webhooks });
+      await client.request({ method: 'DELETE', path: configurationPath });
       await serve().untilReady();
       await untilAll('active');
       await end();

@@ -2,18 +2,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
 import { arrayAt, objectAt, type JsonObject } from '../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { guardLeaseName } from '../../src/cel/switch-policies.ts';
 import type { SwitchScope, Terms } from '../../src/cel/switch-scope.ts';
 import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
+import { bindClusterRole } from './support/requests.ts';
 import { changeSwitch, installSwitch, ownNamespace, scopeOfTenants } from './support/switch.ts';
 
 const terms: Terms = {
@@ -45,8 +46,7 @@ async function renewGuard(ageMs: number): Promise<void> {
 }
 
 beforeAll(async () => {
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   tenants = await createTestNamespace(controlPlane.kubeconfig, 'switch');
   await tenants.serviceAccount('candidate');
   ns = new Namespace(client, tenants.name);
@@ -65,12 +65,23 @@ async function lock(seconds = 15, manager = 'elector'): Promise<string> {
   const name = `lock-${String(locks)}`;
   const renewTime = microTime();
   const spec = {
-    ...{ holderIdentity: 'a', leaseDurationSeconds: seconds, renewTime, acquireTime: renewTime },
+    holderIdentity: 'a',
+    leaseDurationSeconds: seconds,
+    renewTime,
+    acquireTime: renewTime,
     leaseTransitions: 0,
   };
   await ns.post('leases', name, { spec }, manager);
   return name;
 }
+
+/** Updates a lock's spec. Returns the refusal, or null. */
+const putSpec = (name: string, spec: JsonObject): Promise<KubeError | null> =>
+  failureOf(ns.put('leases', name, (object) => withSpec(object, spec)));
+
+/** Sends a merge patch for a lock. Returns the refusal, or null. */
+const patch = (name: string, body: JsonObject, manager?: string): Promise<KubeError | null> =>
+  failureOf(ns.patch('leases', name, 'merge', body, manager));
 
 const taken = (): JsonObject => ({ holderIdentity: 'b', renewTime: microTime(), acquireTime: microTime() });
 
@@ -116,10 +127,7 @@ describe('while awake, the switch', () => {
   test('refuses a takeover without times', async () => {
     const name = await lock();
     const bare = { holderIdentity: 'b', renewTime: null, leaseDurationSeconds: null };
-    expectRefusal(
-      await failureOf(ns.put('leases', name, (object) => withSpec(object, bare))),
-      'takes the lock',
-    );
+    expectRefusal(await putSpec(name, bare), 'takes the lock');
   });
 
   test('allows a takeover only from shortly before the lease expires', async () => {
@@ -139,15 +147,13 @@ describe('while awake, the switch', () => {
   test('allows renewals, releases and acquisitions', async () => {
     const name = await lock();
     const renewed = { renewTime: microTime(1_000) };
-    expect(await failureOf(ns.put('leases', name, (object) => withSpec(object, renewed)))).toBeNull();
-    expect(
-      await failureOf(ns.patch('leases', name, 'merge', { spec: { renewTime: microTime(2_000) } })),
-    ).toBeNull();
+    expect(await putSpec(name, renewed)).toBeNull();
+    expect(await patch(name, { spec: { renewTime: microTime(2_000) } })).toBeNull();
     const released = { holderIdentity: '', leaseDurationSeconds: 1, renewTime: microTime() };
-    expect(await failureOf(ns.put('leases', name, (object) => withSpec(object, released)))).toBeNull();
+    expect(await putSpec(name, released)).toBeNull();
     expect(await take(name)).toBeNull();
     const freed = { holderIdentity: null, acquireTime: null, renewTime: null, leaseDurationSeconds: null };
-    expect(await failureOf(ns.put('leases', name, (object) => withSpec(object, freed)))).toBeNull();
+    expect(await putSpec(name, freed)).toBeNull();
     expect(await take(name)).toBeNull();
   });
 
@@ -167,14 +173,8 @@ describe('while awake, the switch', () => {
     ['both', { renewTime: null, leaseDurationSeconds: null }],
   ])('refuses a write that strips %s', async (_what, change) => {
     const name = await lock();
-    expectRefusal(
-      await failureOf(ns.put('leases', name, (object) => withSpec(object, change))),
-      'StrippedTiming',
-    );
-    expectRefusal(
-      await failureOf(ns.patch('leases', name, 'merge', { spec: change }, 'thief')),
-      'StrippedTiming',
-    );
+    expectRefusal(await putSpec(name, change), 'StrippedTiming');
+    expectRefusal(await patch(name, { spec: change }, 'thief'), 'StrippedTiming');
   });
 
   test('lets only the holder’s field manager shorten the lease', async () => {
@@ -182,15 +182,10 @@ describe('while awake, the switch', () => {
     const short = (ms: number): JsonObject => ({
       spec: { leaseDurationSeconds: 1, renewTime: microTime(ms) },
     });
-    expectRefusal(
-      await failureOf(ns.patch('leases', name, 'merge', { spec: { leaseDurationSeconds: 1 } }, 'thief')),
-      'ForeignRelease',
-    );
-    expect(await failureOf(ns.patch('leases', name, 'merge', short(0)))).toBeNull();
+    expectRefusal(await patch(name, { spec: { leaseDurationSeconds: 1 } }, 'thief'), 'ForeignRelease');
+    expect(await patch(name, short(0))).toBeNull();
     const other = await lock();
-    expect(
-      await failureOf(ns.patch('leases', other, 'merge', { spec: { leaseDurationSeconds: 1 } })),
-    ).toBeNull();
+    expect(await patch(other, { spec: { leaseDurationSeconds: 1 } })).toBeNull();
   });
 
   test.each([
@@ -210,8 +205,12 @@ describe('while awake, the switch', () => {
   const stamp = (ms: number): string => `${new Date(Date.now() + ms).toISOString().slice(0, 19)}Z`;
   const owned = { 'f:spec': { 'f:renewTime': {}, 'f:holderIdentity': {}, 'f:leaseDurationSeconds': {} } };
   const forged = (ms: number, manager: string): JsonObject => ({
-    ...{ manager, operation: 'Update', apiVersion: 'coordination.k8s.io/v1', time: stamp(ms) },
-    ...{ fieldsType: 'FieldsV1', fieldsV1: owned },
+    manager,
+    operation: 'Update',
+    apiVersion: 'coordination.k8s.io/v1',
+    time: stamp(ms),
+    fieldsType: 'FieldsV1',
+    fieldsV1: owned,
   });
 
   test.each([
@@ -249,10 +248,7 @@ describe('while awake, the switch', () => {
     await sleep(1_000);
     await ns.put('leases', name, (object) => withSpec(object, { renewTime: microTime() }));
     const managedFields = [forged(-3_600_000, 'elector')];
-    expectRefusal(
-      await failureOf(ns.patch('leases', name, 'merge', { metadata: { managedFields } }, 'thief')),
-      'EvidenceTampered',
-    );
+    expectRefusal(await patch(name, { metadata: { managedFields } }, 'thief'), 'EvidenceTampered');
   });
 
   test('refuses backdating the holder’s stamp', async () => {
@@ -339,7 +335,7 @@ describe('while awake, the switch', () => {
     };
     await ns.post('leases', name, { spec });
     const gone = { holderIdentity: null, leaseDurationSeconds: null, renewTime: null, acquireTime: null };
-    expect(await failureOf(ns.patch('leases', name, 'merge', { spec: gone }))).toBeNull();
+    expect(await patch(name, { spec: gone })).toBeNull();
     expect(entriesIn(await ns.get('leases', name))).toEqual([]);
     expect(await take(name)).toBeNull();
   });
@@ -362,7 +358,7 @@ describe('while awake, the switch', () => {
   test('allows changes of labels', async () => {
     const name = await lock();
     const labels = { metadata: { labels: { team: 'a' } } };
-    expect(await failureOf(ns.patch('leases', name, 'merge', labels, 'kubectl-label'))).toBeNull();
+    expect(await patch(name, labels, 'kubectl-label')).toBeNull();
     expect(await failureOf(ns.patch('leases', name, 'apply', labels, 'argo'))).toBeNull();
     expectRefusal(await take(name), 'takes the lock');
   });
@@ -522,20 +518,8 @@ describe('the guard Lease', () => {
     const stranger = await createTestNamespace(controlPlane.kubeconfig, 'stranger');
     await stranger.serviceAccount('candidate');
     const candidate = await createCandidate(stranger, 'candidate', 'stranger');
-    const binding = {
-      ...{
-        apiVersion: 'rbac.authorization.k8s.io/v1',
-        kind: 'ClusterRoleBinding',
-        metadata: { name: 'stranger' },
-      },
-      roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'cluster-admin' },
-      subjects: [{ kind: 'ServiceAccount', name: 'candidate', namespace: stranger.name }],
-    };
-    await client.request({
-      method: 'POST',
-      path: '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings',
-      body: binding,
-    });
+    const account = { name: 'candidate', namespace: stranger.name };
+    await bindClusterRole(client, { name: 'stranger' }, 'cluster-admin', account);
     const theirs = new Namespace(candidate.locks.client, ownNamespace);
     await expect
       .poll(async () => (await failureOf(theirs.get('leases', guardLeaseName)))?.status, { timeout: 10_000 })

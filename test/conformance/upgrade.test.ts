@@ -5,22 +5,24 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, stringAt } from '../../src/api-server/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { textOf } from '../api-server/support/cluster.ts';
 import { read } from '../style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { buildRelease, isInHistory, releases, type BuiltRelease } from '../support/releases.ts';
 import { ClusterAuthority } from './support/authority.ts';
+import { startCluster } from './support/cluster.ts';
 import { LiveLocks } from './support/live-locks.ts';
 import { Load } from './support/load.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { ReplicaSet } from './support/replica-set.ts';
+import { createPolicy } from './support/requests.ts';
 import { ownProgram, sumOf, untilCalled } from './support/serve-process.ts';
 
 const failing = 'fail.leases.lockwarden.dev';
@@ -52,12 +54,15 @@ describe.each(there ?? [])('an upgrade from $name', (release) => {
 
   beforeAll(async () => {
     previous = await buildRelease(release);
-    controlPlane = await startControlPlane({ binaries: inject('binaries') });
-    client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+    ({ controlPlane, client } = await startCluster());
     authority = new ClusterAuthority(client);
     namespace = await createTestNamespace(controlPlane.kubeconfig, 'closed');
     await install(previous);
-    await createPolicy();
+    const spec = { match: { kinds: ['Lease'] }, failurePolicy: 'Fail', message: policyMessage };
+    await vi.waitFor(
+      () => createPolicy(client, { name: 'closed', namespace: namespace.name }, spec),
+      patience,
+    );
     replicas = await ReplicaSet.create({
       kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
       client,
@@ -83,17 +88,6 @@ describe.each(there ?? [])('an upgrade from $name', (release) => {
   async function install({ manifests }: BuiltRelease): Promise<void> {
     const applier = new Applier(client);
     for (const object of objectsIn(manifests)) await vi.waitFor(() => applier.apply(object), patience);
-  }
-
-  async function createPolicy(): Promise<void> {
-    const body = {
-      apiVersion: 'lockwarden.dev/v1alpha1',
-      kind: 'LockPolicy',
-      metadata: { name: 'closed' },
-      spec: { match: { kinds: ['Lease'] }, failurePolicy: 'Fail', message: policyMessage },
-    };
-    const path = `/apis/lockwarden.dev/v1alpha1/namespaces/${namespace.name}/lockpolicies`;
-    await vi.waitFor(() => client.request({ method: 'POST', path, body }), patience);
   }
 
   async function untilClosed(): Promise<void> {

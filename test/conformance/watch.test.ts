@@ -23,6 +23,7 @@ import {
 } from '../api-server/support/cluster.ts';
 import { RecordingLogger, RecordingSink } from '../api-server/support/recorder.ts';
 import { testContext, untilListed } from '../serve/context.ts';
+import { clientFor } from './support/requests.ts';
 
 /** A recording sink that also keeps the objects. */
 class KeepingSink extends RecordingSink {
@@ -95,7 +96,7 @@ beforeAll(async () => {
     binaries: inject('binaries'),
     apiserverFlags: ['--etcd-compaction-interval=1s'],
   });
-  client = new Cuttable(createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig })));
+  client = new Cuttable(clientFor(controlPlane.kubeconfig));
   ns = await Namespace.create(client, 'watched');
 });
 

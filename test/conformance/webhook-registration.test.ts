@@ -1,10 +1,9 @@
-import { afterAll, beforeAll, expect, inject, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { systemClock } from '../../src/clock.ts';
-import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
 import { isObject, objectAt, type JsonObject } from '../../src/api-server/json.ts';
 import { KeptObject } from '../../src/api-server/kept-object.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import {
   configurationName,
   configurationsPath,
@@ -13,8 +12,9 @@ import {
   type ConfigurationOptions,
 } from '../../src/cel/webhook-configuration.ts';
 import { drift } from '../../src/cel/webhook-drift.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { startCountingWebhook, type CountingWebhook } from '../api-server/support/counting-webhook.ts';
+import { startCluster } from './support/cluster.ts';
 
 const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
 
@@ -24,8 +24,7 @@ let webhook: CountingWebhook;
 
 beforeAll(async () => {
   // A dedicated control plane, because the configuration has a fixed name that other tests use, too.
-  controlPlane = await startControlPlane({ binaries: inject('binaries') });
-  client = createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }));
+  ({ controlPlane, client } = await startCluster());
   webhook = await startCountingWebhook();
 });
 

@@ -8,11 +8,10 @@ import { objectAt, stringAt, type JsonObject } from '../../../src/api-server/jso
 import { bundlesIn } from '../../../src/certificates/observed-bundle.ts';
 import { authoritySecretName, rotateAnnotation, secretsOf } from '../../../src/certificates/secret-store.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
-import { ownNamespace } from './replica-set.ts';
+import { configurationPath, getObject, mergePatch, ownNamespace } from './requests.ts';
 
 export const secretPath = `${secretsOf(ownNamespace)}/${authoritySecretName}`;
-export const configurationPath =
-  '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
+export { configurationPath };
 
 /** LIMIT: a rotation takes about ten seconds if the leader dies during it, and three times as long on a busy machine. */
 const patience = { timeout: 60_000, interval: 50 };
@@ -32,8 +31,7 @@ export class ClusterAuthority {
   }
 
   async secret(): Promise<JsonObject> {
-    const { body } = await this.#client.request({ method: 'GET', path: secretPath });
-    return body as JsonObject;
+    return getObject(this.#client, secretPath);
   }
 
   /** The decoded value of a key of the Secret; empty if the key is missing. */
@@ -51,8 +49,7 @@ export class ClusterAuthority {
   }
 
   async configuration(): Promise<JsonObject> {
-    const { body } = await this.#client.request({ method: 'GET', path: configurationPath });
-    return body as JsonObject;
+    return getObject(this.#client, configurationPath);
   }
 
   /** How many authorities each entry of the configuration trusts. */
@@ -64,12 +61,8 @@ export class ClusterAuthority {
   async rotate(what: 'leaf' | 'authority'): Promise<Rotation> {
     this.#tokens += 1;
     const token = `test-${String(this.#tokens)}`;
-    await this.#client.request({
-      method: 'PATCH',
-      path: secretPath,
-      contentType: 'application/merge-patch+json',
-      body: { metadata: { annotations: { [rotateAnnotation]: `${what}:${token}` } } },
-    });
+    const annotations = { [rotateAnnotation]: `${what}:${token}` };
+    await mergePatch(this.#client, secretPath, { metadata: { annotations } });
     return {
       token,
       untilDone: () =>

@@ -1,10 +1,9 @@
 /** A candidate that writes in client-go's format whenever a test calls it, even if the write is illegitimate. */
-import { createKubeClient } from '../../../src/api-server/client.ts';
 import type { KubeError } from '../../../src/api-server/errors.ts';
 import { objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../../api-server/support/cluster.ts';
 import type { TestNamespace } from '../../support/identities.ts';
+import { clientFor } from './requests.ts';
 
 /** A pod's writes to Leases. Each resolves to the refusal, or to null. */
 export interface Candidate {
@@ -29,7 +28,7 @@ export async function createCandidate(
   name: string,
 ): Promise<Candidate> {
   const { kubeconfig, user, podUid } = await namespace.pod(name, serviceAccount);
-  const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
+  const client = clientFor(kubeconfig);
   const locks = new Namespace(client, namespace.name);
   const put = (lock: string, change: (spec: JsonObject) => JsonObject): Promise<KubeError | null> =>
     failureOf(locks.put('leases', lock, (object) => withSpec(object, change(objectAt(object, 'spec')))));

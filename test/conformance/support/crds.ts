@@ -6,18 +6,21 @@ import type { KubeClient } from '../../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
 import { files, read } from '../../style/tree.ts';
+import { nameOf } from './requests.ts';
 
-const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+export const crdsPath = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+export const policyCrds = files('manifests/crds/lockwarden.dev_*.yaml').map(
+  (path) => parse(read(path)) as JsonObject,
+);
 
 /** Installs the policy CRDs and `others`, and waits until the API server serves them. */
 export async function installCrds(client: KubeClient, others: readonly JsonObject[] = []): Promise<void> {
-  const ours = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as JsonObject);
-  const crds = [...ours, ...others];
-  for (const body of crds) await client.request({ method: 'POST', path: definitions, body });
+  const crds = [...policyCrds, ...others];
+  for (const body of crds) await client.request({ method: 'POST', path: crdsPath, body });
   await vi.waitFor(
     async () => {
       for (const crd of crds) {
-        const plural = stringAt(objectAt(crd, 'metadata'), 'name').split('.')[0] ?? '';
+        const plural = nameOf(crd).split('.')[0] ?? '';
         const spec = objectAt(crd, 'spec');
         const [version] = arrayAt(spec, 'versions');
         const path = `/apis/${stringAt(spec, 'group')}/${stringAt(version, 'name')}/${plural}`;

@@ -4,14 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 
 import { systemClock } from '../../../src/clock.ts';
-import { serveConfigOf, type ServeConfig, type ServeOptions } from '../../../src/config.ts';
+import { serveConfigOf, type ServeOptions } from '../../../src/config.ts';
 import { Server } from '../../../src/serve/server.ts';
-import { createKubeClient } from '../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { rejectionMessage } from '../../../src/records/record.ts';
 import type { RejectionRecord } from '../../../src/records/record-schema.ts';
 import { failureOf, leaderAnnotation } from '../../api-server/support/cluster.ts';
 import { isAsked, staleRecord } from './asked.ts';
+import { clientFor, createOwnNamespace, ownNamespace } from './requests.ts';
 
 export interface LogLine {
   readonly level: number;
@@ -30,20 +29,14 @@ export interface Guarded {
 /** LIMIT: an API server applies a new configuration within a second, or later on a busy machine. */
 const patienceMs = 20_000;
 const pollMs = 50;
-const ownNamespace = 'lockwarden-system';
 
 /** Starts a server for the cluster of `kubeconfig`, and waits until the API server calls it for every kind of lock. */
 export async function startGuarded(
   kubeconfig: string,
   options: Partial<ServeOptions> = {},
 ): Promise<Guarded> {
-  const lines: LogLine[] = [];
-  const write = (line: string): void => {
-    lines.push(JSON.parse(line) as LogLine);
-  };
-  const log = pino({ level: 'debug', base: null }, { write });
-  await createOwnNamespace(kubeconfig);
-  const guard = new Server(configOf(kubeconfig, options), { log, clock: systemClock() });
+  await ensureOwnNamespace(kubeconfig);
+  const { guard, lines } = createRecordedServer({ kubeconfig, webhookUrl: 'https://127.0.0.1', ...options });
   try {
     await guard.start();
     await untilCalled(kubeconfig, guard);
@@ -62,33 +55,40 @@ function isRejection(line: LogLine): line is LogLine & RejectionRecord {
   return line.msg === rejectionMessage;
 }
 
-function configOf(kubeconfig: string, options: Partial<ServeOptions>): ServeConfig {
-  return serveConfigOf({
-    kubeconfig,
+/** Creates a server that records its log, by default on free loopback ports. The caller starts it. */
+export function createRecordedServer(
+  options: Partial<ServeOptions> & { readonly kubeconfig: string },
+  { clock = systemClock(), level = 'debug' } = {},
+): { readonly guard: Server; readonly lines: readonly LogLine[] } {
+  const lines: LogLine[] = [];
+  const write = (line: string): void => {
+    lines.push(JSON.parse(line) as LogLine);
+  };
+  const log = pino({ level, base: null }, { write });
+  const config = serveConfigOf({
     namespace: ownNamespace,
     port: '0',
     healthPort: '0',
     bindAddress: '127.0.0.1',
-    webhookUrl: 'https://127.0.0.1',
     inspectRenewals: false,
-    logLevel: 'debug',
+    logLevel: level,
     ...options,
   });
+  return { guard: new Server(config, { log, clock }), lines };
 }
 
 /** The canary needs this namespace. Another test may have created it already. */
-async function createOwnNamespace(kubeconfig: string): Promise<void> {
-  const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
-  const body = { metadata: { name: ownNamespace } };
+async function ensureOwnNamespace(kubeconfig: string): Promise<void> {
+  const client = clientFor(kubeconfig);
   try {
-    await failureOf(client.request({ method: 'POST', path: '/api/v1/namespaces', body }));
+    await failureOf(createOwnNamespace(client));
   } finally {
     client.close();
   }
 }
 
 async function untilCalled(kubeconfig: string, guard: Server): Promise<void> {
-  const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
+  const client = clientFor(kubeconfig);
   const deadline = AbortSignal.timeout(patienceMs);
   const name = 'asks-whether-it-is-guarded';
   const annotations = { [leaderAnnotation]: JSON.stringify(staleRecord) };

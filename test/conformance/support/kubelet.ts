@@ -3,6 +3,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { issueServingCertificate } from '../../support/serving-certificate.ts';
+import { mergePatch } from './requests.ts';
 
 const nodeName = 'kubelet';
 const pods = '/api/v1/namespaces/lockwarden-system/pods';
@@ -27,12 +28,7 @@ export async function runKubelet(
   };
   const nodes = '/api/v1/nodes';
   await client.request({ method: 'POST', path: nodes, body: { metadata: { name: nodeName } } });
-  await client.request({
-    method: 'PATCH',
-    path: `${nodes}/${nodeName}/status`,
-    body: { status },
-    contentType: 'application/merge-patch+json',
-  });
+  await mergePatch(client, `${nodes}/${nodeName}/status`, { status });
   for (const name of names) await client.request({ method: 'POST', path: pods, body: podOf(name) });
   return async () => {
     const body = { gracePeriodSeconds: 0 };

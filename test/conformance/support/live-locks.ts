@@ -1,8 +1,8 @@
 /** Locks whose holders renew them all the time, and thieves who try to take them over all the time. */
-import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { TestNamespace } from '../../support/identities.ts';
 import { createCandidate, type Candidate } from './candidate.ts';
+import { repeat } from './timing.ts';
 
 /** LIMIT: a machine that stalls for some seconds must not let a lease run out. */
 const leaseDurationSeconds = 30;
@@ -22,8 +22,8 @@ export class LiveLocks {
   private constructor(holders: readonly Candidate[], thief: Candidate) {
     this.#candidates = [...holders, thief];
     this.#working = holders.flatMap((holder) => [
-      this.#repeat(renewalPauseMs, () => this.#renew(holder)),
-      this.#repeat(theftPauseMs, () => this.#steal(thief, holder.name)),
+      repeat(this.#stopping.signal, renewalPauseMs, () => this.#renew(holder)),
+      repeat(this.#stopping.signal, theftPauseMs, () => this.#steal(thief, holder.name)),
     ]);
   }
 
@@ -50,14 +50,6 @@ export class LiveLocks {
     this.#stopping.abort();
     await Promise.all(this.#working);
     for (const candidate of this.#candidates) candidate.close();
-  }
-
-  async #repeat(pauseMs: number, act: () => Promise<void>): Promise<void> {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      await act();
-      await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
-    }
   }
 
   async #renew(holder: Candidate): Promise<void> {

@@ -3,14 +3,14 @@ import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { createKubeClient, type KubeClient, type KubeResponse } from '../../../src/api-server/client.ts';
+import type { KubeClient, KubeResponse } from '../../../src/api-server/client.ts';
 import { requestToken } from '../../../src/api-server/identity.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import type { ControlPlane } from '../../../src/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../../src/sandbox/kubeconfig.ts';
 import { objectsIn, rendered } from '../../../tools/render.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
+import { bindClusterRole, clientFor, nameOf } from './requests.ts';
 
 const manifests = fileURLToPath(new URL('../../../manifests', import.meta.url));
 
@@ -21,7 +21,7 @@ export async function objectsOf(folder: string): Promise<readonly JsonObject[]> 
 
 /** `Kind/name`. */
 export function describeObject(object: JsonObject): string {
-  return `${stringAt(object, 'kind')}/${stringAt(objectAt(object, 'metadata'), 'name')}`;
+  return `${stringAt(object, 'kind')}/${nameOf(object)}`;
 }
 
 /** Writes a kubeconfig with a token of lockwarden's ServiceAccount, and returns its path. */
@@ -50,17 +50,11 @@ export async function namespaceController(
   const { name, namespace } = account;
   const path = `/api/v1/namespaces/${namespace}/serviceaccounts`;
   await failureOf(client.request({ method: 'POST', path, body: { metadata: { name } } }));
-  const group = 'rbac.authorization.k8s.io';
-  const body = {
-    metadata: { name },
-    roleRef: { apiGroup: group, kind: 'ClusterRole', name: 'cluster-admin' },
-    subjects: [{ kind: 'ServiceAccount', ...account }],
-  };
-  await failureOf(client.request({ method: 'POST', path: `/apis/${group}/v1/clusterrolebindings`, body }));
+  await failureOf(bindClusterRole(client, { name }, 'cluster-admin', account));
   const token = await requestToken(client, account, { pod: null, expirationSeconds: 3_600 });
   const file = join(dirname(kubeconfig), 'namespace-controller-kubeconfig');
   await writeFile(file, formatKubeconfig({ name, server, authority, user: { token } }), { mode: 0o600 });
-  return createKubeClient(loadKubeconfig({ file }));
+  return clientFor(file);
 }
 
 /** Writes objects of any kind that the API server serves, like kubectl. */

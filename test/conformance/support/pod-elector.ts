@@ -18,3 +18,23 @@ export async function startElector(
   const binary = inject('elector');
   return new Elector({ binary, kubeconfig, namespace: namespace.name, name, identity, ...options });
 }
+
+/** Starts electors in one namespace, and remembers them for the cleanup. */
+export class ElectorGroup {
+  readonly all: Elector[] = [];
+  readonly #namespace: TestNamespace;
+
+  constructor(namespace: TestNamespace) {
+    this.#namespace = namespace;
+  }
+
+  async start(lock: string, identity: string, options: Partial<ElectorOptions> = {}): Promise<Elector> {
+    const elector = await startElector(this.#namespace, lock, identity, options);
+    this.all.push(elector);
+    return elector;
+  }
+
+  async killAll(): Promise<void> {
+    await Promise.all(this.all.splice(0).map((each) => each.kill()));
+  }
+}

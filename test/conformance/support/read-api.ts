@@ -1,9 +1,9 @@
 /** Calls the read API like a program in the cluster: with a ServiceAccount token and the CA bundle of the webhook configuration. */
-import { request } from 'node:https';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
 import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
+import { getText } from './https.ts';
 
 /** The port of the read API, and its CA as PEM text. */
 export interface ReadApi {
@@ -37,16 +37,7 @@ export async function publishedBundle(client: KubeClient): Promise<string> {
 }
 
 export async function readApi({ port, ca }: ReadApi, path: string, token: string | null): Promise<Reply> {
-  return new Promise((resolve, reject) => {
-    const headers = token === null ? {} : { authorization: `Bearer ${token}` };
-    request({ host: '127.0.0.1', port, path, headers, ca, agent: false }, (response) => {
-      let text = '';
-      response.setEncoding('utf8').on('data', (chunk: string) => (text += chunk));
-      response.on('end', () =>
-        resolve({ status: response.statusCode ?? 0, body: JSON.parse(text) as JsonObject }),
-      );
-    })
-      .on('error', reject)
-      .end();
-  });
+  const headers = token === null ? {} : { authorization: `Bearer ${token}` };
+  const { status, text } = await getText(`https://127.0.0.1:${String(port)}${path}`, { headers, ca });
+  return { status, body: JSON.parse(text) as JsonObject };
 }

@@ -6,10 +6,10 @@ import { objectAt, stringAt } from '../../../src/api-server/json.ts';
 import { freePorts } from '../../../src/sandbox/free-port.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
 import { Balancer } from './balancer.ts';
+import { createOwnNamespace, ownNamespace } from './requests.ts';
 import { ownProgram, startServe, type ServeProcess } from './serve-process.ts';
 
-/** lockwarden's namespace. */
-export const ownNamespace = 'lockwarden-system';
+export { createOwnNamespace, ownNamespace };
 
 export interface Replica {
   readonly name: string;
@@ -140,9 +140,4 @@ export class ReplicaSet {
     this.balancer.add({ name, port, healthPort });
     return replica;
   }
-}
-
-export async function createOwnNamespace(client: KubeClient): Promise<void> {
-  const body = { metadata: { name: ownNamespace } };
-  await client.request({ method: 'POST', path: '/api/v1/namespaces', body });
 }

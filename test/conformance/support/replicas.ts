@@ -9,7 +9,6 @@ import type { AddressInfo } from 'node:net';
 import { createHandler } from '../../../src/webhook/handler.ts';
 import { Judge } from '../../../src/webhook/judge.ts';
 import { parseReview } from '../../../src/webhook/review.ts';
-import { issueServingCertificate } from '../../support/serving-certificate.ts';
 import { systemClock } from '../../../src/clock.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
@@ -23,6 +22,7 @@ import { HolderProcesses } from '../../../src/api-server/holder-processes.ts';
 import { ServerTimeSamples } from '../../../src/api-server/server-time.ts';
 import { desiredConfiguration } from '../../../src/cel/webhook-configuration.ts';
 import { testContext, untilListed } from '../../serve/context.ts';
+import { loopbackCertificate } from './https.ts';
 
 /** LIMIT: a watch reconnects within ten seconds, and a busy machine takes longer. */
 const patienceMs = 45_000;
@@ -120,12 +120,7 @@ export interface Router {
 
 /** Starts the router on a free port. The test has to create the webhook configuration, which is called `name`. */
 export async function startRouter(name: string, namespace: string): Promise<Router> {
-  const certificate = await issueServingCertificate({
-    hosts: ['127.0.0.1'],
-    nowMs: Date.now(),
-    validityMs: 3_600_000,
-    backdateMs: 3_600_000,
-  });
+  const certificate = await loopbackCertificate();
   const state: { judge: Replica | null; calls: number } = { judge: null, calls: 0 };
   const server = createServer({ key: certificate.keyPem, cert: certificate.certPem }, (request, response) => {
     const chunks: Buffer[] = [];

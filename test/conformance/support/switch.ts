@@ -8,8 +8,9 @@ import type { SwitchScope } from '../../../src/cel/switch-scope.ts';
 import { switchScope } from '../../../src/cel/switch-terms.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { microTime, Namespace } from '../../api-server/support/cluster.ts';
+import { ownNamespace } from './requests.ts';
 
-export const ownNamespace = 'lockwarden-system';
+export { ownNamespace };
 
 /** Puts the policies in force, with a guard Lease of a minute ago. Returns lockwarden's namespace. */
 export async function installSwitch(client: KubeClient, scope: SwitchScope): Promise<Namespace> {

@@ -3,7 +3,6 @@
  * forbidden ones, and ones that the webhook configuration did not trust when they first appeared.
  */
 import { connect, type DetailedPeerCertificate } from 'node:tls';
-import { setTimeout as sleep } from 'node:timers/promises';
 
 import { readChain } from '../../../src/certificates/certificate.ts';
 import { anchorsOf } from '../../../src/certificates/verify.ts';
@@ -12,6 +11,7 @@ import { KubeError } from '../../../src/api-server/errors.ts';
 import { isObject } from '../../../src/api-server/json.ts';
 import { bundlesIn } from '../../../src/certificates/observed-bundle.ts';
 import { configurationPath } from './authority.ts';
+import { repeat } from './timing.ts';
 
 export interface Server {
   readonly name: string;
@@ -52,8 +52,8 @@ export class Witness {
     this.#client = client;
     this.#servers = servers;
     this.#running = Promise.all([
-      this.#repeat(() => this.#shakeHands()),
-      this.#repeat(() => this.#readBundles()),
+      repeat(this.#stopping.signal, pauseMs, () => this.#shakeHands()),
+      repeat(this.#stopping.signal, pauseMs, () => this.#readBundles()),
     ]);
   }
 
@@ -82,14 +82,6 @@ export class Witness {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
-  }
-
-  async #repeat(act: () => Promise<void>): Promise<void> {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      await act();
-      await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
-    }
   }
 
   /** One handshake with each server that has answered the last one. */
