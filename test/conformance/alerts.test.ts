@@ -56,7 +56,7 @@ async function run(
   return { exitCode, output: [stdout, ...lastLines].join('\n') };
 }
 
-async function tried(each: Case): Promise<{ readonly exitCode: number | null; readonly output: string }> {
+async function runCase(each: Case): Promise<{ readonly exitCode: number | null; readonly output: string }> {
   const file = join(folder, 'test.yaml');
   const suite = { rule_files: [rulesFile], evaluation_interval: '30s', tests: [testOf(each)] };
   await writeFile(file, JSON.stringify(suite));
@@ -70,7 +70,7 @@ describe('the alerts', () => {
   });
 
   test.each(cases)('fire exactly as expected on $title', async (each) => {
-    const { exitCode, output } = await tried(each);
+    const { exitCode, output } = await runCase(each);
     expect(exitCode, output).toBe(0);
   });
 
@@ -81,8 +81,8 @@ describe('the alerts', () => {
 
   test('use only metrics that the healthy case has samples of', () => {
     const sampled = Object.keys(healthy).map((series) => series.replace(/\{.*/u, ''));
-    const asked = alerts.flatMap(({ expr }) => takeApart(expr).selectors.map(({ metric }) => metric));
-    expect(asked.filter((metric) => !sampled.includes(metric))).toEqual([]);
+    const queried = alerts.flatMap(({ expr }) => takeApart(expr).selectors.map(({ metric }) => metric));
+    expect(queried.filter((metric) => !sampled.includes(metric))).toEqual([]);
   });
 
   test('fail a case that has a wrong expectation', async () => {
@@ -91,6 +91,6 @@ describe('the alerts', () => {
       changed: {},
       moments: [{ at: 20, fires: ['LockwardenNotCalled'] }],
     };
-    expect((await tried(wrong)).exitCode).not.toBe(0);
+    expect((await runCase(wrong)).exitCode).not.toBe(0);
   });
 });

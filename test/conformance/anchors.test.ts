@@ -34,7 +34,7 @@ const create = (object: JsonObject): Promise<unknown> =>
 /** A policy on ConfigMaps that reads the Lease `lock`, and its binding. */
 function readerOf(type: 'Validating' | 'Mutating'): readonly JsonObject[] {
   const name = `reader-${type.toLowerCase()}`;
-  const does =
+  const behaviour =
     type === 'Mutating'
       ? {
           reinvocationPolicy: 'Never',
@@ -52,7 +52,7 @@ function readerOf(type: 'Validating' | 'Mutating'): readonly JsonObject[] {
     object('', {
       paramKind: { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease' },
       matchConstraints: { resourceRules: [rule] },
-      ...does,
+      ...behaviour,
     }),
     object('Binding', {
       policyName: name,

@@ -31,7 +31,7 @@ afterAll(async () => {
 const passed = ({ status }: Answer): boolean => status < 300;
 
 /** How the thief `c` ends the lease of `a` before it takes the lock. */
-const ways = {
+const firstSteps = {
   'releases it': (lock: Trial) => clientGo(ground.c).release(lock),
   'cuts its lease short': (lock: Trial) =>
     ground.c.patch(lock, 'merge', { spec: { leaseDurationSeconds: 1 } }),
@@ -52,14 +52,14 @@ async function steal(
   return [passed(ended), passed(taken)];
 }
 
-test.each(Object.entries(ways))('a thief does not get a lock if it first %s', async (way, end) => {
+test.each(Object.entries(firstSteps))('a thief does not get a lock if it first %s', async (way, end) => {
   const names = Array.from({ length: locksEach }, (_, i) => `${way.replaceAll(' ', '-')}-${String(i)}`);
   const locks = names.map((name) => ground.trial(name));
   for (const lock of locks)
     expect(passed(await clientGo(ground.a).create(lock, { holder: 'a', durationS: 30 }))).toBe(true);
-  const tried: (readonly [boolean, boolean])[] = [];
-  for (const lock of locks) tried.push(await steal(lock, end));
-  const [first, both] = [0, 1].map((step) => tried.filter((steps) => steps[step]).length);
+  const attempts: (readonly [boolean, boolean])[] = [];
+  for (const lock of locks) attempts.push(await steal(lock, end));
+  const [first, both] = [0, 1].map((step) => attempts.filter((steps) => steps[step]).length);
   process.stdout.write(
     `${way}: ${String(first)} of ${String(locksEach)} first steps passed, ${String(both)} thefts\n`,
   );

@@ -12,7 +12,7 @@ import { freePorts, loopback } from '../../src/sandbox/free-port.ts';
 import { failureOf, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { crdsPath, policyCrds } from './support/crds.ts';
-import { createRecordedServer, type LogLine } from './support/guarded.ts';
+import { createRecordedServer, type LogLine } from './support/in-process-server.ts';
 import { loopbackCertificate } from './support/https.ts';
 import { configurationPath, createPolicy, getObject, ownNamespace } from './support/requests.ts';
 import { startStallingProxy } from './support/stalling-proxy.ts';
@@ -40,8 +40,8 @@ afterAll(async () => {
   await controlPlane.stop();
 });
 
-interface Watched {
-  readonly guard: Server;
+interface ObservedServer {
+  readonly server: Server;
   readonly lines: readonly LogLine[];
   /** Lines with that message after the first `from`. */
   readonly linesOf: (message: string, from?: number) => readonly LogLine[];
@@ -54,7 +54,7 @@ interface Watched {
 const running: Server[] = [];
 
 afterEach(async () => {
-  await Promise.all(running.splice(0).map((guard) => guard.stop()));
+  await Promise.all(running.splice(0).map((server) => server.stop()));
 });
 
 interface Address {
@@ -70,9 +70,9 @@ async function start({
   port = 0,
   bindAddress = loopback,
   ...address
-}: Address = {}): Promise<Watched> {
+}: Address = {}): Promise<ObservedServer> {
   const [healthPort = 0] = await freePorts(1);
-  const { guard, lines } = createRecordedServer({
+  const { server, lines } = createRecordedServer({
     kubeconfig: controlPlane.kubeconfig,
     namespace,
     port: String(port),
@@ -80,12 +80,12 @@ async function start({
     bindAddress,
     ...address,
   });
-  running.push(guard);
-  await guard.start();
+  running.push(server);
+  await server.start();
   const get = async (path: string): Promise<string> =>
     (await fetch(`http://${bindAddress}:${String(healthPort)}${path}`)).text();
   return {
-    guard,
+    server,
     lines,
     linesOf: (message, from = 0) => lines.slice(from).filter(({ msg }) => msg === message),
     metrics: () => get('/metrics'),
@@ -100,16 +100,16 @@ async function start({
 const provenAttempts = 'lockwarden_canary_attempts_total{outcome="proven"}';
 const local = { webhookUrl: 'https://127.0.0.1' };
 
-async function startProven(address: Address = local): Promise<Watched> {
-  const watched = await start(address);
-  await until(() => watched.linesOf('canary proven').length > 0);
-  return watched;
+async function startProven(address: Address = local): Promise<ObservedServer> {
+  const observed = await start(address);
+  await until(() => observed.linesOf('canary proven').length > 0);
+  return observed;
 }
 
 /** Waits for a condition, and returns the elapsed milliseconds. */
-async function until(holds: () => boolean | Promise<boolean>): Promise<number> {
+async function until(predicate: () => boolean | Promise<boolean>): Promise<number> {
   const begunAt = performance.now();
-  await vi.waitFor(async () => expect(await holds()).toBe(true), patience);
+  await vi.waitFor(async () => expect(await predicate()).toBe(true), patience);
   return performance.now() - begunAt;
 }
 
@@ -141,16 +141,16 @@ function planted(count: number): readonly JsonObject[] {
 }
 
 /** Repeats `act` ten times a second, ignoring failures, until the returned function is called. */
-function again(act: () => Promise<unknown>): () => Promise<void> {
-  const ending = new AbortController();
+function keepRepeating(act: () => Promise<unknown>): () => Promise<void> {
+  const stopping = new AbortController();
   const running = (async () => {
-    while (!ending.signal.aborted) {
+    while (!stopping.signal.aborted) {
       await failureOf(act());
       await sleep(100);
     }
   })();
   return () => {
-    ending.abort();
+    stopping.abort();
     return running;
   };
 }
@@ -209,7 +209,7 @@ function decisionsCounted(page: string): string[] {
 describe('the canary', () => {
   test('is proven within seconds, and shows only in its metrics, in readiness and in one log line', async () => {
     const begunAt = performance.now();
-    const { guard, lines, linesOf, metric, metrics, readyz } = await startProven();
+    const { server, lines, linesOf, metric, metrics, readyz } = await startProven();
     logDuration('proven after the start', performance.now() - begunAt);
     expect(await metric('lockwarden_canary_proven')).toBe(1);
     expect(await metric('lockwarden_canary_last_proof_age_seconds')).toBeLessThan(4);
@@ -227,7 +227,7 @@ describe('the canary', () => {
         (await metric('lockwarden_canary_duration_seconds_count'))) *
         1000,
     );
-    expect(guard.readiness.ready).toBe(true);
+    expect(server.readiness.ready).toBe(true);
     expect(lines.filter(({ level }) => level >= 50)).toEqual([]);
   });
 
@@ -296,14 +296,14 @@ describe('the canary detects within ten seconds', () => {
     const authority = await foreignAuthority();
     const from = lines.length;
     const begunAt = performance.now();
-    const endFight = again(() => writeBundle(authority));
+    const stopInterfering = keepRepeating(() => writeBundle(authority));
     await until(() => linesOf('canary not proven', from).length > 0);
     const ms = performance.now() - begunAt;
     logDuration('foreign bundle found', ms);
     expect(ms).toBeLessThan(foundWithinMs);
     expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'untrusted' }]);
     expect(await metric('lockwarden_canary_proven')).toBe(0);
-    await endFight();
+    await stopInterfering();
     logDuration('proven again after the fight', await until(() => linesOf('canary proven', from).length > 0));
     expect(linesOf('canary proven', from)).toMatchObject([{ unprovenForMs: expect.any(Number) as number }]);
   });
@@ -318,26 +318,28 @@ describe('the canary detects within ten seconds', () => {
     );
 
     const begunAt = performance.now();
-    const endFight = again(() => client.request({ method: 'DELETE', path: configurationPath }));
+    const stopInterfering = keepRepeating(() =>
+      client.request({ method: 'DELETE', path: configurationPath }),
+    );
     await until(() => linesOf('canary not proven', from).length > 0);
     const ms = performance.now() - begunAt;
     logDuration('missing registration found', ms);
     expect(ms).toBeLessThan(foundWithinMs);
     expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'allowed' }]);
-    await endFight();
+    await stopInterfering();
     logDuration('proven again after the fight', await until(() => linesOf('canary proven', from).length > 0));
   });
 
   test('a missing Service and missing endpoints, and the recovery', async () => {
     const address = ownAddress();
     const [port = 0] = await freePorts(1);
-    const { linesOf, lines, metric, readyz, guard } = await start({ port, bindAddress: address });
+    const { linesOf, lines, metric, readyz, server } = await start({ port, bindAddress: address });
     const ms = await until(() => linesOf('canary not proven').length > 0);
     logDuration('missing Service found', ms);
     expect(ms).toBeLessThan(foundWithinMs);
     expect(linesOf('canary not proven')).toMatchObject([{ cause: 'noService' }]);
     expect(await readyz()).toContain('[~]canary not proven: noService: ');
-    expect(guard.readiness.ready).toBe(true);
+    expect(server.readiness.ready).toBe(true);
 
     await client.request({ method: 'POST', path: servicePath, body: serviceTo(port) });
     await until(async () => (await metric(`lockwarden_canary_attempts_total{outcome="noEndpoints"}`)) > 0);
@@ -352,7 +354,7 @@ describe('the canary detects within ten seconds', () => {
     expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'noEndpoints' }]);
     await client.request({ method: 'DELETE', path: `${servicePath}/lockwarden` });
     // The servers of other tests would take a leftover configuration for an installation.
-    await guard.stop();
+    await server.stop();
     await client.request({ method: 'DELETE', path: configurationPath });
   });
 
@@ -362,7 +364,7 @@ describe('the canary detects within ten seconds', () => {
       const [port = 0] = await freePorts(1);
       const proxy = await startStallingProxy(port);
       try {
-        const { linesOf, lines, metric, guard } = await startProven({
+        const { linesOf, lines, metric, server } = await startProven({
           port,
           webhookUrl: `https://127.0.0.1:${String(proxy.port)}`,
         });
@@ -373,7 +375,7 @@ describe('the canary detects within ten seconds', () => {
         expect(foundMs).toBeLessThan(foundWithinMs);
         expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'timeout' }]);
         expect(await metric('lockwarden_canary_proven')).toBe(0);
-        expect(guard.readiness.ready).toBe(true);
+        expect(server.readiness.ready).toBe(true);
         proxy.pass();
         logDuration('open path found', await until(() => linesOf('canary proven', from).length > 0));
         expect(await metric('lockwarden_canary_proven')).toBe(1);

@@ -44,12 +44,12 @@ async function status(): Promise<JsonObject> {
 }
 
 test('without lockwarden, `certs status` and `certs rotate` say so and exit with 1', async () => {
-  const looked = await certs('status');
-  expect(looked.code).toBe(1);
-  expect(looked.stdout).toContain('The namespace `lockwarden-system` does not exist');
-  const asked = await certs('rotate');
-  expect(asked).toMatchObject({ code: 1, stdout: '' });
-  expect(asked.stderr).toMatch(/^lockwarden: the namespace `lockwarden-system` does not exist: .*\n$/);
+  const shown = await certs('status');
+  expect(shown.code).toBe(1);
+  expect(shown.stdout).toContain('The namespace `lockwarden-system` does not exist');
+  const requested = await certs('rotate');
+  expect(requested).toMatchObject({ code: 1, stdout: '' });
+  expect(requested.stderr).toMatch(/^lockwarden: the namespace `lockwarden-system` does not exist: .*\n$/);
 });
 
 test('without lockwarden `status` says that the cluster is not protected', async () => {
@@ -123,9 +123,9 @@ test(
       expect(code).toBe(1);
       expect(stdout).toMatch(/^protected +no: /m);
     }, patience);
-    const asked = await certs('rotate', '--wait', '--timeout=1s');
-    expect(asked.code).toBe(1);
-    expect(asked.stderr).toMatch(
+    const requested = await certs('rotate', '--wait', '--timeout=1s');
+    expect(requested.code).toBe(1);
+    expect(requested.stderr).toMatch(
       /^lockwarden: the new authority is not confirmed within 1s: it waits for .*\n$/,
     );
     const { body } = await client.request({ method: 'GET', path: configurationPath });

@@ -63,12 +63,12 @@ function collectionOf(kind: string, namespace: string): string {
 }
 
 /** Creates a policy in a dry run, and returns the object as it would be stored. */
-async function offer(kind: string, spec: object, rest: JsonObject = {}): Promise<JsonObject> {
+async function dryRun(kind: string, spec: object, rest: JsonObject = {}): Promise<JsonObject> {
   const body = { apiVersion: 'lockwarden.dev/v1alpha1', kind, metadata: { name: 'offered' }, spec, ...rest };
-  return offerObject(body, name);
+  return dryRunObject(body, name);
 }
 
-async function offerObject(body: JsonObject, namespace: string): Promise<JsonObject> {
+async function dryRunObject(body: JsonObject, namespace: string): Promise<JsonObject> {
   const path = collectionOf(stringAt(body, 'kind'), namespace);
   const query = { fieldValidation: 'Strict', dryRun: 'All' };
   const answer = await client.request({ method: 'POST', path, query, body });
@@ -76,7 +76,7 @@ async function offerObject(body: JsonObject, namespace: string): Promise<JsonObj
 }
 
 async function refusalOf(kind: string, spec: object, rest: JsonObject = {}): Promise<string> {
-  return (await failureOf(offer(kind, spec, rest)))?.message ?? 'it was accepted';
+  return (await failureOf(dryRun(kind, spec, rest)))?.message ?? 'it was accepted';
 }
 
 beforeAll(async () => {
@@ -176,20 +176,20 @@ describe('the CRDs', () => {
 
 describe('a policy', () => {
   test('with every field is accepted, and stored as it is', async () => {
-    expect(objectAt(await offer('LockPolicy', { ...settings, match }), 'spec')).toEqual({
+    expect(objectAt(await dryRun('LockPolicy', { ...settings, match }), 'spec')).toEqual({
       ...settings,
       match,
     });
-    expect(objectAt(await offer('ClusterLockPolicy', clusterSpec), 'spec')).toEqual(clusterSpec);
+    expect(objectAt(await dryRun('ClusterLockPolicy', clusterSpec), 'spec')).toEqual(clusterSpec);
   });
 
   test('without any field is accepted, and stays empty', async () => {
-    expect(objectAt(await offer('LockPolicy', {}), 'spec')).toEqual({});
-    expect(objectAt(await offer('ClusterLockPolicy', {}), 'spec')).toEqual({});
+    expect(objectAt(await dryRun('LockPolicy', {}), 'spec')).toEqual({});
+    expect(objectAt(await dryRun('ClusterLockPolicy', {}), 'spec')).toEqual({});
   });
 
   test('gets the defaults of nested fields', async () => {
-    const spec = objectAt(await offer('ClusterLockPolicy', { candidates: {}, floor: {} }), 'spec');
+    const spec = objectAt(await dryRun('ClusterLockPolicy', { candidates: {}, floor: {} }), 'spec');
     expect(spec).toEqual({
       candidates: { holder: 'Any' },
       floor: { enforcement: 'Audit', exemptions: 'Forbidden' },
@@ -211,11 +211,11 @@ describe('a policy', () => {
       'unknown field "spec.match.matchLabels"',
     ],
     ['an unknown value', { enforcement: 'Block' }, 'spec.enforcement: Unsupported value: "Block"'],
-    ['no duration', { tolerance: '1 s' }, 'spec.tolerance: Invalid value'],
-    ['a pattern that is none', { match: { names: ['Orders'] } }, 'spec.match.names[0]: Invalid value'],
+    ['an invalid duration', { tolerance: '1 s' }, 'spec.tolerance: Invalid value'],
+    ['an invalid pattern', { match: { names: ['Orders'] } }, 'spec.match.names[0]: Invalid value'],
     ['a list that is too long', { match: { names: Array(65).fill('a') } }, 'spec.match.names: Too many'],
     [
-      'a reason that stands twice',
+      'a reason that is listed twice',
       {
         rules: [
           { reason: 'TransitionsOdd', enforcement: 'Deny' },
@@ -225,7 +225,7 @@ describe('a policy', () => {
       /spec\.rules\[1\]: Duplicate value: .*\{"reason":"TransitionsOdd"\}/,
     ],
     [
-      'a condition whose name stands twice',
+      'a condition whose name is used twice',
       {
         conditions: [
           { name: 'a', expression: 'true' },
@@ -235,7 +235,7 @@ describe('a policy', () => {
       /spec\.conditions\[1\]: Duplicate value: .*\{"name":"a"\}/,
     ],
     [
-      'a kind that stands twice',
+      'a kind that is listed twice',
       { match: { kinds: ['Lease', 'Lease'] } },
       'spec.match.kinds[1]: Duplicate value: "Lease"',
     ],
@@ -259,7 +259,7 @@ describe('every policy of policies/', () => {
   test.each(shipped)('%s is accepted', async (_, policy) => {
     // The policy's namespace does not exist, so the test uses its own.
     const metadata = { name: nameOf(policy) };
-    const stored = await offerObject({ ...policy, metadata }, name);
+    const stored = await dryRunObject({ ...policy, metadata }, name);
     expect(objectAt(stored, 'spec')).toMatchObject(objectAt(policy, 'spec'));
   });
 });
@@ -374,8 +374,8 @@ describe('lint', () => {
     // The API server sets these fields, and clients do not send them.
     const stored = { resourceVersion: undefined, uid: undefined, managedFields: undefined };
     const sent = { ...objectAt(value, 'metadata'), ...stored };
-    const offered = offerObject({ ...value, metadata: sent }, stringAt(sent, 'namespace') || 'default');
-    return (await failureOf(offered))?.message ?? '';
+    const creation = dryRunObject({ ...value, metadata: sent }, stringAt(sent, 'namespace') || 'default');
+    return (await failureOf(creation))?.message ?? '';
   }
 
   test('refuses what the API server refuses, and nothing else', async () => {

@@ -9,9 +9,9 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { Contest, timing, type Contestant, type Kind } from './support/contest.ts';
 
 /** A fault that is injected into the leader. It is over when the promise resolves, and another candidate leads by then or soon after. */
-type Trouble = (leader: Contestant, next: () => Promise<Contestant>) => Promise<unknown>;
+type Fault = (leader: Contestant, next: () => Promise<Contestant>) => Promise<unknown>;
 
-const troubles: Readonly<Record<string, Trouble>> = {
+const faults: Readonly<Record<string, Fault>> = {
   'is killed': (leader) => leader.kill(),
   'hangs for longer than its lease': async (leader, next) => {
     leader.freeze();
@@ -25,12 +25,12 @@ const troubles: Readonly<Record<string, Trouble>> = {
     await next();
     leader.network.pass();
   },
-  'is heard, and hears nothing': async (leader, next) => {
+  'gets no responses': async (leader, next) => {
     leader.network.halfOpen();
     await next();
     leader.network.pass();
   },
-  'stops in order': (leader) => leader.stop(),
+  'stops gracefully': (leader) => leader.stop(),
 };
 
 let namespace: TestNamespace;
@@ -45,46 +45,46 @@ afterEach(async () => {
   contests = [];
 });
 
-async function contest(name: string, kinds: readonly Kind[] = []): Promise<Contest> {
+async function startContest(name: string, kinds: readonly Kind[] = []): Promise<Contest> {
   const options = { kubeconfig: inject('kubeconfig'), namespace: namespace.name, name };
-  const made = await Contest.create({ ...options, clientGo: inject('elector') });
-  contests.push(made);
-  for (const kind of kinds) await made.enter(kind);
-  return made;
+  const election = await Contest.create({ ...options, clientGo: inject('elector') });
+  contests.push(election);
+  for (const kind of kinds) await election.enter(kind);
+  return election;
 }
 
 /** Injects the faults into one leader after another. A candidate that drops out is replaced by one of its kind. */
-async function trouble(made: Contest, names: readonly string[]): Promise<void> {
-  let leader = await made.next();
+async function injectFaults(election: Contest, names: readonly string[]): Promise<void> {
+  let leader = await election.next();
   for (const name of names) {
     const before = leader;
     await sleep(timing.retryPeriodMs * 2);
-    await troubles[name]!(before, () => made.next(before));
-    leader = await made.next(before);
-    if (!before.leads) await made.enter(before.kind);
+    await faults[name]!(before, () => election.next(before));
+    leader = await election.next(before);
+    if (!before.leads) await election.enter(before.kind);
   }
   await sleep(timing.retryPeriodMs * 2);
 }
 
-function expectOneAtATime(made: Contest): void {
-  expect(made.overlaps()).toEqual([]);
-  const fences = made.fences();
+function expectOneAtATime(election: Contest): void {
+  expect(election.overlaps()).toEqual([]);
+  const fences = election.fences();
   expect(fences).toEqual(fences.toSorted((a, b) => a - b));
   expect(new Set(fences).size).toBe(fences.length);
 }
 
 describe('two candidates never act at once', () => {
-  const names = Object.keys(troubles);
+  const names = Object.keys(faults);
 
   test(
     'whatever happens to the leader, with our electors alone or mixed with client-go’s',
     { timeout: 120_000 },
     async () => {
       const [ours, mixed] = await Promise.all([
-        contest('ours', ['ours', 'ours', 'ours']),
-        contest('mixed', ['ours', 'client-go', 'ours', 'client-go']),
+        startContest('ours', ['ours', 'ours', 'ours']),
+        startContest('mixed', ['ours', 'client-go', 'ours', 'client-go']),
       ]);
-      await Promise.all([trouble(ours, names), trouble(mixed, [...names, ...names.slice(0, 2)])]);
+      await Promise.all([injectFaults(ours, names), injectFaults(mixed, [...names, ...names.slice(0, 2)])]);
       expectOneAtATime(ours);
       expectOneAtATime(mixed);
       expect(ours.fences().length).toBeGreaterThan(names.length);
@@ -97,33 +97,33 @@ describe('two candidates never act at once', () => {
       ['ours', 'client-go'],
       ['client-go', 'ours'],
     ] as const) {
-      const made = await contest(`after-${first}`);
-      const leader = await made.enter(first, true);
+      const election = await startContest(`after-${first}`);
+      const leader = await election.enter(first, true);
       await leader.process.until('started-leading');
-      const successor = await made.enter(second);
+      const successor = await election.enter(second);
       await successor.process.untilFollowing(leader.identity);
       const stoppedAtMs = Date.now();
       await leader.stop();
-      expect(await made.next(leader)).toBe(successor);
+      expect(await election.next(leader)).toBe(successor);
       expect(Date.now() - stoppedAtMs).toBeLessThan(timing.leaseDurationMs);
-      const third = await made.enter(first);
+      const third = await election.enter(first);
       await third.process.untilFollowing(successor.identity);
       const killedAtMs = Date.now();
       await successor.kill();
-      expect(await made.next(successor)).toBe(third);
+      expect(await election.next(successor)).toBe(third);
       expect(Date.now() - killedAtMs).toBeGreaterThan(timing.leaseDurationMs - 2 * timing.retryPeriodMs);
-      expectOneAtATime(made);
+      expectOneAtATime(election);
     }
   });
 });
 
 test('slow responses within the deadline do not end a leadership', async () => {
-  const made = await contest('slow', ['ours', 'ours']);
-  const leader = await made.next();
-  for (const each of made.all) each.network.delay(300);
+  const election = await startContest('slow', ['ours', 'ours']);
+  const leader = await election.next();
+  for (const each of election.all) each.network.delay(300);
   await sleep(2 * timing.leaseDurationMs);
   expect(leader.leads).toBe(true);
-  expect(made.all.filter((each) => each.acts().length > 0)).toEqual([leader]);
+  expect(election.all.filter((each) => each.acts().length > 0)).toEqual([leader]);
   expect(leader.process.events.filter(({ event }) => event === 'error')).toEqual([]);
 });
 
@@ -133,11 +133,11 @@ test('docs/examples/elect.ts leads, writes, and stops gracefully', async () => {
     env: { ...process.env, KUBECONFIG: inject('kubeconfig'), NAMESPACE: namespace.name },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  const callOff = endWithParent(child.pid!);
-  let said = '';
+  const cancelKill = endWithParent(child.pid!);
+  let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
-      said += text;
+      output += text;
     });
   }
   const where = { namespace: namespace.name, name: 'elect-example' };
@@ -146,10 +146,10 @@ test('docs/examples/elect.ts leads, writes, and stops gracefully', async () => {
   await expect.poll(data, { timeout: 20_000 }).toEqual({ count: '2' });
   child.kill('SIGTERM');
   const [code] = (await once(child, 'close')) as [number | null];
-  callOff();
-  expect({ code, said }).toMatchObject({ code: 0 });
-  expect(said).toMatch(/leading, token [1-9]/);
-  expect(said).toContain('not leading any more');
+  cancelKill();
+  expect({ code, output }).toMatchObject({ code: 0 });
+  expect(output).toMatch(/leading, token [1-9]/);
+  expect(output).toContain('not leading any more');
   const { spec } = await namespace.admin.coordination.readNamespacedLease(where);
   expect(spec).toMatchObject({ holderIdentity: '', leaseDurationSeconds: 1 });
 });

@@ -145,8 +145,8 @@ async function takeoversOf(lock: string): Promise<readonly number[]> {
 async function expectNoneRefused(lock: string): Promise<void> {
   const refused = (await writesTo(lock)).filter(({ code }) => code !== 409 && code !== 504 && code >= 300);
   expect(refused).toEqual([]);
-  const said = lockwarden.lines.filter(({ name, msg }) => name === lock && msg !== changeMessage);
-  expect(said).toEqual([]);
+  const logged = lockwarden.lines.filter(({ name, msg }) => name === lock && msg !== changeMessage);
+  expect(logged).toEqual([]);
   const denials = electors.all.flatMap(({ events }) =>
     events.filter(({ error }) => error?.includes('denied')),
   );
@@ -154,7 +154,7 @@ async function expectNoneRefused(lock: string): Promise<void> {
 }
 
 /** Expects no error since the elector began to lead. Before that, candidates that start together may get conflicts. */
-function expectUntroubled({ identity, events }: Elector): void {
+function expectUndisturbed({ identity, events }: Elector): void {
   const leading = events.slice(events.findIndex(({ event }) => event === 'started-leading'));
   expect(leading.filter(({ event }) => event === 'stopped-leading' || event === 'error')).toEqual([]);
   expect(events.filter(({ event }) => event === 'new-leader').at(-1)).toMatchObject({ leader: identity });
@@ -174,9 +174,9 @@ describe('under lockwarden', () => {
     await untilWritten('rogue', 5);
     const writes = (await writesTo('rogue')).filter(stored);
     expect(new Set(writes.map(({ holder }) => holder))).toEqual(new Set([leader.identity]));
-    expectUntroubled(leader);
-    const told = { name: 'rogue', holder: leader.identity, wouldBeHolder: 'rogue', pod: 'rogue' };
-    await expect.poll(() => lockwarden.rejections().at(-1), { timeout: 10_000 }).toMatchObject(told);
+    expectUndisturbed(leader);
+    const reported = { name: 'rogue', holder: leader.identity, wouldBeHolder: 'rogue', pod: 'rogue' };
+    await expect.poll(() => lockwarden.rejections().at(-1), { timeout: 10_000 }).toMatchObject(reported);
     expect(lockwarden.rejections().every(({ pod }) => pod === 'rogue')).toBe(true);
   });
 
@@ -188,7 +188,7 @@ describe('under lockwarden', () => {
     const takeovers = await takeoversOf('crash');
     expect(takeovers).toHaveLength(1);
     expect(takeovers[0]).toBeGreaterThan(earliestTakeoverMs);
-    expectUntroubled(successor);
+    expectUndisturbed(successor);
     await expectNoneRefused('crash');
   });
 
@@ -238,14 +238,17 @@ test('a leader that hung past its lease steps down, and cannot release its succe
     const successor = successors[index]!;
     expect(after.filter(stored).map(({ holder }) => holder)).not.toContain('');
     expect(new Set(after.filter(stored).map(({ pod }) => pod))).toEqual(new Set([successor.identity]));
-    expectUntroubled(successor);
+    expectUndisturbed(successor);
     // NB: this compares all writes, because a resumed process writes within a millisecond. It polls, because the audit log is
     // written after the response.
-    const told = (): readonly unknown[] =>
+    const reported = (): readonly unknown[] =>
       lockwarden.rejections().flatMap(({ name, reason }) => (name === lock ? [reason] : []));
     const refused = async (): Promise<readonly unknown[]> =>
       (await writesTo(lock)).filter(({ code }) => code === 403).map(() => 'ForeignRelease');
-    await vi.waitFor(async () => expect(told()).toEqual(await refused()), { timeout: 10_000, interval: 250 });
+    await vi.waitFor(async () => expect(reported()).toEqual(await refused()), {
+      timeout: 10_000,
+      interval: 250,
+    });
   }
 });
 
@@ -262,7 +265,7 @@ test('renewals log nothing, and do not even reach lockwarden', async () => {
   expect(callsBefore).toBeGreaterThan(0);
   expect(await calls()).toBe(callsBefore);
   expect(lockwarden.lines.slice(linesBefore)).toEqual([]);
-  expectUntroubled(leader);
+  expectUndisturbed(leader);
 });
 
 describe('with lockwarden killed', () => {
@@ -278,7 +281,7 @@ describe('with lockwarden killed', () => {
     expect(new Set(since.map(({ pod }) => pod))).toEqual(new Set([steady.leader.identity]));
     // LIMIT: a renewal each 250 ms makes 36 in three leases.
     expect(since.length).toBeGreaterThan(20);
-    expectUntroubled(steady.leader);
+    expectUndisturbed(steady.leader);
 
     const takeovers = await takeoversOf('crashing');
     expect(takeovers).toHaveLength(1);
@@ -297,6 +300,6 @@ describe('with lockwarden killed', () => {
     );
     expect(await steal('again')).toMatchObject({ status: 403 });
     await untilWritten('again', 3);
-    expectUntroubled(leader);
+    expectUndisturbed(leader);
   });
 });

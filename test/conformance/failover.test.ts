@@ -102,7 +102,7 @@ async function nextLeaderMs(others: readonly Candidate[], sinceMs: number): Prom
 }
 
 /** Reports the pod's container as running, or as killed and started again. */
-async function report(pod: string, killedAtMs: number | null): Promise<void> {
+async function reportContainer(pod: string, killedAtMs: number | null): Promise<void> {
   const now = new Date().toISOString();
   const terminated = {
     containerID: 'containerd://1',
@@ -127,7 +127,7 @@ async function report(pod: string, killedAtMs: number | null): Promise<void> {
 /** Lets the leader lead for a while, kills it as `kill -9` does, and has the kubelet report it. Resolves to how long nobody led. */
 async function crash(name: string): Promise<number> {
   const { leader, others } = await elect(name);
-  await report(leader.pod, null);
+  await reportContainer(leader.pod, null);
   // A container that ends within five seconds of taking the lock may not be the one that took it.
   await sleep(8_000);
   const killedAtMs = Date.now();
@@ -135,7 +135,7 @@ async function crash(name: string): Promise<number> {
   await leader.elector.kill();
   const next = nextLeaderMs(others, sinceMs);
   await sleep(kubeletMs);
-  await report(leader.pod, killedAtMs);
+  await reportContainer(leader.pod, killedAtMs);
   return next;
 }
 
@@ -153,7 +153,7 @@ describe('client-go’s next leader', () => {
 
   test('waits for the lease of a leader that is only frozen', async () => {
     const { leader, others } = await elect('fast-freeze');
-    await report(leader.pod, null);
+    await reportContainer(leader.pod, null);
     await sleep(4_000);
     leader.elector.pause();
     expect(await nextLeaderMs(others, performance.now())).toBeGreaterThan(12_000);

@@ -205,7 +205,7 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
   await team.hold(first);
   await untilRefused(standby);
   expect(await work(leader)).toBeNull();
-  const told: string[] = [];
+  const outputs: string[] = [];
   const { fence: installed } = team;
   const { name, namespace, ...spec } = installed;
   const manifest = {
@@ -216,11 +216,11 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
   };
   const io = {
     readStandardInput: () => Promise.resolve(JSON.stringify(manifest)),
-    write: (text: string) => void told.push(text),
+    write: (text: string) => void outputs.push(text),
   };
   const lock = 'lease/operator';
   expect(await fenceSuggest({ lock, namespace, kubeconfig, auditLog: auditLog ?? '' }, io)).toBe(0);
-  expect(parse(told[0] ?? '')).toEqual({
+  expect(parse(outputs[0] ?? '')).toEqual({
     ...manifest,
     spec: {
       lock: 'operator',
@@ -230,8 +230,8 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
     },
   });
   expect(await fenceProve({ files: ['-'], kubeconfig, server: [] }, io)).toBe(0);
-  expect(told[1]).toMatch(new RegExp(`${first} +yes +passes +yes\n`));
-  expect(told[1]).toMatch(new RegExp(`${second} +no +refused +yes\n`));
+  expect(outputs[1]).toMatch(new RegExp(`${first} +yes +passes +yes\n`));
+  expect(outputs[1]).toMatch(new RegExp(`${second} +no +refused +yes\n`));
 });
 
 test('with the component, the leader maintains the policies of LockFences, and leaves others alone', async () => {
@@ -247,7 +247,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
   await vi.waitFor(() => applier.apply(lockFence), patience);
 
   const logger = new RecordingLogger();
-  const ending = new AbortController();
+  const stopping = new AbortController();
   // It has the rights of the manifests, and no others.
   const own = clientFor(await kubeconfigOfServiceAccount(controlPlane, client));
   const keeper = new FenceKeeper({
@@ -258,7 +258,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
     sleep: () => sleep(200),
   });
   const term = {
-    signal: ending.signal,
+    signal: stopping.signal,
     fence: 0,
     token: '1',
     guard: () => undefined,
@@ -288,7 +288,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
       );
     for (const each of fenceObjects(team.fence)) expect((await applier.get(each)).status).toBe(200);
   } finally {
-    ending.abort();
+    stopping.abort();
     await running;
     own.close();
   }

@@ -75,9 +75,9 @@ async function read(): Promise<Reading> {
 const isHeld = ({ spec }: Reading): boolean => stringAt(spec, 'holderIdentity') !== '';
 
 /** Waits until the Lease satisfies the predicate, and returns the elapsed milliseconds. */
-async function until(holds: (reading: Reading) => boolean): Promise<number> {
+async function until(predicate: (reading: Reading) => boolean): Promise<number> {
   const begunAt = performance.now();
-  await vi.waitFor(async () => expect(holds(await read())).toBe(true), patience);
+  await vi.waitFor(async () => expect(predicate(await read())).toBe(true), patience);
   return performance.now() - begunAt;
 }
 
@@ -131,10 +131,10 @@ describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
     await team.post('leases', 'taken-meanwhile', { spec });
     await sleep(2_000);
     const next = await start();
-    const told = await next.untilLine('switch stood watch');
-    expect(told).toMatchObject({ level: 'warn', acquired: 1, locks: ['lease/team/taken-meanwhile'] });
-    expect(Date.parse(String(told['since']))).toBe(before.renewedMs + 10_000);
-    expect(told['seconds']).toBeGreaterThanOrEqual(4);
+    const outage = await next.untilLine('switch stood watch');
+    expect(outage).toMatchObject({ level: 'warn', acquired: 1, locks: ['lease/team/taken-meanwhile'] });
+    expect(Date.parse(String(outage['since']))).toBe(before.renewedMs + 10_000);
+    expect(outage['seconds']).toBeGreaterThanOrEqual(4);
     await until(({ renewedMs }) => renewedMs > before.renewedMs);
     await sleep(4_000);
     expect(next.lines.filter(({ msg }) => msg === 'switch stood watch')).toHaveLength(1);
@@ -146,9 +146,9 @@ describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
     process.signal('SIGTERM');
     logDuration('guard Lease emptied', await until((reading) => !isHeld(reading)));
     await process.exit;
-    const said = process.lines.map(({ msg }) => msg);
-    expect(said.indexOf('switch awake')).toBeGreaterThan(0);
-    expect(said.indexOf('stopped')).toBeGreaterThan(said.indexOf('switch awake'));
+    const messages = process.lines.map(({ msg }) => msg);
+    expect(messages.indexOf('switch awake')).toBeGreaterThan(0);
+    expect(messages.indexOf('stopped')).toBeGreaterThan(messages.indexOf('switch awake'));
     const next = await start();
     expect(await next.untilLine('switch stood watch')).toMatchObject({ level: 'info' });
     expect(isHeld(await read())).toBe(true);

@@ -24,7 +24,7 @@ import {
   kubeconfigOfServiceAccount,
   namespaceController,
 } from './support/manifests.ts';
-import { followPage } from './support/page.ts';
+import { runPageCommands } from './support/doc-commands.ts';
 import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import { nameOf } from './support/requests.ts';
 import { untilCalled } from './support/serve-process.ts';
@@ -207,7 +207,7 @@ function expectNothingBlocked(): void {
 }
 
 /** Expects that both loads make progress, and that none of their writes has failed. */
-async function expectGoingOn(): Promise<void> {
+async function expectProgress(): Promise<void> {
   const before = [load.calls, namespaces.done];
   await vi.waitFor(() => {
     expect(load.calls).toBeGreaterThan((before[0] ?? 0) + 5);
@@ -217,7 +217,7 @@ async function expectGoingOn(): Promise<void> {
 }
 
 describe.each([
-  ['as they stand', install, install.toReversed()],
+  ['in file order', install, install.toReversed()],
   ['backwards', install.toReversed(), install],
   ...[1, 2].map(
     (seed) => [`shuffled (${String(seed)})`, shuffled(install, seed), shuffled(install, seed + 100)] as const,
@@ -239,10 +239,10 @@ describe.each([
     expect(objectAt(after, 'metadata')['resourceVersion']).toBe(
       objectAt(before, 'metadata')['resourceVersion'],
     );
-    await expectGoingOn();
+    await expectProgress();
     await remove(removed);
     await expectNothingLeft();
-    await expectGoingOn();
+    await expectProgress();
   }),
 );
 
@@ -254,10 +254,10 @@ describe('in an emergency', () => {
       await apply(install);
       await untilUp();
       await client.request({ method: 'DELETE', path: configurationPath });
-      const said = await Promise.any(
+      const logged = await Promise.any(
         (replicas?.replicas ?? []).map(({ process }) => process.untilLine('webhook configuration missing')),
       );
-      expect(said['reason']).toContain('apply lockwarden’s manifests again');
+      expect(logged['reason']).toContain('apply lockwarden’s manifests again');
       // LIMIT: long enough for a few checks by the leader and one attempt of the canary.
       await sleep(4_000);
       expect(await failureOf(client.request({ method: 'GET', path: configurationPath }))).toMatchObject({
@@ -270,7 +270,7 @@ describe('in an emergency', () => {
         expect(status).toBe(200);
         expect(text).toContain('[~]webhook');
       }
-      await expectGoingOn();
+      await expectProgress();
       const before = performance.now();
       await apply(install.filter((object) => describeObject(object) === configurationName));
       await untilCalled(client);
@@ -284,17 +284,17 @@ describe('in an emergency', () => {
     const without = install.filter((object) => stringAt(object, 'kind') !== 'CustomResourceDefinition');
     await apply(without);
     await untilUp();
-    await expectGoingOn();
+    await expectProgress();
     await remove(without.toReversed());
   });
 });
 
 test('the commands of docs/first-steps.md work as shown', { timeout }, async (context) => {
   if (spawnSync('kubectl', ['version', '--client']).status !== 0) return context.skip('there is no kubectl');
-  const ending = new AbortController();
+  const stopping = new AbortController();
   let stopKubelet = (): Promise<void> => Promise.resolve();
   const running = (async () => {
-    while (replicas === null && !ending.signal.aborted) {
+    while (replicas === null && !stopping.signal.aborted) {
       await sleep(200);
       await runPods();
     }
@@ -307,9 +307,9 @@ test('the commands of docs/first-steps.md work as shown', { timeout }, async (co
     );
   })();
   try {
-    await followPage('docs/first-steps.md', controlPlane.kubeconfig);
+    await runPageCommands('docs/first-steps.md', controlPlane.kubeconfig);
   } finally {
-    ending.abort();
+    stopping.abort();
     await running;
     await stopKubelet();
   }

@@ -16,14 +16,14 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { installCrds } from './support/crds.ts';
-import { startGuarded, type Guarded } from './support/guarded.ts';
+import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
 import { testIo } from '../cli/support/io.ts';
 import { createPolicy } from './support/requests.ts';
 
 let controlPlane: ControlPlane;
 let admin: KubeClient;
 let namespace: TestNamespace;
-let guarded: Guarded;
+let server: InProcessServer;
 let elector: Elector;
 const candidates: Candidate[] = [];
 const identity = `orders-0_${randomUUID()}`;
@@ -41,20 +41,20 @@ beforeAll(async () => {
     { apiGroups: ['coordination.k8s.io'], resources: ['leases'], verbs },
   ]);
   reader = (await namespace.pod('reader', 'reader')).kubeconfig;
-  guarded = await startGuarded(kubeconfig);
-  await policies();
-  await elections();
+  server = await startInProcessServer(kubeconfig);
+  await createPolicies();
+  await createLocks();
 });
 
 afterAll(async () => {
   await elector.kill();
   for (const each of candidates) each.close();
-  await guarded.stop();
+  await server.stop();
   admin.close();
   await controlPlane.stop();
 });
 
-async function policies(): Promise<void> {
+async function createPolicies(): Promise<void> {
   const strict = { match: { namespaces: [namespace.name] }, profile: 'Strict' };
   await createPolicy(admin, { name: 'strict' }, strict);
   const lenient = { match: { names: ['left-alone'] }, enforcement: 'Warn' };
@@ -62,12 +62,12 @@ async function policies(): Promise<void> {
 }
 
 async function candidate(name: string): Promise<Candidate> {
-  const made = await createCandidate(namespace, 'candidate', name);
-  candidates.push(made);
-  return made;
+  const created = await createCandidate(namespace, 'candidate', name);
+  candidates.push(created);
+  return created;
 }
 
-async function elections(): Promise<void> {
+async function createLocks(): Promise<void> {
   const { kubeconfig } = await namespace.pod('orders-0', 'candidate');
   const common = { binary: inject('elector'), kubeconfig, namespace: namespace.name };
   elector = new Elector({ ...common, name: 'orders', identity });

@@ -22,7 +22,7 @@ const components = files('manifests/components/*/kustomization.yaml').map((path)
 const overlays = files('manifests/overlays/*/kustomization.yaml').map((path) => path.split('/')[2] ?? '');
 
 /** The objects that each component adds, apart from policies. */
-const brought: Readonly<Record<string, readonly string[]>> = {
+const addedObjects: Readonly<Record<string, readonly string[]>> = {
   'cert-manager': [
     'Certificate/lockwarden-ca',
     'Certificate/lockwarden-tls',
@@ -80,7 +80,7 @@ function find(objects: readonly JsonObject[], name: string): JsonObject {
 }
 
 /** Applies each object in a dry run with strict validation, and returns the warnings. */
-async function checked(objects: readonly JsonObject[]): Promise<string[]> {
+async function dryRunWarnings(objects: readonly JsonObject[]): Promise<string[]> {
   const warnings: string[] = [];
   for (const object of objects) {
     const name = describeObject(object);
@@ -97,7 +97,7 @@ describe('manifests/install.yaml', () => {
   test('passes the API server’s strict check, without a warning', async () => {
     const objects = objectsIn(read('manifests/install.yaml'));
     expect(objects.length).toBeGreaterThan(15);
-    expect(await checked(objects)).toEqual([]);
+    expect(await dryRunWarnings(objects)).toEqual([]);
   });
 
   test('begins with the namespace, and ends with the registration', () => {
@@ -108,10 +108,10 @@ describe('manifests/install.yaml', () => {
 
   test('would fail the check with an unknown field', async () => {
     const object = find(base, 'ServiceAccount/lockwarden');
-    await expect(checked([{ ...object, imagePullSecret: [] }])).rejects.toThrow('imagePullSecret');
+    await expect(dryRunWarnings([{ ...object, imagePullSecret: [] }])).rejects.toThrow('imagePullSecret');
     const monitor = find(await objectsWith(['service-monitor']), 'ServiceMonitor/lockwarden');
     const spec = { ...objectAt(monitor, 'spec'), endpoint: [] };
-    await expect(checked([{ ...monitor, spec }])).rejects.toThrow('endpoint');
+    await expect(dryRunWarnings([{ ...monitor, spec }])).rejects.toThrow('endpoint');
   });
 });
 
@@ -140,15 +140,16 @@ describe('components and overlays', () => {
     const added = objects
       .map(describeObject)
       .filter((each) => !known.has(each) && !each.startsWith('ClusterLockPolicy/'));
-    expect(added.toSorted()).toEqual(brought[component] ?? []);
-    expect(await checked(objects)).toEqual([]);
+    expect(added.toSorted()).toEqual(addedObjects[component] ?? []);
+    expect(await dryRunWarnings(objects)).toEqual([]);
   });
 
   test.each(overlays)('%s renders, and passes the API server’s strict check', async (overlay) =>
-    expect(await checked(await objectsOf(`overlays/${overlay}`))).toEqual([]),
+    expect(await dryRunWarnings(await objectsOf(`overlays/${overlay}`))).toEqual([]),
   );
 
-  test('can all be combined', async () => expect(await checked(await objectsWith(components))).toEqual([]));
+  test('can all be combined', async () =>
+    expect(await dryRunWarnings(await objectsWith(components))).toEqual([]));
 });
 
 test('docs/install.md mentions every component and overlay', () => {

@@ -263,7 +263,7 @@ describe('writes that do not concern a lock are not sent', () => {
 });
 
 /** A write that lockwarden must judge, and the object that it starts from. */
-interface Sent {
+interface JudgedWrite {
   readonly plural: Plural;
   readonly object: () => JsonObject;
   readonly write: (lock: string) => Promise<unknown>;
@@ -287,21 +287,23 @@ const spec = (change: JsonObject) => (lock: string) => ns.patch('leases', lock, 
 const putLease = (change: (object: JsonObject) => JsonObject, manager?: string) => (lock: string) =>
   ns.put('leases', lock, change, manager);
 
-const lease = (write: Sent['write'], object: Sent['object'] = held): Sent => ({
+const lease = (write: JudgedWrite['write'], object: JudgedWrite['object'] = held): JudgedWrite => ({
   plural: 'leases',
   object,
   write,
 });
 
 /** A renewal that also changes the stamps. */
-function renewWithStamps(change: (stamps: readonly JsonObject[]) => readonly JsonObject[]): Sent['write'] {
+function renewWithStamps(
+  change: (stamps: readonly JsonObject[]) => readonly JsonObject[],
+): JudgedWrite['write'] {
   return putLease((object) =>
     withMetadata(withSpec(object, { renewTime: microTime() }), { managedFields: change(stampsOf(object)) }),
   );
 }
 
 /** Another manager sets a label, and then a renewal changes that manager's entry. */
-function renewWithOtherEntry(change: JsonObject): Sent['write'] {
+function renewWithOtherEntry(change: JsonObject): JudgedWrite['write'] {
   const renew = renewWithStamps((stamps) =>
     stamps.map((each) => (each['manager'] === 'operator' ? { ...each, ...change } : each)),
   );
@@ -312,7 +314,7 @@ function renewWithOtherEntry(change: JsonObject): Sent['write'] {
   };
 }
 
-const sentLeases: Readonly<Record<string, Sent>> = {
+const sentLeases: Readonly<Record<string, JudgedWrite>> = {
   takeover: lease((lock) => spec({ holderIdentity: 'b', renewTime: microTime() })(lock)),
   'takeover by apply': lease((lock) =>
     ns.patch('leases', lock, 'apply', { spec: { holderIdentity: 'b', renewTime: microTime() } }, 'b'),
@@ -373,10 +375,10 @@ const sentLeases: Readonly<Record<string, Sent>> = {
 const goRecord = (holder: string, renewTime: string, more = ''): string =>
   `{"holderIdentity":"${holder}","leaseDurationSeconds":15,"acquireTime":"2026-01-01T00:00:00Z","renewTime":"${renewTime}","leaderTransitions":1${more}}`;
 const seconds = (offsetMs = 0): string => microTime(offsetMs).replace(/\.\d+Z$/u, 'Z');
-const carried = (): JsonObject => withRecord({ metadata: {} }, goRecord('a', seconds(-5_000)));
+const withHeldRecord = (): JsonObject => withRecord({ metadata: {} }, goRecord('a', seconds(-5_000)));
 
 const writeRecord =
-  (plural: Plural, json: () => string | null): Sent['write'] =>
+  (plural: Plural, json: () => string | null): JudgedWrite['write'] =>
   (lock) =>
     ns.patch(plural, lock, 'merge', { metadata: { annotations: { [leaderAnnotation]: json() } } });
 
@@ -392,7 +394,7 @@ const oddRecords: Readonly<Record<string, () => string | null>> = {
   'renew time backward': () => goRecord('a', seconds(-60_000)),
   'renew time 62 s ahead': () => goRecord('a', seconds(62_000)),
   'renew time in the year 2999': () => goRecord('a', '2999-12-31T23:59:59Z'),
-  'renew time that is no time': () => goRecord('a', '2999-99-99T99:99:99Z'),
+  'invalid renew time': () => goRecord('a', '2999-99-99T99:99:99Z'),
   'renew time with an offset': () => goRecord('a', seconds().replace('Z', '+02:00')),
   'a second holder key in another case': () => goRecord('a', seconds(), ',"HolderIdentity":"b"'),
   'a second renew time': () => goRecord('a', seconds(), `,"renewTime":"${seconds(3_000)}"`),
@@ -413,13 +415,13 @@ const backwardInAnotherForm: Readonly<Record<string, () => string>> = {
   'a Z for the last digit': () => `"renewTime": "${pythonTime(-5_000).slice(0, -1)}Z"`,
 };
 
-const sentRecords: Readonly<Record<string, Sent>> = Object.fromEntries(
+const sentRecords: Readonly<Record<string, JudgedWrite>> = Object.fromEntries(
   (['configmaps', 'endpoints'] as const).flatMap((plural) => [
-    ...Object.entries(oddRecords).map(([what, json]): [string, Sent] => [
+    ...Object.entries(oddRecords).map(([what, json]): [string, JudgedWrite] => [
       `${plural}: ${what}`,
-      { plural, object: carried, write: writeRecord(plural, json) },
+      { plural, object: withHeldRecord, write: writeRecord(plural, json) },
     ]),
-    ...Object.entries(backwardInAnotherForm).map(([form, member]): [string, Sent] => [
+    ...Object.entries(backwardInAnotherForm).map(([form, member]): [string, JudgedWrite] => [
       `${plural}: renew time that does not move forward, with ${form}`,
       {
         plural,
@@ -431,7 +433,7 @@ const sentRecords: Readonly<Record<string, Sent>> = Object.fromEntries(
       `${plural}: stamp back-dated beside a label`,
       {
         plural,
-        object: carried,
+        object: withHeldRecord,
         write: (lock) =>
           ns.put(
             plural,
@@ -449,7 +451,7 @@ const sentRecords: Readonly<Record<string, Sent>> = Object.fromEntries(
       `${plural}: stamps planted beside an unchanged record`,
       {
         plural,
-        object: carried,
+        object: withHeldRecord,
         write: (lock) =>
           ns.put(plural, lock, (object) =>
             withMetadata(object, {
@@ -470,7 +472,7 @@ const sentRecords: Readonly<Record<string, Sent>> = Object.fromEntries(
       `${plural}: the record's stamp handed to an older entry, beside a label`,
       {
         plural,
-        object: () => withMetadata(carried(), { labels: { by: 'creator' } }),
+        object: () => withMetadata(withHeldRecord(), { labels: { by: 'creator' } }),
         write: async (lock) => {
           await writeRecord(plural, () => goRecord('a', seconds()))(lock);
           await ns.patch(plural, lock, 'apply', { metadata: { labels: { applied: 'x' } } }, 'applier');
@@ -496,7 +498,7 @@ const sentRecords: Readonly<Record<string, Sent>> = Object.fromEntries(
       `${plural}: stamps reset`,
       {
         plural,
-        object: carried,
+        object: withHeldRecord,
         write: (lock) =>
           ns.put(plural, lock, (object) =>
             withMetadata(withRecord(object, goRecord('a', seconds())), { managedFields: [{}] }),
@@ -507,16 +509,16 @@ const sentRecords: Readonly<Record<string, Sent>> = Object.fromEntries(
       `${plural}: renewal of an untracked lock`,
       {
         plural,
-        object: () => withMetadata(carried(), { managedFields: [{}] }),
+        object: () => withMetadata(withHeldRecord(), { managedFields: [{}] }),
         write: writeRecord(plural, () => goRecord('a', seconds())),
       },
     ],
-    [`${plural}: delete`, { plural, object: carried, write: (lock) => ns.delete(plural, lock) }],
+    [`${plural}: delete`, { plural, object: withHeldRecord, write: (lock) => ns.delete(plural, lock) }],
     [
       `${plural}: deletecollection`,
       {
         plural,
-        object: carried,
+        object: withHeldRecord,
         write: (lock) => deleteBySelector(plural, lock),
       },
     ],
@@ -553,18 +555,18 @@ async function failures(): Promise<readonly string[]> {
 }
 
 describe('locks with many field managers', () => {
-  const hands = 58;
+  const managerCount = 58;
 
   /** Server-side apply by many managers: each leaves an entry, and the API server merges none of them. */
-  async function handled(plural: Plural, lock: string): Promise<void> {
-    for (let hand = 0; hand < hands; hand += 1) {
-      const labels = { [`hand-${String(hand)}`]: 'x' };
+  async function addManagers(plural: Plural, lock: string): Promise<void> {
+    for (let managerIndex = 0; managerIndex < managerCount; managerIndex += 1) {
+      const labels = { [`hand-${String(managerIndex)}`]: 'x' };
       await ns.patch(
         plural,
         lock,
         'apply',
         { metadata: { labels } },
-        `${'manager'.repeat(16)}-${String(hand)}`,
+        `${'manager'.repeat(16)}-${String(managerIndex)}`,
       );
     }
   }
@@ -574,15 +576,15 @@ describe('locks with many field managers', () => {
       `{"holderIdentity":"a","renewTime":"${renewTime}","leaseDurationSeconds":15,"x":"${'é'.repeat(3900)}"}`;
     await ns.post('leases', 'handled', held('a'.repeat(500)));
     await ns.post('configmaps', 'handled', setRecord(json(microTime())));
-    await handled('leases', 'handled');
-    await handled('configmaps', 'handled');
+    await addManagers('leases', 'handled');
+    await addManagers('configmaps', 'handled');
     const calls = await callsOf(async () => {
       for (let micros = 0; micros < 20; micros += 1) {
         await ns.put('leases', 'handled', (object) => withSpec(object, { renewTime: microTime(0, micros) }));
         await ns.put('configmaps', 'handled', (object) => withRecord(object, json(microTime(0, micros))));
       }
     });
-    expect(stampsOf(await ns.get('leases', 'handled')).length).toBeGreaterThan(hands);
+    expect(stampsOf(await ns.get('leases', 'handled')).length).toBeGreaterThan(managerCount);
     expect(calls).toEqual([]);
     expect(await failures()).toEqual([]);
   });

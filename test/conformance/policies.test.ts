@@ -48,22 +48,22 @@ async function accepted(answer: Promise<Answer>): Promise<Answer> {
   return given;
 }
 
-interface Place {
+interface PolicyLocation {
   readonly kind: 'LockPolicy' | 'ClusterLockPolicy';
   readonly collection: string;
   readonly name: string;
 }
 
-function local(name: string): Place {
+function local(name: string): PolicyLocation {
   return { kind: 'LockPolicy', collection: `${group}/namespaces/${ground.namespace}/lockpolicies`, name };
 }
 
-function cluster(name: string): Place {
+function cluster(name: string): PolicyLocation {
   return { kind: 'ClusterLockPolicy', collection: `${group}/clusterlockpolicies`, name };
 }
 
 /** Creates the policy, or replaces its spec. */
-async function put({ kind, collection, name }: Place, spec: object): Promise<Answer> {
+async function put({ kind, collection, name }: PolicyLocation, spec: object): Promise<Answer> {
   const path = `${collection}/${name}`;
   const body = { apiVersion: 'lockwarden.dev/v1alpha1', kind, metadata: { name }, spec };
   // A server-side apply, because an update would conflict with the leader, which writes the status at any moment.
@@ -73,7 +73,7 @@ async function put({ kind, collection, name }: Place, spec: object): Promise<Ans
   );
 }
 
-async function remove({ collection, name }: Place): Promise<void> {
+async function remove({ collection, name }: PolicyLocation): Promise<void> {
   await accepted(ground.admin.send('DELETE', `${collection}/${name}`));
 }
 
@@ -86,7 +86,7 @@ interface Status {
 }
 
 /** Waits until the policy's status passes `check`. */
-async function status({ collection, name }: Place, check: (status: Status) => void): Promise<void> {
+async function status({ collection, name }: PolicyLocation, check: (status: Status) => void): Promise<void> {
   await vi.waitFor(async () => {
     const { body } = await ground.admin.send('GET', `${collection}/${name}`);
     const { locksMatched, rejections, observedGeneration, conditions } = objectAt(body, 'status');

@@ -16,10 +16,10 @@ import { ElectorGroup } from './support/pod-elector.ts';
 import { testIo } from '../cli/support/io.ts';
 
 /** A running preflight. `end()` stops it and returns its report. */
-interface Looking {
+interface RunningPreflight {
   readonly done: Promise<number>;
   /** Resolves once it has found a lock, and so watches for the next writes. */
-  begun(): Promise<void>;
+  untilWatching(): Promise<void>;
   end(): Promise<{ readonly exitCode: number; readonly report: PreflightReport }>;
 }
 
@@ -55,8 +55,8 @@ afterAll(async () => {
 
 const common: PreflightOptions = { for: '10m', output: 'json', lockwardenNamespace: 'lockwarden-system' };
 
-function look(options: Partial<PreflightOptions>): Looking {
-  const enough = Promise.withResolvers<undefined>();
+function startPreflight(options: Partial<PreflightOptions>): RunningPreflight {
+  const stopped = Promise.withResolvers<undefined>();
   let text = '';
   let progress = '';
   const io = testIo({
@@ -67,18 +67,18 @@ function look(options: Partial<PreflightOptions>): Looking {
     },
     env: {},
     clock: systemClock(),
-    sleep: () => enough.promise,
-    interrupted: () => enough.promise,
+    sleep: () => stopped.promise,
+    interrupted: () => stopped.promise,
   });
   const done = preflight({ ...common, ...options }, io);
   done.catch(() => undefined);
   return {
     done,
-    begun: async () => {
+    untilWatching: async () => {
       await expect.poll(() => progress, { timeout: 20_000 }).toMatch(/looking at locks: .* [1-9]\d* locks/);
     },
     end: async () => {
-      enough.resolve(undefined);
+      stopped.resolve(undefined);
       const exitCode = await done;
       return { exitCode, report: JSON.parse(text) as PreflightReport };
     },
@@ -110,22 +110,22 @@ async function untilRenewed(lock: string, times: number): Promise<void> {
 
 describe('a well-behaved election', () =>
   test('would have no write denied, including the takeover after a crash', async () => {
-    const first = await electors.start('lawful', 'lawful-0');
+    const first = await electors.start('normal', 'normal-0');
     await first.until('started-leading');
-    const second = await electors.start('lawful', 'lawful-1');
-    await second.untilFollowing('lawful-0');
-    const looking = look({ kubeconfig: controlPlane.kubeconfig, namespace: namespace.name });
-    await looking.begun();
-    await untilRenewed('lawful', 4);
+    const second = await electors.start('normal', 'normal-1');
+    await second.untilFollowing('normal-0');
+    const running = startPreflight({ kubeconfig: controlPlane.kubeconfig, namespace: namespace.name });
+    await running.untilWatching();
+    await untilRenewed('normal', 4);
     await first.kill();
     await second.until('started-leading');
-    await untilRenewed('lawful', 4);
-    const { exitCode, report } = await looking.end();
+    await untilRenewed('normal', 4);
+    const { exitCode, report } = await running.end();
 
     expect(exitCode).toBe(0);
     expect(report.conclusion).toMatchObject({ startWith: 'defaults', denied: 0, holderChanges: 1 });
-    const lock = lockOf(report, 'lawful');
-    expect(lock).toMatchObject({ holder: 'lawful-1', guarded: true, leaseDurationMs: 3_000, unseen: 0 });
+    const lock = lockOf(report, 'normal');
+    expect(lock).toMatchObject({ holder: 'normal-1', guarded: true, leaseDurationMs: 3_000, unseen: 0 });
     expect(lock.client?.name).toBe('client-go');
     expect(lock.renewals).toBeGreaterThan(5);
     expect(lock.renewedEveryMs).toBeGreaterThan(150);
@@ -136,10 +136,13 @@ describe('a well-behaved election', () =>
     expect(lock.clockOffsetMs!.max).toBeGreaterThanOrEqual(-50);
     expect(lock.offences).toEqual([]);
 
-    const read = await look({ auditLog: controlPlane.auditLog ?? '', namespace: namespace.name }).end();
+    const read = await startPreflight({
+      auditLog: controlPlane.auditLog ?? '',
+      namespace: namespace.name,
+    }).end();
     expect(read.exitCode).toBe(0);
-    expect(lockOf(read.report, 'lawful')).toMatchObject({
-      holder: 'lawful-1',
+    expect(lockOf(read.report, 'normal')).toMatchObject({
+      holder: 'normal-1',
       holderChanges: 1,
       offences: [],
     });
@@ -149,8 +152,8 @@ describe('a rogue that takes a lock', () => {
   test('would be denied, according to both the watch and the audit log', async () => {
     const leader = await electors.start('stolen', 'stolen-0');
     await leader.until('started-leading');
-    const looking = look({ kubeconfig: controlPlane.kubeconfig });
-    await looking.begun();
+    const running = startPreflight({ kubeconfig: controlPlane.kubeconfig });
+    await running.untilWatching();
     await untilRenewed('stolen', 4);
     await rogue.locks.patch(
       'leases',
@@ -160,7 +163,7 @@ describe('a rogue that takes a lock', () => {
       'kubectl-patch',
     );
     await expect.poll(() => holderOf(rogue.locks, 'stolen')).toBe('rogue');
-    const { exitCode, report } = await looking.end();
+    const { exitCode, report } = await running.end();
 
     expect(exitCode).toBe(3);
     const denied = { enforcement: 'Deny', rule: 'U15', reason: 'PrematureTakeover', count: 1 };
@@ -173,7 +176,10 @@ describe('a rogue that takes a lock', () => {
     expect(report.suggestedPolicies).toContain('reason: PrematureTakeover');
     expect(report.limits.join()).toContain('not who wrote it');
 
-    const read = await look({ auditLog: controlPlane.auditLog ?? '', namespace: namespace.name }).end();
+    const read = await startPreflight({
+      auditLog: controlPlane.auditLog ?? '',
+      namespace: namespace.name,
+    }).end();
     expect(read.exitCode).toBe(3);
     const recorded = lockOf(read.report, 'stolen');
     const by = [`${rogue.user} (pod rogue)`];
@@ -197,8 +203,8 @@ describe('a rogue that takes a lock', () => {
       'legacy',
       withRecord({ data: { secret: 'x' } }, record('a-0', Date.now())),
     );
-    const looking = look({ kubeconfig: controlPlane.kubeconfig, namespace: namespace.name });
-    await looking.begun();
+    const running = startPreflight({ kubeconfig: controlPlane.kubeconfig, namespace: namespace.name });
+    await running.untilWatching();
     await locks.put('configmaps', 'legacy', (object) =>
       withRecord(object, record('a-0', Date.now() + 1_000)),
     );
@@ -206,9 +212,12 @@ describe('a rogue that takes a lock', () => {
       withRecord(object, record('thief', Date.now() + 2_000)),
     );
     await expect.poll(async () => JSON.stringify(await locks.get('configmaps', 'legacy'))).toContain('thief');
-    const told = await look({ auditLog: controlPlane.auditLog ?? '', namespace: namespace.name }).end();
-    expect(lockOf(told.report, 'legacy', 'ConfigMap')).toMatchObject({ denied: 1 });
-    const { report } = await looking.end();
+    const audited = await startPreflight({
+      auditLog: controlPlane.auditLog ?? '',
+      namespace: namespace.name,
+    }).end();
+    expect(lockOf(audited.report, 'legacy', 'ConfigMap')).toMatchObject({ denied: 1 });
+    const { report } = await running.end();
     expect(lockOf(report, 'legacy', 'ConfigMap')).toMatchObject({ holder: 'thief', denied: 1, unseen: 0 });
     expect(JSON.stringify(report)).not.toContain('secret');
   });
@@ -220,12 +229,15 @@ describe('a client whose clock is behind by more than its lease', () =>
     const renewTime = (): string => microTime(-5 * 3_600_000);
     const spec = { holderIdentity: 'rogue', leaseDurationSeconds: 15, acquireTime: renewTime() };
     await locks.post('leases', 'slow', { spec: { ...spec, renewTime: renewTime() } });
-    const looking = look({ kubeconfig: controlPlane.kubeconfig, namespace: namespace.name });
-    await looking.begun();
+    const running = startPreflight({ kubeconfig: controlPlane.kubeconfig, namespace: namespace.name });
+    await running.untilWatching();
     for (let count = 0; count < 3; count += 1)
       await locks.put('leases', 'slow', (object) => withSpec(object, { renewTime: renewTime() }));
-    const read = await look({ auditLog: controlPlane.auditLog ?? '', namespace: namespace.name }).end();
-    for (const { report } of [await looking.end(), read]) {
+    const read = await startPreflight({
+      auditLog: controlPlane.auditLog ?? '',
+      namespace: namespace.name,
+    }).end();
+    for (const { report } of [await running.end(), read]) {
       const lock = lockOf(report, 'slow');
       expect(lock).toMatchObject({ nextTakeoverDenied: true });
       expect(lock.remarks.join()).toMatch(/behind the API server’s.* denied \(S1 StaleRenewTime\)/);
@@ -236,10 +248,10 @@ describe('a user with limited permissions', () => {
   test('gets a partial report that names the missing permissions', async () => {
     const leader = await electors.start('readable', 'readable-0');
     await leader.until('started-leading');
-    const looking = look({ kubeconfig: reader, namespace: namespace.name });
-    await looking.begun();
+    const running = startPreflight({ kubeconfig: reader, namespace: namespace.name });
+    await running.untilWatching();
     await untilRenewed('readable', 6);
-    const { exitCode, report } = await looking.end();
+    const { exitCode, report } = await running.end();
     expect(report.source).toMatchObject({ kind: 'watch', kinds: ['Lease', 'Endpoints'] });
     expect(exitCode).toBe(0);
     expect(lockOf(report, 'readable').renewals).toBeGreaterThan(2);
@@ -249,7 +261,7 @@ describe('a user with limited permissions', () => {
   });
 
   test('gets an error if no lock can be read', async () => {
-    const looking = look({ kubeconfig: reader, namespace: 'default' });
-    await expect(looking.done).rejects.toMatchObject({ kind: 'forbidden' });
+    const running = startPreflight({ kubeconfig: reader, namespace: 'default' });
+    await expect(running.done).rejects.toMatchObject({ kind: 'forbidden' });
   });
 });

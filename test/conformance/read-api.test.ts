@@ -100,8 +100,8 @@ async function refusedIn(namespace: TestNamespace, name: string): Promise<JsonOb
 
 test('the API returns the logged record of a refusal, only to readers of its namespace', async () => {
   const line = await refusedIn(team, 'orders');
-  const ofTheLog = ['level', 'time', 'msg'];
-  const record = Object.fromEntries(Object.entries(line).filter(([key]) => !ofTheLog.includes(key)));
+  const logKeys = ['level', 'time', 'msg'];
+  const record = Object.fromEntries(Object.entries(line).filter(([key]) => !logKeys.includes(key)));
   await refusedIn(other, 'hidden');
   const token = await tokenOf(team.name, 'reader', ['lockwarden-review']);
   const reply = await get(`${rejections}?namespace=${team.name}`, token);
@@ -160,7 +160,7 @@ test('the token of a deleted ServiceAccount soon stops working, and its streams 
   const token = await tokenOf(team.name, 'leaver', ['lockwarden-review']);
   const path = `${rejections}?namespace=${team.name}`;
   expect((await get(path, token)).status).toBe(200);
-  const stream = followed(`${path}&watch=true`, token);
+  const stream = readStream(`${path}&watch=true`, token);
   await client.request({
     method: 'DELETE',
     path: `/api/v1/namespaces/${team.name}/serviceaccounts/leaver`,
@@ -171,7 +171,7 @@ test('the token of a deleted ServiceAccount soon stops working, and its streams 
 }, 90_000);
 
 /** The lines of a stream, once it has ended. */
-async function followed(path: string, token: string): Promise<readonly JsonObject[]> {
+async function readStream(path: string, token: string): Promise<readonly JsonObject[]> {
   const headers = { authorization: `Bearer ${token}` };
   const { text } = await getText(`https://127.0.0.1:${String(readPort)}${path}`, { headers, ca });
   return text

@@ -69,7 +69,7 @@ afterAll(async () => {
 });
 
 /** The namespace's refusals according to the read API. */
-async function toldByApi(): Promise<readonly unknown[]> {
+async function rejectionsFromApi(): Promise<readonly unknown[]> {
   const { readPort } = await lockwarden.untilLine('read API listening');
   const audiences = ['lockwarden-review'];
   const token = await issueToken(client, { namespace: namespace.name, name: 'reader', audiences });
@@ -180,10 +180,10 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
     'json',
   ]);
   const { rejections } = JSON.parse(stdout) as { rejections: RejectionRecord[] };
-  const told = recordsOf('orders').reduce((sum, { count }) => sum + count, 0);
-  expect(rejections).toEqual([{ ...first, count: told, lastSeen: recordsOf('orders').at(-1)?.lastSeen }]);
-  expect(told).toBeLessThanOrEqual(counted);
-  expect(await toldByApi()).toEqual(rejections);
+  const logged = recordsOf('orders').reduce((sum, { count }) => sum + count, 0);
+  expect(rejections).toEqual([{ ...first, count: logged, lastSeen: recordsOf('orders').at(-1)?.lastSeen }]);
+  expect(logged).toBeLessThanOrEqual(counted);
+  expect(await rejectionsFromApi()).toEqual(rejections);
 
   // And the holder never noticed.
   expect(leader.events.filter(({ event: what }) => what === 'error' || what === 'stopped-leading')).toEqual(

@@ -15,7 +15,7 @@ import { failureOf, microTime, Namespace, withRecord, withSpec } from '../api-se
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
-import { startGuarded, type Guarded } from './support/guarded.ts';
+import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
 import { installSwitch, ownNamespace } from './support/switch.ts';
 import { testIo } from '../cli/support/io.ts';
 
@@ -23,7 +23,7 @@ let controlPlane: ControlPlane;
 let admin: KubeClient;
 let namespace: TestNamespace;
 let locks: Namespace;
-let guarded: Guarded;
+let server: InProcessServer;
 let leader: Candidate;
 let next: Candidate;
 
@@ -47,13 +47,13 @@ afterAll(async () => {
   await controlPlane.stop();
 });
 
-interface Done {
+interface Result {
   readonly exitCode: number;
   readonly text: string;
   readonly errors: string;
 }
 
-async function free(lock: string, options: Partial<ReleaseOptions> = {}): Promise<Done> {
+async function free(lock: string, options: Partial<ReleaseOptions> = {}): Promise<Result> {
   let text = '';
   let errors = '';
   const common = { force: false, dryRun: false, output: 'text', reason: 'it hangs' } as const;
@@ -94,10 +94,10 @@ test('it works while lockwarden is down, and the switch guards the locks', async
 
 describe('with lockwarden', () => {
   beforeAll(async () => {
-    guarded = await startGuarded(controlPlane.kubeconfig);
+    server = await startInProcessServer(controlPlane.kubeconfig);
   });
 
-  afterAll(() => guarded.stop());
+  afterAll(() => server.stop());
 
   test('a live leader loses its lock only with --force, and other releases are refused', async () => {
     expect(await leader.create('live', longSeconds)).toBeNull();
@@ -150,7 +150,7 @@ describe('with lockwarden', () => {
     const { user } = JSON.parse((await free('lease/live', { output: 'json' })).text) as { user: string };
     await vi.waitFor(() =>
       expect(
-        guarded.lines().filter(({ msg, name }) => msg === changeMessage && name === 'live'),
+        server.lines().filter(({ msg, name }) => msg === changeMessage && name === 'live'),
       ).toContainEqual(
         expect.objectContaining({
           holder: 'leader-0',

@@ -31,7 +31,7 @@ afterAll(async () => {
   await controlPlane.stop();
 });
 
-interface Told {
+interface Report {
   readonly judged: number;
   readonly wouldBe: { readonly refused: number };
   readonly notJudged: Readonly<Record<string, number>>;
@@ -39,7 +39,7 @@ interface Told {
   readonly records: readonly (RejectionRecord & { readonly manager: string })[];
 }
 
-async function told(options: Partial<ReplayOptions>): Promise<Told> {
+async function runReplay(options: Partial<ReplayOptions>): Promise<Report> {
   let text = '';
   const io = {
     ...testIo(),
@@ -50,28 +50,28 @@ async function told(options: Partial<ReplayOptions>): Promise<Told> {
     },
     env: {},
   };
-  const usual = {
+  const defaults = {
     files: [controlPlane.auditLog ?? ''],
     policies: [],
     output: 'json',
     records: false,
   } as const;
-  await replay({ ...usual, lockwardenNamespace: 'lockwarden-system', ...options }, io);
-  return JSON.parse(text) as Told;
+  await replay({ ...defaults, lockwardenNamespace: 'lockwarden-system', ...options }, io);
+  return JSON.parse(text) as Report;
 }
 
 describe('the audit log of a real API server', () => {
   test('shows no refusal for an election, a crash and a legitimate takeover', async () => {
-    const first = await electors.start('lawful', 'lawful-0');
+    const first = await electors.start('normal', 'normal-0');
     await first.until('started-leading');
-    const second = await electors.start('lawful', 'lawful-1');
-    await second.untilFollowing('lawful-0');
+    const second = await electors.start('normal', 'normal-1');
+    await second.untilFollowing('normal-0');
     await first.kill();
     await second.until('started-leading');
     await expect
-      .poll(async () => (await told({ namespace: namespace.name })).judged, { timeout: 20_000 })
+      .poll(async () => (await runReplay({ namespace: namespace.name })).judged, { timeout: 20_000 })
       .toBeGreaterThan(10);
-    const { wouldBe, limits, notJudged } = await told({ namespace: namespace.name });
+    const { wouldBe, limits, notJudged } = await runReplay({ namespace: namespace.name });
     expect({ refused: wouldBe.refused, limits }).toEqual({ refused: 0, limits: [] });
     expect(notJudged).toMatchObject({ firstSeen: 0, gap: 0, late: 0, withoutObjects: 0 });
   });
@@ -88,9 +88,9 @@ describe('the audit log of a real API server', () => {
     );
     await expect.poll(() => holderOf(rogue.locks, 'stolen')).toBe('rogue');
     const only = { namespace: namespace.name };
-    await expect.poll(async () => (await told(only)).wouldBe.refused, { timeout: 20_000 }).toBe(1);
-    const { records } = await told(only);
-    const [{ manager, ...record }] = records as [Told['records'][number] & { readonly agent: string }];
+    await expect.poll(async () => (await runReplay(only)).wouldBe.refused, { timeout: 20_000 }).toBe(1);
+    const { records } = await runReplay(only);
+    const [{ manager, ...record }] = records as [Report['records'][number] & { readonly agent: string }];
     const theft = { rule: 'U15', reason: 'PrematureTakeover', requester: rogue.user, pod: 'rogue', count: 1 };
     expect(record).toMatchObject({ ...theft, name: 'stolen', wouldBeHolder: 'rogue' });
     expect(manager).toBe('kubectl-patch');
@@ -106,7 +106,7 @@ describe('the audit log of a real API server', () => {
     const lower = events.map((event) => ({ ...event, level: 'Request', responseObject: undefined }));
     const file = join(dirname(controlPlane.auditLog ?? ''), 'at-request.log');
     await writeFile(file, lower.map((event) => `${JSON.stringify(event)}\n`).join(''));
-    const sent = await told({ ...only, files: [file] });
+    const sent = await runReplay({ ...only, files: [file] });
     expect(sent.records.filter(({ enforcement }) => enforcement === 'Deny')).toMatchObject([theft]);
   });
 });

@@ -15,7 +15,7 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { startElector } from './support/pod-elector.ts';
-import { Replica } from './support/replicas.ts';
+import { Replica } from './support/in-process-replicas.ts';
 import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 const restored = 'etcd was restored from a backup';
@@ -74,7 +74,7 @@ const specOf = async (lock: string): Promise<ReturnType<typeof objectAt>> =>
   objectAt(await a.locks.get('leases', lock), 'spec');
 
 /** Resolves once the leader has renewed its Lease after this moment. */
-async function renewed(): Promise<void> {
+async function untilRenewed(): Promise<void> {
   const since = new Date().toISOString();
   await vi.waitFor(async () => {
     const { holderIdentity, renewTime } = await specOf('elected');
@@ -87,24 +87,24 @@ test('elections continue, and only premature takeovers are refused', { timeout: 
   const other = new Replica(client, 'lockwarden-system');
   await other.start();
   expect(await a.create('kept', 600)).toBeNull();
-  await other.hears('kept');
+  await other.untilReceived('kept');
   await backUp();
 
   // Only lockwarden will remember these writes: a theft by deletion, and a change of holder.
   expect(await a.create('deleted', 600)).toBeNull();
-  await other.hears('deleted');
+  await other.untilReceived('deleted');
   await b.locks.delete('leases', 'deleted');
   expect(await b.create('deleted', 600)).toMatchObject({ status: 403 });
   for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-${String(i)}`);
   // After the lost writes: each watch notices the restore by its own last version, and no bookmark comes in so short a time.
   expect(await a.create('new', 600)).toBeNull();
-  await other.hears('new');
+  await other.untilReceived('new');
   const { length: refusedBefore } = lockwarden.rejections();
 
   await controlPlane.apiserver.stop();
   await restore();
   await controlPlane.apiserver.start();
-  await renewed();
+  await untilRenewed();
   await lockwarden.untilLine(restored, ({ path }) => path === '/apis/coordination.k8s.io/v1/leases');
   await lockwarden.untilLine(restored, ({ labelSelector }) => labelSelector === factsSelector);
   await lockwarden.untilMetric('lockwarden_watch_connected', { kind: 'Lease' }, (value) => value === 1);
@@ -119,7 +119,7 @@ test('elections continue, and only premature takeovers are refused', { timeout: 
   const version = Number(
     stringAt(objectAt(await b.locks.get('leases', 'new'), 'metadata'), 'resourceVersion'),
   );
-  await other.hears('new', ({ asserted }) => asserted.some((each) => each.version === version));
+  await other.untilReceived('new', ({ asserted }) => asserted.some((each) => each.version === version));
 
   expect(await b.take('kept')).toMatchObject({ status: 403 });
   await sleep(5_000);
@@ -134,7 +134,7 @@ test('legitimate writes pass if the API server was not restarted', { timeout: 12
   for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-again-${String(i)}`);
   const { length: refusedBefore } = lockwarden.rejections();
   await restore();
-  await renewed();
+  await untilRenewed();
   expect(await a.renew('held')).toBeNull();
   expect(await b.create('free', 600)).toBeNull();
   expect(lockwarden.rejections()).toHaveLength(refusedBefore);

@@ -207,9 +207,9 @@ test(
 test('replicas read a shard of facts again after a conflict', { timeout: 120_000 }, async () => {
   const own = `/api/v1/namespaces/${ownNamespace}/configmaps`;
   // Keep changing the shards, so that the replicas get conflicts.
-  const spoiling = new AbortController();
-  const spoil = async (): Promise<void> => {
-    while (!spoiling.signal.aborted) {
+  const stopping = new AbortController();
+  const touchShards = async (): Promise<void> => {
+    while (!stopping.signal.aborted) {
       const { body } = await client.request({ method: 'GET', path: own });
       for (const item of arrayAt(body, 'items')) {
         const name = nameOf(item);
@@ -220,12 +220,12 @@ test('replicas read a shard of facts again after a conflict', { timeout: 120_000
       await sleep(5);
     }
   };
-  const spoilt = spoil();
+  const touching = touchShards();
   try {
     await untilUsed('a shard read', ({ verb, resource }) => verb === 'get' && resource === 'configmaps');
   } finally {
-    spoiling.abort();
-    await spoilt;
+    stopping.abort();
+    await touching;
   }
 });
 
@@ -233,9 +233,9 @@ test('replicas needed exactly their permissions, and shut down gracefully', asyn
   await load.stop();
   expect(load.failures).toEqual([]);
   for (const { name } of replicas.replicas) expect(await replicas.end(name)).toBe(0);
-  const made = await uses();
-  expect(made.length).toBeGreaterThan(100);
-  const refused = made.filter(({ code }) => code === 403);
+  const requests = await uses();
+  expect(requests.length).toBeGreaterThan(100);
+  const refused = requests.filter(({ code }) => code === 403);
   // The canary is refused on purpose: by lockwarden, and in a dry run.
   const isCanary = ({ verb, name, uri }: Use): boolean =>
     verb === 'update' && name === 'lockwarden-canary' && uri.includes('dryRun=All');
@@ -243,7 +243,7 @@ test('replicas needed exactly their permissions, and shut down gracefully', asyn
   expect(refused.length).toBeGreaterThan(0);
   expect(grants.length).toBeGreaterThan(30);
   // No request uses this permission. The API server requires it for restoring the switch's Lease parameter.
-  expect(unused(grants, made)).toEqual([readsLeases]);
+  expect(unused(grants, requests)).toEqual([readsLeases]);
 });
 
 test(
@@ -257,20 +257,20 @@ test(
     expect(rules).not.toEqual(role['rules']);
     await new Applier(client).apply({ ...role, rules });
     const file = await kubeconfigOfServiceAccount(controlPlane, client);
-    const theirs = clientFor(file);
+    const replicaClient = clientFor(file);
     const path = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/lockwarden-switch';
     const { body: whole } = await client.request({ method: 'GET', path });
     const spec = { paramKind: null, matchConditions: null, variables: null, validations: null };
     await mergePatch(client, path, { spec });
     await vi.waitFor(async () => {
-      const { body } = await theirs.request({ method: 'GET', path });
-      const mended = { ...objectAt({ body }, 'body'), spec: objectAt(whole, 'spec') };
+      const { body } = await replicaClient.request({ method: 'GET', path });
+      const repaired = { ...objectAt({ body }, 'body'), spec: objectAt(whole, 'spec') };
       const failure = await failureOf(
-        theirs.request({ method: 'PUT', path, query: { dryRun: 'All' }, body: mended }),
+        replicaClient.request({ method: 'PUT', path, query: { dryRun: 'All' }, body: repaired }),
       );
       expect(failure?.message).toContain('paramKind');
     }, patience);
-    theirs.close();
+    replicaClient.close();
     await new Applier(client).apply(role);
   },
 );
@@ -295,12 +295,12 @@ test('replicas with a certificate of cert-manager need only that Secret', { time
   await replicas.start(1);
   await replicas.untilReady();
   await untilCalled(client);
-  const made = (await uses()).slice(before);
-  const ofSecrets = made.filter(({ resource }) => resource === 'secrets');
+  const requests = (await uses()).slice(before);
+  const ofSecrets = requests.filter(({ resource }) => resource === 'secrets');
   expect(ofSecrets.filter(({ code }) => code >= 300)).toEqual([]);
   const granted = grantsOf(role).filter(({ resource }) => resource === 'secrets');
   expect(granted.length).toBeGreaterThan(1);
-  expect(unused(granted, made)).toEqual([]);
+  expect(unused(granted, requests)).toEqual([]);
 });
 
 test('the comparison detects unused grants, and needlessly cluster-wide ones', () => {
@@ -309,11 +309,11 @@ test('the comparison detects unused grants, and needlessly cluster-wide ones', (
     metadata: { namespace: ownNamespace },
     rules: [{ apiGroups: [''], resources: ['secrets'], resourceNames: ['a', 'b'], verbs: ['get'] }],
   };
-  const made = { group: '', resource: 'secrets', verb: 'get', name: 'a', code: 200, uri: '' };
-  expect(unused(grantsOf(role), [{ ...made, namespace: ownNamespace }])).toEqual(['Role: get secrets b']);
+  const requests = { group: '', resource: 'secrets', verb: 'get', name: 'a', code: 200, uri: '' };
+  expect(unused(grantsOf(role), [{ ...requests, namespace: ownNamespace }])).toEqual(['Role: get secrets b']);
   const everywhere = { ...role, kind: 'ClusterRole', metadata: {} };
   const both = [...grantsOf(role), ...grantsOf(everywhere)];
-  expect(unused(both, [{ ...made, namespace: ownNamespace }])).toEqual([
+  expect(unused(both, [{ ...requests, namespace: ownNamespace }])).toEqual([
     'Role: get secrets b',
     'ClusterRole: get secrets a',
     'ClusterRole: get secrets b',

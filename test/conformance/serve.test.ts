@@ -75,7 +75,7 @@ function skipsRenewals(leases: JsonObject): boolean {
 }
 
 /** Expects a graceful shutdown: the process wakes the switch if it was asleep, removes the registration, and exits. */
-async function expectEnd(lockwarden: ServeProcess, signal: NodeJS.Signals): Promise<void> {
+async function expectShutdown(lockwarden: ServeProcess, signal: NodeJS.Signals): Promise<void> {
   lockwarden.signal(signal);
   expect(await lockwarden.exit).toEqual({ code: 0, signal: null });
   expect(await registered()).toBeNull();
@@ -209,7 +209,7 @@ describe('serving', () => {
     expect(lockwarden.rejections()).toEqual([
       {
         level: 'warn',
-        time: anyOf(/^\d{4}-\d\d-\d\dT[\d:.]+Z$/),
+        time: matching(/^\d{4}-\d\d-\d\dT[\d:.]+Z$/),
         msg: 'lock write rejected',
         recordVersion: 1,
         lockKind: 'Lease',
@@ -234,12 +234,12 @@ describe('serving', () => {
         leaseDurationMs: 15_000,
         remainingMinMs: expect.any(Number) as number,
         remainingMaxMs: expect.any(Number) as number,
-        reviewUid: anyOf(/^[\da-f-]{36}$/),
+        reviewUid: matching(/^[\da-f-]{36}$/),
         dryRun: false,
         enforcement: 'Deny',
         instance: hostname(),
         count: 1,
-        firstSeen: anyOf(/^\d{4}-\d\d-\d\dT[\d:.]{12}Z$/),
+        firstSeen: matching(/^\d{4}-\d\d-\d\dT[\d:.]{12}Z$/),
         lastSeen: lockwarden.rejections()[0]?.['firstSeen'],
       },
     ]);
@@ -249,7 +249,8 @@ describe('serving', () => {
     expect(msOf('elapsedMinMs')).toBeLessThanOrEqual(msOf('elapsedMaxMs'));
   });
 
-  test('on SIGTERM it removes its registration, and exits with 0', () => expectEnd(lockwarden, 'SIGTERM'));
+  test('on SIGTERM it removes its registration, and exits with 0', () =>
+    expectShutdown(lockwarden, 'SIGTERM'));
 });
 
 describe('shutdown', () =>
@@ -301,7 +302,7 @@ describe('next to an installation', () => {
 
   test.for([
     ['under a URL of its own', onAnyPort],
-    ['as a replica, though it is no pod', ['--port=0', '--health-port=0', '--bind-address=127.0.0.1']],
+    ['as a replica, though it is not a pod', ['--port=0', '--health-port=0', '--bind-address=127.0.0.1']],
   ] as const)('%s, it exits with an error and changes nothing', async ([, args]) => {
     const before = await install({ webhooks });
     try {
@@ -361,7 +362,7 @@ describe('environment variables', () => {
     expect(objectAt(leases, 'clientConfig')['url']).toBe(`https://127.0.0.1:${String(port)}/validate`);
     expect(JSON.stringify(leases['namespaceSelector'])).toContain('"guards"');
     expect(skipsRenewals(leases)).toBe(false);
-    await expectEnd(lockwarden, 'SIGINT');
+    await expectShutdown(lockwarden, 'SIGINT');
   });
 
   test('a flag wins over its variable', async () => {
@@ -393,7 +394,7 @@ test('no process has printed a secret, or anything but JSON lines', () => {
   expect(written).toHaveLength(lines.length);
 });
 
-function anyOf(pattern: RegExp): string {
+function matching(pattern: RegExp): string {
   return expect.stringMatching(pattern) as string;
 }
 

@@ -7,7 +7,7 @@ import { failureOf, microTime, Namespace, withSpec } from '../api-server/support
 import { describeStorm, storm } from '../support/facts-storm.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
-import { Replica, startRouter, type Router } from './support/replicas.ts';
+import { Replica, startRouter, type Router } from './support/in-process-replicas.ts';
 import { clientFor, configurationsPath, nameOf } from './support/requests.ts';
 
 const kubeconfig = inject('kubeconfig');
@@ -49,7 +49,7 @@ afterAll(async () => {
 
 beforeEach(async () => {
   replicas = [];
-  [A, B] = await Promise.all([join(), join()]);
+  [A, B] = await Promise.all([startReplica(), startReplica()]);
   router.judge = A;
 });
 
@@ -57,7 +57,7 @@ afterEach(async () => {
   await Promise.all(replicas.map((each) => each.stop()));
 });
 
-async function join(): Promise<Replica> {
+async function startReplica(): Promise<Replica> {
   const replica = new Replica(client, own.name);
   replicas.push(replica);
   await replica.start();
@@ -68,7 +68,7 @@ async function join(): Promise<Replica> {
 async function held(lock: string, holder = a): Promise<void> {
   router.judge = A;
   expect(await holder.create(lock, 15)).toBeNull();
-  await B.hears(lock);
+  await B.untilReceived(lock);
   const { calls } = router;
   expect(await holder.renew(lock)).toBeNull();
   expect(router.calls).toBe(calls);
@@ -113,7 +113,7 @@ describe('steps spread over replicas', () => {
   test('deleted at A, re-created at B: refused under any identity', async () => {
     await held('delete-here');
     expect(await at(A, remove(b, 'delete-here'))).toBeNull();
-    await B.hears('delete-here', ({ deleted }) => deleted !== null);
+    await B.untilReceived('delete-here', ({ deleted }) => deleted !== null);
     expect(await at(B, create(b, 'delete-here'))).toBe('C3 PrematureRecreation');
     expect(await at(B, create(b, 'delete-here', { holderIdentity: a.name, leaseDurationSeconds: 1 }))).toBe(
       'C3 PrematureRecreation',
@@ -124,7 +124,7 @@ describe('steps spread over replicas', () => {
   test('deleted at A, re-created without a holder and acquired at B: refused', async () => {
     await held('launder');
     expect(await at(A, remove(b, 'launder'))).toBeNull();
-    await B.hears('launder', ({ deleted }) => deleted !== null);
+    await B.untilReceived('launder', ({ deleted }) => deleted !== null);
     expect(await at(B, () => b.locks.post('leases', 'launder', { spec: {} }))).toBeNull();
     expect(await at(B, take(b, 'launder'))).toBe('U3 PrematureRecreation');
   });
@@ -138,7 +138,7 @@ describe('steps spread over replicas', () => {
   test('deleted by its holder at A, another creates at B at once', async () => {
     await held('own-deletion');
     expect(await at(A, remove(a, 'own-deletion'))).toBeNull();
-    await B.hears('own-deletion', ({ deleted }) => deleted !== null);
+    await B.untilReceived('own-deletion', ({ deleted }) => deleted !== null);
     expect(await at(B, create(b, 'own-deletion'))).toBeNull();
   });
 });
@@ -147,7 +147,7 @@ describe('steps spread over a restart', () => {
   /** Stops both replicas, and starts a new one. */
   async function restarted(): Promise<Replica> {
     await Promise.all([A.stop(), B.stop()]);
-    return join();
+    return startReplica();
   }
 
   test('acquired before, released after: refused to another, allowed to the holder', async () => {
@@ -160,7 +160,7 @@ describe('steps spread over a restart', () => {
   test('deleted before, re-created after: refused', async () => {
     await held('delete-before');
     expect(await at(A, remove(b, 'delete-before'))).toBeNull();
-    await B.hears('delete-before', ({ deleted }) => deleted !== null);
+    await B.untilReceived('delete-before', ({ deleted }) => deleted !== null);
     const C = await restarted();
     expect(await at(C, create(b, 'delete-before'))).toBe('C3 PrematureRecreation');
     expect(await at(C, create(a, 'delete-before'))).toBeNull();
@@ -168,10 +168,10 @@ describe('steps spread over a restart', () => {
 
   test('a replica writes its pending facts at shutdown', async () => {
     router.judge = A;
-    expect(await a.create('told-at-the-end', 15)).toBeNull();
-    while (!A.told.some(({ lock }) => lock === 'told-at-the-end')) await new Promise(setImmediate);
+    expect(await a.create('published-at-shutdown', 15)).toBeNull();
+    while (!A.published.some(({ lock }) => lock === 'published-at-shutdown')) await new Promise(setImmediate);
     const C = await restarted();
-    expect(await at(C, release(b, 'told-at-the-end'))).toBe('U11 ForeignRelease');
+    expect(await at(C, release(b, 'published-at-shutdown'))).toBe('U11 ForeignRelease');
   });
 });
 
@@ -183,7 +183,7 @@ test('a restarted StatefulSet pod releases its locks through any replica', async
   const after = await createCandidate(team, 'elector', 'web-0');
   expect(after.podUid).not.toBe(before.podUid);
   for (const lock of locks) expect(await after.renew(lock)).toBeNull();
-  const C = await join();
+  const C = await startReplica();
   for (const [lock, judge] of [
     ['set-a', A],
     ['set-b', B],
@@ -214,12 +214,12 @@ test('a confirmed change of holder reaches another replica quickly', async () =>
     const [from, to] = i % 2 === 0 ? [a, b] : [b, a];
     expect(await at(A, release(from, 'window'))).toBeNull();
     expect(await at(A, take(to, 'window'))).toBeNull();
-    const heard = await B.hears(
+    const received = await B.untilReceived(
       'window',
       ({ asserted }) => asserted.length > 0 && asserted.at(-1)?.transitions === i + 1,
     );
-    const told = A.told.findLast(({ facts }) => facts.asserted.at(-1)?.transitions === i + 1);
-    windows.push(heard.atMs - (told?.atMs ?? NaN));
+    const published = A.published.findLast(({ facts }) => facts.asserted.at(-1)?.transitions === i + 1);
+    windows.push(received.atMs - (published?.atMs ?? NaN));
   }
   const sorted = windows.sort((x, y) => x - y);
   const [median = NaN, p95 = NaN, longest = NaN] = [0.5, 0.95, 1].map(
@@ -246,17 +246,17 @@ test(
   'without the namespace, facts are dropped without retries, and decisions still work',
   { timeout: 90_000 },
   async () => {
-    const lonely = new Replica(client, 'there-is-no-such-namespace');
-    replicas.push(lonely);
-    await lonely.start();
-    expect(await at(lonely, create(a, 'lonely'))).toBeNull();
-    while (lonely.told.length === 0) await new Promise(setImmediate);
-    expect(await at(lonely, take(b, 'lonely'))).toBe('U15 PrematureTakeover');
-    expect(await at(lonely, release(a, 'lonely'))).toBeNull();
-    expect(await at(lonely, take(b, 'lonely'))).toBeNull();
-    while (lonely.told.length < 2) await new Promise(setImmediate);
+    const isolated = new Replica(client, 'there-is-no-such-namespace');
+    replicas.push(isolated);
+    await isolated.start();
+    expect(await at(isolated, create(a, 'lonely'))).toBeNull();
+    while (isolated.published.length === 0) await new Promise(setImmediate);
+    expect(await at(isolated, take(b, 'lonely'))).toBe('U15 PrematureTakeover');
+    expect(await at(isolated, release(a, 'lonely'))).toBeNull();
+    expect(await at(isolated, take(b, 'lonely'))).toBeNull();
+    while (isolated.published.length < 2) await new Promise(setImmediate);
     const sum = async (name: string): Promise<number> =>
-      (await lonely.metrics.registry.getSingleMetric(`lockwarden_shared_facts_${name}`)?.get())?.values[0]
+      (await isolated.metrics.registry.getSingleMetric(`lockwarden_shared_facts_${name}`)?.get())?.values[0]
         ?.value ?? 0;
     // Facts that are published before the first response are merged and wait for it.
     while ((await sum('dropped_total')) === 0) await new Promise(setImmediate);

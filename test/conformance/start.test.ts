@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 import { cacheFolder } from '../../src/sandbox/cache-entry.ts';
 import { startControlPlane } from '../../src/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
-import { clientFor } from './support/requests.ts';
+import { configurationPath, clientFor } from './support/requests.ts';
 import { runLockwarden, startServe } from './support/serve-process.ts';
 
 const binaries = inject('binaries');
@@ -17,16 +17,16 @@ const binaries = inject('binaries');
 const patience = { timeout: 50_000, interval: 100 };
 
 /** A decoy cluster in the default kubeconfig, which counts connections. */
-interface Trap {
-  readonly knocks: () => number;
+interface Decoy {
+  readonly connections: () => number;
   readonly env: Readonly<Record<string, string>>;
   close(): Promise<void>;
 }
 
-async function setTrap(): Promise<Trap> {
-  let knocks = 0;
+async function startDecoy(): Promise<Decoy> {
+  let connections = 0;
   const server: Server = createServer((socket) => {
-    knocks += 1;
+    connections += 1;
     socket.destroy();
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -43,7 +43,7 @@ async function setTrap(): Promise<Trap> {
   const scratch = join(home, 'tmp');
   await mkdir(scratch);
   return {
-    knocks: () => knocks,
+    connections: () => connections,
     env: {
       HOME: home,
       KUBECONFIG: file,
@@ -61,17 +61,17 @@ async function setTrap(): Promise<Trap> {
   };
 }
 
-let trap: Trap;
+let decoy: Decoy;
 
 beforeAll(async () => {
-  trap = await setTrap();
+  decoy = await startDecoy();
 });
 
-afterAll(() => trap.close());
+afterAll(() => decoy.close());
 
 describe('lockwarden start', () => {
   it('runs the whole demonstration on its own control plane, and touches no other cluster', async () => {
-    const { code, stdout, stderr } = await runLockwarden(['start', '--once'], trap.env);
+    const { code, stdout, stderr } = await runLockwarden(['start', '--once'], decoy.env);
     expect({ code, stderr: stderr.split('\n').filter((line) => line.startsWith('lockwarden:')) }).toEqual({
       code: 0,
       stderr: [],
@@ -80,38 +80,41 @@ describe('lockwarden start', () => {
     expect(acts.map((line) => line.slice(0, 2))).toEqual(['0.', '1.', '2.', '3.', '4.', '5.', '6.', '7.']);
     expect(stdout).toMatch(/PrematureTakeover[\s\S]*PrematureRecreation[\s\S]*NotTheHolder/);
     expect(stdout.match(/kubectl --kubeconfig \S+ -n demo/g)).toHaveLength(2);
-    expect(trap.knocks()).toBe(0);
-    expect(await readdir(trap.env['TMPDIR'] ?? '')).toEqual([]);
+    expect(decoy.connections()).toBe(0);
+    expect(await readdir(decoy.env['TMPDIR'] ?? '')).toEqual([]);
   });
 
   it('fails and leaves nothing behind if it is interrupted', async () => {
-    await using scene = startServe({ command: 'start', args: ['--once'], env: trap.env });
-    await vi.waitFor(() => expect(scene.output).toMatch(/^1\./m), patience);
-    scene.signal('SIGINT');
-    expect(await scene.exit).toEqual({ code: 1, signal: null });
-    expect(scene.output).toContain('interrupted before the demonstration ended');
-    expect(await readdir(trap.env['TMPDIR'] ?? '')).toEqual([]);
+    await using demo = startServe({ command: 'start', args: ['--once'], env: decoy.env });
+    await vi.waitFor(() => expect(demo.output).toMatch(/^1\./m), patience);
+    demo.signal('SIGINT');
+    expect(await demo.exit).toEqual({ code: 1, signal: null });
+    expect(demo.output).toContain('interrupted before the demonstration ended');
+    expect(await readdir(decoy.env['TMPDIR'] ?? '')).toEqual([]);
   });
 
   it('registers its own address in a given cluster, and unregisters at shutdown', async () => {
     const plane = await startControlPlane({ binaries });
     const client = clientFor(plane.kubeconfig);
-    const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/lockwarden';
     try {
-      await using guard = startServe({
+      await using lockwarden = startServe({
         command: 'start',
         kubeconfig: plane.kubeconfig,
         args: ['--port=0', '--health-port=0', '--bind-address=127.0.0.1'],
-        env: trap.env,
+        env: decoy.env,
       });
-      await guard.untilReady();
-      expect(guard.output).toMatch(/no --webhook-url was given, so https:\/\/127\.0\.0\.1:0 is registered/);
-      const { body } = await client.request({ method: 'GET', path });
+      await lockwarden.untilReady();
+      expect(lockwarden.output).toMatch(
+        /no --webhook-url was given, so https:\/\/127\.0\.0\.1:0 is registered/,
+      );
+      const { body } = await client.request({ method: 'GET', path: configurationPath });
       expect(JSON.stringify(body)).toMatch(/"url":"https:\/\/127\.0\.0\.1:[1-9]\d+\/validate"/);
-      guard.signal('SIGINT');
-      expect(await guard.exit).toEqual({ code: 0, signal: null });
-      await expect(client.request({ method: 'GET', path })).rejects.toMatchObject({ kind: 'not-found' });
-      expect(trap.knocks()).toBe(0);
+      lockwarden.signal('SIGINT');
+      expect(await lockwarden.exit).toEqual({ code: 0, signal: null });
+      await expect(client.request({ method: 'GET', path: configurationPath })).rejects.toMatchObject({
+        kind: 'not-found',
+      });
+      expect(decoy.connections()).toBe(0);
     } finally {
       client.close();
       await plane.stop();
@@ -123,7 +126,7 @@ describe('lockwarden start', () => {
     ['--webhook-url', ['start', '--webhook-url=https://127.0.0.1:9443']],
     ['--once', ['start', '--kubeconfig=F', '--once']],
   ])('rejects a misuse of %s with one sentence', async (flag, args) => {
-    const { code, stderr } = await runLockwarden(args, trap.env);
+    const { code, stderr } = await runLockwarden(args, decoy.env);
     expect(code).toBe(2);
     expect(stderr).toMatch(new RegExp(`^lockwarden: ${flag} cannot be used like this: .+\\n$`));
   });

@@ -16,7 +16,7 @@ import { ApiServerModel, type LockRequest } from '../../src/policy-tests/model/a
 import type { Actor } from '../../src/policy-tests/test-case.ts';
 import { files, read, root } from '../style/tree.ts';
 import { FaultyProxy } from '../support/faulty-proxy.ts';
-import { startGuarded, type Guarded } from './support/guarded.ts';
+import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
@@ -25,7 +25,7 @@ const eventually = { timeout: 30_000, interval: 100 };
 
 let plane: ControlPlane;
 let admin: KubeClient;
-let guarded: Guarded;
+let server: InProcessServer;
 
 beforeAll(async () => {
   plane = await startControlPlane({ binaries: inject('binaries') });
@@ -34,11 +34,11 @@ beforeAll(async () => {
     await admin.request({ method: 'POST', path: definitions, body: parse(read(path)) });
   }
   await vi.waitFor(() => admin.request({ method: 'GET', path: policies }), eventually);
-  guarded = await startGuarded(plane.kubeconfig);
+  server = await startInProcessServer(plane.kubeconfig);
 });
 
 afterAll(async () => {
-  await guarded.stop();
+  await server.stop();
   admin.close();
   await plane.stop();
 });
@@ -55,24 +55,24 @@ interface Report {
   }[];
 }
 
-interface Ran {
+interface RunResult {
   readonly code: number;
   readonly report: Report;
-  readonly told: string;
+  readonly progress: string;
 }
 
 async function run(
   options: Partial<TestOptions>,
   signal = new AbortController().signal,
-  onTold: (line: string) => void = () => undefined,
-): Promise<Ran> {
+  onProgress: (line: string) => void = () => undefined,
+): Promise<RunResult> {
   let [stdout, stderr] = ['', ''];
   const io: TestIo = {
     stdin: process.stdin,
     stdout: { write: (text) => (stdout += text) },
     stderr: {
       write: (text) => {
-        onTold(text);
+        onProgress(text);
         return (stderr += text);
       },
     },
@@ -84,10 +84,10 @@ async function run(
     { paths: [], output: 'json', watch: false, cluster: false, scale: '1', ...options },
     io,
   );
-  return { code, report: JSON.parse(stdout === '' ? '{}' : stdout) as Report, told: stderr };
+  return { code, report: JSON.parse(stdout === '' ? '{}' : stdout) as Report, progress: stderr };
 }
 
-function onCluster(paths: readonly string[], signal?: AbortSignal): Promise<Ran> {
+function onCluster(paths: readonly string[], signal?: AbortSignal): Promise<RunResult> {
   return run({ paths, cluster: true, kubeconfig: plane.kubeconfig, scale: '0.2' }, signal);
 }
 
@@ -126,7 +126,7 @@ describe('the shipped suites', () => {
       expect(outcomes(live.report)).toEqual(outcomes(offline.report));
       expect([offline.code, live.code]).toEqual([0, 0]);
       expect(live.report.passed).toBeGreaterThan(30);
-      expect(live.told).not.toContain('could not be removed');
+      expect(live.progress).not.toContain('could not be removed');
       expect(await names(policies)).toEqual([]);
       expect(await names('/api/v1/pods')).toEqual([]);
       const left = await names('/apis/coordination.k8s.io/v1/namespaces/kube-system/leases');
@@ -179,12 +179,12 @@ describe('a suite on a cluster', () => {
     const direct = await readFile(plane.kubeconfig, 'utf8');
     const { port } = new URL(admin.server);
     await writeFile(kubeconfig, direct.replace(`:${port}`, `:${String(network.port)}`));
-    const playings: string[] = [];
+    const runs: string[] = [];
     // Delay the first run, so that its premature takeover arrives after the lease has expired.
-    const followed = (line: string): void => {
+    const delayFirstRun = (line: string): void => {
       const [, done] = /playing early \((\d) of 1 tests/.exec(line) ?? [];
-      if (done === undefined || done === playings.at(-1)) return;
-      if (playings.push(done) === 1) network.delay(1_000);
+      if (done === undefined || done === runs.at(-1)) return;
+      if (runs.push(done) === 1) network.delay(1_000);
       else network.pass();
     };
     try {
@@ -194,9 +194,9 @@ describe('a suite on a cluster', () => {
       );
       const signal = new AbortController().signal;
       const options = { paths, cluster: true, kubeconfig, scale: '0.2' };
-      expect(await run(options, signal, followed)).toMatchObject({ code: 0, report: { passed: 1 } });
+      expect(await run(options, signal, delayFirstRun)).toMatchObject({ code: 0, report: { passed: 1 } });
       // On a busy machine the second time may be too late as well.
-      expect(playings.slice(0, 4)).toEqual(['0', '1', '0', '1']);
+      expect(runs.slice(0, 4)).toEqual(['0', '1', '0', '1']);
     } finally {
       await network.close();
     }
@@ -245,16 +245,19 @@ describe('a suite on a cluster', () => {
   });
 
   it('leaves nothing behind if it is interrupted', async () => {
-    const ending = new AbortController();
+    const stopping = new AbortController();
     const paths = await suite(
       'ended',
       policyText('{ deletion: Deny }') + early.replace('5s', '50s').replace('6s', '60s'),
     );
-    const running = onCluster(paths, ending.signal);
+    const running = onCluster(paths, stopping.signal);
     await vi.waitFor(async () => expect(await names('/api/v1/pods')).toEqual(['a', 'b']), eventually);
     expect(await names(policies)).toEqual(['mine']);
-    ending.abort();
-    expect(await running).toMatchObject({ code: 1, told: expect.stringContaining('interrupted') as string });
+    stopping.abort();
+    expect(await running).toMatchObject({
+      code: 1,
+      progress: expect.stringContaining('interrupted') as string,
+    });
     expect(await names(policies)).toEqual([]);
     expect(await names('/api/v1/pods')).toEqual([]);
     const { body } = await admin.request({ method: 'GET', path: '/api/v1/namespaces' });
@@ -291,7 +294,7 @@ const merge = (patch: JsonObject): LockRequest => ({ method: 'PATCH', body: patc
 
 /** Writes in order, each by a field manager. */
 const writes: readonly (readonly [what: string, manager: string, request: LockRequest])[] = [
-  ['a patch of nothing', 'a', merge({ spec: { holderIdentity: 'a' } })],
+  ['a patch of a missing object', 'a', merge({ spec: { holderIdentity: 'a' } })],
   [
     'a creation',
     'a',
@@ -316,14 +319,14 @@ const writes: readonly (readonly [what: string, manager: string, request: LockRe
   ['a time in another zone', 'b', merge({ spec: { renewTime: '2026-01-01T02:00:03.000000+02:00' } })],
   ['a time without a fraction', 'b', merge({ spec: { renewTime: '2026-01-01T00:00:04Z' } })],
   ['the zero time', 'b', merge({ spec: { acquireTime: '0001-01-01T00:00:00.000000Z' } })],
-  ['a duration of nothing', 'b', merge({ spec: { leaseDurationSeconds: 0 } })],
+  ['a duration of zero', 'b', merge({ spec: { leaseDurationSeconds: 0 } })],
   ['a text for a number', 'b', merge({ spec: { leaseDurationSeconds: '15' } })],
-  ['a field that there is not', 'b', merge({ spec: { colour: 'red' } })],
+  ['an unknown field', 'b', merge({ spec: { colour: 'red' } })],
   ['nobody as the holder', 'c', merge({ spec: { holderIdentity: '' } })],
   ['no holder', 'c', merge({ spec: { holderIdentity: null } })],
   ['planted stamps', 'd', merge({ spec: { holderIdentity: 'd' }, metadata: { managedFields: planted(9) } })],
   [
-    'stamps of an operation that there is not',
+    'stamps of an unknown operation',
     'd',
     merge({ metadata: { managedFields: [{ manager: 'x', operation: 'Steal' }] } }),
   ],
@@ -349,13 +352,13 @@ const writes: readonly (readonly [what: string, manager: string, request: LockRe
     },
   ],
   ['another deletion', 'a', { method: 'DELETE' }],
-  ['a creation of nothing', 'a', { method: 'POST', body: { ...bare, spec: {} } }],
+  ['a creation with an empty spec', 'a', { method: 'POST', body: { ...bare, spec: {} } }],
   ['a write to what was created empty', 'a', merge({ spec: { holderIdentity: 'a', renewTime: time(7) } })],
   ['the last deletion', 'a', { method: 'DELETE' }],
 ];
 
 /** Removes the fields that depend on the server or the time. */
-function lasting(object: JsonObject | null): unknown {
+function stableFields(object: JsonObject | null): unknown {
   if (object === null) return null;
   const { managedFields, deletionTimestamp, ...metadata } = objectAt(object, 'metadata');
   const changing = ['uid', 'resourceVersion', 'creationTimestamp', 'deletionGracePeriodSeconds'];
@@ -392,7 +395,7 @@ describe('the model of the API server', () =>
       const handled = await model.handle(request, { userInfo: {}, fieldManager: manager });
       // A real one distinguishes 400 from 422, and 201 from 200, which does not matter to a suite.
       expect([what, handled.status < 300]).toEqual([what, status < 300]);
-      expect([what, lasting(model.object)]).toEqual([what, lasting(await live.read())]);
+      expect([what, stableFields(model.object)]).toEqual([what, stableFields(await live.read())]);
     }
   }));
 

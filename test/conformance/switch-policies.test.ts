@@ -21,7 +21,7 @@ import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support
 
 const objects = inertObjects;
 const install = objectsIn(read('manifests/install.yaml'));
-const isOfSwitch = (object: JsonObject): boolean =>
+const isSwitchObject = (object: JsonObject): boolean =>
   stringAt(object, 'kind').startsWith('ValidatingAdmission');
 /** LIMIT: what takes a second on an idle machine takes many on one that runs everything else too. */
 const patience = { timeout: 30_000, interval: 50 };
@@ -46,12 +46,12 @@ const found = (object: JsonObject): Promise<JsonObject | null> => findObject(cli
 
 /** The state of each object by name; null if it does not exist. */
 async function states(): Promise<Readonly<Record<string, 'active' | 'inert' | null>>> {
-  const told = objects.map(async (object) => {
-    const there = await found(object);
-    const isInert = there !== null && specDrift(there, object).length === 0;
-    return [describeObject(object), there === null ? null : isInert ? 'inert' : 'active'] as const;
+  const entries = objects.map(async (object) => {
+    const stored = await found(object);
+    const isInert = stored !== null && specDrift(stored, object).length === 0;
+    return [describeObject(object), stored === null ? null : isInert ? 'inert' : 'active'] as const;
   });
-  return Object.fromEntries(await Promise.all(told));
+  return Object.fromEntries(await Promise.all(entries));
 }
 
 const allAre = (state: 'active' | 'inert' | null): object =>
@@ -90,17 +90,20 @@ const lockPolicy = (name: string, spec: JsonObject): JsonObject => ({
 });
 
 /** Writes a policy, and returns the milliseconds until the object reflects it. */
-async function follows(
+async function timePolicyChange(
   body: JsonObject,
   object: JsonObject,
-  says: (text: string) => boolean,
+  reflectsPolicy: (text: string) => boolean,
 ): Promise<number> {
   const name = nameOf(body);
   const exists = (await failureOf(client.request({ method: 'GET', path: `${policies}/${name}` }))) === null;
   const beganAt = performance.now();
   if (exists) await mergePatch(client, `${policies}/${name}`, body);
   else await client.request({ method: 'POST', path: policies, body });
-  await vi.waitFor(async () => expect(says(JSON.stringify(await found(object)))).toBe(true), patience);
+  await vi.waitFor(
+    async () => expect(reflectsPolicy(JSON.stringify(await found(object)))).toBe(true),
+    patience,
+  );
   return performance.now() - beganAt;
 }
 
@@ -126,7 +129,7 @@ describe('several replicas, with the manifests and their rights', () => {
 
   afterEach(async () => {
     await replicas?.close();
-    for (const object of install.filter(isOfSwitch)) {
+    for (const object of install.filter(isSwitchObject)) {
       await failureOf(applier.delete(object));
       await applier.apply(object);
     }
@@ -148,7 +151,7 @@ describe('several replicas, with the manifests and their rights', () => {
       await untilAll('active');
       await expectQuiet();
       const before = await versions();
-      for (const object of install.filter(isOfSwitch)) await applier.apply(object);
+      for (const object of install.filter(isSwitchObject)) await applier.apply(object);
       expect(before).toHaveLength(4);
       expect(await versions()).toEqual(before);
       expect(linesOf('switch put back')).toEqual([]);
@@ -166,13 +169,13 @@ describe('several replicas, with the manifests and their rights', () => {
       // LIMIT: this time is promised for an idle machine, which the build machine is not.
       const withinMs = 2_000;
       const took = [
-        await follows(lockPolicy('tolerant', { tolerance: '7s' }), takeovers, (text) =>
+        await timePolicyChange(lockPolicy('tolerant', { tolerance: '7s' }), takeovers, (text) =>
           text.includes('7000'),
         ),
-        await follows(lockPolicy('tolerant', { tolerance: '9s' }), takeovers, (text) =>
+        await timePolicyChange(lockPolicy('tolerant', { tolerance: '9s' }), takeovers, (text) =>
           text.includes('9000'),
         ),
-        await follows(
+        await timePolicyChange(
           lockPolicy('lenient', { enforcement: 'Audit' }),
           takeovers,
           (text) => !text.includes('validations'),
@@ -202,9 +205,9 @@ describe('several replicas, with the manifests and their rights', () => {
       }, patience);
       const field = `spec.${Object.keys(spec).join()}`;
       await vi.waitFor(() => {
-        const told = linesOf('switch put back').map((line) => JSON.stringify(line));
+        const entries = linesOf('switch put back').map((line) => JSON.stringify(line));
         expect(
-          told.filter((line) => line.includes(field) && line.includes(describeObject(object))),
+          entries.filter((line) => line.includes(field) && line.includes(describeObject(object))),
         ).toHaveLength(1);
       }, patience);
     }
@@ -226,7 +229,7 @@ describe('several replicas, with the manifests and their rights', () => {
       expect(await states()).toEqual(allAre(null));
       // Each deletion may cause one line.
       expect(linesOf('switch missing').length).toBeLessThanOrEqual(objects.length);
-      for (const object of install.filter(isOfSwitch)) await applier.apply(object);
+      for (const object of install.filter(isSwitchObject)) await applier.apply(object);
       await untilAll('active');
     },
   );
@@ -288,8 +291,8 @@ describe('several replicas, with the manifests and their rights', () => {
           if (leads == null) throw new Error('nobody leads');
           return leads;
         }, patience);
-        const said = await leader.process.untilLine('switch not written');
-        expect(said['reason']).toContain('validatingadmissionpolicies');
+        const logged = await leader.process.untilLine('switch not written');
+        expect(logged['reason']).toContain('validatingadmissionpolicies');
         await sleep(3_000);
         expect(leader.process.lines.filter(({ msg }) => msg === 'switch not written')).toHaveLength(1);
         expect(await states()).toEqual(allAre('inert'));

@@ -216,7 +216,7 @@ describe('while awake, the switch', () => {
   test.each([
     ['in the past', -3_600_000],
     ['in the future', 3_600_000],
-    ['of now', 0],
+    ['in the present', 0],
   ])('refuses a forged entry with a time %s, and a takeover that includes one', async (_what, ms) => {
     const name = await lock();
     const plant = (object: JsonObject): JsonObject =>
@@ -270,7 +270,7 @@ describe('while awake, the switch', () => {
   });
 
   describe('refuses backdating a stamp in small steps', () => {
-    const toldBack = (entry: JsonObject): JsonObject => ({
+    const backdated = (entry: JsonObject): JsonObject => ({
       ...entry,
       time: `${new Date(Date.parse(String(entry['time'])) - 2_000).toISOString().slice(0, 19)}Z`,
     });
@@ -304,7 +304,7 @@ describe('while awake, the switch', () => {
           labels: { step: String(count) },
           managedFields: [
             ...entries.filter((entry) => !isAncient(entry)).map((entry) => ({ ...entry, fieldsV1: others })),
-            { ...toldBack(ancient), fieldsV1: renewTimeOnly },
+            { ...backdated(ancient), fieldsV1: renewTimeOnly },
           ],
         });
       });
@@ -318,7 +318,7 @@ describe('while awake, the switch', () => {
         withMetadata(object, {
           labels: Object.fromEntries(Object.entries(labels).slice(count)),
           managedFields: entriesIn(object).map((entry) =>
-            entry['manager'] === 'elector' ? toldBack(entry) : entry,
+            entry['manager'] === 'elector' ? backdated(entry) : entry,
           ),
         }),
       );
@@ -385,13 +385,12 @@ describe('with arbitrary writes', () => {
   );
   const time = fc.oneof(
     fc.constantFrom(
-      ...[
-        '0001-01-01T00:00:00.000000Z',
-        '9999-12-31T23:59:59.999999Z',
-        '1970-01-01T00:00:00.000000Z',
-        '1700-01-01T00:00:00.000000Z',
-      ],
-      ...['2999-01-01T00:00:00.000000Z', null],
+      '0001-01-01T00:00:00.000000Z',
+      '9999-12-31T23:59:59.999999Z',
+      '1970-01-01T00:00:00.000000Z',
+      '1700-01-01T00:00:00.000000Z',
+      '2999-01-01T00:00:00.000000Z',
+      null,
     ),
     fc.integer({ min: -100_000, max: 100_000 }).map((ms) => microTime(ms)),
   );

@@ -27,21 +27,21 @@ import { ownProgram, sumOf, untilCalled } from './support/serve-process.ts';
 
 const failing = 'fail.leases.lockwarden.dev';
 const replicaCount = 2;
-const present: BuiltRelease = { program: ownProgram, manifests: read('manifests/install.yaml') };
+const current: BuiltRelease = { program: ownProgram, manifests: read('manifests/install.yaml') };
 /** Appears in every refusal, as long as a replica knows the policy. */
 const policyMessage = 'this lock has an owner';
 /** LIMIT: what takes seconds on an idle machine takes ten times that on one that runs everything else too. */
 const patience = { timeout: 60_000, interval: 100 };
 const timeout = 400_000;
 
-const [absent, there] = [false, true].map((is) => releases.filter((each) => isInHistory(each) === is));
+const [absent, available] = [false, true].map((is) => releases.filter((each) => isInHistory(each) === is));
 
 test.skip.each(absent ?? [])(
   'an upgrade from $name is not tried, because this checkout does not have the commit (a shallow clone, or a packed source)',
   () => undefined,
 );
 
-describe.each(there ?? [])('an upgrade from $name', (release) => {
+describe.each(available ?? [])('an upgrade from $name', (release) => {
   let controlPlane: ControlPlane;
   let client: KubeClient;
   let authority: ClusterAuthority;
@@ -142,7 +142,7 @@ describe.each(there ?? [])('an upgrade from $name', (release) => {
   }
 
   /** Nothing has failed so far, and meanwhile locks were taken, renewed and defended. */
-  async function expectAllIsWell(): Promise<void> {
+  async function expectHealthy(): Promise<void> {
     const before = { calls: load.calls, ...locks.counts };
     await vi.waitFor(() => {
       expect(load.calls).toBeGreaterThan(before.calls + 50);
@@ -164,14 +164,14 @@ describe.each(there ?? [])('an upgrade from $name', (release) => {
   }
 
   test('fails no call', { timeout }, async () => {
-    await rollTo(present);
-    await expectAllIsWell();
+    await rollTo(current);
+    await expectHealthy();
   });
 
   test('fails no call when it is rolled back', { timeout }, async () => {
     await rollTo(previous);
     expect(await Promise.all(exits)).toEqual([0, 0, 0, 0]);
-    await expectAllIsWell();
+    await expectHealthy();
   });
 
   test('causes no errors in the logs or in the API server’s metrics', async () => {

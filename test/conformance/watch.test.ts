@@ -52,7 +52,7 @@ class KeepingSink extends RecordingSink {
 }
 
 /** A client whose streams can be cut and delayed, to simulate network faults. */
-class Cuttable implements KubeClient {
+class InterruptibleClient implements KubeClient {
   readonly server: string;
   readonly #client: KubeClient;
   readonly #streams = new Set<KubeStream>();
@@ -85,7 +85,7 @@ class Cuttable implements KubeClient {
 }
 
 let controlPlane: ControlPlane;
-let client: Cuttable;
+let client: InterruptibleClient;
 let ns: Namespace;
 let watch: Watch | null = null;
 let sink: KeepingSink;
@@ -96,7 +96,7 @@ beforeAll(async () => {
     binaries: inject('binaries'),
     apiserverFlags: ['--etcd-compaction-interval=1s'],
   });
-  client = new Cuttable(clientFor(controlPlane.kubeconfig));
+  client = new InterruptibleClient(clientFor(controlPlane.kubeconfig));
   ns = await Namespace.create(client, 'watched');
 });
 
@@ -305,8 +305,8 @@ describe('interruptions', () => {
       await sink.until('synced');
       await sink.until('connected');
       expect(sink.lines).toContain('disconnected gone');
-      const told = sink.lines.slice(sink.lines.indexOf('disconnected gone') + 1);
-      expect(told).toEqual([
+      const afterGone = sink.lines.slice(sink.lines.indexOf('disconnected gone') + 1);
+      expect(afterGone).toEqual([
         'deletedUnseen watched/replaced',
         'listed watched/comes',
         'listed watched/replaced',

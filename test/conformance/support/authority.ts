@@ -10,8 +10,9 @@ import { authoritySecretName, rotateAnnotation, secretsOf } from '../../../src/c
 import { failureOf } from '../../api-server/support/cluster.ts';
 import { configurationPath, getObject, mergePatch, ownNamespace } from './requests.ts';
 
-export const secretPath = `${secretsOf(ownNamespace)}/${authoritySecretName}`;
 export { configurationPath };
+
+export const secretPath = `${secretsOf(ownNamespace)}/${authoritySecretName}`;
 
 /** LIMIT: a rotation takes about ten seconds if the leader dies during it, and three times as long on a busy machine. */
 const patience = { timeout: 60_000, interval: 50 };

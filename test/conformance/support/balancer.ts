@@ -19,14 +19,14 @@ export interface Backend {
 interface Member extends Backend {
   ready: boolean;
   /** Consecutive probes without a response. */
-  silent: number;
+  missedProbes: number;
 }
 
 const host = '127.0.0.1';
 /** LIMIT: ten times as often as a kubelet, so that a test need not wait for it. */
 const probeMs = 100;
 /** LIMIT: a kubelet's default. A machine that stalls must not make every replica unready at once. */
-const silentMax = 3;
+const missedProbesMax = 3;
 
 export class Balancer {
   readonly #server: Server;
@@ -60,7 +60,7 @@ export class Balancer {
   }
 
   add(backend: Backend): void {
-    this.#members = [...this.#members, { ...backend, ready: false, silent: 0 }];
+    this.#members = [...this.#members, { ...backend, ready: false, missedProbes: 0 }];
   }
 
   remove(name: string): void {
@@ -105,7 +105,7 @@ export class Balancer {
     caller.once('close', () => this.#sockets.delete(caller)).on('error', () => caller.destroy());
     if (this.#blocked) return;
     for (const member of this.#candidates()) {
-      const replica = await connected(member);
+      const replica = await connectTo(member);
       if (replica === null) continue;
       this.#count(member.name, 1);
       caller.once('close', () => this.#count(member.name, -1));
@@ -132,8 +132,8 @@ export class Balancer {
       await Promise.all(
         this.#members.map(async (member) => {
           const answer = await readiness(member);
-          member.silent = answer === null ? member.silent + 1 : 0;
-          member.ready = answer ?? (member.ready && member.silent < silentMax);
+          member.missedProbes = answer === null ? member.missedProbes + 1 : 0;
+          member.ready = answer ?? (member.ready && member.missedProbes < missedProbesMax);
         }),
       );
       await sleep(probeMs, undefined, { signal }).catch(() => undefined);
@@ -151,7 +151,7 @@ async function readiness({ healthPort }: Member): Promise<boolean | null> {
   }
 }
 
-function connected({ port }: Member): Promise<Socket | null> {
+function connectTo({ port }: Member): Promise<Socket | null> {
   return new Promise((resolve) => {
     const socket = connect({ port, host, allowHalfOpen: true, noDelay: true });
     socket.once('connect', () => resolve(socket));

@@ -25,16 +25,16 @@ const { values } = parseArgs({
 });
 const { identity, namespace, name } = values;
 
-function say(event: string, more: object = {}): void {
+function emit(event: string, more: object = {}): void {
   process.stdout.write(`${JSON.stringify({ event, at: new Date().toISOString(), identity, ...more })}\n`);
 }
 
 async function act(term: Term): Promise<void> {
-  say('started-leading', { fence: term.fence });
+  emit('started-leading', { fence: term.fence });
   while (!term.signal.aborted) {
     try {
       term.guard(actMs);
-      say('acted', { fence: term.fence, forMs: actMs });
+      emit('acted', { fence: term.fence, forMs: actMs });
     } catch (error) {
       if (!(error instanceof NotLeading)) throw error;
     }
@@ -53,13 +53,13 @@ const elector = new Elector({
   retryPeriodMs: milliseconds(values['retry-period']),
   releaseOnStop: values['release-on-cancel'] === 'true',
   onStartedLeading: act,
-  onStoppedLeading: () => say('stopped-leading'),
-  onNewLeader: (leader) => say('new-leader', { leader: leader ?? '' }),
+  onStoppedLeading: () => emit('stopped-leading'),
+  onNewLeader: (leader) => emit('new-leader', { leader: leader ?? '' }),
   log: {
     info: () => undefined,
-    warn: (fields, message) => say('error', { message, error: JSON.stringify(fields) }),
-    error: (fields, message) => say('error', { message, error: JSON.stringify(fields) }),
+    warn: (fields, message) => emit('error', { message, error: JSON.stringify(fields) }),
+    error: (fields, message) => emit('error', { message, error: JSON.stringify(fields) }),
   },
 });
-say('started');
+emit('started');
 process.exitCode = (await elector.run(stop.signal)) === 'stopped' ? 0 : 1;

@@ -37,7 +37,7 @@ export async function foreignCrds(): Promise<readonly JsonObject[]> {
 async function crdsOf({ module, sum, files }: Source): Promise<readonly JsonObject[]> {
   const { stdout } = await promisify(execFile)('go', ['mod', 'download', '-json', module]);
   const { Dir: folder, Sum: found } = JSON.parse(stdout) as { readonly Dir: string; readonly Sum: string };
-  if (found !== sum) throw new Error(`${module} is not what it was: ${found}`);
+  if (found !== sum) throw new Error(`${module} has an unexpected checksum: ${found}`);
   return Promise.all(
     files.map(async (file) => {
       const crd = parse(await readFile(join(folder, file), 'utf8')) as JsonObject;

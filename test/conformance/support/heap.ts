@@ -22,9 +22,9 @@ export async function collectedHeapMiB(pid: number, port: number): Promise<numbe
       socket.addEventListener('error', () => reject(new Error('the inspector hangs up')));
     });
     // The second run collects what finalizers released during the first.
-    await ask(socket, 1, 'HeapProfiler.collectGarbage');
-    await ask(socket, 2, 'HeapProfiler.collectGarbage');
-    return (await ask(socket, 3, 'Runtime.getHeapUsage')).usedSize / 1_024 ** 2;
+    await callInspector(socket, 1, 'HeapProfiler.collectGarbage');
+    await callInspector(socket, 2, 'HeapProfiler.collectGarbage');
+    return (await callInspector(socket, 3, 'Runtime.getHeapUsage')).usedSize / 1_024 ** 2;
   } finally {
     socket.close();
   }
@@ -46,7 +46,11 @@ async function inspectorOf(port: number): Promise<string> {
 }
 
 /** SOURCE: https://chromedevtools.github.io/devtools-protocol/v8/Runtime/#method-getHeapUsage */
-function ask(socket: WebSocket, id: number, method: string): Promise<{ readonly usedSize: number }> {
+function callInspector(
+  socket: WebSocket,
+  id: number,
+  method: string,
+): Promise<{ readonly usedSize: number }> {
   const { promise, resolve } = Promise.withResolvers<{ readonly usedSize: number }>();
   const listen = ({ data }: MessageEvent): void => {
     const answer = JSON.parse(String(data)) as {

@@ -28,7 +28,7 @@ const takeOverAfterMs = 2_500;
 /** LIMIT: taken over three times before it is deleted, so most writes are takeovers. */
 const takeoversEach = 3;
 
-interface Held {
+interface HeldLock {
   readonly name: string;
   object: JsonObject;
   renewedAtMs: number;
@@ -44,7 +44,7 @@ export class Load {
   readonly #namespace: Namespace;
   readonly #stopping = new AbortController();
   readonly #working: Promise<void>[];
-  #held: Promise<void> | null = null;
+  #paused: Promise<void> | null = null;
   #inFlight = 0;
   #onIdle: () => void = () => undefined;
 
@@ -60,7 +60,7 @@ export class Load {
   /** Runs `act` while no write is in flight. A call that a process is handling when it is killed is always lost. */
   async between(act: () => void | Promise<void>): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<undefined>();
-    this.#held = promise;
+    this.#paused = promise;
     try {
       if (this.#inFlight > 0) {
         await new Promise<void>((idle) => {
@@ -69,7 +69,7 @@ export class Load {
       }
       await act();
     } finally {
-      this.#held = null;
+      this.#paused = null;
       resolve(undefined);
     }
   }
@@ -81,12 +81,12 @@ export class Load {
 
   async #work(index: number, pauseMs: number): Promise<void> {
     const { signal } = this.#stopping;
-    const held: Held[] = [];
+    const held: HeldLock[] = [];
     for (let turn = 0; !signal.aborted; turn += 1) {
       // INVARIANT: there is no `await` between the last check and the increment, so no write starts during a pause.
-      while (this.#held !== null) await this.#held;
+      while (this.#paused !== null) await this.#paused;
       this.#inFlight += 1;
-      await this.#turn(held, `w${this.#id}-${String(index)}-${String(turn)}`);
+      await this.#writeOnce(held, `w${this.#id}-${String(index)}-${String(turn)}`);
       this.#inFlight -= 1;
       if (this.#inFlight === 0) this.#onIdle();
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
@@ -94,7 +94,7 @@ export class Load {
   }
 
   /** Makes one write: to the oldest lock if it has expired, otherwise to a new lock. */
-  async #turn(held: Held[], name: string): Promise<void> {
+  async #writeOnce(held: HeldLock[], name: string): Promise<void> {
     const [oldest] = held;
     const due = oldest !== undefined && performance.now() - oldest.renewedAtMs > takeOverAfterMs;
     if (!due) {

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { rejectionMessage } from '../../../src/records/record.ts';
 import { endWithParent } from '../../../src/sandbox/parent-watch.ts';
-import { isAsked, staleRecord } from './asked.ts';
+import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 
 /** The command of this checkout. */
 export const ownProgram = fileURLToPath(new URL('../../../bin/lockwarden.js', import.meta.url));
@@ -64,7 +64,7 @@ export interface ServeProcess {
   /** The logged refusals, without those of dry runs. */
   rejections(): readonly LogLine[];
   /** Waits for the first matching line with this message, which may have been logged already. */
-  untilLine(message: string, where?: (line: LogLine) => boolean): Promise<LogLine>;
+  untilLine(message: string, matches?: (line: LogLine) => boolean): Promise<LogLine>;
   /** Sends a request to the health port. */
   get(path: string): Promise<{ readonly status: number; readonly text: string }>;
   /** Resolves once `/readyz` says 200. */
@@ -75,7 +75,7 @@ export interface ServeProcess {
   untilMetric(
     name: string,
     labels: Readonly<Record<string, string>>,
-    holds: (value: number | null) => boolean,
+    predicate: (value: number | null) => boolean,
   ): Promise<void>;
   signal(signal: NodeJS.Signals): void;
   /** SIGKILL: a crash. Resolves once it is gone. */
@@ -128,24 +128,24 @@ export function startServe(options: ServeOptions = {}): ServeProcess {
   });
   exit.catch(() => undefined);
 
-  const untilLine: ServeProcess['untilLine'] = (message, where = () => true) =>
+  const untilLine: ServeProcess['untilLine'] = (message, matches = () => true) =>
     new Promise((resolve, reject) => {
       const settle = (act: () => void): void => {
         clearTimeout(timer);
-        waiters.delete(look);
+        waiters.delete(check);
         act();
       };
       const fail = (how: string): void =>
-        settle(() => reject(new Error(`lockwarden ${how} \`${message}\`; it said:\n${output}`)));
-      const look = (): void => {
-        const hit = lines.find((line) => line.msg === message && where(line));
+        settle(() => reject(new Error(`lockwarden ${how} \`${message}\`; its output:\n${output}`)));
+      const check = (): void => {
+        const hit = lines.find((line) => line.msg === message && matches(line));
         if (hit !== undefined) {
           settle(() => resolve(hit));
         } else if (ended) fail('ended without');
       };
-      const timer = setTimeout(() => fail(`did not say within ${String(patienceMs)} ms`), patienceMs);
-      waiters.add(look);
-      look();
+      const timer = setTimeout(() => fail(`did not log within ${String(patienceMs)} ms`), patienceMs);
+      waiters.add(check);
+      check();
     });
 
   const get: ServeProcess['get'] = async (path) => {
@@ -153,11 +153,11 @@ export function startServe(options: ServeOptions = {}): ServeProcess {
     const response = await fetch(`http://127.0.0.1:${String(healthPort)}${path}`);
     return { status: response.status, text: await response.text() };
   };
-  const until = async (what: string, holds: () => Promise<boolean>): Promise<void> => {
+  const until = async (what: string, predicate: () => Promise<boolean>): Promise<void> => {
     const deadline = AbortSignal.timeout(patienceMs);
-    while (!(await holds())) {
+    while (!(await predicate())) {
       if (deadline.aborted || ended) {
-        throw new Error(`lockwarden: not ${what} within ${String(patienceMs)} ms; it said:\n${output}`);
+        throw new Error(`lockwarden: not ${what} within ${String(patienceMs)} ms; its output:\n${output}`);
       }
       await sleep(pollMs);
     }
@@ -181,7 +181,7 @@ export function startServe(options: ServeOptions = {}): ServeProcess {
     get,
     untilReady: () => until('ready', async () => (await get('/readyz')).status === 200),
     metric,
-    untilMetric: (name, labels, holds) => until(name, async () => holds(await metric(name, labels))),
+    untilMetric: (name, labels, predicate) => until(name, async () => predicate(await metric(name, labels))),
     signal: (signal) => {
       child.kill(signal);
     },
@@ -195,7 +195,7 @@ export async function untilCalled(client: KubeClient): Promise<void> {
   const deadline = AbortSignal.timeout(patienceMs);
   const path = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
   const body = { metadata: { name: 'is-anybody-there' }, spec: staleRecord };
-  while (!(await isAsked(client, path, body))) {
+  while (!(await reachesWebhook(client, path, body))) {
     if (deadline.aborted) throw new Error('lockwarden is not called');
     await sleep(pollMs);
   }
@@ -212,8 +212,8 @@ function spawnLockwarden(
     env: { ...Object.fromEntries(inherited), ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  const callOff = child.pid === undefined ? () => undefined : endWithParent(child.pid);
-  child.once('close', callOff);
+  const cancelKill = child.pid === undefined ? () => undefined : endWithParent(child.pid);
+  child.once('close', cancelKill);
   return child;
 }
 

@@ -19,7 +19,7 @@ export interface Server {
 }
 
 /** A chain that was seen for the first time at one server. */
-interface Sight {
+interface Observation {
   readonly server: string;
   readonly fingerprint: string;
   readonly chainPem: string;
@@ -31,18 +31,18 @@ const pauseMs = 50;
 /** LIMIT: a frozen process accepts connections and never responds. A busy one responds within this time. */
 const handshakeMs = 5_000;
 /** LIMIT: on a busy machine a replica's view of the configuration may be seconds old, but never this old. */
-const hearsayMs = 15_000;
+const staleViewMs = 15_000;
 
 export class Witness {
   /** Handshakes in which a certificate was shown, and connections that were closed without any. */
-  readonly counts = { shown: 0, turnedAway: 0 };
+  readonly counts = { shown: 0, rejected: 0 };
   readonly #client: KubeClient;
   readonly #servers: () => readonly Server[];
   readonly #stopping = new AbortController();
   readonly #running: Promise<unknown>;
-  readonly #wrongs: string[] = [];
-  readonly #sights: Sight[] = [];
-  readonly #asking = new Set<string>();
+  readonly #violations: string[] = [];
+  readonly #observations: Observation[] = [];
+  readonly #pending = new Set<string>();
   readonly #latest = new Map<string, string>();
   readonly #forbidden = new Map<string, string>();
   /** Bundles over time; null: there was no entry. */
@@ -52,7 +52,7 @@ export class Witness {
     this.#client = client;
     this.#servers = servers;
     this.#running = Promise.all([
-      repeat(this.#stopping.signal, pauseMs, () => this.#shakeHands()),
+      repeat(this.#stopping.signal, pauseMs, () => this.#probeAll()),
       repeat(this.#stopping.signal, pauseMs, () => this.#readBundles()),
     ]);
   }
@@ -69,12 +69,12 @@ export class Witness {
 
   /** The violations so far. */
   wrongs(): readonly string[] {
-    const unvouched = this.#sights.filter((sight) => !this.#isVouchedFor(sight));
+    const untrusted = this.#observations.filter((observation) => !this.#wasTrusted(observation));
     return [
-      ...this.#wrongs,
-      ...unvouched.map(
+      ...this.#violations,
+      ...untrusted.map(
         ({ server, fingerprint, at }) =>
-          `${server} took up ${fingerprint} at ${iso(at)}, which no bundle of then verifies`,
+          `${server} began to serve ${fingerprint} at ${iso(at)}, which no bundle trusted at that time`,
       ),
     ];
   }
@@ -85,33 +85,35 @@ export class Witness {
   }
 
   /** One handshake with each server that has answered the last one. */
-  #shakeHands(): Promise<void> {
-    for (const server of this.#servers().filter(({ name }) => !this.#asking.has(name))) {
-      this.#asking.add(server.name);
-      void this.#shakeHandsWith(server).finally(() => this.#asking.delete(server.name));
+  #probeAll(): Promise<void> {
+    for (const server of this.#servers().filter(({ name }) => !this.#pending.has(name))) {
+      this.#pending.add(server.name);
+      void this.#probe(server).finally(() => this.#pending.delete(server.name));
     }
     return Promise.resolve();
   }
 
-  async #shakeHandsWith({ name, port }: Server): Promise<void> {
+  async #probe({ name, port }: Server): Promise<void> {
     const at = Date.now();
-    const chainPem = await chainShownAt(port);
-    if (chainPem === silence) return;
+    const chainPem = await servedChain(port);
+    if (chainPem === noResponse) return;
     const leaf = chainPem === null ? undefined : readChain(chainPem)?.[0];
     if (chainPem === null || leaf === undefined) {
-      this.counts.turnedAway += 1;
+      this.counts.rejected += 1;
       this.#latest.delete(name);
       return;
     }
     this.counts.shown += 1;
     const { fingerprint, notAfterMs } = leaf;
     if (notAfterMs <= at)
-      this.#wrongs.push(`${name} showed ${fingerprint}, which expired at ${iso(notAfterMs)}, at ${iso(at)}`);
+      this.#violations.push(
+        `${name} showed ${fingerprint}, which expired at ${iso(notAfterMs)}, at ${iso(at)}`,
+      );
     if (this.#latest.get(name) === fingerprint) return;
     const forbidden = this.#forbidden.get(fingerprint);
-    if (forbidden !== undefined) this.#wrongs.push(`${name} showed ${forbidden} at ${iso(at)}`);
+    if (forbidden !== undefined) this.#violations.push(`${name} showed ${forbidden} at ${iso(at)}`);
     this.#latest.set(name, fingerprint);
-    this.#sights.push({ server: name, fingerprint, chainPem, at });
+    this.#observations.push({ server: name, fingerprint, chainPem, at });
   }
 
   async #readBundles(): Promise<void> {
@@ -126,9 +128,9 @@ export class Witness {
   }
 
   /** Whether all webhooks trusted the chain in some version of the configuration around that time. */
-  #isVouchedFor({ chainPem, at }: Sight): boolean {
-    const before = this.#bundles.filter((each) => each.at < at - hearsayMs).slice(-1);
-    const around = this.#bundles.filter((each) => Math.abs(each.at - at) <= hearsayMs);
+  #wasTrusted({ chainPem, at }: Observation): boolean {
+    const before = this.#bundles.filter((each) => each.at < at - staleViewMs).slice(-1);
+    const around = this.#bundles.filter((each) => Math.abs(each.at - at) <= staleViewMs);
     return [...before, ...around].some(({ bundles }) =>
       (bundles ?? []).every((bundle) => anchorsOf(chainPem, bundle, at).length > 0),
     );
@@ -140,10 +142,10 @@ function iso(ms: number): string {
 }
 
 /** The result for a server that accepts the connection and does not respond. */
-const silence = 'silence';
+const noResponse = 'silence';
 
 /** The chain in PEM text, `silence`, or null when the connection is closed without any. */
-function chainShownAt(port: number): Promise<string | null> {
+function servedChain(port: number): Promise<string | null> {
   return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false, timeout: handshakeMs });
     const end = (chain: string | null): void => {
@@ -151,7 +153,7 @@ function chainShownAt(port: number): Promise<string | null> {
       resolve(chain);
     };
     socket.once('secureConnect', () => end(pemOf(socket.getPeerCertificate(true))));
-    socket.once('timeout', () => end(silence));
+    socket.once('timeout', () => end(noResponse));
     for (const event of ['error', 'close']) {
       socket.once(event, () => end(null));
     }

@@ -6,7 +6,7 @@ import { inject } from 'vitest';
 import { startControlPlane, type StartControlPlaneOptions } from '../../../../src/sandbox/control-plane.ts';
 import type { Plural } from '../../../api-server/support/cluster.ts';
 import { createTestNamespace } from '../../../support/identities.ts';
-import { startGuarded, type Guarded, type LogLine } from '../../support/guarded.ts';
+import { startInProcessServer, type InProcessServer, type LogLine } from '../../support/in-process-server.ts';
 import { Trial, type TrialPorts } from './trial.ts';
 import { Writer, type Place } from './writer.ts';
 
@@ -46,7 +46,7 @@ const lockRules = [
 /** What may differ from one ground to another. */
 export interface GroundOptions extends Pick<StartControlPlaneOptions, 'audit'> {
   /** What guards it. Default: lockwarden. */
-  readonly guardWith?: (kubeconfig: string) => Promise<Guarded>;
+  readonly guardWith?: (kubeconfig: string) => Promise<InProcessServer>;
   /** What a lock's clients are promised. Default: all that lockwarden promises. */
   readonly trialOf?: (place: Place, ports: TrialPorts) => Trial;
 }
@@ -57,13 +57,13 @@ export async function startGround(
   flags: StartControlPlaneOptions['apiserverFlags'] = [],
   options: GroundOptions = {},
 ): Promise<Ground> {
-  const { audit = false, guardWith = startGuarded } = options;
+  const { audit = false, guardWith = startInProcessServer } = options;
   const { trialOf = (place: Place, ports: TrialPorts) => new Trial(place, ports) } = options;
   const binaries = inject('binaries');
   const controlPlane = await startControlPlane({ binaries, apiserverFlags: flags, audit });
   const { kubeconfig } = controlPlane;
   const agent = new Agent({ keepAlive: true });
-  let guarded: Guarded | null = null;
+  let guarded: InProcessServer | null = null;
   const stop = async (): Promise<void> => {
     await guarded?.stop();
     agent.destroy();
@@ -78,7 +78,7 @@ export async function startGround(
       new Writer((await namespace.pod(name, serviceAccount)).config, agent);
     const [a, b, c] = await Promise.all([pod('a'), pod('b'), pod('c')]);
     guarded = await guardWith(kubeconfig);
-    const rejections = (): ReturnType<Guarded['rejections']> => guarded?.rejections() ?? [];
+    const rejections = (): ReturnType<InProcessServer['rejections']> => guarded?.rejections() ?? [];
     return {
       kubeconfig,
       namespace: namespace.name,
@@ -108,7 +108,7 @@ export async function startGround(
       },
       restartGuard: async (options) => {
         await guarded?.stop();
-        guarded = await startGuarded(kubeconfig, options);
+        guarded = await startInProcessServer(kubeconfig, options);
       },
     };
   } catch (error) {

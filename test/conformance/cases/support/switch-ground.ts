@@ -9,7 +9,7 @@ import type { Reason } from '../../../../src/core/reasons.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { switchScope } from '../../../../src/cel/switch-terms.ts';
 import { failureOf, microTime, Namespace } from '../../../api-server/support/cluster.ts';
-import type { Guarded } from '../../support/guarded.ts';
+import type { InProcessServer } from '../../support/in-process-server.ts';
 import { installSwitch, ownNamespace } from '../../support/switch.ts';
 import { startGround, type Ground, type GroundOptions } from './ground.ts';
 import { saysSwitch, Trial, type Expected, type Rule } from './trial.ts';
@@ -28,7 +28,7 @@ export function startSwitchGround(
   });
 }
 
-async function standIn(kubeconfig: string): Promise<Guarded> {
+async function standIn(kubeconfig: string): Promise<InProcessServer> {
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
   const store = new PolicyStore(ownNamespace);
   await installSwitch(client, switchScope(store, ownNamespace));

@@ -80,12 +80,12 @@ test(
       client,
       args: [`--tls-secret=${secretName}`, '--publish-dwell=1s'],
     });
-    const write = (method: 'POST' | 'PATCH', brought: ServingCertificate): Promise<unknown> =>
+    const write = (method: 'POST' | 'PATCH', issued: ServingCertificate): Promise<unknown> =>
       client.request({
         method,
         path: `${secretsOf(ownNamespace)}${method === 'PATCH' ? `/${secretName}` : ''}`,
         contentType: method === 'PATCH' ? 'application/merge-patch+json' : 'application/json',
-        body: { metadata: { name: secretName }, stringData: filesOf(brought) },
+        body: { metadata: { name: secretName }, stringData: filesOf(issued) },
       });
     let load: Load | null = null;
     try {
@@ -123,8 +123,8 @@ test(
       // A mismatched key is logged, and the previous certificate stays in use.
       await write('PATCH', { ...first, keyPem: second.keyPem });
       await vi.waitFor(() => {
-        const said = replicas.history.flatMap(({ process }) => process.lines);
-        expect(said).toContainEqual(
+        const logged = replicas.history.flatMap(({ process }) => process.lines);
+        expect(logged).toContainEqual(
           expect.objectContaining({
             msg: 'certificate that was brought cannot be used',
             reason: '`tls.key` is not the key of `tls.crt`',
@@ -147,10 +147,10 @@ test(
   'a certificate in a folder is reloaded when a symlink is swapped, as in a mounted Secret',
   { timeout: 120_000 },
   async () => {
-    const root = await mkdtemp(join(tmpdir(), 'lockwarden-brought-'));
-    const place = async (name: string, brought: ServingCertificate): Promise<void> => {
+    const root = await mkdtemp(join(tmpdir(), 'lockwarden-tls-'));
+    const place = async (name: string, issued: ServingCertificate): Promise<void> => {
       await mkdir(join(root, name));
-      for (const [file, text] of Object.entries(filesOf(brought)))
+      for (const [file, text] of Object.entries(filesOf(issued)))
         await writeFile(join(root, name, file), text);
       await symlink(name, join(root, 'new'));
       await rename(join(root, 'new'), join(root, 'tls'));

@@ -9,15 +9,15 @@ export const staleRecord = {
   renewTime: '2020-01-01T00:00:00.000000Z',
 };
 
-const comment = '[lockwarden S1 StaleRenewTime';
+const staleMarker = '[lockwarden S1 StaleRenewTime';
 
 /** Creates `body`, a lock with that record, in a dry run, and returns whether lockwarden warned about it or refused it. */
-export async function isAsked(client: KubeClient, path: string, body: object): Promise<boolean> {
+export async function reachesWebhook(client: KubeClient, path: string, body: object): Promise<boolean> {
   try {
     const { warnings } = await client.request({ method: 'POST', path, query: { dryRun: 'All' }, body });
-    return warnings.some((warning) => warning.includes(comment));
+    return warnings.some((warning) => warning.includes(staleMarker));
   } catch (error) {
-    if (error instanceof KubeError) return error.message.includes(comment);
+    if (error instanceof KubeError) return error.message.includes(staleMarker);
     throw error;
   }
 }

@@ -87,7 +87,7 @@ function clientAs(user?: string): KubeClient {
 }
 
 /** Creates a namespace under the policy that `spec` returns, with a live lock of each kind for each of `names`. */
-async function guarded(
+async function createProtectedNamespace(
   name: string,
   names: readonly string[],
   spec: (namespace: string) => object,
@@ -125,7 +125,7 @@ describe('under a policy that sets every field, as strictly as it can', () => {
 
   beforeAll(async () => {
     const names = systemDeleters.flatMap((_, index) => [`up-${String(index)}`, `down-${String(index)}`]);
-    namespace = await guarded('every-field', ['kept', ...names], strictest);
+    namespace = await createProtectedNamespace('every-field', ['kept', ...names], strictest);
     await vi.waitFor(async () => {
       for (const answer of await deletions(namespace, 'kept')) expect(answer).toContain('[lockwarden ');
     }, patience);
@@ -137,7 +137,7 @@ describe('under a policy that sets every field, as strictly as it can', () => {
   );
 
   it('a lock that a system controller deleted is recreated without a warning', async () => {
-    const open = await guarded('fails-closed', ['again'], () => ({
+    const open = await createProtectedNamespace('fails-closed', ['again'], () => ({
       match: { namespaces: ['fails-closed'] },
       failurePolicy: 'Fail',
     }));

@@ -15,8 +15,8 @@ import { runLockwarden, startServe, untilCalled, type ServeProcess } from './sup
 
 /** LIMIT: the guard Lease lasts ten seconds, and a busy machine adds to that. */
 const patience = { timeout: 45_000, interval: 250 };
-const ofSwitch = 'lockwarden is down';
-const ofWebhook = 'admission webhook "leases.lockwarden.dev" denied the request';
+const switchMessage = 'lockwarden is down';
+const webhookMessage = 'admission webhook "leases.lockwarden.dev" denied the request';
 
 let controlPlane: ControlPlane;
 let client: KubeClient;
@@ -70,17 +70,22 @@ async function untilRefused(message: string): Promise<{ readonly tookMs: number;
 
 /** What protects a new lock while lockwarden is down, according to `explain`. */
 async function explained(): Promise<string> {
-  const ran = await runLockwarden([
-    ...['explain', 'lease/any', '-n', namespace.name, '-o', 'json'],
+  const result = await runLockwarden([
+    'explain',
+    'lease/any',
+    '-n',
+    namespace.name,
+    '-o',
+    'json',
     `--kubeconfig=${controlPlane.kubeconfig}`,
   ]);
-  expect(ran, ran.stderr).toMatchObject({ code: 0 });
-  return (JSON.parse(ran.stdout) as { whileDown: string }).whileDown;
+  expect(result, result.stderr).toMatchObject({ code: 0 });
+  return (JSON.parse(result.stdout) as { whileDown: string }).whileDown;
 }
 
 test('while lockwarden runs, the webhook refuses, and `explain` names the switch as the fallback', async () => {
   for (let attempt = 0; attempt < 40; attempt += 1) {
-    expect((await theft())?.message).toContain(ofWebhook);
+    expect((await theft())?.message).toContain(webhookMessage);
     await sleep(50);
   }
   expect(await explained()).toBe('Switch');
@@ -92,7 +97,7 @@ test(
   async () => {
     expect(await alice.create('due', 2)).toBeNull();
     await lockwarden.kill();
-    const { tookMs, passed } = await untilRefused(ofSwitch);
+    const { tookMs, passed } = await untilRefused(switchMessage);
     console.log(
       `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after kill -9; ${String(passed)} thefts passed before`,
     );
@@ -117,21 +122,21 @@ test(
     expect(await bob.take('meanwhile')).toBeNull();
     lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
     await untilCalled(client);
-    const { seconds, locks: told } = await lockwarden.untilLine('switch stood watch');
+    const { seconds, locks: acquired } = await lockwarden.untilLine('switch stood watch');
     expect(seconds).toBeGreaterThan(0);
-    expect(JSON.stringify(told)).toContain('meanwhile');
-    expect((await theft())?.message).toContain(ofWebhook);
+    expect(JSON.stringify(acquired)).toContain('meanwhile');
+    expect((await theft())?.message).toContain(webhookMessage);
   },
 );
 
 test('while lockwarden is frozen, the switch refuses thefts', { timeout: 120_000 }, async () => {
   lockwarden.signal('SIGSTOP');
-  const { tookMs, passed } = await untilRefused(ofSwitch);
+  const { tookMs, passed } = await untilRefused(switchMessage);
   console.log(
     `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after SIGSTOP; ${String(passed)} thefts passed before`,
   );
   lockwarden.signal('SIGCONT');
-  await untilRefused(ofWebhook);
+  await untilRefused(webhookMessage);
 });
 
 test('after a graceful shutdown of a standalone process, nothing refuses', { timeout: 120_000 }, async () => {

@@ -12,7 +12,7 @@ import { ownProgram } from './serve-process.ts';
  * Runs each block of commands with bash and expects the output shown in the next block, in which `…` matches any text. A command
  * may fail only if the page shows an error.
  */
-export async function followPage(path: string, kubeconfig: string): Promise<void> {
+export async function runPageCommands(path: string, kubeconfig: string): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-page-'));
   try {
     await symlink(resolve('manifests'), join(folder, 'manifests'));

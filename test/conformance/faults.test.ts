@@ -18,7 +18,7 @@ import { failureOf } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type PodIdentity, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
-import { createRecordedServer } from './support/guarded.ts';
+import { createRecordedServer } from './support/in-process-server.ts';
 import {
   bindClusterRole,
   configurationPath,
@@ -49,7 +49,7 @@ let lockwarden: ServeProcess;
 
 beforeAll(async () => {
   ({ controlPlane, client } = await startCluster());
-  namespace = await createTestNamespace(controlPlane.kubeconfig, 'bad-days');
+  namespace = await createTestNamespace(controlPlane.kubeconfig, 'faults');
   await createOwnNamespace(client);
   await namespace.serviceAccount('candidate');
   alice = await createCandidate(namespace, 'candidate', 'alice');
@@ -71,13 +71,13 @@ function linesOf(message: string): readonly LogLine[] {
 }
 
 /** Kills lockwarden and deletes its webhook configuration. */
-async function endLockwarden(): Promise<void> {
+async function killLockwarden(): Promise<void> {
   await lockwarden.kill();
   await failureOf(client.request({ method: 'DELETE', path: configurationPath }));
 }
 
 describe('the API server', () => {
-  afterAll(endLockwarden);
+  afterAll(killLockwarden);
 
   test('is down at startup: lockwarden logs each attempt and backs off until it is up', async () => {
     await controlPlane.apiserver.kill();
@@ -110,10 +110,10 @@ describe('the API server', () => {
     const starting = 'watch on policies interrupted';
     // These follow the canary's proof.
     const later = ['switch asleep', 'switch written'];
-    const said = lockwarden.lines
+    const messages = lockwarden.lines
       .map(({ msg }) => msg)
       .filter((msg) => msg !== starting && !later.includes(msg));
-    expect(new Set(said)).toEqual(
+    expect(new Set(messages)).toEqual(
       new Set([
         'health port listening',
         message,
@@ -131,7 +131,7 @@ describe('the API server', () => {
 
 describe.concurrent('lockwarden exits with an error if', () => {
   /** Expects `serve` to exit with a one-line error. */
-  async function expectEnd(
+  async function expectExit(
     args: readonly string[],
     end: { readonly code: number; readonly sentence: RegExp },
   ): Promise<void> {
@@ -148,7 +148,7 @@ describe.concurrent('lockwarden exits with an error if', () => {
     const port = typeof address === 'object' && address !== null ? address.port : 0;
     try {
       const kubeconfig = `--kubeconfig=${controlPlane.kubeconfig}`;
-      await expectEnd([kubeconfig, ...onAnyPort, `${flag}=${String(port)}`], {
+      await expectExit([kubeconfig, ...onAnyPort, `${flag}=${String(port)}`], {
         code: 1,
         sentence: new RegExp(
           `^lockwarden: cannot listen on \`127\\.0\\.0\\.1:${String(port)}\`: the port is taken; .* ${flag}\n$`,
@@ -161,7 +161,7 @@ describe.concurrent('lockwarden exits with an error if', () => {
   });
 
   test('the kubeconfig is missing', () =>
-    expectEnd(['--kubeconfig=/nowhere/config'], {
+    expectExit(['--kubeconfig=/nowhere/config'], {
       code: 2,
       sentence: /^lockwarden: the kubeconfig `\/nowhere\/config` does not exist; check --kubeconfig\n$/,
     }));
@@ -175,7 +175,7 @@ describe.concurrent('lockwarden exits with an error if', () => {
       contexts: [{ name: 'c', context: { cluster: 'c', user: 'u' } }],
     };
     await writeFile(file, JSON.stringify(config));
-    await expectEnd([`--kubeconfig=${file}`], {
+    await expectExit([`--kubeconfig=${file}`], {
       code: 2,
       sentence: /^lockwarden: the user `u` authenticates through `gcp`, which is not supported; use .*\n$/,
     });
@@ -263,7 +263,7 @@ describe('with minimal permissions', () => {
     lockwarden = startServe({ kubeconfig: account.kubeconfig });
   });
 
-  afterAll(endLockwarden);
+  afterAll(killLockwarden);
 
   const grant = async (rules: V1PolicyRule[]): Promise<void> => {
     const body = { metadata: { name: 'lockwarden' }, rules };
@@ -379,8 +379,8 @@ describe('with minimal permissions', () => {
     expect(await bob.take('long')).toMatchObject({ status: 403 });
     // The switch was awake from the outage until the first proof, and may have refused the first attempt. Nobody else was
     // refused.
-    const told = lockwarden.rejections().map(({ name, pod }) => [name, pod]);
-    expect(told.filter(([name, pod]) => name !== 'long' || pod !== 'bob')).toEqual([]);
+    const rejections = lockwarden.rejections().map(({ name, pod }) => [name, pod]);
+    expect(rejections.filter(([name, pod]) => name !== 'long' || pod !== 'bob')).toEqual([]);
   });
 });
 
@@ -408,8 +408,8 @@ describe('this machine’s clock', () => {
       const lock = how.replaceAll(/\W+/g, '-');
       wallOffsetMs = atFirst;
       const options = { kubeconfig: controlPlane.kubeconfig, webhookUrl: 'https://127.0.0.1' };
-      const { guard, lines } = createRecordedServer(options, { clock, level: 'info' });
-      await guard.start();
+      const { server, lines } = createRecordedServer(options, { clock, level: 'info' });
+      await server.start();
       await untilCalled(client);
       try {
         expect(await alice.create(lock, leaseDurationSeconds)).toBeNull();
@@ -425,7 +425,7 @@ describe('this machine’s clock', () => {
       } finally {
         wallOffsetMs = 0;
         // The next test need not wait for this server's connections to close.
-        stopping.push(guard.stop());
+        stopping.push(server.stop());
         await expect.poll(registered, { timeout: 20_000 }).toBeNull();
       }
       // Grouped refusals are logged at shutdown.

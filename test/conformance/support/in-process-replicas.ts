@@ -29,7 +29,7 @@ const patienceMs = 45_000;
 const clock = systemClock();
 
 /** Facts about a lock, and when they were published or received (`performance.now()`). */
-export interface Heard {
+export interface TimedFacts {
   readonly lock: string;
   readonly facts: LockFacts;
   readonly atMs: number;
@@ -37,14 +37,14 @@ export interface Heard {
 
 export class Replica {
   /** Facts about writes that this replica judged and then saw stored. */
-  readonly told: Heard[] = [];
-  readonly heard: Heard[] = [];
+  readonly published: TimedFacts[] = [];
+  readonly received: TimedFacts[] = [];
   readonly handler: ReturnType<typeof createHandler>;
   readonly metrics;
   readonly shared: SharedFacts;
   readonly #parts: readonly { start(): void; stop(): Promise<void> }[];
   readonly #synced: readonly Promise<unknown>[];
-  readonly #news = new EventEmitter();
+  readonly #events = new EventEmitter();
 
   constructor(client: KubeClient, namespace: string) {
     const time = Promise.withResolvers<undefined>();
@@ -53,12 +53,12 @@ export class Replica {
     const addFacts = memories.addSharedFacts.bind(memories);
     memories.addSharedFacts = (lock, each, at) => {
       addFacts(lock, each, at);
-      this.#hear(lock, each);
+      this.#receive(lock, each);
     };
     this.metrics = context.metrics;
     this.shared = new SharedFacts(context);
     memories.onFacts((lock, each) => {
-      this.told.push({ lock: lock.name, facts: each, atMs: performance.now() });
+      this.published.push({ lock: lock.name, facts: each, atMs: performance.now() });
       this.shared.publish(lock, each);
     });
     const watch = new LockWatches(context);
@@ -92,19 +92,22 @@ export class Replica {
   }
 
   /** Waits until the replica has received matching facts about a lock. */
-  async hears(lock: string, isIt: (facts: LockFacts) => boolean = () => true): Promise<Heard> {
+  async untilReceived(
+    lock: string,
+    matches: (facts: LockFacts) => boolean = () => true,
+  ): Promise<TimedFacts> {
     const signal = AbortSignal.timeout(patienceMs);
     for (;;) {
-      const found = this.heard.findLast((each) => each.lock === lock && isIt(each.facts));
+      const found = this.received.findLast((each) => each.lock === lock && matches(each.facts));
       if (found !== undefined) return found;
       if (signal.aborted) throw new Error(`the expected facts about \`${lock}\` have not arrived`);
-      await once(this.#news, 'heard', { signal }).catch(() => undefined);
+      await once(this.#events, 'received', { signal }).catch(() => undefined);
     }
   }
 
-  #hear(lock: LockRef, facts: LockFacts): void {
-    this.heard.push({ lock: lock.name, facts, atMs: performance.now() });
-    this.#news.emit('heard');
+  #receive(lock: LockRef, facts: LockFacts): void {
+    this.received.push({ lock: lock.name, facts, atMs: performance.now() });
+    this.#events.emit('received');
   }
 }
 

@@ -9,7 +9,7 @@ import { Server } from '../../../src/serve/server.ts';
 import { rejectionMessage } from '../../../src/records/record.ts';
 import type { RejectionRecord } from '../../../src/records/record-schema.ts';
 import { failureOf, leaderAnnotation } from '../../api-server/support/cluster.ts';
-import { isAsked, staleRecord } from './asked.ts';
+import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 import { clientFor, createOwnNamespace, ownNamespace } from './requests.ts';
 
 export interface LogLine {
@@ -18,7 +18,7 @@ export interface LogLine {
   readonly [key: string]: unknown;
 }
 
-export interface Guarded {
+export interface InProcessServer {
   /** Every line of its log so far. */
   lines(): readonly LogLine[];
   /** The refusals in its log so far. */
@@ -31,23 +31,23 @@ const patienceMs = 20_000;
 const pollMs = 50;
 
 /** Starts a server for the cluster of `kubeconfig`, and waits until the API server calls it for every kind of lock. */
-export async function startGuarded(
+export async function startInProcessServer(
   kubeconfig: string,
   options: Partial<ServeOptions> = {},
-): Promise<Guarded> {
+): Promise<InProcessServer> {
   await ensureOwnNamespace(kubeconfig);
-  const { guard, lines } = createRecordedServer({ kubeconfig, webhookUrl: 'https://127.0.0.1', ...options });
+  const { server, lines } = createRecordedServer({ kubeconfig, webhookUrl: 'https://127.0.0.1', ...options });
   try {
-    await guard.start();
-    await untilCalled(kubeconfig, guard);
+    await server.start();
+    await untilCalled(kubeconfig, server);
   } catch (error) {
-    await guard.stop();
+    await server.stop();
     throw error;
   }
   return {
     lines: () => lines,
     rejections: () => lines.filter(isRejection),
-    stop: () => guard.stop(),
+    stop: () => server.stop(),
   };
 }
 
@@ -59,7 +59,7 @@ function isRejection(line: LogLine): line is LogLine & RejectionRecord {
 export function createRecordedServer(
   options: Partial<ServeOptions> & { readonly kubeconfig: string },
   { clock = systemClock(), level = 'debug' } = {},
-): { readonly guard: Server; readonly lines: readonly LogLine[] } {
+): { readonly server: Server; readonly lines: readonly LogLine[] } {
   const lines: LogLine[] = [];
   const write = (line: string): void => {
     lines.push(JSON.parse(line) as LogLine);
@@ -74,7 +74,7 @@ export function createRecordedServer(
     logLevel: level,
     ...options,
   });
-  return { guard: new Server(config, { log, clock }), lines };
+  return { server: new Server(config, { log, clock }), lines };
 }
 
 /** The canary needs this namespace. Another test may have created it already. */
@@ -87,7 +87,7 @@ async function ensureOwnNamespace(kubeconfig: string): Promise<void> {
   }
 }
 
-async function untilCalled(kubeconfig: string, guard: Server): Promise<void> {
+async function untilCalled(kubeconfig: string, server: Server): Promise<void> {
   const client = clientFor(kubeconfig);
   const deadline = AbortSignal.timeout(patienceMs);
   const name = 'asks-whether-it-is-guarded';
@@ -95,15 +95,15 @@ async function untilCalled(kubeconfig: string, guard: Server): Promise<void> {
   try {
     for (;;) {
       const called = await Promise.all([
-        isAsked(client, '/apis/coordination.k8s.io/v1/namespaces/default/leases', {
+        reachesWebhook(client, '/apis/coordination.k8s.io/v1/namespaces/default/leases', {
           metadata: { name },
           spec: staleRecord,
         }),
-        isAsked(client, '/api/v1/namespaces/default/configmaps', { metadata: { name, annotations } }),
+        reachesWebhook(client, '/api/v1/namespaces/default/configmaps', { metadata: { name, annotations } }),
       ]);
-      if (guard.readiness.ready && called.every((each) => each)) return;
+      if (server.readiness.ready && called.every((each) => each)) return;
       if (deadline.aborted)
-        throw new Error(`not called, or not ready: ${JSON.stringify(guard.readiness.states())}`);
+        throw new Error(`not called, or not ready: ${JSON.stringify(server.readiness.states())}`);
       await sleep(pollMs);
     }
   } finally {
