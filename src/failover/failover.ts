@@ -202,6 +202,7 @@ export class Failover implements LeaderTask {
         holding.why = end?.why ?? null;
         return;
       }
+      holding.why = null;
       if (await this.#release(holding, end.proof)) return;
       await timerSleep(conflictMs, signal);
     }

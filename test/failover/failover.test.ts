@@ -185,6 +185,16 @@ describe('a leader that dies', () => {
     again.reply(200, {});
   });
 
+  it('is not logged as unreported if its lease expires after a conflict', async () => {
+    await reportLate(restarted);
+    (await nextRelease()).reply(409, failure(409, 'Conflict'));
+    // The test must get ahead of the next attempt, so it polls fast.
+    await vi.waitFor(() => expect(scene.outcomes).toEqual(['conflict']), { interval: 1 });
+    scene.pass(25_000);
+    await vi.waitFor(() => expect(scene.outcomes).toEqual(['conflict', 'unproven']));
+    expect(scene.logged).toEqual([]);
+  });
+
   it('keeps its lock if lockwarden lacks the permission', async () => {
     await reportLate(restarted);
     (await nextRelease()).reply(403, failure(403, 'Forbidden', 'leases is forbidden'));
