@@ -4,7 +4,7 @@ import { copyFile, mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { cacheFolder, ensureEntry } from '../../src/sandbox/cache-entry.ts';
-import { withElapsed, type Progress } from '../../src/sandbox/progress.ts';
+import { withElapsed, type Progress } from '../../src/print/progress.ts';
 import { runCommand } from '../../src/sandbox/run-command.ts';
 
 /** npm writes this file after a complete installation. */

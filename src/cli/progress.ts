@@ -1,5 +1,5 @@
 /** Shows the progress of a long command. */
-import { showProgress, type ProgressStream } from '../sandbox/progress.ts';
+import { showProgress, type ProgressStream } from '../print/progress.ts';
 
 /** A progress line. It is shown only on a terminal, so that redirected output has only the report. */
 export class Progress {

@@ -5,7 +5,7 @@ import { span } from '../core/span.ts';
 import { usageError } from '../errors.ts';
 import { durationMs } from '../policy/duration.ts';
 import { printable } from '../print/text.ts';
-import type { ShownProgress } from '../sandbox/progress.ts';
+import type { ShownProgress } from '../print/progress.ts';
 
 export interface Waiting {
   readonly clock: Pick<Clock, 'monotonicMs'>;

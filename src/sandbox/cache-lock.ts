@@ -13,7 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 
 import { systemCodeOf } from '../errors.ts';
-import type { Progress } from './progress.ts';
+import type { Progress } from '../print/progress.ts';
 
 export interface CacheLockOptions {
   readonly progress?: Progress;

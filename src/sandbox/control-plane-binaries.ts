@@ -11,7 +11,7 @@ import { downloadEnvtest, type DownloadOptions } from './envtest-release.ts';
 import { gibibyte, requireSpace } from './free-space.ts';
 import { findGo, goBuild, type BuildOptions } from './go-program.ts';
 import * as pins from './pins.ts';
-import { withElapsed } from './progress.ts';
+import { withElapsed } from '../print/progress.ts';
 import { runCommand } from './run-command.ts';
 
 /** The paths of both binaries, and the version of kube-apiserver, such as `1.36.3`. */

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { LockwardenError, messageOf } from '../errors.ts';
 import { cacheFolder, ensureEntry } from './cache-entry.ts';
 import { installGo, oldestGo } from './pins.ts';
-import { withElapsed, type ProgressOptions } from './progress.ts';
+import { withElapsed, type ProgressOptions } from '../print/progress.ts';
 import { runCommand, type CommandResult } from './run-command.ts';
 
 export interface GoProgram {

@@ -28,7 +28,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, number>>>> = {
     certificates: 2900,
   },
   server: {
-    print: 230,
+    print: 300,
     records: 1000,
     config: 280,
     metrics: 570,

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { ensureControlPlane, type ControlPlaneBinaries } from '../../src/sandbox/control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
-import { showProgress } from '../../src/sandbox/progress.ts';
+import { showProgress } from '../../src/print/progress.ts';
 
 /** What every integration test finds: one control plane, the binaries to start another, and client-go's elector. */
 export interface IntegrationGround {

@@ -8,7 +8,7 @@ import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LockwardenError } from '../../src/errors.ts';
-import { withElapsed, type Progress } from '../../src/sandbox/progress.ts';
+import { withElapsed, type Progress } from '../../src/print/progress.ts';
 import { runCommand } from '../../src/sandbox/run-command.ts';
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));

@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../src/errors.ts';
-import { showProgress, withElapsed, type Progress } from '../../src/sandbox/progress.ts';
+import { showProgress, withElapsed, type Progress } from '../../src/print/progress.ts';
 import { findEngine, root, run, type Engine } from './engine.ts';
 import { buildImages, images } from './images.ts';
 import { findKind } from './kind-program.ts';

@@ -12,7 +12,7 @@ import { cacheFolder, ensureEntry } from '../../src/sandbox/cache-entry.ts';
 import { ensureControlPlane } from '../../src/sandbox/control-plane-binaries.ts';
 import { goBuild } from '../../src/sandbox/go-program.ts';
 import { oldestKubernetes } from '../../src/sandbox/pins.ts';
-import { showProgress, withElapsed, type Progress } from '../../src/sandbox/progress.ts';
+import { showProgress, withElapsed, type Progress } from '../../src/print/progress.ts';
 
 const moduleDir = fileURLToPath(new URL('kube-apiserver', import.meta.url));
 /** As in kube-apiserver/go.mod: the last release of the oldest minor version. */

@@ -13,7 +13,7 @@ import { isKind } from '../../api-server/errors.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { authoritySecretName, rotateAnnotation, secretsOf } from '../../certificates/secret-store.ts';
 import { printable } from '../../print/text.ts';
-import { showProgress, type ProgressStream } from '../../sandbox/progress.ts';
+import { showProgress, type ProgressStream } from '../../print/progress.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
 import type { CertsOptions } from './status.ts';
 

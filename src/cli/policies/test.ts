@@ -16,7 +16,7 @@ import { readSuite, type ReadSuite, type Suite } from '../../policy-tests/suite.
 import { FileWatch } from '../../policy-tests/watch-files.ts';
 import { painter, takesColour, type Printed } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
-import { showProgress } from '../../sandbox/progress.ts';
+import { showProgress } from '../../print/progress.ts';
 
 const reports = { tree: treeOf, json: jsonOf, junit: junitOf };
 

@@ -10,7 +10,7 @@ import { localAddress } from '../../api-server/local-address.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { logLevels, type LogLevel } from '../../records/log-level.ts';
 import { createLogging, type Log } from '../../records/logger.ts';
-import { showProgress } from '../../sandbox/progress.ts';
+import { showProgress } from '../../print/progress.ts';
 import { runDemo } from '../../sandbox/demo/embedded.ts';
 import { processReviewIo } from '../review/io.ts';
 import { serveUi } from '../ui/ui.ts';

@@ -4,7 +4,7 @@ import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { takesColour } from '../../print/terminal.ts';
-import { showProgress } from '../../sandbox/progress.ts';
+import { showProgress } from '../../print/progress.ts';
 import { readInstallation, switchStandsIn } from '../cluster/installation.ts';
 import { limitIfDenied, type ClusterScope } from '../cluster/read.ts';
 import { processIo, type Io } from '../io.ts';

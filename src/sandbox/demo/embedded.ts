@@ -11,7 +11,7 @@ import { ensureControlPlane, type ControlPlaneBinaries } from '../control-plane-
 import { startControlPlane, type ControlPlane } from '../control-plane.ts';
 import { loopback } from '../free-port.ts';
 import { ensureGoProgram } from '../go-program.ts';
-import type { ShownProgress } from '../progress.ts';
+import type { ShownProgress } from '../../print/progress.ts';
 import * as cluster from './cluster.ts';
 import { Elector } from './elector.ts';
 import { durations, Scenario } from './scenario.ts';

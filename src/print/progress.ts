@@ -1,5 +1,6 @@
+/** Shows the progress of long work, on a terminal or in a log. */
 import { systemClock } from '../clock.ts';
-import { printable } from '../print/text.ts';
+import { printable } from './text.ts';
 
 /** Receives one progress line, without a line ending. */
 export type Progress = (line: string) => void;
