@@ -119,6 +119,16 @@ export interface Access {
   readonly verb: string;
 }
 
+/** Whether RBAC grants `access` to the user of `client`. @throws KubeError */
+export async function isAllowed(client: KubeClient, access: Access): Promise<boolean> {
+  const review = await create(client, '/apis/authorization.k8s.io/v1/selfsubjectaccessreviews', {
+    apiVersion: 'authorization.k8s.io/v1',
+    kind: 'SelfSubjectAccessReview',
+    spec: { resourceAttributes: access },
+  });
+  return objectAt(review, 'status')['allowed'] === true;
+}
+
 /** Resolves once the API server accepts the credentials of `client`, which are those of `who`, and RBAC grants it `access`. */
 export async function untilAllowed(
   client: KubeClient,
@@ -126,16 +136,8 @@ export async function untilAllowed(
   who: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const review = {
-    apiVersion: 'authorization.k8s.io/v1',
-    kind: 'SelfSubjectAccessReview',
-    spec: { resourceAttributes: access },
-  };
-  const path = '/apis/authorization.k8s.io/v1/selfsubjectaccessreviews';
-  const check = async (): Promise<true | null> => {
-    const body = await create(client, path, review).catch(nullIf('unauthorized'));
-    return objectAt(body, 'status')['allowed'] === true ? true : null;
-  };
+  const check = async (): Promise<true | null> =>
+    (await isAllowed(client, access).catch(nullIf('unauthorized'))) === true ? true : null;
   const what = `the API server lets ${who} ${access.verb} ${access.resource}`;
   await until(check, { what, timeoutMs: authenticatedMs, signal });
 }

@@ -4,7 +4,7 @@
  */
 import type { Reason } from '../core/reasons.ts';
 import type { Settings } from '../core/settings.ts';
-import { notLocks, takesByPriority, unguardedNamespaces } from '../policy/built-in.ts';
+import { isSystemNamespace, notLocks, takesByPriority, unguardedNamespaces } from '../policy/built-in.ts';
 import { typicalName } from '../policy/pattern.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
@@ -57,7 +57,7 @@ export function switchScope(store: PolicyStore, ownNamespace: string): SwitchSco
   return fitToSizeLimit({
     // If unlisted namespaces are not covered anyway, only lockwarden's own and the built-in exclusions stay listed.
     unguarded: [...unguarded]
-      .filter((name) => others !== null || name === ownNamespace || unguardedNamespaces.includes(name))
+      .filter((name) => others !== null || isSystemNamespace(name, ownNamespace))
       .sort(),
     others,
     classes: [...classes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, each]) => each),

@@ -25,7 +25,7 @@ import { Holding } from './holding.ts';
 import { isRare, lateAt } from './late.ts';
 import { Obstacles, type ObstaclesOptions } from './obstacles.ts';
 import { outlookOf, type Outlook } from './outlook.ts';
-import { patchLease, releasePatch } from './release.ts';
+import { releaseLease } from './release.ts';
 import { isRefuted, type DeathDeclaration } from './self-check.ts';
 import { stopName } from './stop.ts';
 
@@ -240,7 +240,7 @@ export class Failover implements LeaderTask {
     let obstacle: string | null;
     try {
       obstacle = isRecord ? null : await this.#obstacles.current(lock);
-      if (!isRecord && obstacle === null) await patchLease(client, lock, releasePatch(version, nowMs()));
+      if (!isRecord && obstacle === null) await releaseLease(client, lock, version, nowMs());
     } catch (error) {
       if (isKind(error, 'conflict')) {
         holding.isSettled = false;

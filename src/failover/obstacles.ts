@@ -1,7 +1,7 @@
 /** The reasons not to release a lock early: the global stop after a wrong proof, the rate limit, and missing permissions. */
 import { describeLock, type LockRef } from '../core/lock.ts';
 import type { KubeClient } from '../api-server/client.ts';
-import { objectAt } from '../api-server/json.ts';
+import { isAllowed } from '../api-server/identity.ts';
 import type { Logger, MonotonicClock } from '../api-server/ports.ts';
 import { ReleaseLimit } from './release-limit.ts';
 import { readStopReason, stopReleases } from './stop.ts';
@@ -70,21 +70,15 @@ export class Obstacles {
   }
 
   #limitReason(lock: LockRef): string | null {
-    const isAllowed = this.#limit.allows(describeLock(lock), this.#options.clock.monotonicMs());
-    return isAllowed ? null : 'it was released early three times within ten minutes';
+    const isWithinLimit = this.#limit.allows(describeLock(lock), this.#options.clock.monotonicMs());
+    return isWithinLimit ? null : 'it was released early three times within ten minutes';
   }
 
   async #checkNamespace(namespace: string): Promise<string | null> {
     const reason = await this.#stopReason();
     if (reason !== null) return reason;
-    const resourceAttributes = { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace };
-    const apiVersion = 'authorization.k8s.io/v1';
-    const { body } = await this.#options.client.request({
-      method: 'POST',
-      path: `/apis/${apiVersion}/selfsubjectaccessreviews`,
-      body: { apiVersion, kind: 'SelfSubjectAccessReview', spec: { resourceAttributes } },
-    });
-    if (objectAt(body, 'status')['allowed'] === true) return null;
+    const access = { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace };
+    if (await isAllowed(this.#options.client, access)) return null;
     return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;
   }
 }

@@ -4,15 +4,20 @@ import type { KubeClient } from '../api-server/client.ts';
 import type { JsonObject } from '../api-server/json.ts';
 import { microTime } from '../api-server/times.ts';
 
-/** @throws KubeError; `conflict` if the Lease was written after the version in the patch */
-export async function patchLease(client: KubeClient, lock: LockRef, patch: JsonObject): Promise<void> {
+/** @throws KubeError; `conflict` if the Lease was written after `version` */
+export async function releaseLease(
+  client: KubeClient,
+  lock: LockRef,
+  version: number,
+  atMs: number,
+): Promise<void> {
   const { namespace, name } = lock;
   await client.request({
     method: 'PATCH',
     path: `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases/${encodeURIComponent(name)}`,
     query: { fieldManager: 'lockwarden' },
     contentType: 'application/merge-patch+json',
-    body: patch,
+    body: releasePatch(version, atMs),
   });
 }
 

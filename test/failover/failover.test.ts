@@ -24,7 +24,7 @@ const holder = `op-0_${uuid}`;
 const startMs = Date.parse('2026-03-01T12:00:00Z');
 
 /** A cluster with one lock, in which time passes when the test says so. */
-class Scene {
+class TestCluster {
   readonly failover: Failover;
   readonly outcomes: DeadHolderOutcome[] = [];
   readonly events: string[] = [];
@@ -102,15 +102,15 @@ const podObject = (state: object, lastState: object = {}): object => ({
 const restarted = podObject({ running: { startedAt: timeAt(12_000) } }, killedAt(11_000));
 
 let server: FakeApiServer;
-let scene: Scene;
+let cluster: TestCluster;
 
 beforeEach(async () => {
   server = await startFakeApiServer();
-  scene = new Scene(server);
+  cluster = new TestCluster(server);
 });
 
 afterEach(async () => {
-  await scene.stop();
+  await cluster.stop();
   await server.close();
 });
 
@@ -125,8 +125,8 @@ async function nextRelease(): Promise<Asked> {
 }
 
 async function reportLate(object: object): Promise<Asked> {
-  scene.lead();
-  scene.pass(12_900);
+  cluster.lead();
+  cluster.pass(12_900);
   const watch = await server.next();
   watch.stream().event('MODIFIED', object);
   return watch;
@@ -152,11 +152,11 @@ describe('a leader that dies', () => {
       spec: { holderIdentity: '', leaseDurationSeconds: 1, acquireTime: now, renewTime: now },
     });
     release.reply(200, {});
-    await vi.waitFor(() => expect(scene.outcomes).toEqual(['released']));
-    expect(scene.events).toEqual([
+    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['released']));
+    expect(cluster.events).toEqual([
       `DeadHolderReleased: its holder \`${holder}\` has died; released 12.1 s before its lease would have run out`,
     ]);
-    expect(scene.logged.at(-1)).toMatchObject({
+    expect(cluster.logged.at(-1)).toMatchObject({
       message: 'lock released for its dead holder',
       fields: {
         lock: 'lease/team/orders',
@@ -169,17 +169,17 @@ describe('a leader that dies', () => {
   });
 
   it('is only recorded if the policy says so', async () => {
-    scene.deadHolder = { action: 'Record', container: null };
+    cluster.deadHolder = { action: 'Record', container: null };
     await reportLate(restarted);
-    await vi.waitFor(() => expect(scene.outcomes).toEqual(['recorded']));
+    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['recorded']));
     expect(server.waiting).toBe(0);
   });
 
   it('is released after a conflict with a renewal from before its death', async () => {
     await reportLate(restarted);
     (await nextRelease()).reply(409, failure(409, 'Conflict'));
-    await vi.waitFor(() => expect(scene.outcomes).toEqual(['conflict']));
-    scene.write(11_500);
+    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['conflict']));
+    cluster.write(11_500);
     const again = await nextRelease();
     expect(again.body).toMatchObject({ metadata: { resourceVersion: '107' } });
     again.reply(200, {});
@@ -189,17 +189,17 @@ describe('a leader that dies', () => {
     await reportLate(restarted);
     (await nextRelease()).reply(409, failure(409, 'Conflict'));
     // The test must get ahead of the next attempt, so it polls fast.
-    await vi.waitFor(() => expect(scene.outcomes).toEqual(['conflict']), { interval: 1 });
-    scene.pass(25_000);
-    await vi.waitFor(() => expect(scene.outcomes).toEqual(['conflict', 'unproven']));
-    expect(scene.logged).toEqual([]);
+    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['conflict']), { interval: 1 });
+    cluster.pass(25_000);
+    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['conflict', 'unproven']));
+    expect(cluster.logged).toEqual([]);
   });
 
   it('keeps its lock if lockwarden lacks the permission', async () => {
     await reportLate(restarted);
     (await nextRelease()).reply(403, failure(403, 'Forbidden', 'leases is forbidden'));
-    await vi.waitFor(() => expect(scene.outcomes).toEqual(['prevented']));
-    expect(scene.logged.at(-1)?.fields).toMatchObject({
+    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['prevented']));
+    expect(cluster.logged.at(-1)?.fields).toMatchObject({
       why: expect.stringContaining('forbidden') as string,
     });
   });
@@ -207,8 +207,8 @@ describe('a leader that dies', () => {
 
 describe('a leader that lives', () => {
   it('costs no request while it renews', async () => {
-    scene.lead();
-    scene.pass(12_700);
+    cluster.lead();
+    cluster.pass(12_700);
     await sleep(150);
     expect(server.waiting).toBe(0);
   });
@@ -216,9 +216,9 @@ describe('a leader that lives', () => {
   it('keeps its lock when it is frozen, to the end of its lease', async () => {
     await reportLate(podObject(running));
     await vi.waitFor(() => expect(server.waiting).toBe(0));
-    scene.pass(25_000);
-    await vi.waitFor(() => expect(scene.outcomes).toEqual(['unproven']));
-    expect(scene.logged.at(-1)).toMatchObject({
+    cluster.pass(25_000);
+    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['unproven']));
+    expect(cluster.logged.at(-1)).toMatchObject({
       message: 'silent holder not released',
       fields: { why: expect.stringMatching(/^container main has not ended|^nobody has reported/) as string },
     });
@@ -226,8 +226,8 @@ describe('a leader that lives', () => {
 
   it('is no longer watched once it renews after all', async () => {
     await reportLate(podObject(running));
-    scene.write(13_000);
-    scene.pass(18_000);
+    cluster.write(13_000);
+    cluster.pass(18_000);
     const second = await server.next();
     expect(second.url.searchParams.get('resourceVersion')).toBe('107');
   });
@@ -235,9 +235,9 @@ describe('a leader that lives', () => {
   it('stops all early releases if it had been declared dead', async () => {
     await reportLate(restarted);
     (await nextRelease()).reply(200, {});
-    await vi.waitFor(() => expect(scene.outcomes).toEqual(['released']));
-    scene.write(13_000, null);
-    scene.write(20_000, holder, 20_000);
+    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['released']));
+    cluster.write(13_000, null);
+    cluster.write(20_000, holder, 20_000);
     const stop = await server.next();
     expect(stop.body).toMatchObject({
       kind: 'ConfigMap',
@@ -245,7 +245,7 @@ describe('a leader that lives', () => {
       data: { reason: `${holder} had been declared dead, and has written lease/team/orders again` },
     });
     stop.reply(201, {});
-    expect(scene.outcomes).toEqual(['released', 'wrong']);
+    expect(cluster.outcomes).toEqual(['released', 'wrong']);
   });
 });
 
@@ -264,9 +264,9 @@ describe('a silent leader under ReleaseSilent', () => {
       validatingadmissionpolicies: { items: [policy] },
       validatingadmissionpolicybindings: { items: [binding] },
     };
-    scene.deadHolder = { action: 'ReleaseSilent', container: null };
-    scene.lead(identity);
-    scene.pass(14_900);
+    cluster.deadHolder = { action: 'ReleaseSilent', container: null };
+    cluster.lead(identity);
+    cluster.pass(14_900);
     const requests = [await server.next(), await server.next(), await server.next(), await server.next()];
     const watch = requests.find(({ url }) => url.searchParams.has('watch'))!;
     for (const request of requests)
@@ -280,8 +280,8 @@ describe('a silent leader under ReleaseSilent', () => {
     watch.stream().event('MODIFIED', podObject(running));
     await sleep(200);
     release.reply(200, {});
-    await vi.waitFor(() => expect(scene.outcomes).toEqual(['released']));
-    expect(scene.events).toEqual([expect.stringContaining('has missed two renewals')]);
+    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['released']));
+    expect(cluster.events).toEqual([expect.stringContaining('has missed two renewals')]);
   });
 
   it.each([
@@ -300,6 +300,6 @@ describe('a silent leader under ReleaseSilent', () => {
 it('while early releases are stopped, a dead leader keeps its lock', async () => {
   await reportLate(restarted);
   (await server.next()).reply(200, { data: { reason: 'a proof was wrong' } });
-  await vi.waitFor(() => expect(scene.outcomes).toEqual(['prevented']));
+  await vi.waitFor(() => expect(cluster.outcomes).toEqual(['prevented']));
   expect(server.waiting).toBe(0);
 });

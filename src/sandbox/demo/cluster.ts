@@ -6,7 +6,7 @@ import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
 import * as identity from '../../api-server/identity.ts';
-import { arrayAt, objectAt, stringAt } from '../../api-server/json.ts';
+import { arrayAt, stringAt } from '../../api-server/json.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { until } from '../../api-server/until.ts';
 import { collectionOf } from '../../cel/admission-paths.ts';
@@ -102,7 +102,7 @@ export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal
   await admin.request({ method: 'POST', path, body });
   const isReady = async (): Promise<true | null> => {
     const policy = await admin.request({ method: 'GET', path: `${path}/${metadata.name}` });
-    const conditions = arrayAt(objectAt(policy.body, 'status'), 'conditions');
+    const conditions = arrayAt(policy.body, 'status', 'conditions');
     return conditions.some((each) => stringAt(each, 'type') === 'Ready') ? true : null;
   };
   await until(isReady, { what: `policy ${metadata.name} is in force`, timeoutMs: policyTimeoutMs, signal });

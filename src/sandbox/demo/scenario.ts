@@ -3,8 +3,8 @@
  * was observed, so a demo that finishes has verified its own claims.
  */
 import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
-import { isKind, KubeError } from '../../api-server/errors.ts';
-import { objectAt, stringAt } from '../../api-server/json.ts';
+import { isKind, KubeError, nullIf } from '../../api-server/errors.ts';
+import { stringAt } from '../../api-server/json.ts';
 import { microTime } from '../../api-server/times.ts';
 import { until } from '../../api-server/until.ts';
 import type { Clock } from '../../clock.ts';
@@ -189,18 +189,14 @@ export class Scenario {
 }
 
 async function readLease(client: KubeClient): Promise<Lease | null> {
-  try {
-    const { body } = await client.request({ method: 'GET', path: `${leases}/${lock}` });
-    const field = (name: string): string => stringAt(objectAt(body, 'spec'), name);
-    return {
-      holder: field('holderIdentity'),
-      acquireTime: field('acquireTime'),
-      renewTime: field('renewTime'),
-    };
-  } catch (error) {
-    if (isKind(error, 'not-found')) return null;
-    throw error;
-  }
+  const found = await client.request({ method: 'GET', path: `${leases}/${lock}` }).catch(nullIf('not-found'));
+  if (found === null) return null;
+  const field = (name: string): string => stringAt(found.body, 'spec', name);
+  return {
+    holder: field('holderIdentity'),
+    acquireTime: field('acquireTime'),
+    renewTime: field('renewTime'),
+  };
 }
 
 function creation(name: string, holder: string, nowMs: number): KubeRequest {
