@@ -17,7 +17,7 @@ export type Validity = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>;
 /** The subject or the issuer of a certificate. */
 export interface Identity {
   readonly name: x509.Name | string;
-  readonly publicKey: x509.PublicKeyType;
+  readonly publicKey: x509.PublicKey | webcrypto.CryptoKey;
   readonly privateKey: webcrypto.CryptoKey;
   /** The private key in PKCS #8. */
   readonly keyPem: string;

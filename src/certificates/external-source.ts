@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { objectAt, stringAt } from '../api-server/json.ts';
+import { stringAt } from '../api-server/json.ts';
 import { Loop } from '../api-server/loop.ts';
 import type { Logger } from '../api-server/ports.ts';
 import { messageOf, systemCodeOf } from '../errors.ts';
@@ -27,7 +27,7 @@ export function secretSource(name: string, options: SourceOptions): Source {
     if (secret.object === null) return noOffer('the Secret does not exist');
     const files: ExternalFiles = {};
     for (const key of externalNames) {
-      const value = stringAt(objectAt(secret.object, 'data'), key);
+      const value = stringAt(secret.object, 'data', key);
       // cert-manager leaves a value empty if its issuer does not provide that part.
       if (value !== '' && value.length <= textMax) files[key] = Buffer.from(value, 'base64');
     }

@@ -3,7 +3,7 @@
  * it uses, so a rotation waits for some time after each change.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
+import { arrayAt, stringAt, type JsonObject } from '../api-server/json.ts';
 import type { MonotonicClock } from '../api-server/ports.ts';
 import type { Lifetimes } from './lifetimes.ts';
 
@@ -65,5 +65,5 @@ export function bundlesIn(configuration: JsonObject | null): readonly string[] |
 }
 
 export function bundleOf(entry: unknown): string {
-  return Buffer.from(stringAt(objectAt(entry, 'clientConfig'), 'caBundle'), 'base64').toString();
+  return Buffer.from(stringAt(entry, 'clientConfig', 'caBundle'), 'base64').toString();
 }

@@ -22,7 +22,7 @@ export const phases = {
   Broken: 'the Secret cannot be used',
   Unpublished: 'not every entry trusts the authority in use',
   Prepared: 'not every entry trusts the next authority yet',
-  Published: 'every entry trusts the next authority, and API servers are given time to hear of it',
+  Published: 'every entry trusts the next authority, and API servers are given time to load it',
   Switched: 'not every replica was seen with the new leaf yet',
   Confirmed: 'every replica serves under the new authority, and the old one is still trusted',
   Stable: 'none is under way',

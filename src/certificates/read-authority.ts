@@ -3,7 +3,7 @@
  * wrong, the leader reports it and creates a new CA.
  */
 import { createPrivateKey } from 'node:crypto';
-import { isObject, stringAt, type JsonObject } from '../api-server/json.ts';
+import { isObject, parseJson, stringAt, type JsonObject } from '../api-server/json.ts';
 import {
   retiredMax,
   secretKeys,
@@ -147,12 +147,8 @@ class SecretReader {
 
 function parseStateJson(text: string, latestMs: number) {
   const key = 'state.json';
-  let json: unknown;
-  try {
-    json = JSON.parse(text);
-  } catch {
-    check(false, key, 'is cut short or is not JSON');
-  }
+  const json = parseJson(text);
+  check(json !== undefined, key, 'is cut short or is not JSON');
   check(isObject(json), key, 'is not a JSON object');
   const { version, retired = [] } = json;
   check(version === 1, key, 'is of another version than 1');

@@ -108,12 +108,12 @@ function secretFor(state: AuthorityState, before: JsonObject | null, fence: numb
 
 /** The fence annotation of a Secret; -1 if there is none. */
 export function fenceIn(secret: JsonObject | null): number {
-  const text = stringAt(objectAt(objectAt(secret, 'metadata'), 'annotations'), fenceAnnotation);
+  const text = stringAt(secret, 'metadata', 'annotations', fenceAnnotation);
   return /^\d{1,15}$/.test(text) ? Number(text) : -1;
 }
 
 export function requestIn(secret: JsonObject | null): RotationRequest | null {
-  const text = stringAt(objectAt(objectAt(secret, 'metadata'), 'annotations'), rotateAnnotation);
+  const text = stringAt(secret, 'metadata', 'annotations', rotateAnnotation);
   const [, what, token] = /^(\w+):([-\w.:]{1,100})$/.exec(text) ?? [];
   return (what === 'leaf' || what === 'authority') && token !== undefined ? { what, token } : null;
 }

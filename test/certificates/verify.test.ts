@@ -17,6 +17,7 @@ import {
   Extension,
   KeyUsagesExtension,
   KeyUsageFlags,
+  PublicKey,
   SubjectAlternativeNameExtension,
 } from '@peculiar/x509';
 import { describe, expect, it } from 'vitest';
@@ -94,7 +95,7 @@ describe('a leaf', () => {
   it('must have a key that OpenSSL accepts', async () => {
     const root = await make('root', ca(), null);
     const short = generateKeyPairSync('rsa', { modulusLength: 1024 });
-    const publicKey = short.publicKey.export({ type: 'spki', format: 'der' });
+    const publicKey = new PublicKey(short.publicKey.export({ type: 'spki', format: 'der' }));
     const keyPem = short.privateKey.export({ type: 'pkcs8', format: 'pem' });
     const certificate = await sign({ ...root, publicKey }, root, validity, [san()]);
     expect(verify({ ...root, certificate, keyPem }, root.pem)).toMatch(

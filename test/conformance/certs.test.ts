@@ -100,7 +100,7 @@ test(
     const before = [await authority.leaf(), await authority.text('ca.crt')];
     const leaf = await certs('rotate', 'leaf', '--wait', '--timeout=60s');
     expect(leaf).toMatchObject({ code: 0, stderr: '' });
-    expect(leaf.stdout).toMatch(/^asked for a new leaf: replica-\d+ leads, and makes it$/m);
+    expect(leaf.stdout).toMatch(/^asked for a new leaf: replica-\d+ is the leader and will issue it$/m);
     expect(leaf.stdout).toMatch(/^renewed: /m);
     expect(await authority.leaf()).not.toBe(before[0]);
     const renewed = await certs('rotate', '--wait', '--timeout=90s');

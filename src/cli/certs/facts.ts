@@ -94,7 +94,7 @@ const lateMs = 2_000;
 function leaderOf(lease: JsonObject | null, nowMs: number) {
   const spec = objectAt(lease, 'spec');
   const identity = stringAt(spec, 'holderIdentity') || null;
-  const ownsRenewal = (entry: unknown) => 'f:renewTime' in objectAt(objectAt(entry, 'fieldsV1'), 'f:spec');
+  const ownsRenewal = (entry: unknown) => 'f:renewTime' in objectAt(entry, 'fieldsV1', 'f:spec');
   const renewedAtMs = stampedAtMs(lease, ownsRenewal) ?? timeAt(spec, 'renewTime');
   const durationMs = Number(spec['leaseDurationSeconds'] ?? 0) * 1_000;
   const leads = identity !== null && renewedAtMs !== null && nowMs - renewedAtMs <= durationMs + lateMs;
@@ -108,7 +108,7 @@ function writtenAtMs(secret: JsonObject | null): number | null {
 
 /** The newest time among the matching `managedFields` entries. The API server sets these times. */
 function stampedAtMs(object: JsonObject | null, matches: (entry: unknown) => boolean): number | null {
-  const entries = arrayAt(objectAt(object, 'metadata'), 'managedFields').filter(matches);
+  const entries = arrayAt(object, 'metadata', 'managedFields').filter(matches);
   const stamps = entries.flatMap((entry) => timeAt(entry, 'time') ?? []);
   return stamps.length === 0 ? null : Math.max(...stamps);
 }

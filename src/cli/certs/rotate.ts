@@ -1,11 +1,9 @@
 /** `lockwarden certs rotate`: asks the leader for a new leaf or a new CA, and can wait for the result. */
 import { randomUUID } from 'node:crypto';
-import { setTimeout as delay } from 'node:timers/promises';
 import { readInstallation, type Installation } from '../cluster/installation.ts';
 import { factsOf, type CertsFacts } from './facts.ts';
 import { rotationFailed, RotationTracker } from './rotation.ts';
 import type { RotationRequest } from '../../certificates/plan.ts';
-import { systemClock, type Clock } from '../../clock.ts';
 import { namespaceOf } from '../../config.ts';
 import { LockwardenError } from '../../errors.ts';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
@@ -13,11 +11,12 @@ import { isKind } from '../../api-server/errors.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { authoritySecretName, rotateAnnotation, secretsOf } from '../../certificates/secret-store.ts';
 import { printable } from '../../print/text.ts';
-import { showProgress, type ProgressStream } from '../../print/progress.ts';
+import { showProgress } from '../../print/progress.ts';
+import { processIo, type Io } from '../io.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
 import type { CertsOptions } from './status.ts';
 
-export interface CertsRotateOptions extends CertsOptions {
+interface CertsRotateOptions extends CertsOptions {
   readonly what: RotationRequest['what'];
   /** Wait until the rotation is confirmed. */
   readonly wait: boolean;
@@ -25,20 +24,11 @@ export interface CertsRotateOptions extends CertsOptions {
   readonly timeout: string;
 }
 
-export interface CertsRotateIo {
-  readonly stdout: ProgressStream;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly sleep: (ms: number) => Promise<unknown>;
-}
-
 /** LIMIT: names and reasons are one line each. */
 const lineMax = 400;
 
 /** @throws LockwardenError `RotationFailed` if there is nothing to rotate, or it is not confirmed in time; KubeError */
-export async function certsRotate(
-  options: CertsRotateOptions,
-  io: CertsRotateIo = { stdout: process.stdout, clock: systemClock(), sleep: delay },
-): Promise<number> {
+export async function certsRotate(options: CertsRotateOptions, io: Io = processIo()): Promise<number> {
   const { what, timeout, wait } = options;
   const timeoutMs = timeoutOf(timeout);
   const namespace = namespaceOf(options.namespace);
@@ -102,17 +92,13 @@ async function requestRotation(
 }
 
 function describeRotator({ leader }: CertsFacts): string {
-  if (leader?.leads === true) return `${printable(leader.replica ?? '', lineMax)} leads, and makes it`;
-  return leader === null ? 'the leader makes it' : 'nobody leads now, and it is made once a replica does';
+  if (leader?.leads === true)
+    return `${printable(leader.replica ?? '', lineMax)} is the leader and will issue it`;
+  return leader === null ? 'the leader will issue it' : 'there is no leader; the next one will issue it';
 }
 
 /** Prints each step once. Resolves to null, or to what was still missing at the timeout. */
-function follow(
-  request: RotationRequest,
-  read: () => Promise<Installation>,
-  timeoutMs: number,
-  io: CertsRotateIo,
-) {
+function follow(request: RotationRequest, read: () => Promise<Installation>, timeoutMs: number, io: Io) {
   const shown = showProgress(io.stdout);
   const tracker = new RotationTracker(request);
   let printed = 0;

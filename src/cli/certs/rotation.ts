@@ -35,7 +35,7 @@ export class RotationTracker {
       throw rotationFailed('another request replaced this one before the leader handled it; try again');
     if (state.next !== null && leading?.plan !== undefined)
       return waitForLeader(facts, [], `the rotation that is under way (${leading.plan.next.why})`);
-    return waitForLeader(facts, [], `\`${leader?.replica ?? ''}\`, which leads, to take it up`);
+    return waitForLeader(facts, [], `the leader \`${leader?.replica ?? ''}\` to handle the request`);
   }
 
   #caProgress(facts: CertsFacts, state: AuthorityState): Progress {
@@ -47,7 +47,7 @@ export class RotationTracker {
     const ca = this.#newAuthority;
     if (ca === undefined) return { done: [], waitsFor: 'an authority that can be used' };
 
-    const done = [`prepared: \`${nameOf(ca)}\` is made, and is the next authority`];
+    const done = [`prepared: \`${nameOf(ca)}\` is the next authority`];
     if (!isInUse(ca) && facts.entries?.some(({ bundle }) => !trustsAll(bundle, ca.pem)))
       return waitForLeader(facts, done, 'every webhook entry to trust it');
 
@@ -55,10 +55,10 @@ export class RotationTracker {
     if (!isInUse(ca)) {
       const step = facts.leading?.plan?.next;
       const until = step?.what === 'switch' && step.atMs !== null ? `, until ${instant(step.atMs)}` : '';
-      return waitForLeader(facts, done, `API servers to hear of it${until}`);
+      return waitForLeader(facts, done, `API servers to load it${until}`);
     }
 
-    done.push('switched: the leaf in the Secret is one of it');
+    done.push('switched: it has signed the leaf in the Secret');
     if (ca.pem === current?.certificate.pem && confirmedAtMs === null) {
       const pending = pendingReplicas(facts, state);
       return waitForLeader(facts, done, pending ?? 'the leader to see that every replica serves it');
@@ -78,14 +78,14 @@ function leafProgress(facts: CertsFacts, state: AuthorityState): Progress {
 }
 
 function pendingReplicas({ alive }: CertsFacts, { leaf }: AuthorityState): string | null {
-  if (alive.length === 0) return 'a replica to say that it serves the new leaf';
+  if (alive.length === 0) return 'a replica to report that it serves the new leaf';
   const names = notServing(leaf, alive);
   return names.length === 0 ? null : `${quotedList(names)} to serve the new leaf`;
 }
 
 /** A wait for a step that only a leader can take. */
 function waitForLeader({ leader }: CertsFacts, done: readonly string[], step: string): Progress {
-  return { done, waitsFor: leader?.leads === false ? 'a replica to lead: nobody leads' : step };
+  return { done, waitsFor: leader?.leads === false ? 'a replica to become the leader' : step };
 }
 
 export function rotationFailed(message: string): LockwardenError {

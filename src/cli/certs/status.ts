@@ -17,7 +17,7 @@ export interface CertsOptions {
   readonly context?: string;
 }
 
-export interface CertsStatusOptions extends CertsOptions {
+interface CertsStatusOptions extends CertsOptions {
   readonly output: 'table' | DataFormat;
 }
 

@@ -48,18 +48,17 @@ function* summary({ leader, rotation, source, at }: CertsStatus): Generator<stri
     yield `Leader: ${leader.leads ? `${name};` : `none; the last was ${name}, which`} ${renewed}`;
   }
   if (source !== 'own') {
-    yield `Certificates: brought from ${shown(source)}; lockwarden rotates nothing`;
+    yield `Certificates: external, from ${shown(source)}; lockwarden rotates nothing`;
     return;
   }
   const { phase, next, asked } = rotation;
   if (phase !== null) yield `Rotation: ${phase} (${phases[phase]})`;
   if (asked !== null) yield `Asked for: a new ${asked}`;
   if (next !== null) {
-    const when =
-      next.at === null ? 'when what it waits for has come' : `${relative(next.at, at)} (${next.at})`;
-    const reporter = `said by ${shown(next.saidBy)} ${ago(next.saidAt, at)}${next.old ? ', which may be out of date' : ''}`;
+    const when = next.at === null ? 'when its condition is met' : `${relative(next.at, at)} (${next.at})`;
+    const reporter = `reported by ${shown(next.saidBy)} ${ago(next.saidAt, at)}${next.old ? ', which may be out of date' : ''}`;
     yield `Next: ${shown(next.what)} ${when}: ${shown(next.why)}; ${reporter}`;
-  } else if (leader?.leads) yield 'Next: the leader has not said it yet';
+  } else if (leader?.leads) yield 'Next: the leader has not reported it yet';
 }
 
 /** One row for each CA that an entry trusts. */
@@ -85,7 +84,10 @@ function replicaTable({ replicas, at }: CertsStatus): string {
     ['IN THE SECRET', ({ isInSecret }) => (isInSecret === null ? nothing : isInSecret ? 'yes' : 'no')],
     ['VALID UNTIL', ({ notAfter }) => validity(notAfter, at)],
     ['SAID', ({ saidAt }) => ago(saidAt, at)],
-    ['NOTE', (row) => notes(row.leads && 'leads', !row.lives && 'silent, and taken for gone', row.hesitates)],
+    [
+      'NOTE',
+      (row) => notes(row.leads && 'leads', !row.lives && 'no recent report; presumed dead', row.hesitates),
+    ],
   ]);
 }
 

@@ -182,7 +182,7 @@ describe('the table', () => {
     const table = renderCerts(status(), false);
     expect(table).toContain('lockwarden-system at 2026-01-02T04:04:05Z: all is in order.');
     expect(table).toContain('Leader: a; renewed 1s ago.');
-    expect(table).toMatch(/Next: renewLeaf in 19d 23h .*: it is due then; said by a 0s ago\./);
+    expect(table).toMatch(/Next: renewLeaf in 19d 23h .*: it is due then; reported by a 0s ago\./);
     expect(table).toMatch(/^WEBHOOK ENTRY +TRUSTS +AS +VALID UNTIL +ALL IT NEEDS$/m);
     expect(table).not.toContain('\u001b');
     expect(renderCerts(status(), true)).toContain('\u001b[32m');

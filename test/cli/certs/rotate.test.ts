@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { certsRotate } from '../../../src/cli/certs/rotate.ts';
+import { processIo } from '../../../src/cli/io.ts';
 import {
   failure,
   kubeconfigText,
@@ -18,7 +19,7 @@ let server: FakeApiServer;
 let folder: string;
 let output: string;
 let time: ManualTime;
-/** How the API server answers what is asked once the rotation was asked for. */
+/** How the API server answers after the rotation was requested. */
 let afterwards: (asked: Asked) => void;
 
 beforeEach(async () => {
@@ -57,8 +58,9 @@ async function rotate(): Promise<number> {
   return certsRotate(
     { kubeconfig, namespace: 'lockwarden-system', what: 'leaf', wait: true, timeout: '1m' },
     {
+      ...processIo(),
       stdout,
-      clock: time,
+      clock: { monotonicMs: () => time.monotonicMs(), wallMs: Date.now },
       sleep: (ms) => {
         time.advance(ms);
         return Promise.resolve();
