@@ -9,7 +9,8 @@ export function short(fingerprint: string): string {
 
 /** The common name, or the whole subject if there is none. */
 export function nameOf({ x509 }: Certificate): string {
-  const parts = x509.subject.split('\n');
+  // Despite its type, an empty subject is undefined in Node 22.
+  const parts = (x509.subject as string | undefined)?.split('\n') ?? [];
   return parts.find((part) => part.startsWith('CN='))?.slice('CN='.length) ?? parts.join(', ');
 }
 

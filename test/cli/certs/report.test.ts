@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 
 import { bundleFor, secretData, type AuthorityState } from '../../../src/certificates/authority-state.ts';
+import { generateIdentity, sign } from '../../../src/certificates/authority.ts';
 import type { ObjectReadResult, Installation } from '../../../src/cli/cluster/installation.ts';
 import { factsOf } from '../../../src/cli/certs/facts.ts';
 import { RotationTracker } from '../../../src/cli/certs/rotation.ts';
@@ -165,6 +166,14 @@ describe('the state of certificates', () => {
     expect(midway.findings).toEqual([]);
     expect(midway.rotation.phase).toBe('Switched');
     expect(midway.authorities?.map(({ role }) => role)).toEqual(['current', 'retired']);
+  });
+
+  it('lists a trusted certificate that has no subject', async () => {
+    const identity = await generateIdentity('');
+    const { pem } = await sign(identity, identity, state.leaf!.certificate, []);
+    expect(status({ configuration: configurationOf(pem) }).entries).toMatchObject([
+      { trusts: [{ name: '' }] },
+    ]);
   });
 
   it('recognises an external certificate', () => {
