@@ -7,7 +7,7 @@
 import 'reflect-metadata';
 import { KeyObject, randomBytes, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
-import { Certificate, type KeyPair } from './certificate.ts';
+import { readCertificate, type Certificate, type KeyPair } from './certificate.ts';
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 
@@ -78,7 +78,7 @@ export async function sign(
       await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
     ],
   });
-  return new Certificate(signed.toString('pem'));
+  return readCertificate(signed.toString('pem'));
 }
 
 export function overlap(one: Validity, other: Validity): Validity {

@@ -90,6 +90,13 @@ export function readChain(pem: string): readonly [Certificate, ...Certificate[]]
   return first != null && rest.every((each) => each !== null) ? [first, ...rest] : null;
 }
 
+/** Parses a certificate that lockwarden has issued. */
+export function readCertificate(pem: string): Certificate {
+  const [certificate] = parseBlocks(pem);
+  if (certificate == null) throw new Error('a certificate that was just issued cannot be read');
+  return certificate;
+}
+
 /** Why OpenSSL refuses to serve a leaf, for example because its key is too short; null if it does not. */
 export function whyNotLoadable(leaf: Leaf): string | null {
   const cert = chainOf(leaf);

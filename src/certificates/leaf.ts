@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 import { LockwardenError } from '../errors.ts';
 import { generateIdentity, loadAuthority, overlap, sign, type Identity, type Validity } from './authority.ts';
-import { Certificate, type KeyPair, type Leaf } from './certificate.ts';
+import { readCertificate, type Certificate, type KeyPair, type Leaf } from './certificate.ts';
 import { validityFrom } from './lifetimes.ts';
 import type { ClusterFacts } from './observed-bundle.ts';
 
@@ -20,7 +20,7 @@ export async function newLeaf(
   const validity = overlap(validityFrom(nowMs, lifetimes.leafValidityMs), authority.certificate);
   const { certPem, keyPem } = await issueLeaf(issuer, hosts, validity);
   const unexpired = intermediates.filter((each) => !each.isExpiredAt(nowMs));
-  return { certificate: new Certificate(certPem), keyPem, intermediates: unexpired };
+  return { certificate: readCertificate(certPem), keyPem, intermediates: unexpired };
 }
 
 /** @throws LockwardenError `CertificateInvalid` if there is no host */
