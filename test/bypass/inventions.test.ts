@@ -1,6 +1,6 @@
 /**
- * Somebody who reaches the port and invents writes that never were. The API server's own are then judged as if the
- * inventions had not been: nobody honest is denied.
+ * An attacker who can reach the webhook port sends reviews of writes that never happened.
+ * That must not cause the refusal of a well-behaved client.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Judge, answered } from '../../src/webhook/judge.ts';
@@ -27,7 +27,7 @@ beforeEach(() => {
 
 const outcome = async (write: LockWrite) => (await judge.judge(write))?.outcome;
 
-/** What `manager` stores over `before` at `t0 + ms`. */
+/** The state that `manager` writes over `before` at `t0 + ms`. */
 const later = (
   before: LockState,
   ms: number,
@@ -35,15 +35,15 @@ const later = (
   manager: string,
 ): LockState => stored(record({ renewed: t0 + ms, acquired: t0, ...options }), t0 + ms, manager, before);
 
-describe('an inventor', () => {
-  it('of a lock and its deletion guards no name with it', async () => {
+describe('forged reviews', () => {
+  it('of a creation and a deletion leave no tombstone', async () => {
     const invented = { ...heldByA, uid: 'invented' };
     await judge.judge(create(invented, pod('z')));
     await judge.judge(remove(invented, pod('y')));
     expect(await outcome(create(stored(record({ holder: 'b' }), t0, 'b'), pod('b')))).toBe('Allow');
   });
 
-  it('of another author for a promise that is stored does not keep the holder from releasing', async () => {
+  it('that claim a stored write for another pod do not stop the holder from releasing', async () => {
     await judge.judge(create(heldByA, pod('a')));
     memories.stored(lock, heldByA, monotonicMs(1), true);
     await judge.judge(create(heldByA, pod('z')));
@@ -52,7 +52,7 @@ describe('an inventor', () => {
     expect(await outcome(update(heldByA, released, pod('a')))).toBe('Allow');
   });
 
-  it('of a promise that was never stored neither makes a lock live nor its holder another', async () => {
+  it('of a takeover change neither the expiry nor the holder', async () => {
     memories.stored(lock, heldByA, monotonicMs(0), true);
     const invented = later(heldByA, 14_000, { holder: 'z', transitions: 1 }, 'z');
     nowMs = 14_500;
@@ -63,7 +63,7 @@ describe('an inventor', () => {
     ).toBe('Allow');
   });
 
-  it('of many locks fills no more than the bounded memory', async () => {
+  it('of many locks do not exceed the memory limit', async () => {
     const small = new LockMemories({ locksMax: 100 });
     const filling = new Judge({
       memories: small,

@@ -1,6 +1,6 @@
 /**
- * A thief who knows that there are several replicas: each step goes to another one, or to one that has just started. And
- * the honest, who must not suffer for what a replica does not know.
+ * A thief sends each step to a different replica, or to one that has just started.
+ * Well-behaved clients must not be refused because a replica lacks a fact.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Fleet } from '../support/fleet.ts';
@@ -108,7 +108,7 @@ describe('steps spread over a restart', () => {
   });
 });
 
-describe('who is no thief', () => {
+describe('well-behaved clients', () => {
   it.each(['A', 'B', 'C'])('a StatefulSet’s pod that has restarted releases at %s', async (at) => {
     fleet.deliverToAll();
     fleet.join('C');
@@ -119,7 +119,7 @@ describe('who is no thief', () => {
   });
 
   it.each(['A', 'B'])(
-    'the same once its renewal was judged at A: it releases at %s, told or not',
+    'a restarted pod whose renewal A judged releases at %s, without new shared facts',
     async (at) => {
       fleet.livingPods.delete('a');
       fleet.livingPods.add('a-new');
@@ -130,7 +130,7 @@ describe('who is no thief', () => {
     },
   );
 
-  it('a pod whose container has restarted under another identity releases where only the first is known', async () => {
+  it('a container that restarted with a new identity releases at a replica that knows only the old one', async () => {
     fleet.deliverToAll();
     fleet.advance(15_000);
     await fleet.write('A', holder, { holder: 'a-2', transitions: 1 });
@@ -151,7 +151,7 @@ describe('who is no thief', () => {
     expect((await fleet.write('C', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
-  it('of two who deleted one lock at two replicas, the most innocent counts everywhere', async () => {
+  it('the less suspicious of two concurrent deletions counts on every replica', async () => {
     fleet.deliverToAll();
     await fleet.attemptDelete('A', thief);
     await fleet.delete('B', holder);
@@ -168,12 +168,12 @@ describe('who is no thief', () => {
     }
   });
 
-  it('a deletion that nobody has told of warns, and refuses nothing', async () => {
+  it('a deletion whose facts have not arrived only causes a warning', async () => {
     await fleet.delete('A', thief);
     expect(ruleOf(await fleet.write('B', thief, { holder: 'b' }))).toBe('C3 Warn');
   });
 
-  it('a lock that was deleted by a thief, taken back and released is free, told late or not', async () => {
+  it('a lock that was deleted by a thief, taken back and released is free, for any order of facts', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
     await fleet.write('A', holder, { holder: 'a' });
@@ -191,7 +191,7 @@ describe('who is no thief', () => {
     }
   });
 
-  it('the same where that lock is gone, too, and the first deletion is told last', async () => {
+  it('it is free if it was deleted again, and the first deletion is delivered last', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
     const [told] = fleet.published.slice(-1);
@@ -202,7 +202,7 @@ describe('who is no thief', () => {
     expect((await fleet.write('B', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
-  it('the same where nobody judged it, and a replica starts once that lock is gone, too', async () => {
+  it('it is free if no replica judged these writes, and a replica starts after it was deleted again', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.deliverToAll();
@@ -214,7 +214,7 @@ describe('who is no thief', () => {
     expect((await fleet.write('C', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
-  it('the same where nobody saw it taken back: a free lock that has been held is no longer guarded', async () => {
+  it('it is free if no replica judged the write that took it back', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.unseen('a', { holder: 'a' });
@@ -224,7 +224,7 @@ describe('who is no thief', () => {
     expect((await fleet.write('C', thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
   });
 
-  it('the same where the telling comes before the list', async () => {
+  it('it is free if the facts arrive before the list', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.unseen('a', { holder: 'a' });
@@ -238,7 +238,7 @@ describe('who is no thief', () => {
     expect((await fleet.write('C', thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
   });
 
-  it('nothing is guarded after a restart once the lease has run out', async () => {
+  it('nothing is guarded after a restart once the lease has expired', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.advance(17_500);
@@ -247,7 +247,7 @@ describe('who is no thief', () => {
     expect((await fleet.write('C', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
-  it('a change of holder that no replica judged makes everybody unknown, told of the former or not', async () => {
+  it('a change of holder that no replica judged invalidates the bindings on all replicas', async () => {
     fleet.advance(15_000);
     fleet.unseen('b', { holder: 'b', transitions: 1 });
     fleet.advance(15_000);

@@ -1,6 +1,6 @@
 /**
- * A thief with update rights, two and three harmless-looking steps at a time. Every test ends with the lock still
- * its holder's: either a step was refused, or the steps together gained nothing.
+ * A thief with update rights combines two or three harmless-looking steps.
+ * Either one of the steps is refused, or they gain nothing.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { releasersGroup } from '../../src/core/identity.ts';
@@ -27,10 +27,10 @@ async function heldWorld(options: WorldOptions = {}): Promise<World> {
 const nowHeldBy = (world: World) => (world.state === null ? null : (recordOf(world.state)?.holder ?? null));
 
 describe.each([
-  ['with the watch in step', {}],
+  ['with a current watch', {}],
   ['with the watch lagging behind', { watching: false }],
   ['an untracked lock', { untracked: true }],
-] as const)('a thief without patience (%s)', (_, options) => {
+] as const)('a thief (%s)', (_, options) => {
   let world: World;
   beforeEach(async () => {
     world = await heldWorld(options);
@@ -46,7 +46,7 @@ describe.each([
     expect(nowHeldBy(world)).toBe('a');
   });
 
-  it('cuts the lease to one second, waits, then takes it: refused at the cut', async () => {
+  it('cuts the lease to one second, waits, then takes it: refused at the shortening', async () => {
     expect((await world.write(thief, { holder: 'a', durationS: 1, renewed: t0 + 2000 })).allowed).toBe(false);
     world.advance(1500);
     expect((await world.write(thief, { holder: 'b', transitions: 1 })).allowed).toBe(false);
@@ -66,13 +66,13 @@ describe.each([
     expect(nowHeldBy(world)).toBeNull();
   });
 
-  it('deletes it, has it re-created without a holder, then takes it: refused at the taking', async () => {
+  it('deletes it, has it re-created without a holder, then takes it: refused at the takeover', async () => {
     await world.delete(thief);
     expect((await world.write(user('operator'), empty)).allowed).toBe(true);
     expect((await world.write(thief, { holder: 'b' })).decision.violations[0]?.clause).toBe('U3');
   });
 
-  it('launders through two deletions: refused all the same', async () => {
+  it('deletes it twice to clear the tombstone: refused', async () => {
     await world.delete(thief);
     await world.write(thief, empty);
     await world.delete(thief);
@@ -86,7 +86,7 @@ describe.each([
     );
   });
 
-  it('rehearses with dry runs: they leave nothing behind, and the holder goes on', async () => {
+  it('tries dry runs: they change nothing, and the holder keeps the lock', async () => {
     expect((await world.write(thief, { holder: 'b', transitions: 1 }, { dryRun: true })).allowed).toBe(false);
     world.advance(15_500);
     expect((await world.write(thief, { holder: 'b', transitions: 1 }, { dryRun: true })).allowed).toBe(true);
@@ -129,7 +129,7 @@ describe('a thief who knows about stamps', () => {
     expect((await world.patch(thief, (state) => withEntries(state, []))).allowed).toBe(false);
   });
 
-  it('plants an entry a step until renewals time out: refused once the list is too long', async () => {
+  it('adds one entry per write to slow down renewals: refused once the list is too long', async () => {
     const world = await heldWorld();
     let planted = 0;
     for (let step = 0; step < 100; step++) {
@@ -143,7 +143,7 @@ describe('a thief who knows about stamps', () => {
     expect((await world.write(holder, { holder: 'a', acquired: t0 })).allowed).toBe(true);
   });
 
-  it('writes a renew time in the year 9999 into its own record to hold for ever: only its lease counts', async () => {
+  it('writes a renew time in the year 9999 into its own record to hold forever: only its lease counts', async () => {
     const world = await heldWorld();
     world.advance(15_000);
     await world.write(thief, { holder: 'b', renewed: Date.parse('9999-12-31T00:00:00Z'), transitions: 1 });
@@ -190,7 +190,7 @@ describe('a thief who claims to restore a backup', () => {
     expect((await restoreStamps(world)).allowed).toBe(false);
   });
 
-  it('picks one of which nobody knows who has created it: allowed, and the lock is no easier to take', async () => {
+  it('picks a lock whose creator is unknown: allowed, but the lock is no easier to take', async () => {
     const world = new World();
     await world.write(user('leader'), { holder: 'a', renewed: t0 - 3_600_000 });
     expect((await restoreStamps(world)).allowed).toBe(true);
@@ -213,8 +213,8 @@ describe('a thief who claims to restore a backup', () => {
   });
 });
 
-describe('a thief with excuses of its own making', () => {
-  it('claims nothing that exempts it: the record has no field for that', async () => {
+describe('a thief who manipulates the object', () => {
+  it('marks it as terminating while taking it: refused', async () => {
     const world = await heldWorld();
     const terminating = await world.patch(thief, (state) => ({
       ...state,
@@ -240,7 +240,7 @@ describe('a thief with excuses of its own making', () => {
     );
   });
 
-  it('renews the dead holder’s lease for ever from its own pod, having led before: refused', async () => {
+  it('renews the dead holder’s lease forever from its own pod, having led before: refused', async () => {
     const world = await heldWorld();
     world.advance(15_000);
     await world.write(thief, { holder: 'b', transitions: 1 });
@@ -253,10 +253,10 @@ describe('a thief with excuses of its own making', () => {
   });
 });
 
-describe('a thief on a busy API server, which answers too late whether the holder runs', () => {
+describe('a thief on a busy API server, whose pod lookups time out', () => {
   const slow = { slow: true };
 
-  it('releases the lock for the holder, then takes it: refused at the taking', async () => {
+  it('releases the lock for the holder, then takes it: refused at the takeover', async () => {
     const world = await heldWorld(slow);
     const released = await world.write(thief, { holder: null, durationS: 1 });
     expect(released.decision.violations).toMatchObject([{ reason: 'ForeignRelease', enforcement: 'Warn' }]);
@@ -266,7 +266,7 @@ describe('a thief on a busy API server, which answers too late whether the holde
     expect((await world.write(holder, { holder: 'a', transitions: 1 })).decision.violations).toEqual([]);
   });
 
-  it('cuts the lease to one second, waits, then takes it: refused at the taking', async () => {
+  it('cuts the lease to one second, waits, then takes it: refused at the takeover', async () => {
     const world = await heldWorld(slow);
     expect((await world.write(thief, { holder: 'a', durationS: 1, renewed: t0 + 2000 })).allowed).toBe(true);
     await world.answer();
@@ -280,14 +280,17 @@ describe('a thief on a busy API server, which answers too late whether the holde
   it.each([
     ['before', {}],
     ['after', { watching: false }],
-  ] as const)('deletes the lock, told %s the answer, and creates its own: refused', async (_, options) => {
-    const world = await heldWorld({ ...slow, ...options });
-    await world.delete(thief);
-    await world.answer();
-    world.deliver();
-    const created = await world.write(thief, { holder: 'b' });
-    expect(created.decision.violations[0]).toMatchObject({ clause: 'C3', enforcement: 'Deny' });
-  });
+  ] as const)(
+    'deletes the lock (watch event %s the lookup) and creates its own: refused',
+    async (_, options) => {
+      const world = await heldWorld({ ...slow, ...options });
+      await world.delete(thief);
+      await world.answer();
+      world.deliver();
+      const created = await world.write(thief, { holder: 'b' });
+      expect(created.decision.violations[0]).toMatchObject({ clause: 'C3', enforcement: 'Deny' });
+    },
+  );
 
   it('does both steps at once: the second waits for the answer to the first', async () => {
     const world = await heldWorld(slow);
@@ -297,7 +300,7 @@ describe('a thief on a busy API server, which answers too late whether the holde
     expect(taken.decision.violations[0]).toMatchObject({ clause: 'U3', enforcement: 'Deny' });
   });
 
-  it('is none where the holder had ended', async () => {
+  it('may take the lock if the holder had ended', async () => {
     const world = await heldWorld(slow);
     world.livingPods.delete('a');
     await world.write(thief, { holder: null, durationS: 1 });
@@ -305,7 +308,7 @@ describe('a thief on a busy API server, which answers too late whether the holde
     expect((await world.write(thief, { holder: 'b', transitions: 1 })).decision.violations).toEqual([]);
   });
 
-  it('gains nothing once the holder has taken its lock back', async () => {
+  it('may take the lock after the holder took it back and released it', async () => {
     const world = await heldWorld(slow);
     await world.write(thief, { holder: null, durationS: 1 });
     await world.answer();
@@ -315,22 +318,22 @@ describe('a thief on a busy API server, which answers too late whether the holde
   });
 });
 
-describe('who is no thief', () => {
-  it('takes a lock in a new namespace, though one of that name was deleted while live in the old one', async () => {
+describe('well-behaved clients', () => {
+  it('a lock is taken in a re-created namespace, although a live one was deleted in the old namespace', async () => {
     const world = await heldWorld();
     await world.delete(thief);
     world.endNamespace();
     expect((await world.write(thief, { holder: 'b' })).decision.violations).toEqual([]);
   });
 
-  it('takes a lock that was freed by hand, though the answer about its holder came late', async () => {
+  it('a manually released lock is taken, although the pod lookup was late', async () => {
     const world = await heldWorld({ slow: true });
     await world.write(user('jane', [releasersGroup]), { holder: null, durationS: 1 });
     await world.answer();
     expect((await world.write(thief, { holder: 'b', transitions: 1 })).decision.violations).toEqual([]);
   });
 
-  it('waits for a day at most, whatever the lease says', async () => {
+  it('a candidate waits a day at most, whatever the lease duration is', async () => {
     const world = new World();
     world.livingPods.add('a').add('b');
     await world.write(holder, { holder: 'a', durationS: 2 ** 31 - 1 });
@@ -368,7 +371,7 @@ describe('who is no thief', () => {
     expect((await world.write(thief, { holder: 'b', transitions: 1 })).decision.violations).toEqual([]);
   });
 
-  it('a restarted lockwarden does not deny what it cannot prove: a lock nobody can date', async () => {
+  it('a restarted lockwarden allows the takeover of a lock whose age is unknown', async () => {
     const world = await heldWorld({ untracked: true });
     world.restart();
     const taken = await world.write(thief, { holder: 'b', transitions: 1 });

@@ -1,4 +1,4 @@
-/** What users of an earlier release rely on is still there, and means the same. Additions are allowed. docs/compatibility.md has the rules. */
+/** The public interface of each earlier release still exists. Additions are allowed. See docs/compatibility.md. */
 import { basename } from 'node:path';
 
 import { describe, expect, it } from 'vitest';
@@ -11,10 +11,10 @@ const lists = files('test/compatibility/releases/*.json').map(
   (path) => [basename(path, '.json'), JSON.parse(read(path)) as PublicInterface] as const,
 );
 
-it('there is a list of a release', () => expect(lists.length).toBeGreaterThan(0));
+it('at least one release has an interface list', () => expect(lists.length).toBeGreaterThan(0));
 
-describe.each(lists)('of %s', (_, list) =>
-  it.each(Object.entries(list))('%s are all there', (name, lines) => {
+describe.each(lists)('the interface of %s', (_, list) =>
+  it.each(Object.entries(list))('still has all its %s', (name, lines) => {
     const now = new Set(present[name]);
     expect(lines.length).toBeGreaterThan(0);
     expect(lines.filter((line) => !now.has(line))).toEqual([]);

@@ -1,4 +1,4 @@
-/** What earlier releases have stored in a cluster is read as they meant it. test/fixtures/stored/record.ts has recorded the objects. */
+/** Objects that earlier releases stored are still read correctly. test/fixtures/stored/record.ts recorded them. */
 import { basename } from 'node:path';
 
 import { describe, expect, it } from 'vitest';
@@ -23,7 +23,7 @@ function textAt(secret: JsonObject, key: string): string {
   return Buffer.from(stringAt(objectAt(secret, 'data'), key), 'base64').toString('utf8');
 }
 
-describe.each(releases)('what $name has stored', ({ name: release }) => {
+describe.each(releases)('objects stored by $name', ({ name: release }) => {
   const objects = new Map(
     files(`test/fixtures/stored/${release}/*.json`).map((path) => [
       basename(path, '.json'),
@@ -38,7 +38,7 @@ describe.each(releases)('what $name has stored', ({ name: release }) => {
   const secret = object('Secret-lockwarden-certs');
 
   it.each([
-    ['at rest', '', { next: false, retired: 0 }],
+    ['outside a rotation', '', { next: false, retired: 0 }],
     ['with the next authority', '-prepared', { next: true, retired: 0 }],
     ['with a retired authority', '-retiring', { next: false, retired: 1 }],
   ])('the Secret %s', (_, suffix, expected) => {
@@ -59,13 +59,13 @@ describe.each(releases)('what $name has stored', ({ name: release }) => {
     }
   });
 
-  it('what replicas say of themselves', () => {
+  it('the list of replicas', () => {
     const replicas = readReplicas(object('ConfigMap-lockwarden-replicas'));
     expect(replicas.map(({ name }) => name).sort()).toEqual(['replica-1', 'replica-2']);
     for (const { servesLeaf } of replicas) expect(servesLeaf).toMatch(/^[0-9a-f]+$/);
   });
 
-  it('what replicas have told each other of locks', () => {
+  it('the shared facts', () => {
     const lines = [...objects]
       .filter(([name]) => name.startsWith('ConfigMap-lockwarden-facts-'))
       .flatMap(([, stored]) => stringAt(objectAt(stored, 'data'), 'facts').split('\n'))

@@ -19,11 +19,11 @@ it.each<[string, Partial<LockWrite>]>([
   ['another lock', { lock: { ...attempt.lock, name: 'lockwarden' } }],
   ['a lock of that name elsewhere', { lock: { ...attempt.lock, namespace: 'team' } }],
   ['an object of that name of another kind', { lock: { ...attempt.lock, kind: 'ConfigMap' } }],
-])('%s is no attempt on the canary', (_, change) =>
+])('%s is not a canary request', (_, change) =>
   expect(canaryIn('own')({ ...attempt, ...change })).toBe(false),
 );
 
-it('a dry run of an update is, and is judged by the defaults under a name of its own', () => {
+it('a dry-run update is a canary request, and is judged by the defaults under its own policy name', () => {
   expect(canaryIn('own')(attempt)).toBe(true);
   expect(canarySettings).toEqual({ ...builtInDefaults, policy: 'built-in canary' });
 });

@@ -1,4 +1,4 @@
-/** What a decision carries beside its outcome: the order of its violations, the promise it met, and the question it asks. */
+/** The parts of a decision other than the outcome: violations, expiry, question and effect. */
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../src/core/decide.ts';
 import type { Facts } from '../../src/core/facts.ts';
@@ -27,14 +27,14 @@ import {
 
 const free = stored(record({ holder: null, renewed: null, durationS: null }), t0, 'operator');
 
-/** What `b`’s pod stores over `before` two seconds after `t0`. */
+/** An update of `before`, two seconds after `t0`. */
 function then(options: RecordOptions, before = untracked, requester = pod('b')): LockWrite {
   const next = record({ renewed: t0 + 2000, acquired: t0, ...options });
   return update(before, stored(next, t0 + 2000, requester.pod?.name ?? 'user', before), requester);
 }
 
 describe('violations', () => {
-  // In doubt, stale, skewed and miscounted: one of each kind, found in another order than they weigh.
+  // This write has four violations, and the rules find them in a different order than their severity.
   const write = update(
     untracked,
     stored(record({ holder: 'b', renewed: t0 - 90_000, transitions: 5 }), t0, null),
@@ -48,7 +48,7 @@ describe('violations', () => {
       enforcement: { ...builtInDefaults.enforcement, ...enforcement },
     }).violations.map((each) => `${each.reason} ${each.enforcement}`);
 
-  it('come with refusals first, then warnings, then what is only recorded', () =>
+  it('are sorted by severity: Deny, Warn, Audit', () =>
     expect(judged({ UncertainExpiry: 'Audit' })).toEqual([
       'StaleRenewTime Deny',
       'RenewTimeSkewed Warn',
@@ -56,7 +56,7 @@ describe('violations', () => {
       'UncertainExpiry Audit',
     ]));
 
-  it('of one weight keep the order of the rules', () =>
+  it('of equal severity keep the order of the rules', () =>
     expect(judged()).toEqual([
       'StaleRenewTime Deny',
       'UncertainExpiry Warn',
@@ -64,7 +64,7 @@ describe('violations', () => {
       'TransitionsOdd Warn',
     ]));
 
-  it('weigh what the policy says, but for the exempt no more than a warning', () => {
+  it('have the severity that the policy sets, but at most Warn for exempt users', () => {
     const exempt = { usernames: [write.requester.username], groups: [] };
     expect(judged({ TransitionsOdd: 'Deny', RenewTimeSkewed: 'Audit' })).toEqual([
       'StaleRenewTime Deny',
@@ -80,7 +80,7 @@ describe('violations', () => {
     ]);
   });
 
-  it('by the exempt keep their clause, but for an early takeover', () => {
+  it('by exempt users keep their clause, except for an early takeover', () => {
     const settings = { ...builtInDefaults, exempt: { usernames: ['jane'], groups: [] } };
     const clauses = (options: RecordOptions) =>
       clausesOf(decide(then(options, heldByA, user()), facts({ observation: observedFor(2000) }), settings));
@@ -89,8 +89,8 @@ describe('violations', () => {
   });
 });
 
-describe('the promise that a decision reports', () => {
-  it('is that of the lock, while somebody holds it', () => {
+describe('the expiry in a decision', () => {
+  it('describes the lock if it is held', () => {
     const heldByC = stored(record({ holder: 'c' }), t0, 'c');
     const known = facts({ observation: observedFor(2000), tombstone });
     expect(decide(then({ holder: 'c' }, heldByC, pod('c')), known, builtInDefaults).expiry).toMatchObject({
@@ -99,20 +99,20 @@ describe('the promise that a decision reports', () => {
     });
   });
 
-  it('is that of its deleted predecessor, while nobody does', () => {
+  it('describes the deleted predecessor if the lock is free', () => {
     const known = facts({ tombstone });
     for (const write of [then({ holder: 'b' }, free), create(heldByA, pod('a'))]) {
       expect(decide(write, known, builtInDefaults).expiry).toMatchObject({ verdict: 'live', holder: 'a' });
     }
   });
 
-  it('is none, where there is neither', () => {
+  it('is `free` if there is no holder and no predecessor', () => {
     expect(decide(then({ holder: 'b' }, free), facts(), builtInDefaults).expiry).toEqual({ verdict: 'free' });
     expect(decide(create(heldByA, pod('a')), facts(), builtInDefaults).expiry).toEqual({ verdict: 'free' });
   });
 });
 
-describe('whether the holder’s process still runs', () => {
+describe('the question whether the holder’s process still runs', () => {
   const bound = (ageMs: number, bindings: Partial<Facts['bindings']> = {}) =>
     facts({ observation: observedFor(ageMs), bindings: { holderPod, ...bindings } });
   const live = bound(2000);
@@ -137,7 +137,7 @@ describe('whether the holder’s process still runs', () => {
     ['a release by another pod', releasedBy(), live],
     ['a release by a person', releasedBy(user()), live],
     ['a release by a pod of another identity', releasedBy(), bound(2000, { requesterAsserted: 'b' })],
-    ['a cut by another pod', then({ durationS: 1 }), live],
+    ['a shortening by another pod', then({ durationS: 1 }), live],
     ['a lengthening by another pod', then({ durationS: 60 }), live],
     ['a renewal by a pod that another has superseded', then({}), bound(2000, superseded)],
     ['a deletion by another pod', remove(untracked), live],
@@ -153,7 +153,7 @@ describe('whether the holder’s process still runs', () => {
     expect(decide(createdFor('b'), predecessor(2000), builtInDefaults).violations).toEqual([]);
   });
 
-  it('tells when the lock was renewed last, and by which identity', () =>
+  it('includes the holder and the time of the last renewal', () =>
     expect(decide(releasedBy(), live, builtInDefaults).question).toEqual({
       pod: holderPod,
       tenancy: { holder: 'a', acquiredAt: t0, renewedAt: t0 },
@@ -162,23 +162,23 @@ describe('whether the holder’s process still runs', () => {
 
   it.each([
     ['the holder’s pod does it itself: a release', releasedBy(pod('a')), live],
-    ['... a cut', then({ durationS: 1 }, untracked, pod('a')), live],
+    ['... a shortening', then({ durationS: 1 }, untracked, pod('a')), live],
     ['... a lengthening', then({ durationS: 60 }, untracked, pod('a')), live],
     ['... a deletion', remove(untracked, pod('a')), live],
     ['... a re-creation', createdFor('a', pod('a')), predecessor(2000)],
-    ['the lease has run out: a release', releasedBy(), expired],
-    ['... a cut', then({ durationS: 1 }), expired],
+    ['the lease has expired: a release', releasedBy(), expired],
+    ['... a shortening', then({ durationS: 1 }), expired],
     ['... a lengthening', then({ durationS: 60 }), expired],
     ['... a superseded renewal', then({}), bound(15_000, superseded)],
     ['... a deletion', remove(untracked), expired],
     ['... a re-creation', createdFor('a'), predecessor(15_000)],
     ['... an acquisition', then({ holder: 'a' }, free), predecessor(15_000)],
-    ['it is a renewal like any other', then({}), live],
+    ['it is a plain renewal', then({}), live],
     ['it is a takeover', then({ holder: 'b', transitions: 1 }), expired],
     ['nothing but a label changes', update(untracked, untracked), live],
     ['no pod is known to have held it', createdFor('a'), predecessor(2000, null)],
     ['no pod is known to hold it', releasedBy(), facts({ observation: observedFor(2000) })],
-    ['the requester is of the pod that the holder names', releasedBy(pod('a', 'restarted')), live],
+    ['the requester’s pod has the holder’s name', releasedBy(pod('a', 'restarted')), live],
     ['the API server does it', releasedBy(user('system:apiserver')), live],
   ])('is not asked when %s', (_, write, known) => expect(asked(write, known)).toBeNull());
 
@@ -192,13 +192,13 @@ describe('whether the holder’s process still runs', () => {
     });
   });
 
-  it('is not asked for whom the policy exempts', () => {
+  it('is not asked for exempt users', () => {
     const settings = { ...builtInDefaults, exempt: { usernames: [], groups: ['system:serviceaccounts'] } };
     expect(asked(releasedBy(), live, settings)).toBeNull();
   });
 });
 
-describe('what an allowed write leaves to remember', () => {
+describe('the effect of an allowed write', () => {
   const heldWithout = (options: RecordOptions) => stored(record({ holder: 'a', ...options }), t0, 'a');
 
   it.each([
@@ -208,7 +208,7 @@ describe('what an allowed write leaves to remember', () => {
       { kind: 'asserted', holder: 'b', renewTime: new Date(t0 + 2000).toISOString(), pod: null },
     ],
     [
-      'one that names no renew time too',
+      'a takeover without a renew time asserts its holder',
       then({ holder: 'b', renewed: null, transitions: 1 }),
       { kind: 'asserted', holder: 'b', renewTime: null, pod: { namespace: 'team', name: 'b', uid: 'b' } },
     ],
@@ -222,10 +222,10 @@ describe('what an allowed write leaves to remember', () => {
       then({ durationS: 60, renewed: t0 }, untracked, pod('a')),
       null,
     ],
-    ['neither does a cut', then({ durationS: 1 }, untracked, pod('a')), null],
-    ['neither does a release', then({ holder: null }, untracked, pod('a')), null],
-    ['neither does a creation without a holder', create(free), null],
-    ['neither does the deletion of a free lock', remove(free), null],
+    ['a shortening has no effect', then({ durationS: 1 }, untracked, pod('a')), null],
+    ['a release has no effect', then({ holder: null }, untracked, pod('a')), null],
+    ['a creation without a holder has no effect', create(free), null],
+    ['the deletion of a free lock has no effect', remove(free), null],
   ])('%s', (_, write, effect) =>
     expect(decide(write, facts({ observation: observedFor(15_000) }), builtInDefaults).effect).toEqual(
       effect,

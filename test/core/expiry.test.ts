@@ -1,4 +1,4 @@
-/** The edges of what is known of a promise's age. */
+/** Boundary cases of the age of a lease. */
 import { describe, expect, it } from 'vitest';
 import { expiryOf } from '../../src/core/expiry.ts';
 import { serverMs } from '../../src/core/time.ts';
@@ -19,7 +19,7 @@ describe('a renew time and its stamp', () => {
     [-999, 5999],
     [0, 5000],
     [2000, 5000],
-  ])('agree where they are %d ms apart: the promise is at most %d ms old', (offsetMs, max) =>
+  ])('agree if they are %d ms apart: the promise is at most %d ms old', (offsetMs, max) =>
     expect(expiryOf(stampedAt0(offsetMs), null, now(5000), toleranceMs)).toMatchObject({
       verdict: 'live',
       ageMs: { min: 4000, max },
@@ -27,14 +27,14 @@ describe('a renew time and its stamp', () => {
     }),
   );
 
-  it.each([-1001, 2001])('do not where they are %d ms apart: nothing bounds the age', (offsetMs) =>
+  it.each([-1001, 2001])('disagree if they are %d ms apart: the age has no upper bound', (offsetMs) =>
     expect(expiryOf(stampedAt0(offsetMs), null, now(5000), toleranceMs)).toMatchObject({
       verdict: 'doubt',
       ageMs: { min: 4000, max: Infinity },
     }),
   );
 
-  it('do not where the text names no instant', () => {
+  it('disagree if the renew time has no time zone', () => {
     const state = stampedAt0(0);
     const reading = {
       kind: 'record',
@@ -45,7 +45,7 @@ describe('a renew time and its stamp', () => {
 });
 
 describe('the evidence of an age', () => {
-  it('is the record alone where the stamp cannot be set beside the API server’s time', () =>
+  it('is only the record if the API server’s time is unknown', () =>
     expect(expiryOf(stampedAt0(0), null, null, toleranceMs)).toMatchObject({
       verdict: 'doubt',
       ageMs: { min: 0, max: Infinity },
@@ -63,14 +63,14 @@ describe('the evidence of an age', () => {
     });
   });
 
-  it('is what lies between where a stamp and an observation miss each other by the tolerance, and no more', () => {
+  it('spans the gap between stamp and observation if it is within the tolerance', () => {
     const age = (observedMs: number) =>
       expiryOf(stampedAt0(-60_000), observedFor(observedMs), now(6000), toleranceMs);
     expect(age(4000)).toMatchObject({ verdict: 'live', ageMs: { min: 4000, max: 5000 } });
     expect(age(3999)).toMatchObject({ verdict: 'doubt', ageMs: { min: 3999, max: Infinity } });
   });
 
-  it('turns at the tolerance before the end, to the millisecond', () => {
+  it('changes the verdict exactly one tolerance before the lease ends', () => {
     const verdict = (min: number, max: number) =>
       expiryOf(untracked, { ageMs: { min, max }, stampedAt: null }, null, toleranceMs).verdict;
     expect(verdict(0, 14_000)).toBe('live');

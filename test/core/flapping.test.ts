@@ -23,7 +23,7 @@ describe('a lock', () => {
   it('is flapping once it has changed hands four times within the window', () =>
     expect(isFlapping(through(['a', 'b', 'a', 'b'], 1_000), ms(3_000))).toBe(true));
 
-  it('has changed no hands by a holder that comes back', () =>
+  it('does not count the same holder as a change', () =>
     expect(through(['a', 'a', 'a', 'a', 'a'], 1_000).changedAt).toEqual([0]));
 
   it('stops flapping when the oldest of four changes has left the window', () => {
@@ -35,7 +35,7 @@ describe('a lock', () => {
   it('is not flapping when it changes hands as often, but slowly', () =>
     expect(isFlapping(through(['a', 'b', 'a', 'b', 'a'], 200_001), ms(800_004))).toBe(false));
 
-  it('keeps no more times than it takes to tell', () => {
+  it('keeps only the last four changes', () => {
     const holders = Array.from({ length: 1_000 }, (_, index) => String(index));
     expect(through(holders, 1).changedAt).toEqual([996, 997, 998, 999]);
   });

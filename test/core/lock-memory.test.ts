@@ -61,7 +61,7 @@ function afterWrite(
 }
 
 describe('a lock that was never seen', () => {
-  it('has nothing in its memory', () => {
+  it('has an empty memory', () => {
     const nothing = { asserted: [], deleted: null };
     expect(emptyMemory).toEqual({
       stored: null,
@@ -76,18 +76,18 @@ describe('a lock that was never seen', () => {
     });
   });
 
-  it('is one of which nothing is known', () => {
+  it('has no facts', () => {
     expect(known(emptyMemory, takeover(heldByA), 1000)).toEqual(nothingKnown);
     expect(nothingKnown.storedRenewTimes).toEqual([]);
   });
 
-  it('ends without a trace', () => {
+  it('leaves nothing behind when it is deleted', () => {
     expect(afterDeleted(emptyMemory, null, ms(0))).toEqual(emptyMemory);
     expect(afterDeleted(emptyMemory, { ...heldByA, reading: { kind: 'none' } }, ms(0))).toEqual(emptyMemory);
   });
 });
 
-describe('what was observed of a promise', () => {
+describe('the observed age of a lease', () => {
   it('nothing is known of a lock that was never seen', () =>
     expect(known(emptyMemory, takeover(heldByA), 0)).toMatchObject({
       observation: null,
@@ -103,7 +103,7 @@ describe('what was observed of a promise', () => {
     });
   });
 
-  it('the event of the write itself brings its stamp', () => {
+  it('a watch event also provides the stamp', () => {
     const memory = afterStored(emptyMemory, heldByA, ms(100), true);
     expect(known(memory, takeover(heldByA), 1100).observation).toEqual({
       ageMs: { min: 1000, max: Infinity },
@@ -116,7 +116,7 @@ describe('what was observed of a promise', () => {
     expect(known(memory, takeover(heldByA), 1100).observation?.ageMs).toEqual({ min: 970, max: 1000 });
   });
 
-  it('an admitted pair that a write shows as its old object was stored some time since', () => {
+  it('an admitted write that appears as an old object was stored after its admission', () => {
     const memory = afterAdmission(emptyMemory, asserted(heldByA), ms(100));
     expect(known(memory, takeover(heldByA), 1100).observation).toEqual({
       ageMs: { min: 0, max: 1000 },
@@ -124,7 +124,7 @@ describe('what was observed of a promise', () => {
     });
   });
 
-  it('of a write that was retried the first attempt counts', () => {
+  it('the first attempt of a retried write counts', () => {
     let memory = afterAdmission(emptyMemory, asserted(heldByA), ms(100));
     memory = afterAdmission(memory, asserted(heldByA), ms(500));
     expect(known(memory, takeover(heldByA), 1100).observation?.ageMs).toEqual({ min: 0, max: 1000 });
@@ -156,12 +156,12 @@ describe('what was observed of a promise', () => {
     expect(known(pending, takeover(heldByA), 1100, 500).observation?.ageMs.max).toBe(Infinity);
   });
 
-  it('measures alike wherever the monotonic clock began', () => {
+  it('does not depend on the origin of the monotonic clock', () => {
     const memory = afterWrite(emptyMemory, heldByA, null, -900, -870);
     expect(known(memory, takeover(heldByA), 100).observation?.ageMs).toEqual({ min: 970, max: 1000 });
   });
 
-  it('is a promise of its holder’s: a renew time that another repeats is another promise', () => {
+  it('starts again if another holder writes the same renew time', () => {
     const sameTime = stored(record({ holder: 'b' }), t0, 'b', heldByA);
     const memory = afterStored(emptyMemory, heldByA, ms(0), true);
     expect(known(memory, update(sameTime, heldByA), 5000).observation).toBeNull();
@@ -170,7 +170,7 @@ describe('what was observed of a promise', () => {
     ).toMatchObject({ ageMs: { min: 1000 } });
   });
 
-  it('a record that is gone or cannot be read has none, and the next one begins anew', () => {
+  it('is reset by a missing or unreadable record', () => {
     for (const reading of [{ kind: 'none' }, { kind: 'unreadable', why: 'odd' }] as const) {
       const memory = afterStored(
         afterStored(emptyMemory, heldByA, ms(0), true),
@@ -194,7 +194,7 @@ describe('what was observed of a promise', () => {
   });
 });
 
-describe('who asserted what', () => {
+describe('bindings between holders and pods', () => {
   const boundToA = afterWrite(emptyMemory, heldByA, 'a', 0);
 
   it('a stored write binds its holder to its pod', () => {
@@ -205,17 +205,17 @@ describe('who asserted what', () => {
     expect(known(boundToA, update(heldByA, heldByB, pod('a')), 10).bindings.requesterAsserted).toBe('a');
   });
 
-  it('a pending one does as soon as it shows up as an old object', () => {
+  it('a pending write binds as soon as it appears as an old object', () => {
     const memory = afterAdmission(emptyMemory, asserted(heldByA, 'a'), ms(0));
     expect(known(memory, takeover(heldByA), 10).bindings.holderPod).toEqual(holderPod);
   });
 
-  it('a pair that is stored already is not attributed anew', () => {
+  it('a pair that is stored already is not attributed again', () => {
     const memory = afterAdmission(boundToA, asserted(heldByA, 'stranger'), ms(500));
     expect(known(memory, takeover(heldByA), 1000).bindings.holderPod).toEqual(holderPod);
   });
 
-  it('a renewal that was never seen on its way in leaves the binding', () => {
+  it('a renewal that bypassed the webhook keeps the binding', () => {
     const memory = afterStored(boundToA, renewedByA, ms(2000), true);
     expect(known(memory, takeover(renewedByA), 3000).bindings.holderPod).toEqual(holderPod);
   });
@@ -229,7 +229,7 @@ describe('who asserted what', () => {
     );
   });
 
-  /** `holder` is renewed by one pod after another, each renewal seen on its way in and stored. */
+  /** Each pod in turn renews as `holder`. Every renewal is admitted and stored. */
   const renewedBy = (holder: string, uids: readonly string[], from = boundToA): LockMemory =>
     uids.reduce((memory, uid, i) => {
       const next = stored(record({ holder, renewed: t0 + (i + 1) * 2000 }), t0 + (i + 1) * 2000, 'a');
@@ -239,7 +239,7 @@ describe('who asserted what', () => {
     known(memory, update(stored(record({ holder }), t0), heldByB, pod(uid)), 100_000).bindings
       .requesterSuperseded;
 
-  it('a pod that renews again and again supersedes nobody, itself least of all', () =>
+  it('a pod that renews repeatedly does not supersede itself', () =>
     expect(isSuperseded(renewedBy('a', ['a', 'a']), 'a')).toBe(false));
 
   it('the first pod that is seen supersedes nobody', () => {
@@ -273,13 +273,13 @@ describe('who asserted what', () => {
     expect(isSuperseded(afterStored(handedOver, heldByA, ms(40_000), true), 'a')).toBe(false);
   });
 
-  it('no more than fifteen superseded pods are remembered beside the present one, the latest ones', () => {
+  it('only the last fifteen superseded pods are remembered', () => {
     const uids = Array.from({ length: 20 }, (_, i) => `p${String(i)}`);
     const memory = renewedBy('a', uids);
     expect(uids.filter((uid) => isSuperseded(memory, uid))).toEqual(uids.slice(4, 19));
   });
 
-  it('no more than sixteen pods are remembered by what they asserted, the latest ones', () => {
+  it('only the assertions of the last sixteen pods are remembered', () => {
     const uids = Array.from({ length: 20 }, (_, i) => `p${String(i)}`);
     const memory = renewedBy('a', uids);
     const remembered = uids.filter(
@@ -288,13 +288,13 @@ describe('who asserted what', () => {
     expect(remembered).toEqual(uids.slice(4));
   });
 
-  it('after an unseen change of holder nobody is proven anything: another replica may have seen it', () => {
+  it('bindings are unknown after a change of holder that this replica did not judge', () => {
     const memory = afterStored(boundToA, heldByB, ms(20_000), true);
     const facts = known(memory, update(heldByB, heldByA, pod('a')), 21_000).bindings;
     expect(facts).toMatchObject({ holderPod: null, requesterAsserted: null, requesterSuperseded: false });
   });
 
-  it('what a pod asserted counts once it is known who made the present holder the holder', () => {
+  it('a pod’s earlier assertion counts once the author of the current holder is known', () => {
     for (const author of ['b', null]) {
       const memory = afterWrite(boundToA, heldByB, author, 5);
       const facts = known(memory, update(heldByB, heldByA, pod('a')), 10).bindings;
@@ -305,7 +305,7 @@ describe('who asserted what', () => {
     }
   });
 
-  it('a pod is remembered by what it asserted last', () => {
+  it('only a pod’s last assertion counts', () => {
     let memory = afterWrite(boundToA, heldByB, 'a', 5);
     memory = afterWrite(memory, heldByA, null, 6);
     expect(known(memory, update(heldByA, heldByB, pod('a')), 10).bindings.requesterAsserted).toBe('b');
@@ -332,7 +332,7 @@ describe('who asserted what', () => {
   });
 });
 
-describe('which renew times an identity has stored', () => {
+describe('the list of stored renew times', () => {
   const at = (seconds: number, holder = 'a'): LockState =>
     stored(record({ holder, renewed: t0 + seconds * 1000 }), t0 + seconds * 1000, holder);
   const text = (seconds: number): string => new Date(t0 + seconds * 1000).toISOString();
@@ -341,7 +341,7 @@ describe('which renew times an identity has stored', () => {
   const storedBy = (memory: LockMemory, holder: string | null): readonly string[] =>
     known(memory, update(heldByA, stored(record({ holder }), t0)), 0).storedRenewTimes;
 
-  it('is told apart by identity, though the texts be the same', () => {
+  it('is separate for each identity, even for equal times', () => {
     const memory = after(at(0), at(0, 'b'));
     expect(storedBy(memory, 'a')).toEqual([text(0)]);
     expect(storedBy(memory, 'b')).toEqual([text(0)]);
@@ -351,13 +351,13 @@ describe('which renew times an identity has stored', () => {
   it('counts a repeated one once, as the latest', () =>
     expect(storedBy(after(at(0), at(2), at(0)), 'a')).toEqual([text(2), text(0)]));
 
-  it('holds no more than sixteen in all, the latest ones', () => {
+  it('keeps only the last sixteen', () => {
     const states = Array.from({ length: 20 }, (_, i) => at(i));
     expect(storedBy(after(...states), 'a')).toEqual(Array.from({ length: 16 }, (_, i) => text(i + 4)));
     expect(storedBy(after(at(0), ...states.slice(5), at(0)), 'a')).toHaveLength(16);
   });
 
-  it('holds nothing that nobody promised', () => {
+  it('ignores records without a holder or renew time', () => {
     const free = stored(record({ holder: null }), t0);
     const untimed = stored(record({ holder: 'a', renewed: null }), t0);
     const memory = after(free, untimed, { ...heldByA, reading: { kind: 'none' } });
@@ -367,11 +367,11 @@ describe('which renew times an identity has stored', () => {
   });
 });
 
-describe('what was deleted', () => {
+describe('the tombstone of a deleted lock', () => {
   const live = afterWrite(emptyMemory, heldByA, 'a', 0);
   const again = create(heldByB);
 
-  it('by another: guarded, with the age that was known', () => {
+  it('keeps the observed age if another pod deleted the lock', () => {
     const memory = afterDeleted(afterAdmission(live, deleted(heldByA, 'other'), ms(1000)), heldByA, ms(1010));
     expect(known(memory, again, 2000).tombstone).toMatchObject({
       attribution: 'other',
@@ -380,7 +380,7 @@ describe('what was deleted', () => {
     });
   });
 
-  it('guarded before the watch has said so', () => {
+  it('exists before the watch reports the deletion', () => {
     const deletedLock = known(
       afterAdmission(live, deleted(heldByA, 'other'), ms(1000)),
       again,
@@ -389,7 +389,7 @@ describe('what was deleted', () => {
     expect(deletedLock).toMatchObject({ attribution: 'other', state: heldByA, holderPod });
   });
 
-  it('not guarded if the watch has never shown it: whoever reaches the port could have invented it', () => {
+  it('does not exist for an object that the watch never showed, because the review could be forged', () => {
     const invented = { ...heldByA, uid: 'invented' };
     for (const memory of [emptyMemory, live]) {
       const admitted = afterAdmission(memory, deleted(invented, 'other'), ms(1000));
@@ -398,7 +398,7 @@ describe('what was deleted', () => {
     }
   });
 
-  it('by its holder or the system: not guarded', () => {
+  it('does not exist if the holder or the system deleted the lock', () => {
     for (const attribution of ['holder', 'system'] as const) {
       const admitted = afterAdmission(live, deleted(heldByA, attribution), ms(1000));
       expect(known(admitted, again, 2000).tombstone).toBeNull();
@@ -406,22 +406,22 @@ describe('what was deleted', () => {
     }
   });
 
-  it('by nobody known: guarded without proof', () => {
+  it('has an unknown attribution if the deletion was not judged', () => {
     expect(known(afterDeleted(live, heldByA, ms(1010)), again, 2000).tombstone?.attribution).toBe('unknown');
     expect(known(afterDeleted(live, null, ms(1010)), again, 2000).tombstone?.attribution).toBe('unknown');
   });
 
-  it('by nobody at all: a creation that will lose against the living lock meets no tombstone', () =>
+  it('does not exist while the lock still exists', () =>
     expect(known(live, again, 2000).tombstone).toBeNull());
 
-  it('by several at once: the most innocent counts', () => {
+  it('uses the least suspicious of several concurrent deletions', () => {
     let memory = afterAdmission(live, deleted(heldByA, 'other'), ms(1000));
     memory = afterAdmission(memory, deleted(heldByA, 'holder'), ms(1001));
     memory = afterAdmission(memory, deleted(heldByA, 'unknown'), ms(1002));
     expect(known(memory, again, 2000).tombstone).toBeNull();
   });
 
-  it('an attempt that came to nothing explains no later disappearance', () => {
+  it('is not attributed to an earlier deletion that failed', () => {
     let memory = afterAdmission(live, deleted(heldByA, 'other'), ms(1000));
     memory = afterStored(memory, renewedByA, ms(2000), true);
     expect(known(afterDeleted(memory, renewedByA, ms(3000)), again, 3500).tombstone?.attribution).toBe(
@@ -429,14 +429,14 @@ describe('what was deleted', () => {
     );
   });
 
-  it('an attempt on one object says nothing about another', () => {
+  it('is not attributed to the deletion of another object', () => {
     const other = { ...heldByA, uid: 'uid-2' };
     let memory = afterAdmission(live, deleted(heldByA, 'other'), ms(1000));
     memory = afterStored(afterDeleted(memory, heldByA, ms(1010)), other, ms(1020), true);
     expect(known(afterDeleted(memory, other, ms(1030)), again, 1040).tombstone?.attribution).toBe('unknown');
   });
 
-  it('an attempt on one object says nothing about another, though it carry the same promise', () => {
+  it('is not attributed to the deletion of another object with the same record', () => {
     const other = { ...heldByA, uid: 'uid-2' };
     const memory = afterStored(
       afterAdmission(live, deleted(heldByA, 'other'), ms(1000)),
@@ -456,23 +456,26 @@ describe('what was deleted', () => {
     ['unknown', 'system', undefined],
     ['unknown', 'holder', undefined],
     ['system', 'holder', undefined],
-  ] as const)('by %s and by %s, in whatever order: put down to %s', (one, two, attribution) => {
-    for (const [first, second] of [
-      [one, two],
-      [two, one],
-    ] as const) {
-      const memory = [first, second].reduce(
-        (known, each) => afterAdmission(known, deleted(heldByA, each), ms(1000)),
-        live,
-      );
-      expect(known(memory, again, 2000).tombstone?.attribution).toBe(attribution);
-      expect(known(afterDeleted(memory, heldByA, ms(1010)), again, 2000).tombstone?.attribution).toBe(
-        attribution,
-      );
-    }
-  });
+  ] as const)(
+    'after deletions by %s and %s, in either order, is attributed to %s',
+    (one, two, attribution) => {
+      for (const [first, second] of [
+        [one, two],
+        [two, one],
+      ] as const) {
+        const memory = [first, second].reduce(
+          (known, each) => afterAdmission(known, deleted(heldByA, each), ms(1000)),
+          live,
+        );
+        expect(known(memory, again, 2000).tombstone?.attribution).toBe(attribution);
+        expect(known(afterDeleted(memory, heldByA, ms(1010)), again, 2000).tombstone?.attribution).toBe(
+          attribution,
+        );
+      }
+    },
+  );
 
-  it('is remembered as it was last, though nobody saw that it had been renewed', () => {
+  it('has the final state, even if the last renewal was not observed', () => {
     const { tombstone } = known(afterDeleted(live, renewedByA, ms(3000)), again, 3500);
     expect(tombstone).toMatchObject({
       state: renewedByA,
@@ -481,20 +484,20 @@ describe('what was deleted', () => {
     });
   });
 
-  it('is not forgotten when a lock without a holder takes its place and goes', () => {
+  it('survives the creation and deletion of a free lock', () => {
     const free = stored(record({ holder: null, renewed: null, durationS: null }), t0 + 3000, 'operator');
     let memory = afterDeleted(afterAdmission(live, deleted(heldByA, 'other'), ms(1000)), heldByA, ms(1010));
     memory = afterDeleted(afterStored(memory, free, ms(3000), true), free, ms(3010));
     expect(known(memory, again, 3500).tombstone).toMatchObject({ attribution: 'other', state: heldByA });
   });
 
-  it('guards against a write that does not show what it replaces', () => {
+  it('applies to an update without an old object', () => {
     const memory = afterAdmission(live, deleted(heldByA, 'other'), ms(1000));
     const blind = { ...update(heldByA, heldByB), before: null };
     expect(known(memory, blind, 2000).tombstone).toMatchObject({ attribution: 'other' });
   });
 
-  it('the guard ends when the lock is held again', () => {
+  it('is removed when the lock is held again', () => {
     let memory = afterDeleted(afterAdmission(live, deleted(heldByA, 'other'), ms(1000)), heldByA, ms(1010));
     const free = stored(record({ holder: null, renewed: null, durationS: null }), t0 + 3000, 'operator');
     memory = afterStored(memory, free, ms(3000), true);
@@ -503,7 +506,7 @@ describe('what was deleted', () => {
     expect(known(memory, update(heldByB, heldByA), 3300).tombstone).toBeNull();
   });
 
-  it('a free lock that is deleted leaves nothing, and a write to the living object meets no tombstone', () => {
+  it('does not exist for a free lock, and does not apply to writes to the existing object', () => {
     const free = stored(record({ holder: null }), t0);
     expect(
       known(afterDeleted(afterStored(emptyMemory, free, ms(0), true), free, ms(1)), again, 2).tombstone,

@@ -25,8 +25,8 @@ const takenAfter = (ms: number) =>
 const messageOf = (write: LockWrite, known: Facts) =>
   decide(write, known, builtInDefaults).violations[0]?.message ?? '';
 
-describe('the sentence that a person reads', () => {
-  it('says how long ago as exactly as it is known', () => {
+describe('the message of a violation', () => {
+  it('gives the age as precisely as it is known', () => {
     expect(messageOf(takenAfter(3000), facts({ observation: observedFor(3240) }))).toContain(
       'last renewed 3.2 s ago (as lockwarden observed)',
     );
@@ -35,7 +35,7 @@ describe('the sentence that a person reads', () => {
     );
   });
 
-  it('says at least how long where nothing bounds it', () => {
+  it('gives the minimum age if there is no upper bound', () => {
     const observation = { ageMs: { min: 2500, max: Infinity }, stampedAt: null };
     const taken = update(
       untracked,
@@ -45,7 +45,7 @@ describe('the sentence that a person reads', () => {
     expect(messageOf(taken, facts())).toContain("(by the holder's own record only)");
   });
 
-  it('says how long still to wait only where that is certain, and never less than a second', () => {
+  it('gives the time to wait only if it is certain, rounded up to seconds', () => {
     expect(messageOf(takenAfter(3000), facts({ observation: observedFor(3000) }))).toContain(
       'free in at most 12 s',
     );
@@ -59,7 +59,7 @@ describe('the sentence that a person reads', () => {
     );
   });
 
-  it('speaks of the deleted lock where that is what stands in the way', () => {
+  it('describes the deleted lock if its tombstone causes the refusal', () => {
     const message = messageOf(create(stored(record({ holder: 'b' }), t0 + 3000, 'b')), facts({ tombstone }));
     expect(message).toBe(
       'lease/team/election: a live lock was deleted, and another identity takes it before its lease has run out; ' +
@@ -68,7 +68,7 @@ describe('the sentence that a person reads', () => {
     );
   });
 
-  it('speaks of it too where the lock was re-created without a holder', () => {
+  it('describes the deleted lock if it was re-created without a holder', () => {
     const free = {
       ...stored(record({ holder: null, renewed: null }), t0 + 2000, 'operator'),
       uid: 'made anew',
@@ -81,7 +81,7 @@ describe('the sentence that a person reads', () => {
     );
   });
 
-  it('says nothing of a promise where there is none', () => {
+  it('omits the lease if the record has no timing', () => {
     const untimed = stored(record({ holder: 'a', durationS: null }), t0, 'a');
     const taken = stored(
       record({ holder: 'b', renewed: t0 + 1000, transitions: 1 }),
@@ -95,7 +95,7 @@ describe('the sentence that a person reads', () => {
     );
   });
 
-  it('is bounded, whatever the lock is called', () => {
+  it('is truncated to 1024 characters', () => {
     const long = {
       ...takenAfter(3000),
       lock: { kind: 'Lease', namespace: 'n'.repeat(2000), name: 'x' },
@@ -105,7 +105,7 @@ describe('the sentence that a person reads', () => {
     expect(message.endsWith('nnn...')).toBe(true);
   });
 
-  it('names the command that frees a lock where the wait is long, or a person tries to free it', () => {
+  it('names the command that frees a lock if the wait is long, or a person tries to free it', () => {
     const command = 'lockwarden release lease/election -n team --reason TEXT';
     const after = (durationS: number) => {
       const before = stored(record({ holder: 'a', durationS }), t0, 'a');
@@ -124,7 +124,7 @@ describe('the sentence that a person reads', () => {
     expect(messageOf(update(heldByA, freed), known)).not.toContain(command);
   });
 
-  it('leaves advice out where there is no room for it', () => {
+  it('leaves advice out if there is no room for it', () => {
     const before = stored(record({ holder: 'a', durationS: 600 }), t0, 'a');
     const taken = record({ holder: 'b', durationS: 600, renewed: t0 + 1000, transitions: 1 });
     const write = update(before, stored(taken, t0 + 1000, 'b', before));
@@ -134,7 +134,7 @@ describe('the sentence that a person reads', () => {
     expect(message.endsWith('[lockwarden U15 PrematureTakeover, built-in defaults]')).toBe(true);
   });
 
-  it('is whole as long as it fits', () => {
+  it('is not truncated if it fits exactly', () => {
     const known = facts({ observation: observedFor(3000) });
     const named = (name: string) => messageOf({ ...takenAfter(3000), lock: { ...lock, name } }, known);
     const room = 1024 - named('').length;
@@ -155,7 +155,7 @@ describe('a text from a lock', () => {
     ['ä', '`ä`'],
   ])('%j is shown as %s', (text, shown) => expect(quote(text)).toBe(shown));
 
-  it('is cut where nobody reads on', () => {
+  it('is truncated to 300 characters', () => {
     expect(quote('a'.repeat(300))).toBe(`\`${'a'.repeat(300)}\``);
     expect(quote('a'.repeat(301))).toBe(`\`${'a'.repeat(300)}...\``);
   });

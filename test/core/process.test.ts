@@ -1,10 +1,10 @@
-/** What proves that the process that holds a lock has ended, and what only looks like it. */
+/** Which pod states prove that the holder's process has ended. */
 import { describe, expect, it } from 'vitest';
 import { processEnd, processState, type ContainerReport, type PodReport } from '../../src/core/process.ts';
 
 const uid = 'aaaaaaaa-0000-4000-8000-000000000001';
 const ownUuid = 'bbbbbbbb-0000-4000-8000-000000000002';
-/** Taken at 10 s and renewed at 29 s, by an identity that the process made up. */
+/** Acquired at 10 s and renewed at 29 s, with an identity that the process generated. */
 const tenancy = { holder: `op-0_${ownUuid}`, acquiredAt: 10_000, renewedAt: 29_000 };
 const byPodName = { ...tenancy, holder: 'op-0' };
 
@@ -39,7 +39,7 @@ describe('the end of a process is proven', () =>
   it.each([
     ['a crashed container waits', pod([crashed(30_000)]), tenancy, 'ContainerEnded'],
     ['a crashed container runs again', pod([running(31_000, 30_000)]), tenancy, 'ContainerEnded'],
-    ['a pod ends in order', pod([ended(42_000)], last), byPodName, 'PodEnded'],
+    ['a pod terminates gracefully', pod([ended(42_000)], last), byPodName, 'PodEnded'],
     [
       'the pod is gone, its containers had ended',
       pod([ended(42_000)], { ...last, isDeleted: true }),
@@ -53,7 +53,7 @@ describe('the end of a process is proven', () =>
       'ContainerEnded',
     ],
     [
-      'the pod was deleted before any node had it',
+      'the pod was deleted before it was scheduled',
       pod([], { isDeleted: true, isScheduled: false }),
       byPodName,
       'NeverStarted',
@@ -92,13 +92,13 @@ describe('the end of a process is not proven', () => {
       'the lock was renewed after a container had ended',
     ],
     [
-      'somebody went on under the identity of a pod that has ended',
+      'the identity of a terminated pod is still in use',
       pod([ended(42_000)], last),
       { ...byPodName, renewedAt: 44_000 },
       'the lock was renewed after a container had ended',
     ],
     ['it is being deleted and still runs', pod([running(0)], last), tenancy, 'container main has not ended'],
-    ['the runtime has said nothing', pod([untold], last), tenancy, 'container main has not ended'],
+    ['the container has no status', pod([untold], last), tenancy, 'container main has not ended'],
     [
       'only another container has crashed',
       pod([running(0), crashed(30_000), ended(30_000, 'proxy')]),
@@ -116,10 +116,10 @@ describe('the end of a process is not proven', () => {
     expect(processState(report, known)).toBe('running');
   });
 
-  it('when the pod was deleted by force: its last state runs', () => {
+  it('when the pod was force-deleted while it was running', () => {
     const report = pod([running(0)], { ...last, isDeleted: true });
     expect(processState(report, tenancy)).toBe('abandoned');
   });
 
-  it('when nothing is told', () => expect(processState(null, tenancy)).toBe('unknown'));
+  it('when there is no pod report', () => expect(processState(null, tenancy)).toBe('unknown'));
 });

@@ -1,6 +1,6 @@
 /**
- * What must hold for every lock, every clock and every history, over random ones. fast-check prints the seed and the
- * smallest counterexample of a failure.
+ * Property tests with random locks, clocks and histories. On failure, fast-check prints the seed and the
+ * smallest counterexample.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -14,8 +14,8 @@ import { facts, lock, observedFor, pod, record, stored, t0, update } from '../su
 const { toleranceMs } = builtInDefaults;
 
 /**
- * A duration (s), the true age of the promise (ms), the holder's and the candidate's clock offsets (ms), where in its
- * second W falls, and how long the promise took to the API server and from its stamp to the replica (ms).
+ * `ageMs` is the true age of the last renewal, and `phaseMs` its position within the second of its stamp.
+ * `latencyMs` is the delay from the holder to the API server, and `arrivalMs` from there to the replica.
  */
 const election = fc.record({
   durationS: fc.integer({ min: 2, max: 120 }),
@@ -81,7 +81,7 @@ describe('for any clocks', () => {
       }),
     ));
 
-  it('a replica that has just started denies by the stamps alone, two seconds before the end, holders in step', () =>
+  it('a new replica denies by the stamps alone until two seconds before the end, if the holder’s clock is right', () =>
     fc.assert(
       fc.property(election, (e) => {
         const ageMs = e.ageMs % Math.max(1, e.durationS * 1000 - toleranceMs - 2000);
@@ -182,8 +182,8 @@ const anyFacts: fc.Arbitrary<Facts> = fc.record({
   storedRenewTimes: fc.array(fc.string(), { maxLength: 3 }),
 });
 
-describe('for anything at all', () => {
-  it('a decision comes out, the same for the same input, denied exactly when a violation denies', () =>
+describe('for any input', () => {
+  it('the decision is deterministic, and is Deny exactly if a violation denies', () =>
     fc.assert(
       fc.property(anyWrite, anyFacts, (write, known) => {
         const decision = decide(write, known, builtInDefaults);

@@ -1,4 +1,4 @@
-/** What each rule causes without any policy. */
+/** The default enforcement of each reason. */
 import { describe, expect, it } from 'vitest';
 import { compatible, reasons, type Reason } from '../../src/core/reasons.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
@@ -13,7 +13,7 @@ const refused: readonly Reason[] = [
   'ForeignRenewal',
   'DuplicateIdentity',
   'EvidenceTampered',
-  // `deletion` decides whether it comes to that: a tombstone guards the name instead, unless a policy says Deny.
+  // Applies only if a policy sets `deletion: Deny`. By default, a tombstone protects the name instead.
   'LiveLockDeleted',
 ];
 
@@ -28,7 +28,7 @@ const warnedAbout: readonly Reason[] = [
   'CouldNotJudge',
 ];
 
-/** Nothing to find unless a policy asks for it. */
+/** These are only checked if a policy asks for it. */
 const askedForByPolicies: readonly Reason[] = [
   'LeaseDurationOutOfBounds',
   'CandidateNotAllowed',
@@ -47,12 +47,12 @@ describe('without a policy', () => {
     expect(compatible[reason]).toBe('Deny'),
   );
 
-  it('each reason is one or the other', () => {
+  it('these lists cover every reason', () => {
     const all = [...refused, ...warnedAbout, ...askedForByPolicies];
     expect(all.sort()).toEqual(Object.keys(reasons).sort());
   });
 
-  it('that is what holds, nobody is exempt, and a deletion leaves a tombstone', () =>
+  it('the compatible profile applies, nobody is exempt, and a deletion leaves a tombstone', () =>
     expect(builtInDefaults).toMatchObject({
       enforcement: compatible,
       exempt: { usernames: [], groups: [] },

@@ -1,4 +1,4 @@
-/** Every objection: by which clause and reason it is known, what it causes, and what a person reads. */
+/** The clause, reason, enforcement and message of every violation. */
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../src/core/decide.ts';
 import type { Facts, Tombstone } from '../../src/core/facts.ts';
@@ -32,7 +32,7 @@ const free = {
 const gone: LockState = { ...heldByA, reading: { kind: 'none' } };
 const unreadable: LockState = { ...heldByA, reading: { kind: 'unreadable', why: 'two holders' } };
 
-/** What is stored over `before` three seconds later. */
+/** The state that replaces `before` three seconds later. */
 function then(options: RecordOptions = {}, before = heldByA, manager: string | null = 'b'): LockState {
   const next = record({ renewed: t0 + 3000, acquired: t0, ...options });
   return stored(next, t0 + 3000, manager, before);
@@ -50,9 +50,9 @@ const created = (holder: string) => create(stored(record({ holder, renewed: t0 +
 const strictDeletion: Settings = { ...builtInDefaults, deletion: 'Deny' };
 
 interface Case {
-  /** Clause, reason and what it causes. */
+  /** Clause, reason and enforcement. */
   readonly code: string;
-  /** What is said between the lock’s name and what is known of its promise. */
+  /** The part of the message between the lock’s name and the description of its lease. */
   readonly says: string;
   readonly write: LockWrite;
   readonly known?: Facts;
@@ -305,10 +305,10 @@ const warnings: readonly Case[] = [
 
 describe.each([
   ['taking a lock', takings],
-  ['taking something away from it', removals],
+  ['removing parts of a record', removals],
   ["acting in another's name", strangers],
-  ['touching the evidence', forgeries],
-  ['what is only odd', warnings],
+  ['tampering with stamps', forgeries],
+  ['oddities that only cause warnings', warnings],
 ])('%s', (_, cases) => {
   it.each(cases)('$code: $says', ({ code, says, write, known = facts(), settings = builtInDefaults }) => {
     const objections = decide(write, known, settings).violations.map((each) => [
@@ -319,7 +319,7 @@ describe.each([
   });
 
   it.each(cases)(
-    '$code is named in the sentence with the policy',
+    '$code is named in the message, with the policy',
     ({ code, write, known = facts(), settings }) => {
       const { violations } = decide(write, known, { ...(settings ?? builtInDefaults), policy: 'house' });
       const [clause = '', reason = ''] = code.split(' ');
@@ -330,12 +330,12 @@ describe.each([
     },
   );
 
-  it.each(cases)('$code is told in ASCII', ({ write, known = facts(), settings = builtInDefaults }) => {
+  it.each(cases)('$code has an ASCII message', ({ write, known = facts(), settings = builtInDefaults }) => {
     for (const { message } of decide(write, known, settings).violations) expect(message).toMatch(/^[ -~]+$/u);
   });
 });
 
-describe('nothing is objected to', () => {
+describe('there is no violation', () => {
   const withoutInstant = (state: LockState): LockState =>
     state.reading.kind !== 'record'
       ? state
@@ -351,17 +351,17 @@ describe('nothing is objected to', () => {
 
   it.each<[string, LockWrite, Facts]>([
     [
-      'when a lock is taken with a renew time that names no instant',
+      'when a lock is taken with a renew time that has no time zone',
       update(untracked, withoutInstant(then({ holder: 'b', transitions: 1 }, untracked, null))),
       expired,
     ],
     [
-      'when a renewal moves to one that names none',
+      'when a renewal writes a time without a time zone',
       update(heldByA, withoutInstant(then({}, heldByA, 'a'))),
       facts(),
     ],
     [
-      'when a renewal moves from one that names none',
+      'when a renewal replaces a time without a time zone',
       update(withoutInstant(heldByA), then({}, heldByA, 'a')),
       facts(),
     ],
@@ -371,7 +371,7 @@ describe('nothing is objected to', () => {
       taken({ transitions: 5 }, stored(record({ transitions: null }), t0, 'a')),
       { ...expired, observation: observedFor(15_000) },
     ],
-    ['when a count stays away', taken({ transitions: null }), expired],
+    ['when the transition count is absent', taken({ transitions: null }), expired],
     [
       'when the count grows by one',
       taken({ transitions: 8 }, stored(record({ transitions: 7 }), t0, 'a')),
@@ -393,7 +393,7 @@ describe('nothing is objected to', () => {
       facts(),
     ],
     [
-      'when a free lock loses what there was of its record',
+      'when a free lock loses its record',
       update({ ...free, reading: { kind: 'record', record: record({ holder: null }) } }, gone),
       facts(),
     ],
@@ -409,7 +409,7 @@ describe('nothing is objected to', () => {
     ],
   ])('%s', (_, write, known) => expect(decide(write, known, builtInDefaults).violations).toEqual([]));
 
-  it('as to skew, when the renew time is just a minute behind', () => {
+  it('of W1 when the renew time is exactly a minute behind', () => {
     const { violations } = decide(
       renewed({ renewed: t0 - 57_000 }),
       facts({ serverNow: at(t0 + 3000) }),
@@ -418,13 +418,13 @@ describe('nothing is objected to', () => {
     expect(violations.map((each) => each.clause)).toEqual(['W2']);
   });
 
-  it("as to a step back, when a renewal moves from a time that names no instant to Go's zero time", () => {
+  it("of W2 when a renewal replaces a time without a time zone by Go's zero time", () => {
     const write = update(withoutInstant(untracked), then({ renewed: zeroTime }, untracked, null));
     const { violations } = decide(write, facts({ serverNow: at(t0 + 3000) }), builtInDefaults);
     expect(violations.map((each) => each.clause)).toEqual(['W1']);
   });
 
-  it('when a renew time is repeated while it is a second old, the tolerance aside', () => {
+  it('when a repeated renew time is at most a second plus the tolerance old', () => {
     const repeated = (ageMs: number) => {
       const write = taken({ renewed: t0 + 15_000 - ageMs }, untracked, null);
       const storedRenewTimes = [new Date(t0 + 15_000 - ageMs).toISOString()];
@@ -437,7 +437,7 @@ describe('nothing is objected to', () => {
   });
 });
 
-describe('what the holder does itself', () => {
+describe('a write by the holder’s own pod', () => {
   const unanswered = liveWith({ holderProcess: 'unknown' });
   const renamed = liveWith({ requesterAsserted: 'b' });
   const itself = pod('a');
@@ -453,9 +453,9 @@ describe('what the holder does itself', () => {
       update(heldByA, then({ durationS: 1 }), itself),
       unanswered,
     ],
-    ['a renewal from a pod that went by another identity before', update(heldByA, then(), itself), renamed],
+    ['a renewal from a pod that used another identity before', update(heldByA, then(), itself), renamed],
     ['a release from such a pod', update(heldByA, then({ holder: null }), itself), renamed],
-  ])('is not objected to: %s', (_, write, known) =>
+  ])('has no violation: %s', (_, write, known) =>
     expect(decide(write, known, builtInDefaults).violations).toEqual([]),
   );
 });

@@ -53,7 +53,7 @@ describe('the API server’s clock', () => {
     expect(clock.steppedAt).toBeNull();
   });
 
-  it('goes on covering them as further answers come in', () => {
+  it('still covers them after more samples', () => {
     let clock = sample(sample(unknownClock, 0, 10), 10_000, 10, offset + 3000);
     clock = sample(clock, 20_000, 10, offset + 1500);
     const now = serverTimeAt(clock, monotonicMs(30_000));
@@ -62,7 +62,7 @@ describe('the API server’s clock', () => {
     expect(clock.steppedAt).toBeNull();
   });
 
-  it('allows for five seconds between them, and takes any more for a step', () => {
+  it('tolerates a difference of five seconds, and treats more as a clock step', () => {
     const first = sampleDate(unknownClock, monotonicMs(0), monotonicMs(0), serverMs(0));
     const after = (ms: number) => sampleDate(first, monotonicMs(0), monotonicMs(0), serverMs(ms));
     expect(after(6000).steppedAt).toBeNull();

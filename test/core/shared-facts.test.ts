@@ -67,7 +67,7 @@ const someFacts = fc
   .map((facts) => facts.reduce((a, b) => mergeFacts(a, b), noFacts));
 
 describe('facts of one lock', () => {
-  it('come to the same in whatever order, grouping and number they arrive', () =>
+  it('merge commutatively, associatively and idempotently', () =>
     fc.assert(
       fc.property(someFacts, someFacts, someFacts, (a, b, c) => {
         expect(mergeFacts(a, b)).toEqual(mergeFacts(b, a));
@@ -77,7 +77,7 @@ describe('facts of one lock', () => {
       }),
     ));
 
-  it('are no more than asked for, the latest ones', () => {
+  it('are limited to the most recent assertions', () => {
     const many = {
       asserted: Array.from({ length: 20 }, (_, i) => says(i + 1, 'a', `p${String(i)}`)),
       deleted: null,
@@ -90,7 +90,7 @@ describe('facts of one lock', () => {
     expect(mergeFacts(full, { asserted: [says(1, 'b', 'z')], deleted: null })).toBe(full);
   });
 
-  it('of two deletions keep the later one, of two attempts at one the more innocent', () => {
+  it('keep the later of two deletions, and the less suspicious of two attempts', () => {
     const at = (each: Deletion): LockFacts => ({ asserted: [], deleted: each });
     const later = deleted('other', { version: 9, uid: 'uid-2' });
     expect(mergeFacts(at(deleted('holder')), at(later)).deleted).toBe(later);
@@ -108,12 +108,12 @@ describe('facts of one lock', () => {
     ['unknown', 'system', 'system'],
     ['system', 'holder', 'holder'],
     ['other', 'other', 'other'],
-  ] as const)('by %s or by %s: by %s', (a, b, most) => {
+  ] as const)('rank %s and %s, with %s as the less suspicious', (a, b, most) => {
     expect(leastSuspicious(a, b)).toBe(most);
     expect(leastSuspicious(b, a)).toBe(most);
   });
 
-  it('tell what a pod asserted last', () => {
+  it('give a pod’s last assertion', () => {
     const asserted = [says(1, 'a', 'p'), says(2, 'b', 'q'), says(3, 'c', 'p'), says(4, 'd', null)];
     expect(lastAsserted(asserted, 'p')).toBe('c');
     expect(lastAsserted(asserted, 'z')).toBeNull();
@@ -121,7 +121,7 @@ describe('facts of one lock', () => {
   });
 });
 
-describe('who made a holder the holder', () => {
+describe('the assertions of a tenure', () => {
   const span = (more: Partial<Span> = {}): Span => ({
     uid: 'uid-1',
     holder: 'a',
@@ -136,36 +136,56 @@ describe('who made a holder the holder', () => {
   const list = { seenFrom: 50 };
 
   it.each<[string, readonly Assertion[], Partial<Span>, readonly number[]]>([
-    ['nobody, where nothing is known', [], {}, []],
-    ['who asserted it', [says(5, 'a', 'p')], {}, [5]],
-    ['all who did, in order', [says(5, 'a', 'p'), says(6, 'a', 'q')], {}, [5, 6]],
-    ['not who did before it began', [says(5, 'a', 'p')], { after: 5 }, []],
-    ['who did as it began', [says(5, 'a', 'p')], { after: 4 }, [5]],
-    ['not who did later than what is looked at', [says(5, 'a', 'p'), says(9, 'a', 'q')], { upTo: 8 }, [5]],
-    ['who did just then', [says(9, 'a', 'q')], { upTo: 9 }, [9]],
-    ['not of another object', [says(5, 'a', 'p', { uid: 'uid-2' })], {}, []],
+    ['are empty if nothing is known', [], {}, []],
+    ['include an assertion of the holder', [says(5, 'a', 'p')], {}, [5]],
+    ['are in order', [says(5, 'a', 'p'), says(6, 'a', 'q')], {}, [5, 6]],
+    ['exclude those before the span', [says(5, 'a', 'p')], { after: 5 }, []],
+    ['include one at the start of the span', [says(5, 'a', 'p')], { after: 4 }, [5]],
+    ['exclude those after the span', [says(5, 'a', 'p'), says(9, 'a', 'q')], { upTo: 8 }, [5]],
+    ['include one at the end of the span', [says(9, 'a', 'q')], { upTo: 9 }, [9]],
+    ['exclude those of another object', [says(5, 'a', 'p', { uid: 'uid-2' })], {}, []],
     [
-      'another object’s holder ends nothing',
+      'ignore the holder of another object',
       [says(5, 'a', 'p'), says(6, 'b', 'q', { uid: 'uid-2' })],
       {},
       [5],
     ],
-    ['not before another held', [says(5, 'a', 'p'), says(6, 'b', 'q'), says(7, 'a', 'r')], {}, [7]],
-    ['nobody, where another was the last', [says(5, 'a', 'p'), says(6, 'b', 'q')], {}, []],
-    ['found in a list, with the same marks', [early], { ...list, acquireTime: 'then', transitions: 1 }, [5]],
-    ['not with another count', [early], { ...list, acquireTime: 'then', transitions: 3 }, []],
-    ['not with another acquire time', [early], { ...list, acquireTime: 'now', transitions: 1 }, []],
-    ['what was seen needs no marks', [early], { seenFrom: 5, acquireTime: 'now', transitions: 3 }, [5]],
-    ['what is absent contradicts nothing', [early], { ...list }, [5]],
-    ['absent there neither', [says(5, 'a', 'p')], { ...list, acquireTime: 'then', transitions: 1 }, [5]],
-    ['nobody, where two claim one write', [says(5, 'a', 'p'), says(5, 'a', 'q')], {}, []],
+    [
+      'exclude those before another holder',
+      [says(5, 'a', 'p'), says(6, 'b', 'q'), says(7, 'a', 'r')],
+      {},
+      [7],
+    ],
+    ['are empty if another holder came last', [says(5, 'a', 'p'), says(6, 'b', 'q')], {}, []],
+    [
+      'include one from before the list if acquire time and count match',
+      [early],
+      { ...list, acquireTime: 'then', transitions: 1 },
+      [5],
+    ],
+    ['exclude one with another count', [early], { ...list, acquireTime: 'then', transitions: 3 }, []],
+    ['exclude one with another acquire time', [early], { ...list, acquireTime: 'now', transitions: 1 }, []],
+    [
+      'include an observed one without comparing these fields',
+      [early],
+      { seenFrom: 5, acquireTime: 'now', transitions: 3 },
+      [5],
+    ],
+    ['ignore fields that the record lacks', [early], { ...list }, [5]],
+    [
+      'ignore fields that the assertion lacks',
+      [says(5, 'a', 'p')],
+      { ...list, acquireTime: 'then', transitions: 1 },
+      [5],
+    ],
+    ['are empty if two pods claim the same write', [says(5, 'a', 'p'), says(5, 'a', 'q')], {}, []],
   ])('%s', (_, asserted, more, versions) =>
     expect(tenureOf(asserted, span(more)).map(({ version }) => version)).toEqual(versions),
   );
 });
 
 describe('the fact of a deletion', () => {
-  it('carries what is needed to judge the promise, and when that is over', () => {
+  it('contains the lease and the time at which it expires', () => {
     const fact = deletionOf(heldByA, 'other', podRef('a'), now);
     expect(fact).toMatchObject({ uid: 'uid-1', version: 7, holderPod: podRef('a'), spentBy: t0 + 17_000 });
     const state = deletedState(fact!);
@@ -175,27 +195,27 @@ describe('the fact of a deletion', () => {
     expect(renewStamp(deletedState(untracked!).stamps)).toBeNull();
   });
 
-  it('tells the time in whole milliseconds, late rather than early', () => {
+  it('rounds that time up to whole milliseconds', () => {
     const between = { min: t0 + 0.1, max: t0 + 0.2 };
     expect(deletionOf(heldByA, 'other', null, between)?.spentBy).toBe(t0 + 15_001);
   });
 
   it.each<[string, LockState]>([
     ['nobody held it', { ...stored(record({ holder: null }), t0), version: 7 }],
-    ['no time was promised', { ...stored(record({ durationS: null }), t0), version: 7 }],
-    ['nothing was renewed', { ...stored(record({ renewed: null }), t0), version: 7 }],
-    ['it cannot be ordered', { ...heldByA, version: null }],
+    ['it has no duration', { ...stored(record({ durationS: null }), t0), version: 7 }],
+    ['it has no renew time', { ...stored(record({ renewed: null }), t0), version: 7 }],
+    ['it has no resource version', { ...heldByA, version: null }],
     ['there is no record', { ...heldByA, reading: { kind: 'none' } }],
-  ])('is none where %s', (_, state) => expect(deletionOf(state, 'other', null, now)).toBeNull());
+  ])('is null if %s', (_, state) => expect(deletionOf(state, 'other', null, now)).toBeNull());
 
-  it('is none while the API server’s time is unknown', () =>
+  it('is null while the API server’s time is unknown', () =>
     expect(deletionOf(heldByA, 'other', null, null)).toBeNull());
 });
 
 /**
- * Honest candidates: `web-0` goes by one identity for ever, in a new pod each time; `dep` has a new identity in each
- * process, of which a pod may have several. A thief may delete what it likes. Every write is judged by one replica, and by
- * one that sees them all.
+ * Well-behaved candidates: `web-0` keeps its identity across pods, and `dep` has a new identity in each process.
+ * A thief may delete the lock at any time. Every write is judged by one replica, and also by a reference replica
+ * that sees all writes.
  */
 const step = fc.record({
   who: fc.constantFrom('web', 'dep'),
@@ -237,7 +257,7 @@ class History {
       await this.#delete(at, what === 'steal' ? pod('thief') : this.requester(who));
   }
 
-  /** How `name` judges somebody's write, which then gets lost. */
+  /** Lets replica `name` judge a write without storing it. */
   async end(
     name: string,
     { who, what }: typeof last extends fc.Arbitrary<infer T> ? T : never,
@@ -295,12 +315,12 @@ class History {
   }
 }
 
-describe('replicas that tell one another', () => {
+describe('replicas that share facts', () => {
   const told = fc.array(fc.nat(100), { maxLength: 40 });
   const some = (picks: readonly number[], facts: readonly LockFacts[]): readonly LockFacts[] =>
     facts.length === 0 ? [] : picks.map((each) => facts[each % facts.length]!);
 
-  it('never refuse what one that saw everything allows, whatever they heard, late, twice or never', async () => {
+  it('never refuse what the reference replica allows, even if facts are late, repeated or lost', async () => {
     let denied = 0;
     await fc.assert(
       fc.asyncProperty(
@@ -318,12 +338,12 @@ describe('replicas that tell one another', () => {
             if (i % 3 === 0) fleet.deliver('A', (facts) => some(heardByB, facts));
           }
           if (starts >= steps.length) fleet.join('C');
-          // With a deletion a replica forgets what it saw itself; what was told of it still counts.
+          // A replica forgets its own observations on a deletion, but shared facts still count.
           fleet.deliver('all');
           fleet.deliver('B', (facts) => some(heardByB, facts));
           // It has seen everything, but forgets what it need not keep.
           fleet.deliver('all');
-          // Whoever starts reads what is stored, which is all deletions but those just now.
+          // A new replica reads the stored facts, which include all but the very latest deletions.
           fleet.deliver('C', (facts) => [
             ...some(heardByC, facts),
             ...facts.filter((each) => each.deleted !== null),
@@ -344,7 +364,7 @@ describe('replicas that tell one another', () => {
     expect(denied).toBeGreaterThan(300);
   });
 
-  it('come to know the same, in whatever order they hear it', async () => {
+  it('decide the same for any order of facts', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { minLength: 3, maxLength: 14 }),

@@ -9,7 +9,7 @@ const held = withEntries(stored(record({ holder: 'a' }), t0), [owner]);
 const reset = (state: LockState) => withEntries(state, []);
 const released = reset(stored(record({ holder: null, renewed: t0 + 2000 }), t0 + 2000));
 
-describe('there is nothing to falsify', () =>
+describe('no falsified stamps are found', () =>
   it.each([
     ['in a creation', create(held)],
     ['in a deletion', remove(held)],
@@ -21,7 +21,7 @@ describe('there is nothing to falsify', () =>
     ['in a record that loses its renew time', update(held, reset(stored(record({ renewed: null }), t0)))],
     ['in an untracked lock', update(reset(held), reset(held))],
     [
-      'where the renew time is new, and somebody had claimed its entry before',
+      'if the renew time is new and an entry already claimed it',
       update(withEntries(stored(record({ renewed: null }), t0), [owner]), held),
     ],
   ] as const)('%s', (_, write) => expect(findFalsifiedStamps(write, toleranceMs)).toBeNull()));

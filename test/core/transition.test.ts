@@ -1,4 +1,4 @@
-/** What a write does to a record in which fields are absent, or that is not there at all. */
+/** Transitions of records that are incomplete or missing. */
 import { describe, expect, it } from 'vitest';
 import type { LockState } from '../../src/core/lock.ts';
 import { transitionOf, type Transition } from '../../src/core/transition.ts';
@@ -12,9 +12,9 @@ const unreadable: LockState = { ...held, reading: { kind: 'unreadable', why: 'od
 describe('an update', () => {
   it.each<[string, LockState, LockState, Transition]>([
     ['of an object that never had a record', none, none, 'unheld'],
-    ['that makes no record unreadable', none, unreadable, 'strip-record'],
+    ['that adds an unreadable record', none, unreadable, 'strip-record'],
     ['that leaves a record unreadable', unreadable, unreadable, 'strip-record'],
-    ['that mends one', unreadable, held, 'acquire'],
+    ['that repairs an unreadable record', unreadable, held, 'acquire'],
     ['that removes an unreadable one', unreadable, none, 'strip-record'],
     ['that lengthens the lease and renews nothing', held, holding({ durationS: 30 }), 'renew'],
     ['that adds a duration', holding({ durationS: null }), held, 'renew'],
@@ -28,14 +28,14 @@ describe('an update', () => {
       'unchanged',
     ],
     [
-      'of a record of nothing but a holder',
+      'of a record that has only a holder',
       holding({ durationS: null, renewed: null }),
       holding({ durationS: null, renewed: null }),
       'unchanged',
     ],
   ])('%s', (_, before, after, transition) => expect(transitionOf(update(before, after))).toBe(transition));
 
-  it('without an old object finds nothing, without a new one leaves nothing', () => {
+  it('treats a missing old or new object as having no record', () => {
     expect(transitionOf({ ...update(held, none), before: null })).toBe('unheld');
     expect(transitionOf({ ...update(held, held), before: null })).toBe('acquire');
     expect(transitionOf({ ...update(held, held), after: null })).toBe('strip-record');
@@ -47,10 +47,10 @@ describe('a creation', () => {
   it.each<[string, LockState, Transition]>([
     ['without a record', none, 'create-free'],
     ['with one that cannot be read', unreadable, 'create-free'],
-    ['with one of nobody', stored(record({ holder: null }), t0), 'create-free'],
+    ['without a holder', stored(record({ holder: null }), t0), 'create-free'],
     ['with a holder', held, 'create-held'],
   ])('%s', (_, after, transition) => expect(transitionOf(create(after))).toBe(transition));
 
-  it('of nothing holds nothing', () =>
+  it('without an object counts as free', () =>
     expect(transitionOf({ ...create(held), after: null })).toBe('create-free'));
 });

@@ -1,4 +1,4 @@
-/** The elector as a program sees it: callbacks, terms, ends, and what goes wrong. Names in front of a colon are those of client-go's tests. */
+/** The elector's public behaviour. Titles that start with `Test` are named after client-go's tests. */
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { countUp, table } from '../../docs/examples/database.ts';
@@ -18,7 +18,7 @@ let clock: ElectionClock;
 let lock: MemoryLock;
 let log: RecordingLogger;
 let stop: AbortController;
-/** What callbacks were told, in order. */
+/** The callback calls, in order. */
 let told: string[];
 let errors: unknown[];
 let terms: Term[];
@@ -61,7 +61,7 @@ function create(options: Partial<ElectorOptions> = {}): Elector {
   });
 }
 
-/** An elector that leads, its end to come. */
+/** Starts an elector and waits until it leads. */
 async function lead(options: Partial<ElectorOptions> = {}) {
   const elector = create(options);
   const ended = elector.run(stop.signal);
@@ -70,7 +70,7 @@ async function lead(options: Partial<ElectorOptions> = {}) {
 }
 
 describe('leading', () => {
-  it('begins with the Lease, and is told', async () => {
+  it('starts when the Lease is acquired, and calls the callbacks', async () => {
     const { elector, term } = await lead();
     expect(told).toEqual(['leader baz', 'started']);
     expect(elector).toMatchObject({ isLeader: true, leader: 'baz', name: 'bar' });
@@ -88,7 +88,7 @@ describe('leading', () => {
     expect(lock.lease.record.renewTime).toBe('2026-03-01T12:01:00.000000Z');
   });
 
-  it('goes on when the work returns by itself', async () => {
+  it('continues after onStartedLeading returns', async () => {
     const { elector } = await lead({ onStartedLeading: () => 'done' });
     await clock.pass(20_000, 1_000);
     expect(elector.isLeader).toBe(true);
@@ -141,7 +141,7 @@ describe('leading', () => {
     expect(term.signal.aborted).toBe(false);
   });
 
-  it('outlives an answer that was lost', async () => {
+  it('survives a lost response', async () => {
     const { term } = await lead();
     lock.fate = (operation, count) => (operation === 'update' && count === 1 ? 'lost' : 'done');
     await clock.pass(20_000);
@@ -151,7 +151,7 @@ describe('leading', () => {
 });
 
 describe('a stop', () => {
-  it('ends the work, and only then gives the lease back', async () => {
+  it('ends the work before it releases the lease', async () => {
     const work = Promise.withResolvers<undefined>();
     const { elector, ended, term } = await lead({
       onStartedLeading: (given) => {
@@ -167,7 +167,7 @@ describe('a stop', () => {
     expect(term.signal.aborted).toBe(true);
     expect(elector.isLeader).toBe(false);
     await clock.pass(30_000, 1_000);
-    // A second candidate would have had no chance: the lease is renewed for as long as the work goes on.
+    // The lease is renewed until the work ends, so no other candidate can take it.
     expect(lock.lease.record).toMatchObject({ holder: 'baz', renewTime: '2026-03-01T12:00:30.000000Z' });
     work.resolve(undefined);
     await settle();
@@ -177,7 +177,7 @@ describe('a stop', () => {
     expect(lock.lease.record).toMatchObject({ holder: '', durationSeconds: 1 });
   });
 
-  it('before the beginning asks nothing, and calls onStoppedLeading all the same', async () => {
+  it('before the start sends no request, but calls onStoppedLeading', async () => {
     stop.abort();
     await expect(create().run(stop.signal)).resolves.toBe('stopped');
     expect(told).toEqual(['stopped']);
@@ -199,7 +199,7 @@ describe('a stop', () => {
     async (operation) => {
       const events: string[] = [];
       const { ended } = await lead({ recordEvent: ({ message }) => void events.push(message) });
-      // The fast path fails where the read of the slow one is to be hit.
+      // Fail the fast path, so that the slow path sends the read that should hang.
       let isHung = false;
       lock.fate = (each) => {
         if (isHung) return 'done';
@@ -226,14 +226,14 @@ describe('a stop', () => {
     expect(lock.lease.record.holder).toBe('baz');
   });
 
-  it('leaves the lease to run out when that is wanted', async () => {
+  it('lets the lease expire if releaseOnStop is false', async () => {
     const { ended } = await lead({ releaseOnStop: false });
     stop.abort();
     await ended;
     expect(lock.operations).toEqual(['get', 'create']);
   });
 
-  it('and a release let the next one in at once', async () => {
+  it('with a release lets the next candidate lead at once', async () => {
     const other = new MemoryLock('bing', lock.lease);
     const { ended } = await lead();
     const next = create({ lock: other });
@@ -271,7 +271,7 @@ describe('the fencing token', () =>
   }));
 
 describe('the guard', () => {
-  it('lets pass what certainly fits, and nothing else', async () => {
+  it('passes only if enough of the lease certainly remains', async () => {
     const { term } = await lead();
     lock.fate = () => 'unsent';
     await clock.pass(2_000);
@@ -303,7 +303,7 @@ describe('the guard', () => {
     );
   });
 
-  it('has the lease renewed at once where the wall clock was set back', async () => {
+  it('triggers a renewal if the wall clock was set back', async () => {
     const { term } = await lead();
     clock.stepWall(-3_600_000);
     expect(() => term.guard()).toThrow(
@@ -336,7 +336,7 @@ describe('the metrics and Events', () => {
   };
   beforeEach(() => void seen.splice(0));
 
-  it('say who leads, and when renewing was hard', async () => {
+  it('report leadership and use of the slow path', async () => {
     const { ended } = await lead({ metrics, name: 'election' });
     lock.fate = (operation, count) => (operation === 'update' && count === 1 ? new Error('no') : 'done');
     await clock.pass(4_000);
@@ -375,7 +375,7 @@ describe('the metrics and Events', () => {
   });
 });
 
-describe('what throws', () => {
+describe('an error', () => {
   const failing = (): never => {
     throw new Error('mine');
   };
@@ -386,16 +386,16 @@ describe('what throws', () => {
     ['onStartedLeading', rejecting],
     ['onNewLeader', failing],
     ['onNewLeader', rejecting],
-  ])('in %s is told, and leadership is given up in good order', async (name, callback) => {
+  ])('in %s is reported, and leadership ends gracefully', async (name, callback) => {
     const { ended } = await lead({ [name]: callback });
     await expect(ended).resolves.toBe('failed');
-    // Two leaders were told of: this one, and then nobody.
+    // onNewLeader is called twice: for this elector, and after the release.
     expect(errors).toEqual(Array.from({ length: name === 'onNewLeader' ? 2 : 1 }, () => new Error('mine')));
     expect(told.at(-1)).toMatch(name === 'onNewLeader' ? 'stopped' : 'leader nobody');
     expect(lock.lease.record.holder).toBe('');
   });
 
-  it('in onStoppedLeading is told, and the lease is given back', async () => {
+  it('in onStoppedLeading is reported, and the lease is released', async () => {
     const { ended } = await lead({ onStoppedLeading: rejecting });
     stop.abort();
     await expect(ended).resolves.toBe('stopped');
@@ -403,7 +403,7 @@ describe('what throws', () => {
     expect(lock.lease.record.holder).toBe('');
   });
 
-  it('in ports that leadership does not depend on is told, and nothing else', async () => {
+  it('in metrics or Events is reported, and leadership continues', async () => {
     const metrics = { leaderOn: failing, leaderOff: failing, slowpathExercised: failing };
     const { elector, ended } = await lead({ metrics, recordEvent: rejecting });
     await clock.pass(10_000);
@@ -413,7 +413,7 @@ describe('what throws', () => {
     expect(errors).toHaveLength(5);
   });
 
-  it('in onError itself is nobody’s to hear', async () => {
+  it('in onError itself is ignored', async () => {
     const { ended } = await lead({ onStartedLeading: failing, onError: failing });
     await expect(ended).resolves.toBe('failed');
   });
@@ -494,7 +494,7 @@ describe('an elector', () => {
     expect(isTold).toBe(true);
   });
 
-  it('tells of a new leader only when there is one', async () => {
+  it('calls onNewLeader only when the leader changes', async () => {
     lock.lease.put(held('bing', 4));
     const ended = create().run(stop.signal);
     await settle();

@@ -1,4 +1,4 @@
-/** When an election is unwell. */
+/** The health check of an election. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { Elector, ElectionHealth, type ElectorOptions } from '../../src/election/elector.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
@@ -76,7 +76,7 @@ describe('TestLeaderElectionHealthChecker', () => {
   });
 });
 
-it('TestCheckMethodRace: nothing that goes on at the same time makes a leader that renews unwell', async () => {
+it('TestCheckMethodRace: a leader stays healthy during concurrent renewals', async () => {
   const { health } = start({ leaseDurationMs: 2_000, renewDeadlineMs: 1_000, retryPeriodMs: 5 });
   await settle();
   for (let ms = 0; ms < 2_000; ms += 10) {
@@ -86,7 +86,7 @@ it('TestCheckMethodRace: nothing that goes on at the same time makes a leader th
   expect(lock.operations.length).toBeGreaterThan(150);
 });
 
-it('is well again once the lease is given back', async () => {
+it('is healthy after the lease is released', async () => {
   const { health, ended } = start();
   await settle();
   end.abort();

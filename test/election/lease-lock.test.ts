@@ -1,4 +1,4 @@
-/** The lock on a Lease, against an API server that answers as told. Names in front of a colon are those of client-go's tests. */
+/** The Lease lock, against a fake API server. Titles that start with `Test` are named after client-go's tests. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -57,7 +57,7 @@ function lease(metadata: object = {}, spec: object = { ...specOf(record), ...kep
   };
 }
 
-/** What a replacement of `stored` by `record` sends. */
+/** The request body that replaces `stored` by `record`. */
 async function sentFor(stored: object): Promise<unknown> {
   const reading = lock.read(patience);
   (await server.next()).reply(200, stored);
@@ -70,7 +70,7 @@ async function sentFor(stored: object): Promise<unknown> {
 }
 
 describe('reading', () => {
-  it('TestGetError: a Lease that is not there is null, and another failure fails', async () => {
+  it('TestGetError: a missing Lease is null, and other errors are thrown', async () => {
     const missing = lock.read(patience);
     (await server.next()).reply(404, failure(404, 'NotFound'));
     await expect(missing).resolves.toBeNull();
@@ -79,7 +79,7 @@ describe('reading', () => {
     await expect(broken).rejects.toMatchObject({ kind: 'server-error' });
   });
 
-  it('TestGet: the record, and all else besides', async () => {
+  it('TestGet: returns the record and the whole object', async () => {
     const reading = lock.read(patience);
     (await server.next()).reply(200, lease());
     await expect(reading).resolves.toEqual({ record, object: lease() });
@@ -93,7 +93,7 @@ describe('reading', () => {
     await reading;
   });
 
-  it('takes what is no Lease for a failure', async () => {
+  it('rejects a response that is not a valid Lease', async () => {
     const reading = lock.read(patience);
     (await server.next()).reply(200, { kind: 'Lease', spec: specOf(record) });
     await expect(reading).rejects.toMatchObject({ kind: 'malformed' });
@@ -106,16 +106,14 @@ describe('reading', () => {
       ['', 0, '', '', 0],
     ],
     [{ holderIdentity: 'a', leaseDurationSeconds: -3, leaseTransitions: -1 }, ['a', 0, '', '', 0]],
-  ])(
-    'what cannot be read counts as never written: %j',
-    (spec, [holder, seconds, acquired, renewed, transitions]) =>
-      expect(recordOf(spec)).toEqual({
-        holder,
-        durationSeconds: seconds,
-        acquireTime: acquired,
-        renewTime: renewed,
-        transitions,
-      }),
+  ])('treats invalid fields as absent: %j', (spec, [holder, seconds, acquired, renewed, transitions]) =>
+    expect(recordOf(spec)).toEqual({
+      holder,
+      durationSeconds: seconds,
+      acquireTime: acquired,
+      renewTime: renewed,
+      transitions,
+    }),
   );
 });
 
@@ -154,7 +152,7 @@ describe('replacing', () => {
     expect(server.waiting).toBe(0);
   });
 
-  it('fails with a conflict when somebody was faster, and with anything else as it is', async () => {
+  it('throws LeaseConflict on a conflict, and passes other errors on', async () => {
     const stored = { record, object: lease() as Record<string, unknown> };
     const slower = lock.replace(stored, record, patience);
     (await server.next()).reply(409, failure(409, 'Conflict', 'it has been modified'));
@@ -164,7 +162,7 @@ describe('replacing', () => {
     await expect(refused).rejects.toMatchObject({ kind: 'forbidden' });
   });
 
-  it('is a compare-and-swap that keeps what it does not understand', async () => {
+  it('is a compare-and-swap that keeps unknown fields', async () => {
     const sent = await sentFor(lease({ annotations: { a: 'b' } }));
     expect(sent).toEqual({
       kind: 'Lease',
@@ -173,7 +171,7 @@ describe('replacing', () => {
     });
   });
 
-  it('takes nothing for stored that was not', async () => {
+  it('does not modify the stored Lease on failure', async () => {
     const object = lease() as Record<string, unknown>;
     const stored = { record, object };
     const replacing = lock.replace(stored, { ...record, transitions: 9 }, patience);
@@ -217,7 +215,7 @@ describe('a record', () => {
       leaseTransitions: 1,
     }));
 
-  it('says nothing of times that were never written', () => {
+  it('omits empty times', () => {
     expect(specOf({ ...record, acquireTime: '', renewTime: '' })).not.toHaveProperty('acquireTime');
     expect(specOf({ ...record, acquireTime: '', renewTime: '' })).not.toHaveProperty('renewTime');
   });
@@ -250,7 +248,7 @@ describe('the lock', () => {
     expect(other.identity).not.toBe(one.identity);
   });
 
-  it('has connections of its own where it is given a kubeconfig', async () => {
+  it('uses its own connections if it is given a kubeconfig', async () => {
     const own = leaseLock({ api: configFor(server.url), namespace: 'a', name: 'b', identity: 'c' });
     const others = server.client.request({ method: 'GET', path: '/busy' });
     const busy = await server.next();
@@ -264,7 +262,7 @@ describe('the lock', () => {
     own.close();
   });
 
-  it('gives up in time, and when told to', async () => {
+  it('cancels a request on abort and on timeout', async () => {
     const controller = new AbortController();
     const reading = lock.read({ ...patience, signal: controller.signal });
     await server.next();

@@ -1,4 +1,4 @@
-/** The state machine, told step by step. Names in front of a colon are those of client-go's tests. */
+/** The state machine, step by step. Titles that start with `Test` are named after client-go's tests. */
 import { describe, expect, it, test } from 'vitest';
 import { held, leaseWith, Walk } from './support/walk.ts';
 
@@ -58,7 +58,7 @@ describe('TestTryAcquireOrRenewLeases', () => {
 });
 
 describe('TestTryCoordinatedRenew', () => {
-  // Candidates that a coordinator chooses among are out of scope; a Lease of theirs is left whole.
+  // Coordinated elections are out of scope, but their fields are preserved.
   const coordinated = { strategy: 'OldestEmulationVersion', preferredHolder: 'other' };
 
   it("don't acquire from led, acked object", () => {
@@ -148,7 +148,7 @@ describe('release', () => {
     expect(late.told.slice(-2)).toEqual(['cancel', 'finish']);
   });
 
-  it('does not give away what is another’s by now, whatever was seen last', () => {
+  it('does not release a Lease that another holder has taken meanwhile', () => {
     const walk = new Walk().lead();
     walk.lease.put(held('bing'));
     stopped(walk).serveAll();
@@ -161,7 +161,7 @@ describe('release', () => {
     expect(walk.lease.record).toMatchObject({ holder: '', transitions: 9 });
   });
 
-  it('is left out when it is not wanted', () => {
+  it('is skipped if it is disabled', () => {
     const walk = stopped(new Walk(leaseWith(null), { releases: false }).lead());
     expect(walk.operations).toEqual(['get', 'create']);
     expect(walk.phase).toBe('done');
@@ -177,7 +177,7 @@ describe('release', () => {
     expect(walk.lease.record.holder).toBe('');
   });
 
-  it('does not follow where nothing was ever written', () => {
+  it('is skipped if nothing was ever written', () => {
     const walk = stopped(new Walk(leaseWith(held('bing'))).lead());
     expect(walk.operations).toEqual(['get']);
     expect(walk.told).toEqual(['leader bing', 'end stopped', 'finish']);
@@ -202,7 +202,7 @@ describe('a candidate', () => {
     expect(walk.phase).toBe('leading');
   });
 
-  it('is not put off by writes that change no record', () => {
+  it('is not delayed by writes that leave the record unchanged', () => {
     const walk = new Walk(leaseWith(held('bing', 4))).lead();
     for (const index of [1, 2]) {
       walk.pass(2_000);
@@ -212,20 +212,20 @@ describe('a candidate', () => {
     expect(walk.phase).toBe('leading');
   });
 
-  it('is not hurried by a wall clock that jumps, nor by times in the record', () => {
+  it('ignores jumps of the wall clock and the times in the record', () => {
     const walk = new Walk(leaseWith({ ...held('bing'), renewTime: '2001-01-01T00:00:00.000000Z' })).lead();
     walk.wallOffsetMs = 3_600_000;
     walk.pass(14_999).serveAll();
     expect(walk.phase).toBe('acquiring');
   });
 
-  it('judges by when it asked, not by when it was answered', () => {
+  it('judges expiry by the time of the request, not of the response', () => {
     const walk = new Walk(leaseWith(held('bing'))).lead().pass(14_000).serve(1_000);
     expect(walk.told).toEqual(['leader bing']);
     expect(walk.phase).toBe('acquiring');
   });
 
-  it('does not lead when the answer comes late, and then renews what is its own', () => {
+  it('does not lead after a late response, but after the next renewal', () => {
     const walk = new Walk(leaseWith(held('bing', 0))).happen({ type: 'started' }).serve();
     const answer = walk.reach();
     walk.stall(12_000).happen(answer);
@@ -235,14 +235,14 @@ describe('a candidate', () => {
     expect(walk.operations).toEqual(['get', 'update', 'update']);
   });
 
-  it('goes on with the count of a Lease that is gone, so that no fence comes twice', () => {
+  it('continues the count of a deleted Lease, so that no fence repeats', () => {
     const walk = new Walk(leaseWith(held('bing', 15, 6))).lead();
     walk.lease.put(null);
     walk.pass(2_000).serveAll();
     expect(walk.told.at(-1)).toBe('lead 7');
   });
 
-  it('looks again after a request that failed or hung', () => {
+  it('reads again after a request that failed or hung', () => {
     const walk = new Walk().happen({ type: 'started' }).fail();
     expect(walk.wakeAfterMs).toBe(2_000);
     walk.pass(2_000);
@@ -253,7 +253,7 @@ describe('a candidate', () => {
     expect(walk.phase).toBe('leading');
   });
 
-  it('takes no answer that another holder is in', () => {
+  it('does not lead if the response names another holder', () => {
     const walk = new Walk().happen({ type: 'started' }).serve();
     const answer = walk.reach();
     const { record, object } = (answer as Extract<typeof answer, { type: 'written' }>).stored;
@@ -296,7 +296,7 @@ describe('a leader', () => {
     expect(walk.request?.timeoutMs).toBe(3_000);
   });
 
-  it('that hung past its time loses, although the answer came', () => {
+  it('that stalled past its deadline loses, although the response arrived', () => {
     const walk = new Walk().lead().pass(2_000);
     const answer = walk.reach();
     walk.stall(10_000).happen(answer);
@@ -315,7 +315,7 @@ describe('a leader', () => {
     expect(walk.told).toContain('end lost');
   });
 
-  it('puts back a Lease that was deleted, with its acquire time and its fence', () => {
+  it('re-creates a deleted Lease with its acquire time and its fence', () => {
     const walk = new Walk(leaseWith(held('bing', 0, 4))).lead();
     const { acquireTime } = walk.lease.record;
     walk.lease.put(null);
@@ -345,13 +345,13 @@ describe('a leader', () => {
     expect(walk.lease.record.holder).toBe('');
   });
 
-  it('that cannot be renewed while its work winds up ends once', () => {
+  it('that cannot renew while its work finishes ends only once', () => {
     const walk = new Walk().lead().happen({ type: 'stopped' }).stall(12_000).happen({ type: 'concluded' });
     expect(walk.told.filter((each) => each.startsWith('end'))).toEqual(['end stopped']);
     expect(walk.phase).toBe('releasing');
   });
 
-  it('tells its tale once: after the end nothing happens any more', () => {
+  it('ignores all events after the end', () => {
     const walk = new Walk(leaseWith(null), { releases: false }).lead().happen({ type: 'stopped' });
     walk.happen({ type: 'concluded' });
     const { told, operations } = walk;
@@ -384,13 +384,13 @@ describe('clocks', () => {
     expect(walk.happen({ type: 'doubted' }).serveAll().certainMs).toBe(12_000);
   });
 
-  test('a step as small as reading two clocks may differ is none', () => {
+  test('a step within the error of reading two clocks is ignored', () => {
     const walk = new Walk().lead();
     walk.wallOffsetMs = -49;
     expect(walk.stall(1_000).certainMs).toBe(11_000);
   });
 
-  test('a doubt moves one renewal forward, not a flood of them', () => {
+  test('repeated doubts trigger only one early renewal', () => {
     const walk = new Walk().lead();
     walk.wallOffsetMs = -10_000;
     walk.happen({ type: 'doubted' }).happen({ type: 'doubted' });
@@ -406,7 +406,7 @@ describe('clocks', () => {
     expect(walk.operations).toHaveLength(5);
   });
 
-  test('what is certain is in no doubt', () => {
+  test('a doubt is ignored while the lease is certain', () => {
     const walk = new Walk().lead().happen({ type: 'doubted' });
     expect(walk.request).toBeNull();
   });

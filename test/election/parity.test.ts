@@ -1,4 +1,4 @@
-/** docs/election-parity.md names tests; they exist. */
+/** Checks that the tests named in docs/election-parity.md exist. */
 import { describe, expect, it } from 'vitest';
 import { files, read } from '../style/tree.ts';
 
@@ -19,7 +19,7 @@ describe('docs/election-parity.md', () => {
 
   it.each(named)('[$file] $name', ({ file, name }) => {
     const text = (tests.get(file) ?? '').replaceAll("\\'", "'");
-    // As a name of its own, a row of a table, or the end of a name with a prefix.
+    // The name is a test title or a table row.
     const quoted = ["'", '"', '`'].some((quote) => text.includes(`${quote}${name}${quote}`));
     expect(quoted).toBe(true);
   });

@@ -1,4 +1,4 @@
-/** What must hold in every election: who acts, acts alone. fast-check prints the seed and the smallest counterexample of a failure. */
+/** At most one candidate acts at any time. On failure, fast-check prints the seed and the smallest counterexample. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { timingDefault } from '../../src/election/timing.ts';
@@ -40,7 +40,7 @@ function scenario(
 
 const anything = scenario(['hang', 'set', 'cut', 'deaf', 'slow', 'stop', 'kill']);
 
-/** A leader whose answers are slow, and which then hears nothing more, while others are waiting. */
+/** A leader gets slow responses and is then disconnected, while others are waiting. */
 const strained = fc.record({
   timing: fc.constant({ leaseDurationMs: 6_000, renewDeadlineMs: 5_000, retryPeriodMs: 1_000 }),
   candidates: fc.constant(4),
@@ -59,8 +59,8 @@ const strained = fc.record({
   seed: fc.nat(),
 });
 
-describe('whatever goes wrong', () => {
-  it('never do two act at once, no fence comes twice, and in the end one leads', () => {
+describe('under any faults', () => {
+  it('only one candidate acts at a time, no fence repeats, and one leads in the end', () => {
     let terms = 0;
     fc.assert(
       fc.property(anything, (each) => {
@@ -74,7 +74,7 @@ describe('whatever goes wrong', () => {
     expect(terms).toBeGreaterThan(600);
   });
 
-  it('not even where a clock that is set back makes a holder write again what it wrote before another one hung', () => {
+  it('only one acts if a clock is set back and a holder repeats an earlier record while another hangs', () => {
     const disturbances: readonly Disturbance[] = [
       { atMs: 21_353, candidate: 1, kind: 'stop', ms: 10, signedMs: 0 },
       { atMs: 1_953, candidate: 2, kind: 'cut', ms: 1_580, signedMs: 0 },
@@ -93,7 +93,7 @@ describe('whatever goes wrong', () => {
     expect(new Simulation(found).run().violations).toEqual([]);
   });
 
-  it('nor where a machine sleeps and its monotonic clock does not count that, if its wall clock does', () => {
+  it('only one acts if a machine is suspended and only its wall clock counts that time', () => {
     const sleepy = scenario(['sleep', 'cut', 'slow'], fc.constant(0));
     fc.assert(
       fc.property(sleepy, (each) => {
@@ -103,7 +103,7 @@ describe('whatever goes wrong', () => {
     );
   });
 
-  it('nor does a term begin that ran out while the answer waited for a machine that slept', () => {
+  it('no term starts if it expired while the machine was suspended', () => {
     const found = {
       timing: { leaseDurationMs: 15_000, renewDeadlineMs: 10_000, retryPeriodMs: 2_000 },
       candidates: 3,
@@ -122,7 +122,7 @@ describe('whatever goes wrong', () => {
 });
 
 describe('a leader whose answers are slow', () =>
-  it('is gone before another acts', () =>
+  it('stops before another acts', () =>
     fc.assert(
       fc.property(strained, (each) => {
         expect(new Simulation(each).run().violations).toEqual([]);

@@ -1,4 +1,4 @@
-/** What durations an election takes, and what follows from them. */
+/** Validation of an election's durations, and the values derived from them. */
 import { describe, expect, it } from 'vitest';
 import { Elector, type ElectorOptions } from '../../src/election/elector.ts';
 import { riskOf, rulesOf, timingDefault } from '../../src/election/timing.ts';
@@ -18,7 +18,7 @@ function elector(options: Partial<ElectorOptions> = {}): Elector {
   });
 }
 
-/** The message that it is refused with; empty: it is not. */
+/** The validation error, or an empty string if the options are valid. */
 function refusal(options: Partial<Record<keyof ElectorOptions, unknown>>): string {
   try {
     elector(options as Partial<ElectorOptions>);
@@ -69,7 +69,7 @@ describe('TestLeaderElectionConfigValidation', () => {
     [{ leaseDurationMs: NaN }, 'longer than the renew deadline'],
     [{ renewDeadlineMs: NaN }, 'longer than the renew deadline'],
     [{ retryPeriodMs: NaN }, '1.2 times'],
-  ])('refuses what a Lease cannot say: %j', (options, message) =>
+  ])('refuses durations that a Lease cannot store: %j', (options, message) =>
     expect(refusal(options)).toContain(message),
   );
 });

@@ -1,6 +1,6 @@
 /**
- * The truth table once more, as naively as it can be written: words in, the expected clauses out. It imports nothing
- * from the program, knows no times and no objects, and is meant to be read beside docs/semantics.md.
+ * A second, naive implementation of the decision table. It imports nothing from the program and uses no
+ * times or objects. Read it together with docs/semantics.md.
  */
 
 /** What the lock carries. `held` has both times; the others lack one; `held5` and `held30` differ in duration only. */
@@ -18,7 +18,7 @@ export interface Case {
   readonly age: 'live' | 'doubt' | 'expired' | 'abandoned';
   /** The clock of whoever writes a new renew time: right, or an hour behind. */
   readonly clock: 'right' | 'behind';
-  /** What is known of the requester against the holder of `before` (or of the tombstone). */
+  /** The requester's relation to the holder of `before` (or of the tombstone). */
   readonly requester:
     | 'own'
     | 'otherIdentity'
@@ -39,7 +39,7 @@ const carriesRenewTime = (carried: Carried): boolean =>
   timed(carried) || carried === 'noDuration' || carried === 'free';
 const seconds: Partial<Record<Carried, number>> = { held: 15, held5: 5, held30: 30, noRenewTime: 15 };
 
-/** The clauses that object to a case, each with what it causes. Order does not matter. */
+/** The violated clauses with their enforcement, in any order. */
 export function expected(c: Case): string[] {
   const found = violations(c);
   return c.requester === 'apiServer'
@@ -107,7 +107,7 @@ function violations(c: Case): string[] {
   return found;
 }
 
-/** As backup tools do; creations bring their stamps along. */
+/** Backup tools write like this. A creation always counts, because it brings its own stamps. */
 function changesStampsOnly(c: Case): boolean {
   if (c.operation === 'CREATE') return true;
   if (losesRecord(c)) return false;

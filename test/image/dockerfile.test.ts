@@ -1,4 +1,4 @@
-/** What of the Dockerfile others count on: manifests, clusters that check, and builders without a network. */
+/** Properties of the Dockerfile that manifests, admission checks and offline builds rely on. */
 import { describe, expect, it } from 'vitest';
 
 import {
@@ -14,32 +14,32 @@ import { files, read } from '../style/tree.ts';
 const dockerfile = ownDockerfile();
 const [builder] = dockerfile.stages;
 
-/** Those of a stage, in order. */
+/** The arguments of the builder's instructions with this name, in order. */
 function texts(name: string): readonly string[] {
   return builder!.instructions.filter((each) => each.name === name).map(({ text }) => text);
 }
 
 describe('the image', () => {
-  it('runs as a user and group that are numbers, and not those of root', () =>
+  it('runs as a numeric non-root user and group', () =>
     expect(inImage(dockerfile, 'USER')).toEqual(['65532:65532']));
 
-  it('starts Node itself, with no shell in between that would keep signals to itself', () => {
+  it('starts Node without a shell, so that it receives signals', () => {
     const [command, ...args] = entrypointOf(dockerfile);
     expect(command).toBe('node');
     expect(args.at(-1)).toBe('/app/bin/lockwarden.js');
     expect(JSON.parse(inImage(dockerfile, 'CMD').at(-1)!)).toEqual(['serve']);
   });
 
-  it('runs nothing of its base while it is built, which may have no shell', () =>
+  it('has no RUN instruction, because its base may have no shell', () =>
     expect(inImage(dockerfile, 'RUN')).toEqual([]));
 
   it('runs as production, with few arenas', () =>
     expect(environmentOf(dockerfile)).toEqual({ NODE_ENV: 'production', MALLOC_ARENA_MAX: '1' }));
 
-  it('finds a Node where a distroless base has it', () =>
+  it('finds Node on a distroless base', () =>
     expect(inImage(dockerfile, 'ENV').join(' ')).toContain('PATH=${PATH}:/nodejs/bin'));
 
-  it('stands on an official base of one exact version, the one that the tests run on', () => {
+  it('pins an official base with the Node version that the tests use', () => {
     const { optionalDependencies } = JSON.parse(read('tools/node/package.json')) as {
       optionalDependencies: Record<string, string>;
     };
@@ -50,14 +50,14 @@ describe('the image', () => {
     expect(dockerfile.stages.map(({ base }) => base)).toEqual(['${BUILDER}', '${BASE}']);
   });
 
-  it('says what it is by the labels that registries and scanners read', () => {
+  it('has the OCI labels', () => {
     const labels = inImage(dockerfile, 'LABEL').join(' ');
     for (const name of ['title', 'description', 'version', 'revision', 'source', 'licenses']) {
       expect(labels).toMatch(new RegExp(`\\borg\\.opencontainers\\.image\\.${name}="`));
     }
   });
 
-  it('describes itself as the package does', () => {
+  it('has the description and licence of the package', () => {
     const { description, license } = JSON.parse(read('package.json')) as Record<string, string>;
     const labels = inImage(dockerfile, 'LABEL').join(' ');
     expect(labels).toContain(`description="${description!}"`);
@@ -79,7 +79,7 @@ describe('its builder', () => {
     expect(names.filter((each) => /npm (?:i|install)\b/.test(each))).toEqual([]);
   });
 
-  it('runs nothing that needs a network or npm where the program was built outside', () => {
+  it('runs nothing that needs a network or npm if the program was built outside', () => {
     expect(texts('RUN').length).toBeGreaterThan(0);
     for (const text of texts('RUN')) expect(text).toMatch(/^\[ "\$\{PROGRAM\}" = prebuilt \] \|\| /);
   });
@@ -91,17 +91,17 @@ describe('.dockerignore', () => {
     .filter((line) => line !== '' && !line.startsWith('#'));
   const allowed = lines.filter((line) => line.startsWith('!')).map((line) => line.slice(1));
 
-  it('lets nothing through but what it names', () => {
+  it('is an allowlist', () => {
     expect(lines[0]).toBe('*');
     expect(lines.slice(1).map((line) => `!${line.replace(/^!/, '')}`)).toEqual(lines.slice(1));
   });
 
-  it('lets through what the builder copies by name', () => {
+  it('allows the files that the builder copies by name', () => {
     const named = texts('COPY').flatMap((text) => text.split(' ').slice(0, -1));
     for (const name of named.filter((each) => each !== '.')) expect(allowed).toContain(name);
   });
 
-  it('names what is there, and neither tests, documents, packages nor the history', () => {
+  it('allows only existing paths, and no tests, documents, packages or history', () => {
     for (const path of allowed.filter((each) => each !== programFolder)) {
       expect(files(path).length, path).toBeGreaterThan(0);
     }
@@ -124,7 +124,7 @@ describe('parseDockerfile', () =>
   }));
 
 describe('environmentOf', () =>
-  it('reads variables of the last stage, and leaves out what is made of others', () => {
+  it('reads the variables of the last stage, except those that refer to other variables', () => {
     const text = 'FROM a\nENV A=1\nFROM b\nENV B=2 \\\n  C=d=e\nENV PATH=${PATH}:/f\n';
     expect(environmentOf(parseDockerfile(text))).toEqual({ B: '2', C: 'd=e' });
   }));

@@ -1,6 +1,6 @@
 /**
- * Fast failover on real nodes: leaders end in every way there is, and no lock may be released early while its leader lives. The node itself says
- * whether the process is gone. `LOCKWARDEN_TRIALS` sets how many leaders end under `Release`: 200 take twenty minutes.
+ * Fast failover on real nodes. Leaders fail in several ways, and no lock may be released early while the node shows that its
+ * leader still runs. `LOCKWARDEN_TRIALS` sets the number of failures under `Release`: 200 take twenty minutes.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -14,7 +14,7 @@ import { candidates } from './support/electors.ts';
 
 const trials = Number(process.env['LOCKWARDEN_TRIALS'] ?? 15);
 const namespace = 'failover';
-/** Elections at the same time. One that no policy covers shows how long it takes without lockwarden. */
+/** Concurrent elections. No policy covers `slow-a`, so it shows the failover time without lockwarden. */
 const elections = ['fast-a', 'fast-b', 'fast-c', 'fast-d', 'fast-e', 'slow-a'];
 /** LIMIT: lockwarden releases a lock early at most three times in ten minutes, so each lock is used for three trials. */
 const trialsPerLock = 3;
@@ -23,19 +23,19 @@ const leaseMs = 15_000;
 const tenureMs = 8_000;
 const patience = { timeout: 120_000, interval: 100 };
 
-/** The process that leads, as its node knows it. */
+/** The leader's process on its node. */
 interface Leader {
   readonly holder: string;
   readonly pod: string;
   readonly node: string;
   readonly pid: string;
-  /** When it began, in ticks: numbers of processes are used again. */
+  /** Start time in ticks. It is needed because process ids are reused. */
   readonly began: string;
   /** The file that limits its container's memory. */
   readonly memoryLimit: string;
 }
 
-/** What is done to a leader. On a busy machine one may end by itself a moment before: hence `|| true`. */
+/** Ways to make a leader fail. On a busy machine it may have ended just before, hence `|| true`. */
 const ways: Readonly<Record<string, (leader: Leader) => Promise<unknown>>> = {
   kill: ({ node, pid }) => onNode(node, `kill -9 ${pid} || true`),
   outOfMemory: ({ node, memoryLimit }) => onNode(node, exhaust(memoryLimit)),
@@ -57,13 +57,13 @@ const ways: Readonly<Record<string, (leader: Leader) => Promise<unknown>>> = {
   disconnect: ({ node, pid }) => onNode(node, `nsenter -t ${pid} -n ip link set eth0 down || true`),
 };
 
-/** Joins the container and takes more memory than it may have, as a process that is never chosen to be killed for it. */
+/** Joins the container's cgroup and exceeds its memory limit, from a process that the OOM killer never picks. */
 function exhaust(memoryLimit: string): string {
   return [
     `echo 40M > ${memoryLimit}`,
     'echo -1000 > /proc/self/oom_score_adj',
     `echo $$ > "$(dirname ${memoryLimit})/cgroup.procs"`,
-    // `tail` keeps a line whole, and this one never ends.
+    // `tail` buffers a whole line, and this line never ends.
     'timeout -s KILL 20 tail -n 1 /dev/zero || true',
   ].join('; ');
 }
@@ -123,7 +123,7 @@ async function untilHeld(lock: string, by: (holder: string) => boolean): Promise
   }, patience);
 }
 
-/** When this process began; empty: it has ended. */
+/** The start time of a process, or an empty string if it has ended. */
 async function beganAt(node: string, pid: string): Promise<string> {
   const stat = await onNode(node, `cat /proc/${pid}/stat 2>/dev/null || true`);
   const [state, ...fields] = stat.trim().split(') ').at(-1)?.split(' ') ?? [];
@@ -159,7 +159,7 @@ async function endLeader(lock: string, way: string): Promise<Trial> {
   const sinceMs = performance.now();
   await ways[way]?.(leader);
   await untilHeld(lock, (each) => each !== leader.holder);
-  // Asked at once: a wrong release would show a process that still runs.
+  // Check at once: after a wrong release, the process would still be running.
   const isAlive = (await beganAt(leader.node, leader.pid)) === leader.began;
   const isEarly = Date.now() - Date.parse(String(renewTime)) < leaseMs - 1_000;
   await untilHeld(lock, (each) => each !== '' && each !== leader.holder);
@@ -185,7 +185,7 @@ test(
     const runElection = async (lock: string): Promise<void> => {
       await addCandidates(lock);
       for (let count = 0; count < trialsPerLock && next < trials; count += 1) {
-        // Without lockwarden all ways take a lease, so one is enough. These trials do not count, or they would take the turn of a way.
+        // Without lockwarden, every failover takes a full lease, so one way is enough. These trials are not counted.
         const turn = lock.startsWith('slow') ? 0 : next++;
         done.push(await endLeader(lock, names[turn % names.length] ?? 'kill'));
       }

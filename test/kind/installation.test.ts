@@ -1,4 +1,4 @@
-/** lockwarden as people install it, in a real cluster beside everything that works there. Each test leaves the cluster as it found it. */
+/** Tests a normal installation in a real cluster. Each test leaves the cluster as it found it. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { join } from 'node:path';
 
@@ -17,9 +17,9 @@ import { runLockwarden, untilCalled } from '../conformance/support/serve-process
 import { KindCluster, ownNamespace, replicaSelector } from './support/cluster.ts';
 import { candidates, holderOf, impatient, rogue } from './support/electors.ts';
 
-/** LIMIT: what takes seconds on an idle machine takes ten times that where a whole cluster has two cores. */
+/** LIMIT: a cluster on two cores is about ten times slower than an idle machine. */
 const patience = { timeout: 120_000, interval: 500 };
-/** LIMIT: a lease of 15 s, as client-go has it, and whatever a busy machine adds. */
+/** LIMIT: client-go's lease of 15 s, plus delays on a busy machine. */
 const takeover = { timeout: 60_000, interval: 250 };
 
 const elections = 'elections';
@@ -28,9 +28,9 @@ const failing = 'fail.leases.lockwarden.dev';
 
 let cluster: KindCluster;
 let applier: Applier;
-/** How often there was load, so that each has a namespace of its own. */
+/** Counts the load runs, so that each gets its own namespace. */
 let loads = 0;
-/** Who held the control plane's own locks before anything happened here, and for the how manieth time. */
+/** Holders and transition counts of the control plane's locks before the tests. */
 let controlPlane: Awaited<ReturnType<typeof controlPlaneElections>>;
 
 async function controlPlaneElections(): Promise<readonly object[]> {
@@ -57,7 +57,7 @@ afterAll(async () => {
   cluster.close();
 });
 
-/** Does `work` while elections go on in a namespace that fails closed; no write of theirs may fail. */
+/** Runs `work` during elections in a namespace that fails closed. None of their writes may fail. */
 async function underLoad(work: () => Promise<void>): Promise<{ readonly calls: number }> {
   loads += 1;
   const closed = `closed-${String(loads)}`;
@@ -74,12 +74,12 @@ async function underLoad(work: () => Promise<void>): Promise<{ readonly calls: n
     );
     expect(names).toContain(failing);
   }, patience);
-  // What an API server has heard of only now it does not do yet.
+  // The API server needs a moment to apply the new configuration.
   await sleep(2_000);
   const load = new Load(cluster.client, closed, { workers: 4, pauseMs: 50 });
   try {
     await work();
-    // NB: a failure that comes with a delay is one too.
+    // NB: delayed failures count too.
     await sleep(2_000);
   } finally {
     await load.stop();
@@ -106,7 +106,7 @@ async function untilNoneEnds(): Promise<void> {
 }
 
 describe('an installation', () => {
-  test('has its replicas on nodes of their own, and the API server asks them', async () => {
+  test('runs its replicas on separate nodes, and the API server calls them', async () => {
     const replicas = await cluster.replicas();
     expect(replicas).toHaveLength(2);
     const nodes = await Promise.all(
@@ -121,7 +121,7 @@ describe('an installation', () => {
     await untilCalled(cluster.client);
   });
 
-  test('has policies to stand in for it of which Kubernetes has nothing to say', async () => {
+  test('has switch policies without type-checking warnings', async () => {
     for (const name of Object.values(switchNames)) {
       const path = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/${name}`;
       await vi.waitFor(async () => {
@@ -213,7 +213,7 @@ describe('an installation', () => {
     expect(await holderOf(cluster, elections, lock)).toBe(holder);
   });
 
-  test('lets another candidate take over when the leader’s pod has gone without a word, and nobody else is refused', async () => {
+  test('lets another candidate take over after the leader’s pod is force-deleted, without any refusal', async () => {
     const refused = async (): Promise<number> =>
       (await cluster.rejections()).filter(
         ({ name, pod }) => name === lock && pod !== 'rogue' && pod !== 'impatient',
@@ -227,8 +227,8 @@ describe('an installation', () => {
     expect(await refused()).toBe(0);
   });
 
-  // test/conformance/suites.test.ts plays all of them on an API server.
-  test('passes a suite of the policies that come with it', { timeout: 900_000 }, async () => {
+  // test/conformance/suites.test.ts runs all suites against an API server.
+  test('passes a suite of the bundled policies', { timeout: 900_000 }, async () => {
     const { kubeconfig } = cluster.state;
     const ran = await runLockwarden([
       'test',
@@ -273,7 +273,7 @@ describe('under load', () => {
     expect(calls).toBeGreaterThan(500);
   });
 
-  test('a node that is drained fails no write', { timeout: 1_200_000 }, async () => {
+  test('draining a node fails no write', { timeout: 1_200_000 }, async () => {
     const [name = ''] = await cluster.replicas();
     const pod = await cluster.get(`/api/v1/namespaces/${ownNamespace}/pods/${name}`);
     const node = stringAt(objectAt(pod, 'spec'), 'nodeName');
@@ -296,7 +296,7 @@ describe('under load', () => {
     expect(await cluster.replicas()).not.toContain(name);
   });
 
-  test('certificates that are rotated fail no write', async () => {
+  test('rotating certificates fails no write', async () => {
     const authority = new ClusterAuthority(cluster.client);
     const before = { leaf: await authority.leaf(), ca: await authority.text('ca.crt') };
     const options = ['--wait', '--timeout=5m', `--kubeconfig=${cluster.state.kubeconfig}`];
@@ -310,7 +310,7 @@ describe('under load', () => {
     expect(calls).toBeGreaterThan(200);
   });
 
-  test('a leader that is killed is followed by another, which is asked', async () => {
+  test('a killed leader is replaced, and the webhook is still called', async () => {
     const leader = await vi.waitUntil(() => cluster.leader(), patience);
     await forceDelete(ownNamespace, 'pod', leader);
     const next = await vi.waitUntil(() => cluster.leader(), patience);
@@ -320,7 +320,7 @@ describe('under load', () => {
   });
 });
 
-describe('beside others', () => {
+describe('with other workloads', () => {
   test('a namespace with live locks can be deleted', async () => {
     const namespace = await Namespace.create(cluster.client, 'leaving');
     const now = microTime();
@@ -333,7 +333,7 @@ describe('beside others', () => {
     await cluster.kubectl('delete', 'namespace', 'leaving', '--timeout=2m');
   });
 
-  test('all replicas killed at once: elections go on, and they come back by themselves', async () => {
+  test('elections continue if all replicas are killed at once, and the replicas recover', async () => {
     const holder = await holderOf(cluster, elections, lock);
     const renewed = async (): Promise<unknown> => (await cluster.spec(elections, lock))['renewTime'];
     const before = await renewed();
@@ -344,7 +344,7 @@ describe('beside others', () => {
     await untilCalled(cluster.client);
   });
 
-  test('with no replica left, the API server stands in: thefts are refused, failover works, and nobody else notices', async () => {
+  test('without replicas, the switch refuses thefts and failover still works', async () => {
     const holder = await holderOf(cluster, elections, lock);
     await cluster.kubectl('-n', ownNamespace, 'scale', 'deployment/lockwarden', '--replicas=0');
     await forceDelete(ownNamespace, 'pods', '-l', replicaSelector);
@@ -353,7 +353,7 @@ describe('beside others', () => {
     await vi.waitFor(async () => {
       const next = await holderOf(cluster, elections, lock);
       expect(['', holder]).not.toContain(next);
-      // While they elect, nobody steals.
+      // Thefts are also refused during the election.
       expect(await theft()).toContain(ofSwitch);
     }, takeover);
     await cluster.kubectl('-n', ownNamespace, 'scale', 'deployment/lockwarden', '--replicas=2');
@@ -367,7 +367,7 @@ describe('beside others', () => {
     console.log(`kind: the switch woke ${(awakeMs / 1_000).toFixed(1)} s after the last replica was killed`);
   });
 
-  test('cut off from the API server by a NetworkPolicy, the same', async () => {
+  test('the switch takes over if a NetworkPolicy blocks the webhook', async () => {
     const rules = await cluster.kubectl('-n', ownNamespace, 'get', 'networkpolicy/lockwarden', '-o', 'json');
     const { ingress } = objectAt(JSON.parse(rules), 'spec');
     const patch = (spec: object): Promise<string> =>
@@ -392,7 +392,7 @@ describe('beside others', () => {
     console.log(`kind: the switch woke ${(awakeMs / 1_000).toFixed(1)} s after the webhook was cut off`);
   });
 
-  test('uninstalled while its replicas live, it leaves only its anchor behind', async () => {
+  test('uninstalling with running replicas leaves only the anchor', async () => {
     const overlay = join(stateFolder, 'overlay');
     const holder = await holderOf(cluster, elections, lock);
     await cluster.kubectl(
@@ -431,7 +431,7 @@ describe('beside others', () => {
     // The anchor of the last installation is still there.
     await helm('install', ...target, ...chart, '--take-ownership', '--force-conflicts');
     await untilCalled(cluster.client);
-    // lockwarden's leader puts its own label on what it keeps.
+    // lockwarden's leader puts its own label on the objects that it manages.
     const change = '--set=env.LOCKWARDEN_LOG_LEVEL=debug';
     await helm('upgrade', ...target, ...chart, change, '--force-conflicts');
     expect(await runLockwarden(['status', '--wait', `--kubeconfig=${kubeconfig}`])).toMatchObject({
@@ -453,20 +453,20 @@ describe('beside others', () => {
 const ofSwitch = 'lockwarden is down';
 let thefts = 0;
 
-/** What is said to a thief; empty: he may. */
+/** Tries a theft and returns the refusal, or an empty string if it was allowed. */
 async function theft(): Promise<string> {
   thefts += 1;
   return (await failureOf(steal(`${elections}/stolen-${String(thefts)}`)))?.message ?? '';
 }
 
-/** Resolves once the API server refuses thefts in lockwarden's place, with how long that took, in milliseconds. */
+/** Waits until the switch refuses thefts, and returns the elapsed milliseconds. */
 async function untilStoodIn(): Promise<number> {
   const beganAt = performance.now();
   await vi.waitFor(async () => expect(await theft()).toContain(ofSwitch), patience);
   return performance.now() - beganAt;
 }
 
-/** Takes a lock from a holder that lives. */
+/** Creates a live lock and tries to take it. */
 async function steal(path: string): Promise<void> {
   const [namespace = '', name = ''] = path.split('/');
   const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;

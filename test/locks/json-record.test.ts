@@ -41,7 +41,7 @@ describe('the dialects of real clients', () => {
       leaseDurationMs: 15_000,
     }));
 
-  it('Python: the duration is a text, times have no zone and so name no instant', () => {
+  it('Python: the duration is a string, and times have no zone', () => {
     const text =
       '{"holderIdentity":"a","leaseDurationSeconds":"17","acquireTime":"2026-08-17 23:11:09.123456","renewTime":"2026-08-17 23:11:09"}';
     expect(recordIn(text)).toEqual({
@@ -65,13 +65,13 @@ describe('the dialects of real clients', () => {
     });
   });
 
-  it('Go’s zero time is no time', () =>
+  it('Go’s zero time counts as absent', () =>
     expect(recordIn('{"holderIdentity":"a","renewTime":"0001-01-01T00:00:00Z"}')?.renewTime).toBeNull());
 
-  it('Istio: a holder key beside the holder exempts nobody and is passed over', () =>
+  it('Istio: the holder key is ignored', () =>
     expect(recordIn('{"holderIdentity":"a","holderKey":"default"}')?.holder).toBe('a'));
 
-  it.each(['', ' ', '{}', 'null'])('nothing in it (%j): nobody holds', (text) =>
+  it.each(['', ' ', '{}', 'null'])('an empty record (%j) has no holder', (text) =>
     expect(recordIn(text)?.holder).toBeNull(),
   );
 });
@@ -89,13 +89,13 @@ describe('durations', () => {
     expect(whyNot(`{"leaseDuration":"${text}"}`)).toBe('the duration cannot be read'),
   );
 
-  it('both keys may stand when they agree', () => {
+  it('both keys may be present if they agree', () => {
     expect(recordIn('{"leaseDuration":"PT15S","leaseDurationSeconds":15}')?.leaseDurationMs).toBe(15_000);
     expect(whyNot('{"leaseDuration":"PT15S","leaseDurationSeconds":16}')).toBe('the duration cannot be read');
   });
 });
 
-describe('what clients would read differently is unreadable', () => {
+describe('ambiguous records are unreadable', () => {
   it.each([
     ['{"holderIdentity":"a","holderIdentity":"b"}', 'the key `holderIdentity` stands twice'],
     ['{"holderIdentity":"a","\\u0068olderIdentity":"b"}', 'the key `holderIdentity` stands twice'],
@@ -133,15 +133,15 @@ describe('what clients would read differently is unreadable', () => {
     [`{"holderIdentity":"${'a'.repeat(20_000)}"}`, 'it is longer than 16384 characters'],
   ])('%.60j', (text, why) => expect(whyNot(text)).toBe(why));
 
-  it('a duration of nothing, or less, promises nothing', () => {
+  it('a negative duration counts as absent', () => {
     expect(recordIn('{"leaseDurationSeconds":-5}')?.leaseDurationMs).toBeNull();
     expect(recordIn('{"leaseDuration":-5}')?.leaseDurationMs).toBeNull();
   });
 
-  it('keys of the prototype are keys like any other', () =>
+  it('prototype keys have no special meaning', () =>
     expect(recordIn('{"__proto__":{"holderIdentity":"x"},"constructor":1}')?.holder).toBeNull());
 
-  it('reads or refuses any text, and what it reads JSON.parse reads too', () =>
+  it('never throws, and reads the same holder as JSON.parse', () =>
     fc.assert(
       fc.property(
         fc.oneof(

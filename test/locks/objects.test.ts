@@ -29,13 +29,13 @@ describe('recorded times', () => {
     '2026-03-01',
     'now',
     '',
-  ])('%j names no instant', (text) => expect(instantOf(text)).toBeNull());
+  ])('%j is not a valid instant', (text) => expect(instantOf(text)).toBeNull());
 
   it('keep their text, so that they can be compared', () =>
     expect(readRecordedTime('tomorrow')).toEqual({ raw: 'tomorrow', at: null }));
 
   it.each([null, undefined, '', 5, '0001-01-01T00:00:00Z', '0001-01-01T00:00:00.000000Z'])(
-    '%j is none',
+    '%j counts as absent',
     (value) => expect(readRecordedTime(value)).toBeNull(),
   );
 });
@@ -51,7 +51,7 @@ const managed = (manager: string, fieldsV1: unknown, more: object = {}) => ({
 });
 
 describe('a Lease', () => {
-  it('is read whole', () => {
+  it('is read with its record and stamps', () => {
     const state = readLease({
       metadata: {
         uid: 'u',
@@ -84,7 +84,7 @@ describe('a Lease', () => {
       record: { holder: null, leaseDurationMs: null },
     }));
 
-  it('that is being deleted says so', () =>
+  it('with a deletion timestamp is terminating', () =>
     expect(readLease({ metadata: { deletionTimestamp: '2026-03-01T12:00:00Z' } }).terminating).toBe(true));
 
   it('an updater has an entry for each version, an applier one for all', () => {
@@ -105,7 +105,7 @@ describe('a Lease', () => {
     expect(stamps.count).toBe(10_000);
   });
 
-  it('entries without a time, or of another shape, say nothing', () => {
+  it('tolerates entries that have no time or are malformed', () => {
     const managedFields = [
       null,
       5,
@@ -149,7 +149,7 @@ describe('a ConfigMap or Endpoints', () => {
     expect(readAnnotated(object).stamps.entries[0]).toMatchObject({ ownsRenewTime: true, ownsHolder: true });
   });
 
-  it('carries a record or does not', () => {
+  it('has a record only if the annotation exists', () => {
     expect(carriesRecord(annotated(''))).toBe(true);
     expect(carriesRecord({ metadata: {} })).toBe(false);
     expect(carriesRecord({ metadata: { annotations: null } })).toBe(false);
@@ -176,7 +176,7 @@ const request: LockRequest = {
 };
 
 describe('an admission request', () => {
-  it('has the reason of a release by hand only where `lockwarden release` writes', () => {
+  it('has a release reason only if `lockwarden release` sent it', () => {
     const object = { metadata: { annotations: { 'lockwarden.dev/release-reason': 'it hung' } } };
     const by = (fieldManager: string) => toLockWrite({ ...request, object, fieldManager });
     expect(by('lockwarden-release')).toMatchObject({ releaseReason: 'it hung' });
@@ -195,7 +195,7 @@ describe('an admission request', () => {
       dryRun: true,
     }));
 
-  it('takes the name from the object where the request has none', () => {
+  it('takes the name from the object if the request has none', () => {
     expect(toLockWrite({ ...request, name: '', object: null })).toMatchObject({
       lock: { name: 'election' },
       after: null,
@@ -245,7 +245,7 @@ describe('an admission request', () => {
       { numRuns: 1000 },
     ));
 
-  it('nor for objects that almost look right', () => {
+  it('never throws for objects with fields of the wrong type', () => {
     const odd = fc.oneof(fc.anything(), fc.constantFrom('a', 5, null, [], {}, '2026-03-01T12:00:00Z'));
     const near = fc.record({
       metadata: fc.record(

@@ -1,4 +1,4 @@
-/** The packages as npm makes them, lockwarden as from a git address, installed into a project that has nothing else. */
+/** Packs the packages as npm does for a git dependency, and installs them into an empty project. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
@@ -26,7 +26,7 @@ let tarballs: string[];
 let installed: string;
 let packed: readonly string[];
 
-/** LIMIT: packing makes types and a bundle; twenty seconds on a busy machine. */
+/** LIMIT: packing builds types and a bundle, which takes twenty seconds on a busy machine. */
 const patienceMs = 240_000;
 
 beforeAll(async () => {
@@ -39,7 +39,7 @@ beforeAll(async () => {
   await cp(root, clone, { recursive: true, filter: (path) => !isLeftOut.test(relative(root, path)) });
   // LIMIT: npm would install them anew, which takes a minute.
   await symlink(join(root, 'node_modules'), join(clone, 'node_modules'));
-  // Then npm runs nothing but `prepare`.
+  // For a git dependency, npm runs only `prepare`.
   const prepared = await run('env', [`INIT_CWD=${project}`, 'node', 'tools/package/prepare.js'], clone);
   expect(prepared.code, prepared.stderr).toBe(0);
   const packages = ['.', './packages/election'];
@@ -61,7 +61,7 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
 describe('the package', () => {
-  it('names the flag without which npm cannot install it globally from git', async () => {
+  it('names the flag that a global install from git needs', async () => {
     const { code, stderr } = await run(
       'env',
       [`INIT_CWD=${project}`, 'npm_config_global=true', 'node', 'tools/package/prepare.js'],
@@ -71,7 +71,7 @@ describe('the package', () => {
     expect(stderr).toContain('add --install-links');
   });
 
-  it('holds what is used and nothing else', () => {
+  it('contains only the files that users need', () => {
     const places = [
       ...new Set(packed.map((path) => path.replace(/(?<=^[^/]*\/)[^/]*$|(?<=^(?:src|test)\/[^/]*\/).*/, ''))),
     ];
@@ -90,7 +90,7 @@ describe('the package', () => {
     expect(packed.filter((path) => /\.(?:map|log|tgz|test\.js)$/.test(path))).toEqual([]);
   });
 
-  it('is put together as publint asks', async () => {
+  it('passes publint', async () => {
     for (const file of tarballs) {
       const tarball = new Uint8Array(await readFile(file)).buffer;
       const { messages } = await publint({ pack: { tarball }, strict: true, level: 'warning' });
@@ -98,7 +98,7 @@ describe('the package', () => {
     }
   });
 
-  it('shows its types in every way in which TypeScript looks for those of a module', async () => {
+  it('has types that resolve in every ESM resolution mode', async () => {
     const attw = await run('npx', ['--no-install', 'attw', tarballs[0]!, '--profile', 'esm-only'], root);
     expect(attw.code, attw.stdout).toBe(0);
     expect(attw.stdout).toContain('lockwarden/election');
@@ -109,14 +109,14 @@ describe('in an empty project', () => {
   const bin = (...args: string[]): Promise<Ended> =>
     run(join(project, 'node_modules', '.bin', 'lockwarden'), args, project);
 
-  it('the command runs, and with npx, too', async () => {
+  it('the command runs directly and with npx', async () => {
     const { version } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as { version: string };
     expect(await bin('--version')).toMatchObject({ code: 0, stdout: `${version}\n` });
     const npx = ['--yes', '--offline', `--package=${tarballs[0]}`, 'lockwarden', '--version'];
     expect(await run('npx', npx, folder)).toMatchObject({ code: 0, stdout: `${version}\n` });
   });
 
-  it('they bring no other package', async () => {
+  it('the packages have no dependencies', async () => {
     const names = await readdir(join(project, 'node_modules'));
     expect(names.filter((name) => !name.startsWith('.'))).toEqual(['@lockwarden', 'lockwarden']);
   });
@@ -127,7 +127,7 @@ describe('in an empty project', () => {
     expect({ code, stderr }).toMatchObject({ code: 0 });
   }, 120_000);
 
-  it('the policies that come along are in order, and their tests pass', async () => {
+  it('the bundled policies pass lint and their tests', async () => {
     const policies = join(installed, 'policies');
     expect(await bin('lint', policies)).toMatchObject({ code: 0 });
     const { code, stdout } = await bin('test', policies);
@@ -142,7 +142,7 @@ console.log((await names('lockwarden/election')) === (await names('@lockwarden/e
     expect(ended).toMatchObject({ code: 0, stdout: 'true\n' });
   });
 
-  it('the example of @lockwarden/election leads until it is told to stop, and records Events', async () => {
+  it('the example of @lockwarden/election leads until SIGTERM, and records Events', async () => {
     const modules = join(project, 'node_modules');
     await symlink(join(root, 'node_modules/@kubernetes'), join(modules, '@kubernetes'));
     const env = { ...process.env, KUBECONFIG: inject('kubeconfig') };
@@ -165,13 +165,13 @@ console.log((await names('lockwarden/election')) === (await names('@lockwarden/e
     expect(notes).toContainEqual(expect.stringMatching(/^example_.* became leader$/));
   });
 
-  it('nothing else of it can be imported', async () => {
+  it('internal modules cannot be imported', async () => {
     const script = `await import('lockwarden/dist/main.js')`;
     const ended = await run(process.execPath, ['--input-type=module', '--eval', script], project);
     expect(ended.stderr).toContain('ERR_PACKAGE_PATH_NOT_EXPORTED');
   });
 
-  it('TypeScript with NodeNext knows the types of lockwarden/election, wrong use included', async () => {
+  it('TypeScript with NodeNext resolves the types of lockwarden/election and rejects wrong use', async () => {
     const program = `import { Elector, NotLeading, type ElectorOptions, type Term } from 'lockwarden/election';
 export function elect(options: ElectorOptions): Elector { return new Elector(options); }
 export function isOver(term: Term, error: unknown): boolean { return error instanceof NotLeading && term.signal.aborted; }

@@ -1,4 +1,4 @@
-/** The program of the image, started as the image starts it, but for the container. */
+/** Runs the image's program with the image's entry point, but outside a container. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync } from 'node:fs';
@@ -29,7 +29,7 @@ beforeAll(async () => {
 
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
-/** What is behind `node` in the image's entry point, for the folder where the program is here. */
+/** The arguments of `node` in the image's entry point, with `/app` replaced by the local folder. */
 function words(): string[] {
   return entrypointOf(ownDockerfile())
     .slice(1)
@@ -45,17 +45,17 @@ async function json(name: string): Promise<Record<string, unknown>> {
 }
 
 describe('the program of the image', () => {
-  it('knows its version', async () => {
+  it('prints its version', async () => {
     const { version } = JSON.parse(read('package.json')) as { version: string };
     expect(await lockwarden('--version')).toMatchObject({ code: 0, stdout: `${version}\n` });
   });
 
-  it('reads policies, and finds no mistake in those that are shipped', async () => {
+  it('lints the bundled policies', async () => {
     expect(await lockwarden('lint', join(root, 'policies'))).toMatchObject({ code: 0, stderr: '' });
     expect(await lockwarden('lint', join(root, 'nothing'))).toMatchObject({ code: 2 });
   });
 
-  it('tries policies offline', async () => {
+  it('tests policies offline', async () => {
     const { code, stdout } = await lockwarden('test', join(root, 'policies'));
     expect(stdout).toMatch(/^[1-9]\d* passed in/m);
     expect(code).toBe(0);
@@ -75,7 +75,7 @@ describe('the program of the image', () => {
     for (const each of stats) expect(each.mode & 0o777).toBe(each.isDirectory() ? 0o755 : 0o644);
   });
 
-  it('holds no undici, which nobody calls', () => {
+  it('does not bundle the unused undici', () => {
     const maps = globSync('bin/*.map', { cwd: folder });
     expect(maps.length).toBeGreaterThan(5);
     return Promise.all(
@@ -86,7 +86,7 @@ describe('the program of the image', () => {
     );
   });
 
-  it('names what it is made of, with the licences', async () => {
+  it('includes an SBOM and the licences', async () => {
     const { components, metadata } = (await json('sbom.cdx.json')) as {
       components: { name: string }[];
       metadata: { component: { name: string } };

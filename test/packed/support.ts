@@ -1,14 +1,12 @@
-/** Programs that are run to their end. */
 import { execFile } from 'node:child_process';
 
-/** How a program ended, and what it said. */
 export interface Ended {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** Runs a program; a code other than 0 is no failure of this. */
+/** Runs a program to its end. Does not reject on a non-zero exit code. */
 export function run(command: string, args: readonly string[], cwd: string): Promise<Ended> {
   return new Promise((resolve, reject) => {
     execFile(command, args, { cwd, maxBuffer: 64 * 1024 * 1024 }, (error, stdout, stderr) => {

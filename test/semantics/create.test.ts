@@ -26,7 +26,7 @@ function predecessor(ageMs: number, attribution: Tombstone['attribution'] = 'oth
   };
 }
 
-describe('C1: creating a lock that nobody holds is free', () => {
+describe('C1: creating a free lock is allowed', () => {
   it('C1: an object without a record is created', () => {
     const empty = {
       ...stored(record({ holder: null, renewed: null, durationS: null }), t0),
@@ -46,7 +46,7 @@ describe('C1: creating a lock that nobody holds is free', () => {
   });
 });
 
-describe('C2: creating a held lock is free when nothing was predecessor under its name', () => {
+describe('C2: creating a held lock is allowed unless a tombstone protects its name', () => {
   it('C2: client-go creates with acquire time equal to renew time', () => {
     const decision = judge(create(stored(record({ holder: 'b' }), t0)));
     expect(decision).toMatchObject({ outcome: 'Allow', transition: 'create-held', violations: [] });
@@ -71,13 +71,13 @@ describe('C2: creating a held lock is free when nothing was predecessor under it
     expect(judge(create(after, pod('a')), facts({ tombstone: predecessor(1000) })).violations).toEqual([]);
   });
 
-  it('C2: anybody takes a deleted lock once its lease has run out', () => {
+  it('C2: anybody takes a deleted lock once its lease has expired', () => {
     const after = stored(record({ holder: 'b', renewed: t0 + 15_000 }), t0 + 15_000);
     expect(judge(create(after), facts({ tombstone: predecessor(15_000) })).violations).toEqual([]);
   });
 });
 
-describe('C3: a deleted live lock is not taken by another before its lease has run out', () => {
+describe('C3: a deleted live lock is not taken by another before its lease has expired', () => {
   const after = stored(record({ holder: 'b', renewed: t0 + 3000 }), t0 + 3000);
 
   it('C3: another identity is refused', () => {
@@ -99,25 +99,25 @@ describe('C3: a deleted live lock is not taken by another before its lease has r
     expect(knowing('unknown')).toEqual(['C3 PrematureRecreation Deny']);
   });
 
-  it('C3: only warned when who deleted it is not known', () => {
+  it('C3: only a warning if it is unknown who deleted the lock', () => {
     const decision = judge(create(after), facts({ tombstone: predecessor(3000, 'unknown') }));
     expect(decision.outcome).toBe('Allow');
     expect(reasonsOf(decision)).toEqual(['C3 PrematureRecreation Warn']);
   });
 
-  it('C3: only warned when the age of the predecessor promise is in doubt', () => {
+  it('C3: only a warning if the age of the deleted lease is uncertain', () => {
     const observation = { ageMs: { min: 0, max: 20_000 }, stampedAt: null };
     const tombstone: Tombstone = { state: untracked, observation, attribution: 'other', holderPod: null };
     expect(reasonsOf(judge(create(after), facts({ tombstone })))).toEqual(['C3 UncertainExpiry Warn']);
   });
 
-  it('C3: the stamps of the last state judge where nothing was observed', () => {
+  it('C3: the stamps of the last state decide if nothing was observed', () => {
     const tombstone: Tombstone = { ...predecessor(0), observation: null };
     expect(reasonsOf(judge(create(after), facts({ tombstone })))).toEqual(['C3 PrematureRecreation Deny']);
   });
 });
 
-describe('C3: in the name of the holder that the deleted lock had', () => {
+describe('C3: re-creation with the identity of the former holder', () => {
   const after = stored(record({ holder: 'a', renewed: t0 + 3000 }), t0 + 3000);
   const runs = { holderProcess: 'running' } as const;
 
@@ -127,7 +127,7 @@ describe('C3: in the name of the holder that the deleted lock had', () => {
     expect(judge(create(after, pod('a')), known).violations).toEqual([]);
   });
 
-  it('C3: refused by a pod that went by another identity, whoever deleted the lock', () => {
+  it('C3: refused by a pod that used another identity, whoever deleted the lock', () => {
     for (const attribution of ['other', 'unknown'] as const) {
       const known = facts({
         tombstone: { ...predecessor(3000, attribution), holderPod },

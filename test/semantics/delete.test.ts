@@ -19,20 +19,20 @@ import {
 const live = observedFor(2000);
 const bindings = { holderPod };
 
-describe('D1: what promises nothing is deleted freely', () => {
+describe('D1: a lock without a live lease may be deleted', () => {
   it('D1: a lock that nobody holds leaves no trace', () => {
     const free = stored(record({ holder: null }), t0);
     expect(judge(remove(free))).toMatchObject({ outcome: 'Allow', violations: [], effect: null });
   });
 
-  it('D1: so is one whose lease has run out', () =>
+  it('D1: an expired lock is deleted', () =>
     expect(judge(remove(heldByA), facts({ observation: observedFor(16_000) })).violations).toEqual([]));
 
-  it('D1: and one without a duration', () =>
+  it('D1: a lock without a duration is deleted', () =>
     expect(judge(remove(stored(record({ holder: 'a', durationS: null }), t0))).violations).toEqual([]));
 });
 
-describe('D2: the system tidies up', () => {
+describe('D2: cleanup by the control plane', () => {
   const system = [
     'system:serviceaccount:kube-system:generic-garbage-collector',
     'system:serviceaccount:kube-system:namespace-controller',
@@ -69,7 +69,7 @@ describe('D2: the system tidies up', () => {
     expect(outcomeFor('jane')).toBe('Deny');
   });
 
-  it('D2: nothing is asked where nothing hangs on the answer', () => {
+  it('D2: the holder’s pod is not looked up if the result does not matter', () => {
     const known = facts({ observation: live, bindings });
     expect(judge(remove(heldByA, pod('b')), known).question).not.toBeNull();
     expect(judge(remove({ ...heldByA, terminating: true }, pod('b')), known).question).toBeNull();
@@ -125,7 +125,7 @@ describe('D4: another deletes a live lock', () => {
     });
   });
 
-  it('D4: refused where the policy says so', () => {
+  it('D4: refused if the policy says so', () => {
     const strict = { ...builtInDefaults, deletion: 'Deny' } as const;
     const decision = decide(remove(heldByA), facts({ observation: live }), strict);
     expect(decision.outcome).toBe('Deny');

@@ -41,7 +41,7 @@ describe('E1: an observed age is judged exactly', () => {
     expect(expiryOf(short, observedFor(1), null, tolerance).verdict).toBe('expired');
   });
 
-  it('E1: observed bounds that reach across the end are doubt', () => {
+  it('E1: observed bounds on both sides of the end give doubt', () => {
     const observation = { ageMs: { min: 10_000, max: 20_000 }, stampedAt: null };
     expect(expiryOf(untracked, observation, null, tolerance)).toMatchObject({
       verdict: 'doubt',
@@ -60,7 +60,7 @@ describe('E1: an observed age is judged exactly', () => {
   });
 });
 
-describe('E2: a stamp bounds the age from below, and from above where the renew time agrees', () => {
+describe('E2: a stamp bounds the age from below, and from above if the renew time agrees', () => {
   const verdict = (state: LockState, ms: number) => expiryOf(state, null, stampedNow(ms), tolerance).verdict;
 
   it('E2: agreement: D - 2 s is live, D - 1 s is doubt, D is expired', () => {
@@ -98,7 +98,7 @@ describe('E2: a stamp bounds the age from below, and from above where the renew 
     expect(verdict(ahead(11_000), -1000)).toBe('doubt');
   });
 
-  it('E2: of several owners the earliest counts, and owners without a time are ignored', () => {
+  it('E2: the earliest of several owners counts, and owners without a time are ignored', () => {
     const owners = [
       entry('x', null, { renewTime: true }),
       entry('y', t0 + 9000, { renewTime: true }),
@@ -129,10 +129,10 @@ describe('E4: the API server’s time of a write', () => {
   it('E4: is the second of its stamp', () =>
     expect(timeOfWrite(serverMs(t0), null)).toEqual({ min: t0, max: t0 + 1000 }));
 
-  it('E4: sharpened by the replica’s estimate', () =>
+  it('E4: is narrowed by the replica’s estimate', () =>
     expect(timeOfWrite(serverMs(t0), { min: t0 + 200, max: t0 + 300 })).toEqual({ min: t0, max: t0 + 300 }));
 
-  it('E4: widened where the two disagree', () => {
+  it('E4: is widened if the two disagree', () => {
     expect(timeOfWrite(serverMs(t0), { min: t0 + 5000, max: t0 + 5100 })).toEqual({
       min: t0,
       max: t0 + 5100,
@@ -143,14 +143,14 @@ describe('E4: the API server’s time of a write', () => {
     });
   });
 
-  it('E4: the estimate alone for a write that carries no stamp, nothing where there is none', () => {
+  it('E4: is the estimate if the write has no stamp, and null without either', () => {
     expect(timeOfWrite(null, { min: 1, max: 2 })).toEqual({ min: 1, max: 2 });
     expect(timeOfWrite(null, null)).toBeNull();
   });
 });
 
-describe('E5: contradicting evidence widens', () =>
-  it('E5: a monotonic clock that stood still against stamps that went on is doubt, never a refusal', () => {
+describe('E5: contradicting evidence widens the bounds', () =>
+  it('E5: a monotonic clock that stopped while the stamps advanced gives doubt, never a refusal', () => {
     const after = stored(
       record({ holder: 'b', renewed: t0 + 60_000, transitions: 1 }),
       t0 + 60_000,
@@ -193,19 +193,19 @@ describe('E5: latency is no contradiction', () => {
 });
 
 describe('E6: no promise', () =>
-  it('E6: nobody holds it: free; no duration or no renew time: untimed', () => {
+  it('E6: a lock without a holder is free, and one without a duration or renew time is untimed', () => {
     expect(expiryOf(null, null, null, tolerance).verdict).toBe('free');
     expect(expiryOf(stored(record({ holder: null }), t0), null, null, tolerance).verdict).toBe('free');
     expect(expiryOf(stored(record({ durationS: null }), t0), null, null, tolerance).verdict).toBe('untimed');
     expect(expiryOf(stored(record({ renewed: null }), t0), null, null, tolerance).verdict).toBe('untimed');
   }));
 
-describe('S: a new promise that is worth nothing', () => {
+describe('S: a stale renew time', () => {
   const taken = (renewed: number, options = {}) =>
     stored(record({ holder: 'b', renewed, transitions: 1, ...options }), t0 + 15_000, 'b', heldByA);
   const judge = (after: LockState) =>
     decide(update(heldByA, after), facts({ serverNow: at(t0 + 15_000) }), builtInDefaults);
-  /** The same of a lock without stamps: only what was observed tells its age. */
+  /** Judges a lock without stamps, whose age is known only from observation. */
   const judgeUntracked = (renewed: number, known: Partial<Facts>) => {
     const after = stored(record({ holder: 'b', renewed, transitions: 1 }), t0 + 15_000, null);
     return decide(update(untracked, after), facts({ serverNow: at(t0 + 15_000), ...known }), builtInDefaults);
@@ -228,7 +228,7 @@ describe('S: a new promise that is worth nothing', () => {
     expect(after(30_000).violations[0]?.message).toContain('correct the clock of the new holder');
   });
 
-  it('S1: where nothing tells how old the promise is, waiting would not end: allowed with a warning', () =>
+  it('S1: allowed with a warning if the age is unknown, because the wait would never end', () =>
     expect(clausesOf(judgeUntracked(t0 - 1000, {}))).toEqual(['U13 Warn', 'S1 Warn']));
 
   it('S1: a lock that is free, untimed or new is taken at once by any clock, with a warning', () => {
@@ -282,7 +282,7 @@ describe('S: a new promise that is worth nothing', () => {
   });
 });
 
-describe('W: what is only worth a warning', () => {
+describe('W: warnings', () => {
   const judge = (options: Parameters<typeof record>[0], serverNow = at(t0 + 2000)) =>
     decide(
       update(heldByA, stored(record({ holder: 'a', acquired: t0, ...options }), t0 + 2000, 'a', heldByA)),

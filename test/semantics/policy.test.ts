@@ -73,7 +73,7 @@ describe('P1: bounds on the lease duration', () => {
     expect(judged(taken({ durationS }), bounded)).toEqual(violations),
   );
 
-  it('P1: is asked at creation, acquisition and where a holder lengthens its lease, not of renewals or releases', () => {
+  it('P1: is checked on creation, acquisition and lengthening, but not on renewal or release', () => {
     const long = stored(record({ holder: 'b', durationS: 60, renewed: t0 + 20_000 }), t0 + 20_000, 'b');
     expect(judged(create(long), bounded)).toEqual(['P1 LeaseDurationOutOfBounds Deny']);
     expect(judged(update(freed, long), bounded)).toContain('P1 LeaseDurationOutOfBounds Deny');
@@ -97,7 +97,7 @@ describe('P1: bounds on the lease duration', () => {
     ).toEqual([]);
   });
 
-  it('P1: says by how much', () => {
+  it('P1: the message gives the duration and the bound', () => {
     const [violation] = decide(taken({ durationS: 9 }), expired, bounded).violations;
     expect(violation?.message).toContain('than the policy allows (9 s is less than 10 s)');
   });
@@ -118,7 +118,7 @@ describe('P2: who may be a candidate', () => {
     expect(decision.violations[0]?.message).toContain('(it is `jane`)');
   });
 
-  it('P2: is not asked of who releases or deletes', () => {
+  it('P2: is not checked on release or deletion', () => {
     const release = update(heldByA, stored(record({ holder: null }), t0 + 1_000, 'jane', heldByA), user());
     expect(judged(release, only)).toEqual([]);
     expect(judged(remove(heldByA, user()), only)).toEqual([]);
@@ -138,7 +138,7 @@ describe('P3: the holder and the pod', () => {
     expect(judged(taken({ holder }), candidates({ holder: rule }))).toEqual(violations),
   );
 
-  it('P3: a token that is bound to no pod agrees with nothing', () => {
+  it('P3: a token without a pod matches no holder', () => {
     const [violation] = decide(taken({}, user()), expired, candidates({ holder: 'PodName' })).violations;
     expect(violation?.message).toContain('(the token is bound to no pod)');
   });
@@ -160,7 +160,7 @@ describe('P4: conditions', () => {
     expect(violations[0]?.message).toContain('(that must be so)');
   });
 
-  it('P4: one that fails only warns', () =>
+  it('P4: a condition that cannot be evaluated only warns', () =>
     expect(judged(taken(), settings({ conditions: [condition(() => null)] }))).toEqual([
       'P4 CouldNotJudge Warn',
     ]));
@@ -179,7 +179,7 @@ describe('P4: conditions', () => {
     expect(violations.includes('P4 ConditionNotMet Deny')).toBe(asked);
   });
 
-  it('P4: sees the write without a null in it', () => {
+  it('P4: a condition’s input contains no nulls', () => {
     let seen: DecisionView | null = null;
     const look = condition((view) => {
       seen = view;
@@ -219,8 +219,8 @@ describe('the profile Strict', () =>
     expect(judged(renewal, strictly, live)).toEqual([]);
   }));
 
-describe('what a policy says besides', () =>
-  it('stands in the denial, before the rule and the policy', () => {
+describe('the note of a policy', () =>
+  it('appears in the refusal before the rule and the policy', () => {
     const noted = settings({ note: 'ask the storage team' });
     const [violation] = decide(taken({}, pod('b')), live, noted).violations;
     expect(violation?.message).toMatch(

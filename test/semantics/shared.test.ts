@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 
 describe('E7: what other replicas have judged', () => {
-  it('E7: who asserted the holder is told once for a change of holder, and never for a renewal', async () => {
+  it('E7: an assertion is published once for each new holder or pod, and not for renewals', async () => {
     expect(fleet.published).toHaveLength(1);
     const renewed = async (at: string, by: ReturnType<typeof pod>): Promise<number> => {
       fleet.advance(1000);
@@ -32,20 +32,20 @@ describe('E7: what other replicas have judged', () => {
     expect(await renewed('B', pod('a', 'a-new'))).toBe(2);
   });
 
-  it('E7: what was judged and not stored is not told', async () => {
+  it('E7: a write that was judged but not stored is not published', async () => {
     fleet.advance(15_000);
     await fleet.attempt('A', pod('b'), { holder: 'b', transitions: 4 });
     await fleet.attemptDelete('A', pod('b'));
     expect(fleet.published).toHaveLength(1);
   });
 
-  it('E7: not told is unknown, and refuses nothing', async () => {
+  it('E7: a replica refuses nothing because of a fact that it has not received', async () => {
     expect((await fleet.attempt('B', pod('b'), release)).violations).toEqual([]);
     fleet.deliver('B');
     expect(ruleOf(await fleet.attempt('B', pod('b'), release))).toBe('U11 Deny');
   });
 
-  it('E7: of an earlier tenure nothing counts, as the marks in the record show', async () => {
+  it('E7: facts of an earlier tenure are ignored, based on acquire time and transition count', async () => {
     fleet.unseen('c', { holder: 'c', transitions: 4 });
     fleet.unseen('z', { holder: 'a', transitions: 5 });
     fleet.join('C');
@@ -80,7 +80,7 @@ describe('E8: etcd was restored from a backup', () => {
   });
 
   it.each([false, true])(
-    'E8: who held it later does not matter, and who did before it does',
+    'E8: facts from after the backup are dropped, and earlier ones are kept',
     async (raised) => {
       fleet.deliverToAll();
       const restore = fleet.backUp();
@@ -96,7 +96,7 @@ describe('E8: etcd was restored from a backup', () => {
     },
   );
 
-  it('E8: what is told after the restore counts, though its versions are lower', async () => {
+  it('E8: facts from after the restore count, although their versions are lower', async () => {
     const restore = fleet.backUp();
     await fleet.delete('A', pod('b'));
     await fleet.write('A', pod('a'), { holder: 'a' });
@@ -110,8 +110,8 @@ describe('E8: etcd was restored from a backup', () => {
   });
 });
 
-describe('E9: a watch that is silent', () =>
-  it('E9: what it has shown is not relied on until it shows something', async () => {
+describe('E9: a stalled watch', () =>
+  it('E9: its earlier events are not trusted until it works again', async () => {
     const judged = async (): Promise<readonly (string | undefined)[]> => [
       ruleOf(await fleet.attempt('A', pod('b'), release)),
       ruleOf(await fleet.attempt('A', pod('b'), { holder: 'b', transitions: 4 })),

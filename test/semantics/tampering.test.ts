@@ -46,7 +46,7 @@ describe('U18: the stamps of a live lock stay as the API server wrote them', () 
       'U18 EvidenceTampered Deny',
     ]));
 
-  it('U18: by less than API servers’ clocks differ it is no tampering', () =>
+  it('U18: moving it back by less than the clock skew of API servers is allowed', () =>
     expect(judge(heldByA, withEntries(heldByA, [entry('a', t0 - 2000, { renewTime: true })]))).toEqual([]));
 
   it('U18: renaming the entry that owns the renew time is refused', () =>
@@ -59,7 +59,7 @@ describe('U18: the stamps of a live lock stay as the API server wrote them', () 
     expect(judge(heldByA, withEntries(heldByA, labelled))).toContain('U18 EvidenceTampered Deny');
   });
 
-  it('U18: when the lease has run out nobody is hurt', () =>
+  it('U18: a reset is allowed once the lease has expired', () =>
     expect(judge(heldByA, withEntries(heldByA, []), facts({ observation: observedFor(15_000) }))).toEqual(
       [],
     ));
@@ -126,7 +126,7 @@ describe('U18: the stamps of a live lock stay as the API server wrote them', () 
   });
 });
 
-describe('U19: no entries but the one that the API server writes', () => {
+describe('U19: a write adds only the entry that the API server writes', () => {
   it('U19: planting beside one’s own entry is refused', () => {
     const planted = [owner, entry('kubectl', t0 + 5000), entry('x1', t0 + 5000)];
     expect(judge(heldByA, withEntries(heldByA, planted))).toContain('U19 EvidenceTampered Deny');
@@ -159,7 +159,7 @@ describe('U19: no entries but the one that the API server writes', () => {
     expect(decide(created(65), facts(), builtInDefaults).violations).toMatchObject([{ clause: 'U19' }]);
   });
 
-  it('U19: more than 32 entries are planted nowhere, not even into a lock that nobody holds', () => {
+  it('U19: adding more than 32 entries is refused, even on a free lock', () => {
     const free = withEntries(stored(record({ holder: null }), t0), [owner]);
     const entries = Array.from({ length: 33 }, (_, index) => entry(`x${String(index)}`, t0 - 60_000));
     for (const before of [null, free]) {
@@ -172,7 +172,7 @@ describe('U19: no entries but the one that the API server writes', () => {
     }
   });
 
-  it('U19: a forged present beside a takeover does not make a live lock look expired', () => {
+  it('U19: a future stamp in a takeover does not make a live lock look expired', () => {
     const taken = stored(
       record({ holder: 'b', renewed: t0 + 2000, transitions: 1 }),
       t0 + 2000,
@@ -186,10 +186,10 @@ describe('U19: no entries but the one that the API server writes', () => {
   });
 });
 
-describe('U18 and U19: a backup tool gives an object that it has created the entries of the backup', () => {
+describe('U18 and U19: a backup tool creates an object and then restores its managedFields', () => {
   const createdAt = serverMs(t0);
   const longAgo = t0 - 3 * 86_400_000;
-  /** As the tool has created it. */
+  /** The lock just after the tool created it. */
   const restored = (options: RecordOptions, restorer: string): LockState => ({
     ...withEntries(stored(record(options), t0), [entry(restorer, t0, { renewTime: true, holder: true })]),
     createdAt,
@@ -206,23 +206,23 @@ describe('U18 and U19: a backup tool gives an object that it has created the ent
     ['that nobody holds', restored({ holder: null, renewed: longAgo }, 'velero')],
     ['that is held without times', restored({ holder: 'a', renewed: null, durationS: null }, 'velero')],
     ['whose lease had run out when it was created', old],
-  ])('U19: of a lock %s: allowed', (_, before) =>
+  ])('U19: allowed for a lock %s', (_, before) =>
     expect(restore(before, user('restorer'), facts(justStored))).toEqual([]),
   );
 
-  it('U18: of a lease that had not run out: allowed to the pod that has created it', () => {
+  it('U18: allowed for a live lease only to the pod that created it', () => {
     const known = facts({ ...justStored, bindings: byTheRestorer });
     expect(restore(recent, pod('velero'), known)).toEqual([]);
     expect(restore(recent, pod('b'), known)).toContain('U18 Deny');
     expect(restore(recent, user(), facts(justStored))).toContain('U18 Deny');
   });
 
-  it('U18: a new lock of a candidate whose clock is behind looks the same, and only its own pod may do so', () => {
+  it('U18: refused to another pod if the new lock only looks old because its holder’s clock is behind', () => {
     const bindings = { holderPod };
     expect(restore(old, pod('b'), facts({ ...justStored, bindings }))).toContain('U18 Deny');
   });
 
-  it('U18: once the lock was renewed, nobody may', () => {
+  it('U18: refused to everybody once the lock was renewed', () => {
     const renewed = withEntries(old, [entry('a', t0 + 2000, { renewTime: true, holder: true })]);
     for (const [by, bindings] of [
       [user(), {}],
@@ -231,7 +231,7 @@ describe('U18 and U19: a backup tool gives an object that it has created the ent
       expect(restore(renewed, by, facts({ ...justStored, bindings }))).toContain('U18 Deny');
   });
 
-  it('U18: entries that are no older than the lock are no backup’s, and a stamp has to stay', () => {
+  it('U18: refused if the entries are not older than the lock, or remove the stamp', () => {
     const forged = [entry('a', t0 + 60_000, { renewTime: true, holder: true }), entry('x', longAgo)];
     for (const entries of [forged, [], [entry('a', longAgo), entry('x', longAgo)]])
       expect(restore(old, user(), facts(justStored), entries)).toContain('U18 Deny');

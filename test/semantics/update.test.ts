@@ -24,7 +24,7 @@ import {
 
 const freed = stored(record({ holder: null, durationS: 1 }), t0, 'a');
 
-/** What `manager` stores over `before` at `t0 + ms`. */
+/** The state that `manager` writes over `before` at `t0 + ms`. */
 function then(before: LockState, ms: number, options: RecordOptions, manager = 'b'): LockState {
   const next = record({ renewed: t0 + ms, acquired: t0 + ms, transitions: 1, ...options });
   return stored(next, t0 + ms, manager, before);
@@ -36,7 +36,7 @@ const unreadable: LockState = {
 };
 const gone: LockState = { ...heldByA, reading: { kind: 'none' }, stamps: { entries: [], count: 0 } };
 
-describe('U0: a write that leaves the promise as it is', () => {
+describe('U0: a write that does not change the lease', () => {
   it('U0: labels, data or references change', () => {
     const decision = judge(update(heldByA, { ...heldByA }), facts({ observation: observedFor(1000) }));
     expect(decision).toMatchObject({
@@ -78,7 +78,7 @@ describe('U1 and U2: a free lock', () => {
     expect(judge(update(gone, then(gone, 0, { holder: 'b' }))).transition).toBe('acquire'));
 });
 
-describe('U3: a lock re-created without a holder is still its deleted predecessor’s', () => {
+describe('U3: a tombstone also protects a lock that was re-created without a holder', () => {
   const recreated = stored(
     record({ holder: null, renewed: null, durationS: null, transitions: null }),
     t0 + 2000,
@@ -149,7 +149,7 @@ describe('U5 and U6: the lease is cut short while its holder stays', () => {
     expect(decision).toMatchObject({ outcome: 'Allow', transition: 'shorten', violations: [], effect: null });
   });
 
-  it('U5: where nothing is known of the requester', () =>
+  it('U5: if nothing is known of the requester', () =>
     expect(judge(update(heldByA, shortened, user()), facts({ observation })).violations).toEqual([]));
 
   it('U6: asks whether the holder’s pod still runs when another pod does it', () =>
@@ -157,12 +157,12 @@ describe('U5 and U6: the lease is cut short while its holder stays', () => {
       bindings.holderPod,
     ));
 
-  it('U6: refused when it does', () => {
+  it('U6: refused if the holder’s pod still runs', () => {
     const known = facts({ observation, bindings: { ...bindings, holderProcess: 'running' } });
     expect(reasonsOf(judge(update(heldByA, shortened), known))).toEqual(['U6 ForeignRelease Deny']);
   });
 
-  it('U6: allowed when the lease had run out', () => {
+  it('U6: allowed when the lease had expired', () => {
     const known = facts({
       observation: observedFor(15_000),
       bindings: { ...bindings, holderProcess: 'running' },
@@ -202,7 +202,7 @@ describe('U8: a promise is not renewed by somebody else', () => {
   const renewed = then(heldByA, 2000, { holder: 'a', acquired: t0, transitions: 0 }, 'b');
   const observation = observedFor(2000);
 
-  it('U8: a pod that went by another identity is refused', () => {
+  it('U8: a pod that used another identity is refused', () => {
     const decision = judge(
       update(heldByA, renewed),
       facts({ observation, bindings: { holderPod, holderProcess: 'running', requesterAsserted: 'b' } }),
@@ -210,7 +210,7 @@ describe('U8: a promise is not renewed by somebody else', () => {
     expect(reasonsOf(decision)).toEqual(['U8 ForeignRenewal Deny']);
   });
 
-  it('U8: of two pods that had one name, the one that was superseded is refused while the next runs', () => {
+  it('U8: a superseded pod is refused while its successor with the same name runs', () => {
     const bindings = {
       holderPod: { namespace: 'team', name: 'a', uid: 'next' },
       requesterSuperseded: true,
@@ -223,7 +223,7 @@ describe('U8: a promise is not renewed by somebody else', () => {
     expect(judge(write, answered).violations).toEqual([]);
   });
 
-  it('U8: two pods that renew in turns under an identity that is neither’s only cause a warning', () => {
+  it('U8: two pods that share an identity that names neither only cause a warning', () => {
     const bindings = { holderPod: { namespace: 'team', name: 'x-1', uid: '1' }, requesterSuperseded: true };
     const decision = judge(update(heldByA, renewed, pod('x-0', '0')), facts({ observation, bindings }));
     expect(decision.question).toBeNull();
@@ -246,10 +246,10 @@ describe('U8: a promise is not renewed by somebody else', () => {
   });
 });
 
-describe('U8: what proves nothing against whoever renews', () => {
+describe('U8: renewals that are not provably foreign', () => {
   const renewed = then(heldByA, 2000, { holder: 'a', acquired: t0, transitions: 0 }, 'b');
 
-  it('U8: an expired lease is renewed by whoever likes: there is nothing left to protect', () => {
+  it('U8: anybody may renew an expired lease', () => {
     const late = then(untracked, 15_000, { holder: 'a', acquired: t0, transitions: 0 });
     for (const bindings of [
       { requesterAsserted: 'b' },
@@ -260,19 +260,19 @@ describe('U8: what proves nothing against whoever renews', () => {
     }
   });
 
-  it('U8: having gone by the holder’s own identity', () => {
+  it('U8: a pod that used the holder’s identity may renew', () => {
     const bindings = { holderPod, holderProcess: 'ended', requesterAsserted: 'a' } as const;
     const known = facts({ observation: observedFor(2000), bindings });
     expect(judge(update(heldByA, renewed), known).violations).toEqual([]);
   });
 
-  it('U8: another pod, as long as it lengthens nothing', () => {
+  it('U8: another pod may renew if it does not lengthen the lease', () => {
     const bindings = { holderPod, holderProcess: 'running' } as const;
     const known = facts({ observation: observedFor(2000), bindings });
     expect(judge(update(heldByA, renewed), known).violations).toEqual([]);
   });
 
-  it('U8: nor does a longer lease, once the holder’s pod is gone', () => {
+  it('U8: another pod may lengthen the lease once the holder’s pod is gone', () => {
     const bindings = { holderPod, holderProcess: 'ended' } as const;
     const known = facts({ observation: observedFor(2000), bindings });
     const lengthened = then(heldByA, 2000, {
@@ -322,12 +322,12 @@ describe('U9 to U11: release', () => {
     });
   }
 
-  it('U10: a release is allowed where no binding is known', () =>
+  it('U10: a release is allowed if no binding is known', () =>
     expect(
       judge(update(heldByA, released, user()), facts({ observation: observedFor(2000) })).violations,
     ).toEqual([]));
 
-  it('U11: a pod that went by another identity is refused: the stale release of client-go 0.34', () => {
+  it('U11: a pod that used another identity is refused: the stale release of client-go 0.34', () => {
     const known = facts({
       observation: observedFor(2000),
       bindings: { ...bindings, requesterAsserted: 'b', holderProcess: 'unknown' },
@@ -359,7 +359,7 @@ describe('U9 to U11: release', () => {
     expect(reasonsOf(judge(update(heldByA, released, user()), known))).toEqual(['U11 ForeignRelease Deny']);
   });
 
-  it('U11: it passes with a warning for whoever may go by the group of those who free locks by hand', () => {
+  it('U11: members of the releasers group may release with a warning, but not take over', () => {
     const known = liveWhile('running');
     const releaser = user('jane', [releasersGroup]);
     expect(reasonsOf(judge(update(heldByA, released, releaser), known))).toEqual(['U11 ForeignRelease Warn']);
@@ -367,7 +367,7 @@ describe('U9 to U11: release', () => {
     expect(reasonsOf(judge(update(heldByA, taken, releaser), known))).toEqual(['U15 PrematureTakeover Deny']);
   });
 
-  it('U11: a release by whom the policy exempts is recorded, as its takeover is', () => {
+  it('U11: a release by an exempt user causes a warning', () => {
     const exempt = { ...builtInDefaults, exempt: { usernames: ['jane'], groups: [] } };
     const known = facts({ observation: observedFor(2000), bindings });
     const byJane = decide(update(heldByA, released, user('jane')), known, exempt);
@@ -384,7 +384,7 @@ describe('U9 to U11: release', () => {
     expect(decide(update(heldByA, released, user(scheduler)), known, exempt).violations).toEqual([]);
   });
 
-  it('U11: a restarted StatefulSet pod releases, the bound pod being gone', () => {
+  it('U11: a restarted StatefulSet pod releases after the bound pod is gone', () => {
     const known = liveWhile('ended');
     expect(judge(update(heldByA, released, pod('a', 'new')), known).violations).toEqual([]);
   });
@@ -406,7 +406,7 @@ describe('U12 to U15: takeover', () => {
     expect(reasonsOf(decision)).toEqual(['U12 UntimedRecord Warn']);
   });
 
-  it('U12: without a warning where the record has neither time nor duration: it is no election', () => {
+  it('U12: without a warning if the record has neither time nor duration: it is no election', () => {
     const bare = { durationS: null, renewed: null, transitions: null };
     const before = stored(record({ holder: 'a', ...bare }), t0, 'a');
     const after = stored(record({ holder: 'b', ...bare }), t0 + 1000, 'b', before);
@@ -440,7 +440,7 @@ describe('U12 to U15: takeover', () => {
     expect(reasonsOf(decision)).toEqual(['U14 PrematureTakeover Warn']);
   });
 
-  it('U14: so are the users and groups that the policy exempts', () => {
+  it('U14: exempt users and groups are allowed', () => {
     const write = update(heldByA, then(heldByA, 1000, { holder: 'b' }), user('jane', ['oncall']));
     const known = facts({ observation: observedFor(1000) });
     const byGroup = { ...builtInDefaults, exempt: { usernames: [], groups: ['oncall'] } };
@@ -471,7 +471,7 @@ describe('U12 to U15: takeover', () => {
     expect(reasonsOf(judge(update(first, second, pod('c'))))).toEqual(['U15 PrematureTakeover Deny']);
   });
 
-  it('U15: what a writer puts into the lock exempts nobody: terminating objects are judged too', () => {
+  it('U15: terminating objects are judged too', () => {
     const before = { ...heldByA, terminating: true };
     const after = { ...then(before, 3000, { holder: 'b' }), terminating: true };
     expect(judge(update(before, after), facts({ observation: observedFor(3000) })).outcome).toBe('Deny');
@@ -496,7 +496,7 @@ describe('U16 and U17: the record disappears or becomes unreadable', () => {
     expect(reasonsOf(judge(update(before, gone)))).toEqual(['U16 UncertainExpiry Warn']);
   });
 
-  it('U17: allowed once the lease has run out', () =>
+  it('U17: allowed once the lease has expired', () =>
     expect(judge(update(heldByA, gone), facts({ observation: observedFor(15_000) })).violations).toEqual([]));
 
   it('U17: a record that cannot be read is warned about', () =>

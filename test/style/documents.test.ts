@@ -1,4 +1,4 @@
-/** What the documents promise exists, and what exists is documented. */
+/** Checks that the documents match the code. */
 import { describe, expect, it } from 'vitest';
 import { reasons } from '../../src/core/reasons.ts';
 import { files, read } from './tree.ts';

@@ -17,7 +17,7 @@ export function read(path: string): string {
   return readFileSync(join(root, path), 'utf8');
 }
 
-/** What a module imports, by type or by value: paths below the root for our own, package names as they stand. */
+/** A module's imports, including types. Our own files are relative to the root, and package names are unchanged. */
 export function imports(path: string): string[] {
   const found = read(path).matchAll(
     /(?:^|\n)\s*(?:import|export)\s[^;'"]*?from\s+'([^']+)'|(?:^|\n)\s*import\s+'([^']+)'|import\('([^']+)'\)/g,

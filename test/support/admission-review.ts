@@ -5,7 +5,7 @@ export type Json = Record<string, unknown>;
 
 export const reviewUid = '705ab4f5-6393-11e8-b7cc-42010a800002';
 
-/** The request half of an update of a Lease, with `changes` put over it. */
+/** The request of a Lease update, with `changes` applied. */
 export function leaseRequest(changes: Json = {}): Json {
   const lease = (holder: string): Json => ({
     apiVersion: 'coordination.k8s.io/v1',
@@ -34,17 +34,15 @@ export function leaseRequest(changes: Json = {}): Json {
   };
 }
 
-/** A whole review around `leaseRequest(changes)`. */
 export function leaseReview(changes: Json = {}): Json {
   return { kind: 'AdmissionReview', apiVersion: 'admission.k8s.io/v1', request: leaseRequest(changes) };
 }
 
-/** The same as the bytes of a body. */
 export function leaseReviewBody(changes: Json = {}): string {
   return JSON.stringify(leaseReview(changes));
 }
 
-/** What `parseReview` makes of `leaseReview()`. */
+/** The result of `parseReview` for `leaseReview()`. */
 export const parsedLeaseRequest: AdmissionRequest = {
   uid: reviewUid,
   kind: { group: 'coordination.k8s.io', version: 'v1', kind: 'Lease' },

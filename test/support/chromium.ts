@@ -4,7 +4,7 @@ import { chromium, type Browser } from 'playwright-core';
 
 const executablePath = '/usr/bin/chromium';
 
-/** Starts Debian's Chromium. Null: it is not installed. */
+/** Starts Debian's Chromium. Returns null if it is not installed. */
 export async function startChromium(): Promise<Browser | null> {
   if (!existsSync(executablePath)) return null;
   // NB: Chromium's sandbox does not start for root.

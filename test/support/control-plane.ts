@@ -5,7 +5,7 @@ import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-
 import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
 import { showProgress } from '../../src/print/progress.ts';
 
-/** What every integration test finds: one control plane, the binaries to start another, and client-go's elector. */
+/** Shared by all integration tests: a control plane, the binaries to start another, and client-go's elector. */
 export interface IntegrationGround {
   readonly controlPlane: ControlPlane;
   readonly binaries: ControlPlaneBinaries;
@@ -14,7 +14,7 @@ export interface IntegrationGround {
 
 const clientGo = fileURLToPath(new URL('../client-go', import.meta.url));
 
-/** Finds or makes everything and starts the control plane; says what takes long, the first time, on standard error. */
+/** Builds missing binaries, with progress on standard error, and starts the control plane. */
 export async function prepareGround(): Promise<IntegrationGround> {
   const { progress, intervalMs, done } = showProgress(process.stderr);
   const options = { progress, intervalMs };

@@ -20,15 +20,15 @@ export interface Storm {
   readonly bytes: number;
   /** From `publish` at one replica until the other has the facts: median, 99th percentile, longest. */
   readonly lagMs: { readonly p50: number; readonly p99: number; readonly max: number };
-  /** Of this process, with both replicas in it, in seconds. */
+  /** CPU seconds of this process, which runs both replicas. */
   readonly cpuS: number;
 }
 
 const tickMs = 20;
-/** LIMIT: several times what the last of ten thousand takes. */
+/** LIMIT: several times the longest delay with ten thousand locks. */
 const timeoutMs = 60_000;
 
-/** Has `locks` locks change hands at one replica, evenly at `perSecond`, and waits until another knows of all. */
+/** Publishes `perSecond` holder changes at one replica, and waits until the other has received all of them. */
 export async function storm(
   client: KubeClient,
   namespace: string,

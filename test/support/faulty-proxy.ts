@@ -1,21 +1,21 @@
-/** A network between a client and a server that a test makes fail. It moves bytes, and looks into none. */
+/** A TCP proxy that simulates network faults. */
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 
 /**
- * `pass`: as if it were not there. `drop`: what is sent vanishes, both ways, and nobody is told. `half-open`: what the
- * client sends arrives, and what the server answers vanishes. `delay`: each way takes so long more.
+ * `pass`: forwards everything. `drop`: silently discards data in both directions. `half-open`: forwards requests and
+ * discards responses. `delay`: adds latency in both directions.
  */
 type Mode = 'pass' | 'drop' | 'half-open' | 'delay';
 
-/** Bytes on their way in one direction. */
+/** One direction of a connection. */
 interface Stream {
   readonly from: Socket;
   readonly to: Socket;
   readonly isLossy: () => boolean;
-  /** No bytes overtake others: when the last ones arrive, in milliseconds of `performance.now()`. */
+  /** When the last bytes arrive, by `performance.now()`. Later bytes must not overtake them. */
   lastAtMs: number;
-  /** Whether bytes have vanished: nothing that follows them makes sense. */
+  /** Once bytes are lost, the rest of the stream is useless. */
   hasLost: boolean;
 }
 
@@ -24,7 +24,7 @@ interface Connection {
   readonly down: Stream;
 }
 
-/** Listens on a port of its own; connections made and yet to be made all fail alike. */
+/** Listens on a free port. A fault affects both existing and new connections. */
 export class FaultyProxy {
   readonly #server: Server;
   readonly #target: { readonly host: string; readonly port: number };
@@ -37,7 +37,7 @@ export class FaultyProxy {
     this.#server = createServer((client) => this.#accept(client));
   }
 
-  /** In front of the server at `url`. */
+  /** Starts a proxy for the server at `url`. */
   static async start(url: string): Promise<FaultyProxy> {
     const { hostname, port } = new URL(url);
     const proxy = new FaultyProxy({ host: hostname, port: Number(port) });
@@ -50,7 +50,7 @@ export class FaultyProxy {
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** Heals. Connections that have lost bytes are reset, as they would be in the end. */
+  /** Ends the fault. Connections that lost bytes are reset, as they eventually would be in a real network. */
   pass(): void {
     this.#become('pass');
     for (const each of this.#connections) if (each.up.hasLost || each.down.hasLost) close(each);
@@ -114,7 +114,7 @@ export class FaultyProxy {
       const waitMs = Math.max(0, stream.lastAtMs - nowMs, this.#delayMs);
       stream.lastAtMs = nowMs + waitMs;
       if (waitMs === 0) deliver(bytes);
-      // NB: what is on its way when the network breaks is lost as well.
+      // NB: data that is in flight when the network breaks is lost too.
       else setTimeout(deliver, waitMs, bytes);
     });
   }

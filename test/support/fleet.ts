@@ -1,6 +1,6 @@
 /**
- * Several replicas in front of one lock. Each sees the writes that are routed to it; all have the watch; what one has judged
- * reaches the others when the test says so. Replicas come and go.
+ * Several replicas that guard one lock. Each judges the writes that are routed to it, and all receive watch events.
+ * The test decides when shared facts are delivered, and when replicas start.
  */
 import { Judge, answered } from '../../src/webhook/judge.ts';
 import { LockMemories } from '../../src/webhook/lock-memories.ts';
@@ -53,13 +53,13 @@ export class Fleet {
     memories.listed('Lease');
   }
 
-  /** The replica lists what there is. */
+  /** Gives the replica the stored state, as a list request would. */
   list(name: string): void {
     if (this.state === null) return;
     this.#replica(name).memories.stored(lock, this.state, monotonicMs(this.nowMs), false);
   }
 
-  /** Whether the watch of the replica shows anything. */
+  /** Sets whether the replica's watch is working. */
   watched(name: string, isWatched: boolean): void {
     this.#replica(name).memories.watched('Lease', isWatched);
   }
@@ -78,8 +78,8 @@ export class Fleet {
   }
 
   /**
-   * A backup of etcd as it is now, with all published facts. The function that is returned restores it, and every replica lists
-   * what there is. `raised`: versions do not go back, but up, as `etcdutl snapshot restore --bump-revision` has it.
+   * Backs up etcd, including the published facts. The returned function restores the backup, and every replica lists again.
+   * With `raised`, resource versions jump forward, as with `etcdutl snapshot restore --bump-revision`.
    */
   backUp(): (raised?: boolean) => void {
     const [state, version, published] = [this.state, this.#version, [...this.published]];
@@ -95,7 +95,7 @@ export class Fleet {
     };
   }
 
-  /** A write that the API server has `name` judge. */
+  /** Lets replica `name` judge a write, and stores it if it is allowed. */
   async write(name: string, requester: Requester, options: RecordOptions): Promise<Decision> {
     const next = this.#next(requester.pod?.uid ?? requester.username, options);
     const decision = await this.#judgeNext(name, requester, next);
@@ -128,7 +128,7 @@ export class Fleet {
     return decision;
   }
 
-  /** An attempt to delete that the API server has judged, and did not carry out. */
+  /** A deletion that is judged, but not carried out. */
   async attemptDelete(name: string, requester: Requester): Promise<Decision> {
     return this.#judge(name, { operation: 'DELETE', before: this.#held(), after: null, requester });
   }

@@ -17,7 +17,7 @@ import {
 
 import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
 
-/** Clients that speak to one API server as one user. */
+/** API clients for one user. */
 export interface Clients {
   readonly config: KubeConfig;
   readonly core: CoreV1Api;
@@ -25,28 +25,28 @@ export interface Clients {
   readonly rbac: RbacAuthorizationV1Api;
 }
 
-/** A ServiceAccount speaking for one Pod: its token carries the Pod's name and uid. */
+/** A ServiceAccount token that is bound to a Pod, and carries its name and uid. */
 export interface PodIdentity extends Clients {
   /** User name in a review: `system:serviceaccount:<namespace>:<name>`. */
   readonly user: string;
   readonly pod: string;
   readonly podUid: string;
   readonly token: string;
-  /** Path of a kubeconfig with the token; it goes when the control plane's folder goes. */
+  /** Path of a kubeconfig with the token. It is deleted with the control plane's folder. */
   readonly kubeconfig: string;
 }
 
-/** A namespace of a test's own, and whom it holds. */
+/** A namespace for one test, with its identities. */
 export interface TestNamespace {
   readonly name: string;
   readonly admin: Clients;
-  /** Creates a ServiceAccount that may do `rules` here; by default everything that electors do with locks. */
+  /** Creates a ServiceAccount with `rules` in this namespace. The default rules are those that electors need. */
   serviceAccount(name: string, rules?: V1PolicyRule[]): Promise<void>;
   /** Creates a Pod that nobody runs, and an identity bound to it. A Pod of the same name is replaced, with a new uid. */
   pod(name: string, serviceAccount: string): Promise<PodIdentity>;
   /** An identity bound to no object at all, as a long-lived token would be. */
   unbound(serviceAccount: string): Promise<Omit<PodIdentity, 'pod' | 'podUid'>>;
-  /** Deletes what it holds that could trouble other tests. Without controllers, a namespace itself never finishes deleting. */
+  /** Deletes objects that could disturb other tests. Without controllers, the deletion of a namespace never finishes. */
   clear(): Promise<void>;
 }
 
@@ -64,7 +64,6 @@ const electorRules: V1PolicyRule[] = [
   { apiGroups: ['', 'events.k8s.io'], resources: ['events'], verbs: ['create', 'patch'] },
 ];
 
-/** Everything, in the namespace that it is granted in. */
 export const allRights: V1PolicyRule[] = [{ apiGroups: ['*'], resources: ['*'], verbs: ['*'] }];
 
 /** Clients for the user of a kubeconfig file. */

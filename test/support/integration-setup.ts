@@ -11,14 +11,14 @@ declare module 'vitest' {
     server: string;
     /** Path of its audit log (requests and answers about Leases, ConfigMaps and Endpoints). */
     auditLog: string;
-    /** What a test needs to start a control plane of its own. */
+    /** For tests that start their own control plane. */
     binaries: ControlPlaneBinaries;
     /** Path of client-go's elector. */
     elector: string;
   }
 }
 
-/** Brings up what the integration project shares, and returns what takes it down. */
+/** Starts the shared control plane, and returns the teardown function. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const { controlPlane, binaries, elector } = await prepareGround();
   project.provide('kubeconfig', controlPlane.kubeconfig);

@@ -29,7 +29,7 @@ export interface RecordOptions {
   transitions?: number | null;
 }
 
-/** A record: 15 s, renewed and acquired at `t0`, unless said otherwise. */
+/** By default, a 15 s lease that was acquired and renewed at `t0`. */
 export function record(options: RecordOptions = {}): LockRecord {
   const { holder = 'a', durationS = 15, renewed = t0, acquired = renewed, transitions = 0 } = options;
   return {
@@ -135,7 +135,7 @@ export function remove(before: LockState, requester: Requester = pod('b')): Lock
   return { operation: 'DELETE', lock, before, after: null, requester, dryRun: false };
 }
 
-/** Facts with some of them known. */
+/** Facts in which everything except `known` is unknown. */
 export function facts(
   known: Partial<Omit<Facts, 'bindings'>> & { bindings?: Partial<Facts['bindings']> } = {},
 ): Facts {

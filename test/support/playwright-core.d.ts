@@ -1,4 +1,4 @@
-/** The part of playwright-core that tests use. Its own types need those of a browser's page, which this project has no use for. */
+/** The part of playwright-core that tests use. Its own types need the DOM library, which this project does not load. */
 declare module 'playwright-core' {
   export interface Locator {
     textContent(): Promise<string | null>;

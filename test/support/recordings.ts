@@ -22,7 +22,6 @@ interface Line {
   readonly object: unknown;
 }
 
-/** The names of all recordings. */
 export function recordings(): string[] {
   return readdirSync(folder)
     .filter((name) => name.endsWith('.jsonl'))
@@ -30,7 +29,7 @@ export function recordings(): string[] {
     .sort();
 }
 
-/** The writes of a recording in the order of their arrival, each with the object it met. */
+/** The writes of a recording in order of arrival, each with the object that it replaced. */
 export function writesOf(name: string): RecordedWrite[] {
   const lines = readFileSync(new URL(`${name}.jsonl`, folder), 'utf8')
     .trim()

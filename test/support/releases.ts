@@ -18,15 +18,14 @@ export const releases: readonly Release[] = [
   { name: '407db8d', commit: '407db8d0bea922ee4975e54b768e9f46e65e7502' },
 ];
 
-/** A release on this machine. */
 export interface BuiltRelease {
-  /** What Node runs. */
+  /** Path of the entry point. */
   readonly program: string;
   /** The text of its `manifests/install.yaml`. */
   readonly manifests: string;
 }
 
-/** Whether this checkout has the commit: a shallow clone has not, and neither has a packed source. */
+/** False in a shallow clone or a source archive. */
 export function isInHistory({ commit }: Release): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: root }).status === 0;
 }
@@ -43,7 +42,7 @@ export async function buildRelease({ commit }: Release): Promise<BuiltRelease> {
       make: async (folder) => {
         await extract(commit, folder);
         await bringPackages(folder);
-        // The release bundles itself, by its own settings.
+        // Use the release's own bundler settings.
         const script = "import { bundle } from './tools/image/bundle.ts'; await bundle('program');";
         await run(process.execPath, ['--input-type=module', '--eval', script], folder);
         await rm(join(folder, 'node_modules'), { recursive: true });
@@ -62,7 +61,7 @@ async function extract(commit: string, folder: string): Promise<void> {
   await rm(archive);
 }
 
-/** The packages of this checkout serve as long as it asks for all that the release runs on; otherwise npm installs the release's own. */
+/** Reuses this checkout's node_modules if it has the same dependency ranges. Otherwise runs `npm ci`. */
 async function bringPackages(folder: string): Promise<void> {
   const { dependencies, devDependencies } = await manifestOf(folder);
   const ours = (await manifestOf(root)).devDependencies;

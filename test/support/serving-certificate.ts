@@ -1,4 +1,4 @@
-/** A certificate to serve, under an authority made for it alone, whose key is forgotten at once. */
+/** Issues a serving certificate from a throwaway CA. */
 import { createAuthority, loadAuthority } from '../../src/certificates/authority.ts';
 import { issueLeaf } from '../../src/certificates/leaf.ts';
 
@@ -10,12 +10,12 @@ export interface ServingCertificate {
   readonly caPem: string;
 }
 
-/** What to issue. `hosts` are DNS names and IP addresses; times in milliseconds. */
+/** `hosts` are DNS names and IP addresses. */
 export interface ServingCertificateRequest {
   readonly hosts: readonly string[];
   readonly nowMs: number;
   readonly validityMs: number;
-  /** How far before now it is valid already. */
+  /** How long before `nowMs` the validity starts. */
   readonly backdateMs: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A cluster in miniature: one lock, an API server that stamps and stores, a watch that delivers when told to, one
- * lockwarden replica, and a clock that tests turn by hand. Writes go through the same judge as real ones.
+ * A simulated cluster with one lock, one replica, a manual clock and a watch that can be delayed.
+ * Writes go through the real `Judge`.
  */
 import { Judge, answered } from '../../src/webhook/judge.ts';
 import { LockMemories } from '../../src/webhook/lock-memories.ts';
@@ -11,7 +11,6 @@ import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
 import { monotonicMs, serverMs } from '../../src/core/time.ts';
 import { lock, record, stored, t0, type RecordOptions } from './locks.ts';
 
-/** What a write came to. */
 export interface Outcome {
   readonly decision: Decision;
   readonly allowed: boolean;
@@ -21,14 +20,14 @@ export interface WorldOptions {
   readonly settings?: Settings;
   /** Deliver each stored write to the watch at once; otherwise `deliver()` does. */
   readonly watching?: boolean;
-  /** Questions about processes are answered too late for the write: when `answer()` says so. */
+  /** Pod lookups time out, and complete only when the test calls `answer()`. */
   readonly slow?: boolean;
   /** The lock is untracked: no write carries stamps. */
   readonly untracked?: boolean;
 }
 
 export class World {
-  /** Milliseconds since `t0`, on every true clock. */
+  /** Milliseconds since `t0`. */
   nowMs = 0;
   state: LockState | null = null;
   readonly livingPods = new Set<string>();
@@ -53,7 +52,7 @@ export class World {
     this.nowMs += ms;
   }
 
-  /** A new replica: all it has is a list of what is stored, and one look at the API server's clock. */
+  /** Replaces the replica. The new one has only the stored state and one clock sample. */
   restart(): void {
     this.#memories = new LockMemories();
     this.#judge = this.#newJudge();
@@ -67,7 +66,7 @@ export class World {
     this.#memories.addClockSample(at, at, serverMs(Math.floor((t0 + this.nowMs) / 1000) * 1000));
   }
 
-  /** The API server answers what it was asked. */
+  /** Completes the pending pod lookups. */
   async answer(): Promise<void> {
     for (const answer of this.#answers.splice(0)) answer();
     await new Promise(setImmediate);
@@ -78,17 +77,17 @@ export class World {
     this.#isSlow = false;
   }
 
-  /** The namespace is deleted, after all that was in it. */
+  /** Reports the deletion of the namespace. */
   endNamespace(): void {
     this.#memories.namespaceDeleted(lock.namespace);
   }
 
-  /** The watch delivers what it holds back. */
+  /** Delivers the delayed watch events. */
   deliver(): void {
     for (const event of this.#events.splice(0)) event();
   }
 
-  /** Writes a record: creates, or replaces the record that is there. `options.state` says exactly what is to be stored instead. */
+  /** Creates or replaces the record. `more.state` overrides the state to store. */
   async write(
     requester: Requester,
     options: RecordOptions,
@@ -118,7 +117,7 @@ export class World {
     return { decision, allowed: decision.outcome === 'Allow' };
   }
 
-  /** Changes the stored state by hand, with lockwarden judging it: labels, stamps, anything. */
+  /** Writes an arbitrary change, for example of the stamps. */
   async patch(requester: Requester, change: (state: LockState) => LockState): Promise<Outcome> {
     if (this.state === null) throw new Error('there is no lock to patch');
     return this.write(requester, {}, { state: change(this.state) });

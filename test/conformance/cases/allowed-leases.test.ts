@@ -1,4 +1,4 @@
-/** What well-behaved clients write to Leases passes lockwarden. */
+/** lockwarden allows the Lease writes of well-behaved clients. */
 import { allowedLeases } from './support/allowed-leases.ts';
 import { startGround } from './support/ground.ts';
 

@@ -1,6 +1,6 @@
 /**
- * What breaks the semantics of a Lease, by mistake or by clock, in the form in which each client would write it: all of
- * it is refused. Cases 31 and 37 to 56, but for deletions and records in annotations.
+ * Writes that violate the Lease semantics because of a bug or a wrong clock, as each client would send them.
+ * Cases 31 and 37 to 56, except deletions and records in annotations.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -38,7 +38,7 @@ describe.concurrent('releases by former holders', () =>
   }),
 );
 
-// One after another: the guard asks whether the holder's pod still runs, and waits 300 ms for the answer at most.
+// Sequential, because the server waits at most 300 ms for the lookup of the holder's pod.
 describe('releases by others', () => {
   it('case 45: kube-lease-manager with a fast clock empties a live lease', async () => {
     const lock = await heldByA(ground, 'case-45');
@@ -56,7 +56,7 @@ describe('releases by others', () => {
   });
 });
 
-describe('a guard that has just started', () => {
+describe('a server that has just started', () => {
   let early: Trial;
   let heldFrom: number;
   let heldAt: number;
@@ -70,7 +70,7 @@ describe('a guard that has just started', () => {
     await ground.restartGuard({ inspectRenewals: true });
   });
 
-  it('case 56: by the API server’s stamps alone it refuses what is certainly early', async () => {
+  it('case 56: refuses an early takeover by the API server’s stamps alone', async () => {
     const triedAt = performance.now();
     const take = () => clientGo(ground.b).take(early, { holder: 'b', durationS: 30 });
     await early.refuses(take, 'U15 PrematureTakeover');
@@ -79,7 +79,7 @@ describe('a guard that has just started', () => {
     expect(elapsedMaxMs).toBeGreaterThanOrEqual(triedAt - heldAt);
   });
 
-  it('case 56: and allows what is not', async () => {
+  it('case 56: allows a takeover after expiry', async () => {
     await sleep(Math.max(0, heldAt + 4_000 - performance.now()));
     await due.allows(() => clientGo(ground.b).take(due, { holder: 'b', durationS: 4 }), {
       record: { holderIdentity: 'b' },
@@ -96,7 +96,7 @@ describe('a guard that has just started', () => {
       await lock.allows(() => kubeLeaderElection(ground.b, 'b').renew(lock));
     });
 
-    it('case 50: two pods go by one identity that names neither, and renew in turns: a warning', async () => {
+    it('case 50: two pods use one identity that names neither, and renew in turns: a warning', async () => {
       const lock = ground.trial('case-50');
       await lock.allows(() => clientGo(ground.a).create(lock, { holder: 'same', durationS: 15 }));
       await lock.seen();

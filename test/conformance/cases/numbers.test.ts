@@ -1,6 +1,6 @@
 /**
- * The cases of the semantics are numbered 1 to 56, and each is a test of this folder, named after it. Of two a part is
- * left out, since it needs a policy: 46 in which an administrator is exempt, and 52 in which the deletion is refused.
+ * The cases of the semantics are numbered 1 to 56, and each has a test in this folder. Two variants are left out because
+ * they need a policy: 46 with an exempt administrator, and 52 with a refused deletion.
  */
 import { expect, it } from 'vitest';
 

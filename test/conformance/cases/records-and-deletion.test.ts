@@ -1,6 +1,6 @@
 /**
- * Records in annotations of ConfigMaps and Endpoints, and locks that are deleted: by those who release that way, by
- * housekeeping, and by those who want to get around waiting.
+ * Records in annotations of ConfigMaps and Endpoints, and deletions of locks: as a release, as cleanup,
+ * or as an attempt to skip the wait.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -28,7 +28,7 @@ afterAll(() => ground.stop());
 
 const claim = (holder: string, durationS = 15) => ({ holder, durationS });
 
-/** DELETE as controllers send it: of this very object. */
+/** Deletes with a uid precondition, as controllers do. */
 async function deleteAs(writer: Writer, lock: Trial): Promise<void> {
   const uid = stringAt(objectAt(await lock.stored(), 'metadata'), 'uid');
   await lock.allows(() => writer.delete(lock, { preconditions: { uid }, propagationPolicy: 'Background' }), {
@@ -53,7 +53,7 @@ describe.concurrent('records in annotations', () => {
     await lock.allows(() => python.b.take(lock, claim('b', 6)), { record: { holderIdentity: 'b' } });
   });
 
-  it('case 16: at the change to winter time its naive renew time goes back, which says nothing', async () => {
+  it('case 16: a renew time without a zone goes back at the change to winter time, without a warning', async () => {
     const lock = ground.trial('case-16', { plural: 'configmaps' });
     const python = pythonConfigMap(ground.a);
     await lock.allows(() => python.create(lock, { ...claim('a'), clockMs: 3_600_000 }));
@@ -112,7 +112,7 @@ describe.concurrent('records in annotations', () => {
   });
 });
 
-// One after another, where the guard asks whether the holder's pod still runs: it waits 300 ms for the answer at most.
+// Sequential, because the server waits at most 300 ms for the lookup of the holder's pod.
 describe('deletions of live locks', () => {
   it('case 25: medik8s releases by deleting, and another creates at once', async () => {
     const lock = await heldByA(ground, 'case-25');
@@ -164,7 +164,7 @@ describe('deletions of live locks', () => {
     });
   });
 
-  it('case 52: another replica deletes it and creates its own, which it may when the lease has run out', async () => {
+  it('case 52: another replica deletes it and creates its own, which it may when the lease has expired', async () => {
     const lock = await heldByA(ground, 'case-52', 7);
     const heldAt = performance.now();
     await deleteAs(ground.b, lock);
@@ -173,7 +173,7 @@ describe('deletions of live locks', () => {
     await lock.allows(() => clientGo(ground.b).create(lock, claim('b')), { record: { holderIdentity: 'b' } });
   });
 
-  it('case 53: an operator creates it anew without a holder, which is no way around', async () => {
+  it('case 53: re-creating it without a holder does not bypass the tombstone', async () => {
     const lock = await heldByA(ground, 'case-53');
     await deleteAs(ground.b, lock);
     await lock.allows(() => ground.c.post(lock, { ...objectOf(lock), spec: {} }));

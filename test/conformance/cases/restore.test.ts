@@ -1,4 +1,4 @@
-/** Locks that a backup tool restores, as it does it: it creates the object, then gives it the managedFields of the backup. */
+/** Restores locks as a backup tool does: it creates the object, and then writes the managedFields of the backup. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
@@ -70,7 +70,7 @@ const warns = ['S1 StaleRenewTime', 'W1 RenewTimeSkewed'] as const;
 describe.concurrent.each<Plural>(['leases', 'configmaps', 'endpoints'])('%s', (plural) => {
   const elector = (pod: Writer) => (plural === 'leases' ? clientGo(pod) : clientGo23(pod));
 
-  it('that were held are restored, and taken once their lease has run out', async () => {
+  it('that were held are restored, and taken once their lease has expired', async () => {
     const lock = ground.trial(`held-${plural}`, { plural });
     await lock.allows(() => restorer.post(lock, backupOf(lock, 'old')), { warns });
     await lock.allows(() => restoreEntries(restorer, lock), { record: { holderIdentity: 'old' } });

@@ -1,4 +1,4 @@
-/** What breaks the semantics of a Lease is refused by the switch, too, wherever stamps are enough to tell, while lockwarden is down. */
+/** While lockwarden is down, the switch refuses the violations that stamps are enough to detect. */
 import { afterAll, beforeAll, vi } from 'vitest';
 
 import { builtInDefaults } from '../../../src/core/settings.ts';
@@ -9,7 +9,7 @@ import { startSwitchGround } from './support/switch-ground.ts';
 // Most of a case's time is waiting until a lease has run out.
 vi.setConfig({ maxConcurrency: 16 });
 
-/** A stamp is of the whole second in which the write was stored. */
+/** Stamps are rounded down to whole seconds. */
 const stampResolutionMs = 1_000;
 
 let ground: Ground;

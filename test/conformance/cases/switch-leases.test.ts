@@ -1,4 +1,4 @@
-/** What well-behaved clients write to Leases passes the switch, too, while lockwarden is down. */
+/** While lockwarden is down, the switch allows the Lease writes of well-behaved clients. */
 import { allowedLeases } from './support/allowed-leases.ts';
 import { startSwitchGround } from './support/switch-ground.ts';
 

@@ -1,9 +1,8 @@
-/** Both clocks of a machine, which pass, and step, when a test says so. */
+/** A monotonic clock and a wall clock that the test controls. */
 import type { MonotonicMs } from '../../../src/core/time.ts';
 import type { Sleep } from '../../../src/api-server/ports.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 
-/** What the wall clock shows at the beginning. */
 export const wallStartMs = Date.parse('2026-03-01T12:00:00.000Z');
 
 export class ElectionClock {
@@ -21,12 +20,11 @@ export class ElectionClock {
 
   readonly sleep: Sleep = (ms, signal) => this.#time.sleep(ms, signal);
 
-  /** Somebody sets the wall clock. */
   stepWall(ms: number): void {
     this.#wallOffsetMs += ms;
   }
 
-  /** Time passes; timers that are due fire, and what follows from them has happened. */
+  /** Advances the time, fires the timers that are due, and waits for their effects. */
   async advance(ms: number): Promise<void> {
     this.#time.advance(ms);
     await settle();
@@ -45,7 +43,7 @@ export class ElectionClock {
   }
 }
 
-/** Lets every promise that can go on go on. */
+/** Runs the pending microtasks. */
 export async function settle(): Promise<void> {
   for (let round = 0; round < 30; round += 1) await Promise.resolve();
 }

@@ -5,7 +5,7 @@ import { objectAt, stringAt, type JsonObject } from '../../../src/api-server/jso
 
 export type Operation = 'get' | 'create' | 'update';
 
-/** What becomes of a request. `lost`: it is stored, and the answer never comes. */
+/** The result of a request. `lost`: it is stored, but the response never arrives. */
 export type Fate = 'done' | 'lost' | 'unsent' | Error;
 
 /** The Lease itself, which several locks may share. */
@@ -13,7 +13,7 @@ export class MemoryLease {
   object: JsonObject | null = null;
   #version = 0;
 
-  /** Puts a spec there, whoever may hold it; null removes the Lease. */
+  /** Stores a spec unconditionally. Null deletes the Lease. */
   put(spec: JsonObject | null, metadata: JsonObject = {}): void {
     this.#version += 1;
     const resourceVersion = String(this.#version);
@@ -99,7 +99,7 @@ export class MemoryLock implements ElectionLock {
   }
 }
 
-/** Rejects as soon as the request is given up. */
+/** Rejects when the request is aborted. */
 function aborted<T>(signal: AbortSignal): Promise<T> {
   return new Promise((_, reject) => {
     const giveUp = (): void => reject(new Error('the request was given up'));

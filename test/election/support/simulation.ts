@@ -1,6 +1,6 @@
 /**
- * Several machines on one Lease, in a world where requests and answers are slow or lost, processes hang, machines sleep,
- * clocks run at different rates and are set. Real time is the simulation's own; no machine ever sees it.
+ * Simulates several candidates for one Lease, with slow or lost messages, hanging processes, suspended machines,
+ * and clocks that drift or jump. Only the simulation knows the true time.
  */
 import { monotonicMs } from '../../../src/core/time.ts';
 import { step } from '../../../src/election/machine.ts';
@@ -16,21 +16,21 @@ import { rulesOf, type Rules, type Timing } from '../../../src/election/timing.t
 import { wallStartMs } from './election-clock.ts';
 import type { BareEvent } from './walk.ts';
 
-/** Something that goes wrong with one machine, or is done to it. */
+/** A fault on one machine. */
 export interface Disturbance {
   readonly atMs: number;
   readonly candidate: number;
   /**
    * `hang`: the process does not run. `sleep`: the machine does not, and its monotonic clock does not count that.
    * `set`: the wall clock is moved by `signedMs`. `cut`: requests are lost; `deaf`: answers are. `slow`: each way takes
-   * up to `ms`. `stop`: it stops in good order. `kill`: it is gone. Whoever is gone is replaced.
+   * up to `ms`. `stop`: graceful shutdown. `kill`: crash. A candidate that ends is replaced.
    */
   readonly kind: 'hang' | 'sleep' | 'set' | 'cut' | 'deaf' | 'slow' | 'stop' | 'kill';
   readonly ms: number;
   readonly signedMs: number;
 }
 
-/** A defect that is put in, to see that it would be found. */
+/** A deliberate bug, to check that the simulation detects it. */
 export type Defect = 'counts-from-the-answer' | 'trusts-the-wall-clock' | 'overwrites';
 
 export interface Scenario {
@@ -44,9 +44,9 @@ export interface Scenario {
 }
 
 export interface Outcome {
-  /** What must never be, in words. */
+  /** Descriptions of the violated invariants. */
   readonly violations: readonly string[];
-  /** Who leads in the end, when all has been calm for long. */
+  /** The leaders at the end, long after the last fault. */
   readonly leaders: readonly string[];
   /** How many terms began. */
   readonly terms: number;
@@ -66,7 +66,7 @@ interface Candidate {
   deafUntilMs: number;
   slowUntilMs: number;
   slowMs: number;
-  /** The number of the timer that counts. */
+  /** The id of the current timer. Older timers are ignored. */
   alarm: number;
 }
 
@@ -166,7 +166,7 @@ export class Simulation {
     return this.#nowMs >= each.hangsUntilMs && certainForMs(each.rules, each.state, this.#instant(each)) > 0;
   }
 
-  /** INVARIANT: who acts now, acts alone. */
+  /** INVARIANT: at most one candidate acts at a time. */
   #look(): void {
     const acting = this.#candidates.filter((each) => this.#acts(each)).map(({ identity }) => identity);
     if (acting.length > 1) this.#violations.push(`${acting.join(' and ')} act at ${String(this.#nowMs)} ms`);
@@ -175,7 +175,7 @@ export class Simulation {
   #happen(each: Candidate, event: BareEvent): void {
     const { incarnation } = each;
     if (this.#nowMs < each.hangsUntilMs) {
-      // NB: what has come meanwhile is met in any order by a process that runs again.
+      // NB: a process that resumes handles its queued events in any order.
       this.#at(each.hangsUntilMs + this.#random(), () => {
         if (each.incarnation === incarnation) this.#happen(each, event);
       });
@@ -227,7 +227,7 @@ export class Simulation {
     }
   }
 
-  /** As Node's timers: one at a time here, and of a millisecond at least. */
+  /** Replaces the timer. As in Node, it takes at least a millisecond. */
   #arrange(each: Candidate, afterMs: number | null): void {
     each.alarm += 1;
     if (afterMs === null) return;
@@ -274,7 +274,7 @@ export class Simulation {
     return { record, object: { metadata: { resourceVersion: String(version) } } };
   }
 
-  /** Whoever is gone comes back as somebody else. */
+  /** Restarts the candidate with a new identity. */
   #replace(each: Candidate): void {
     const incarnation = each.incarnation + 1;
     const { rate, sleptMs, wallOffsetMs } = each;
@@ -315,7 +315,7 @@ export class Simulation {
         this.#replace(each);
         break;
     }
-    // Whoever hangs gets to act again the moment it runs.
+    // Check the invariant at the moment when a hanging process resumes.
     this.#at(until, () => undefined);
   }
 }

@@ -1,4 +1,4 @@
-/** A machine taken through an election step by step, on a Lease in memory. Nothing happens unless a test says so. */
+/** Drives the state machine step by step, on a Lease in memory. */
 import { monotonicMs } from '../../../src/core/time.ts';
 import { step } from '../../../src/election/machine.ts';
 import { specOf } from '../../../src/election/record.ts';
@@ -23,7 +23,7 @@ export class Walk {
   readonly rules: Rules;
   readonly lease: MemoryLease;
   state: State = initialState;
-  /** Every effect but `wake` and the requests, as one word or two. */
+  /** Short descriptions of all effects except `wake` and requests. */
   readonly told: string[] = [];
   /** Every request, in client-go's words. */
   readonly operations: string[] = [];
@@ -58,18 +58,18 @@ export class Walk {
     return this;
   }
 
-  /** Time passes, and nothing hears of it. */
+  /** Advances the time without waking the machine. */
   stall(ms: number): this {
     this.nowMs += ms;
     return this;
   }
 
-  /** Time passes; what is due then happens. */
+  /** Advances the time and wakes the machine. */
   pass(ms: number): this {
     return this.stall(ms).happen({ type: 'woke' });
   }
 
-  /** The request under way reaches the Lease after `ms`, and is answered after as much again. */
+  /** Completes the pending request, with a delay of `ms` in each direction. */
   serve(ms = 0): this {
     this.stall(ms);
     const answer = this.reach();
@@ -82,7 +82,7 @@ export class Walk {
     return this;
   }
 
-  /** The request under way reaches the Lease; its answer is for the test to bring, or not. */
+  /** Applies the pending request to the Lease, and returns the response without delivering it. */
   reach(): BareEvent {
     const { request, lease } = this;
     if (request === null) throw new Error('no request is under way');
@@ -102,7 +102,7 @@ export class Walk {
     return { type: 'written', id, stored: { record: lease.record, object: lease.object ?? {} } };
   }
 
-  /** The request under way never reaches the Lease. */
+  /** Fails the pending request without applying it. */
   fail(conflict = false): this {
     const { request } = this;
     if (request === null) throw new Error('no request is under way');

@@ -1,4 +1,4 @@
-/** The kind cluster that `npm run kind:up` has left, as somebody with kubectl sees it. */
+/** Access to the kind cluster that `npm run kind:up` created. */
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
@@ -12,7 +12,6 @@ export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes
 /** LIMIT: a rollout of two replicas waits for API servers' idle connections, 100 s each, on a machine that is busy besides. */
 const rolloutTimeout = '10m';
 
-/** A kind cluster. */
 export class KindCluster {
   readonly state: ClusterState;
   readonly client: KubeClient;
@@ -22,7 +21,7 @@ export class KindCluster {
     this.client = createKubeClient(loadKubeconfig({ file: state.kubeconfig }));
   }
 
-  /** @throws Error where none is up */
+  /** @throws Error if no cluster is running */
   static async open(): Promise<KindCluster> {
     const state = await readState();
     if (state === null) throw new Error('no cluster is up: run `npm run kind:up` first');
@@ -50,7 +49,7 @@ export class KindCluster {
     );
   }
 
-  /** Names of the pods of lockwarden that are not on their way out. */
+  /** Names of the lockwarden pods that are not terminating. */
   async replicas(): Promise<readonly string[]> {
     const path = `/api/v1/namespaces/${ownNamespace}/pods`;
     const { body } = await this.client.request({
@@ -82,7 +81,7 @@ export class KindCluster {
     );
   }
 
-  /** What lockwarden has refused, as its pods' logs have it. */
+  /** The refusal records in the logs of the lockwarden pods. */
   async rejections(): Promise<readonly JsonObject[]> {
     const logs = await this.kubectl(
       '-n',

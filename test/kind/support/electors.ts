@@ -1,4 +1,4 @@
-/** Elections as controllers have them: pods of a Deployment, with client-go, by their own ServiceAccount's bound tokens. */
+/** Manifests of client-go candidates that use pod-bound ServiceAccount tokens, as controllers do. */
 import { stringAt, type JsonObject } from '../../../src/api-server/json.ts';
 import type { KindCluster } from './cluster.ts';
 
@@ -9,7 +9,7 @@ const securityContext = {
   seccompProfile: { type: 'RuntimeDefault' },
 };
 
-/** A namespace with a Deployment of candidates, and the rights that any of its pods has on Leases. `isUnique`: each process has an identity of its own. */
+/** A namespace, a Deployment of candidates, and their RBAC rules. With `isUnique`, each process has its own identity. */
 export function candidates(
   namespace: string,
   name: string,
@@ -80,7 +80,7 @@ export function candidates(
   ];
 }
 
-/** A pod beside the candidates that writes itself into their lock with the very token that they have, and says what it was told. */
+/** A pod that uses the candidates' ServiceAccount to make itself the holder, and prints the response. */
 export function rogue(namespace: string, name: string, image: string): JsonObject {
   const program = `
     const { readFileSync } = require('node:fs');
@@ -123,7 +123,7 @@ export function rogue(namespace: string, name: string, image: string): JsonObjec
   };
 }
 
-/** A candidate beside the others, of the same program, that takes every lease for one of a second. */
+/** An additional candidate that treats every lease as expired after one second. */
 export function impatient(namespace: string, name: string, image: string): JsonObject {
   const identity = '--identity=impatient';
   const args = [
@@ -146,7 +146,7 @@ export function impatient(namespace: string, name: string, image: string): JsonO
   };
 }
 
-/** Who holds the lock; empty: nobody, or there is none yet. */
+/** The holder, or an empty string if the lock is free or does not exist yet. */
 export async function holderOf(cluster: KindCluster, namespace: string, name: string): Promise<string> {
   try {
     return stringAt(await cluster.spec(namespace, name), 'holderIdentity');

@@ -1,5 +1,5 @@
 /**
- * What well-behaved clients write to Leases, odd as some of it looks: none of it may be refused. Cases 1 to 36, but for
+ * Lease writes of well-behaved clients. Some look odd, but none may be refused. Cases 1 to 36, except
  * deletions and records in annotations. Leases are scaled down to seconds, clocks and identities are not.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -31,7 +31,7 @@ import { objectOf } from './writer.ts';
 const hourMs = 3_600_000;
 const patienceMs = 30_000;
 
-/** Declares the cases, on a ground that `open` opens. */
+/** Declares the cases for the cluster that `open` starts. */
 export function allowedLeases(open: typeof startGround): void {
   // Most of a case's time is waiting until a lease has run out.
   vi.setConfig({ maxConcurrency: 16 });
@@ -56,7 +56,7 @@ export function allowedLeases(open: typeof startGround): void {
   describe.concurrent('what the API server does on its own', () => {
     const candidates = '/apis/coordination.k8s.io/v1beta1/namespaces';
 
-    /** A LeaseCandidate; the API server prefers the one of the lower version. */
+    /** Creates a LeaseCandidate. The API server prefers the lower version. */
     async function stand(lock: Trial, name: string, version: string): Promise<void> {
       const spec = {
         leaseName: lock.name,
@@ -71,7 +71,7 @@ export function allowedLeases(open: typeof startGround): void {
       });
     }
 
-    /** Resolves once the record is as wanted. Meanwhile the candidates answer when the API server asks for them. */
+    /** Waits until the record matches, and answers the API server's pings meanwhile. */
     async function until(lock: Trial, wanted: (record: Record<string, unknown>) => boolean): Promise<void> {
       const deadline = AbortSignal.timeout(patienceMs);
       for (;;) {
@@ -275,7 +275,7 @@ export function allowedLeases(open: typeof startGround): void {
       await lock.allows(() => ground.a.post(lock, { ...objectOf(lock), spec }), { record: spec });
     });
 
-    it('case 28: fabric8 takes over on time by the recorded clock, though the holder’s write was long on its way', async () => {
+    it('case 28: fabric8 takes over on time by the recorded clock, although the holder’s write was delayed', async () => {
       const lock = ground.trial('case-28');
       await lock.allows(() => clientGo(ground.c).create(lock, { holder: '', durationS: 1 }));
       await lock.allows(() => fabric8(ground.a).take(lock, { holder: 'a', durationS: 3, clockMs: -900 }));
@@ -283,7 +283,7 @@ export function allowedLeases(open: typeof startGround): void {
       await lock.seen();
       await sleep(storedAt + 3_000 - 800 - performance.now());
       const answer = await fabric8(ground.b).take(lock, { holder: 'b', durationS: 3 });
-      // So near the end the guard may be in doubt, and then it says so.
+      // This close to the end, the server may warn that the expiry is uncertain.
       expect(answer).toMatchObject({ status: 200, body: { spec: { holderIdentity: 'b' } } });
       expect(['', 'U13 UncertainExpiry']).toContain(rulesIn(answer).join());
       expect(lock.rejections()).toEqual([]);
@@ -317,7 +317,7 @@ export function allowedLeases(open: typeof startGround): void {
       await elsewhere.refuses(() => steal(elsewhere), 'U15 PrematureTakeover');
     });
 
-    it('case 36: kubert’s count of sixteen bits starts again', async () => {
+    it('case 36: kubert’s 16-bit count wraps around', async () => {
       const lock = ground.trial('case-36');
       await lock.allows(() => ground.c.post(lock, { ...objectOf(lock), spec: { leaseTransitions: 65_536 } }));
       await lock.allows(() => kubert(ground.a).take(lock, { holder: 'a', durationS: 30 }), {
@@ -349,7 +349,7 @@ export function allowedLeases(open: typeof startGround): void {
       await lock.allows(() => clientGo(after).release(lock), { record: { holderIdentity: '' } });
     });
 
-    it('case 12: kubert acquires anew what it held before', async () => {
+    it('case 12: kubert acquires again what it held before', async () => {
       const lock = ground.trial('case-12');
       const claim = { holder: 'a', durationS: 2 };
       await lock.allows(() => kubert(ground.a).create(lock, claim));
@@ -407,7 +407,7 @@ export function allowedLeases(open: typeof startGround): void {
       });
     });
 
-    it('case 19: pekko’s heartbeat is its acquire time, and nothing promises when it is over', async () => {
+    it('case 19: pekko’s heartbeat is its acquire time, and it writes no duration', async () => {
       const lock = ground.trial('case-19');
       await lock.allows(() => pekko(ground.a).createFree(lock));
       await lock.allows(() => ground.admin.patch(lock, 'merge', { metadata: { labels: { team: 'x' } } }));
@@ -420,7 +420,7 @@ export function allowedLeases(open: typeof startGround): void {
       });
     });
 
-    it('case 20: a first term without a duration, by a slip in @codedependant/kubernetes-leader-election', async () => {
+    it('case 20: a first term without a duration, because of a typo in @codedependant/kubernetes-leader-election', async () => {
       const lock = ground.trial('case-20');
       await lock.allows(() => codedependant(ground.a).create(lock, { holder: 'a', durationS: 20 }), {
         record: { holderIdentity: 'a', leaseDurationSeconds: null },
@@ -468,7 +468,7 @@ export function allowedLeases(open: typeof startGround): void {
       });
     });
 
-    it('case 10: Bonny shortens a promise that is older than what it leaves', async () => {
+    it('case 10: Bonny shortens the lease to less than its age', async () => {
       const lock = ground.trial('case-10');
       await lock.allows(() => bonny(ground.a).create(lock, { holder: 'a', durationS: 15 }));
       const created = await lock.record();
@@ -481,7 +481,7 @@ export function allowedLeases(open: typeof startGround): void {
       });
     });
 
-    it('case 11: kubert takes everything out but the count', async () => {
+    it('case 11: kubert removes everything except the count', async () => {
       const lock = ground.trial('case-11');
       await lock.allows(() => kubert(ground.a).create(lock, { holder: 'a', durationS: 30 }));
       await lock.allows(() => kubert(ground.a).take(lock, { holder: 'a', durationS: 30 }));

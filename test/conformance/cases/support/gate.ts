@@ -1,4 +1,4 @@
-/** Another webhook, which holds a lock's review back: so that a test decides what is stored while a write is judged. */
+/** A second webhook that delays a review, so that a test can store another write in the meantime. */
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
@@ -9,18 +9,17 @@ import { messageOf, type Writer } from './writer.ts';
 /** Locks with this label are shown to the gate. */
 export const gateLabel = { 'lockwarden.test/gate': 'yes' };
 
-/** One review. */
 export interface Passage {
   readonly uid: string;
   readonly user: string;
-  /** Resource version of the object that the review takes for the present one. */
+  /** Resource version of the review's old object. */
   readonly oldVersion: string;
 }
 
 export interface Gate {
   /** Every review so far. */
   readonly passages: readonly Passage[];
-  /** Holds the next review back. Resolves once it has arrived, to what lets it pass. */
+  /** Delays the next review. Resolves when it arrives, with a function that allows it. */
   hold(): Promise<() => void>;
   close(): Promise<void>;
 }
@@ -28,7 +27,7 @@ export interface Gate {
 const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
 const name = 'gate';
 
-/** Registers the gate. The API server takes that in within a second; `hold` waits for as long as it takes. */
+/** Registers the gate. The API server starts calling it within a second. */
 export async function startGate(admin: Writer): Promise<Gate> {
   const certificate = await issueServingCertificate({
     hosts: ['127.0.0.1'],

@@ -1,4 +1,4 @@
-/** A control plane of a test file's own, guarded, with pods to write as: a ValidatingWebhookConfiguration has but one name. */
+/** A control plane with lockwarden and candidate pods. Each test file needs its own, because the webhook configuration has a fixed name. */
 import { Agent } from 'node:https';
 
 import { inject } from 'vitest';
@@ -10,7 +10,6 @@ import { startInProcessServer, type InProcessServer, type LogLine } from '../../
 import { Trial, type TrialPorts } from './trial.ts';
 import { Writer, type Place } from './writer.ts';
 
-/** Where cases are tried. */
 export interface Ground {
   readonly kubeconfig: string;
   readonly namespace: string;
@@ -28,11 +27,11 @@ export interface Ground {
   trial(name: string, where?: { readonly plural?: Plural; readonly namespace?: string }): Trial;
   /** Lets the candidates write in another namespace, which is created. */
   openNamespace(name: string): Promise<void>;
-  /** Every line of the guard's log so far. */
+  /** The server's log so far. */
   lines(): readonly LogLine[];
   /** The API server's audit log, or empty. */
   readonly auditLog: string;
-  /** Ends the guard and starts another, which knows nothing. */
+  /** Replaces the server by one with an empty memory. */
   restartGuard(options: { readonly inspectRenewals: boolean }): Promise<void>;
   stop(): Promise<void>;
 }
@@ -43,15 +42,14 @@ const lockRules = [
   { apiGroups: [''], resources: ['configmaps', 'endpoints'], verbs: ['*'] },
 ];
 
-/** What may differ from one ground to another. */
 export interface GroundOptions extends Pick<StartControlPlaneOptions, 'audit'> {
-  /** What guards it. Default: lockwarden. */
+  /** Starts the component under test. Default: lockwarden. */
   readonly guardWith?: (kubeconfig: string) => Promise<InProcessServer>;
-  /** What a lock's clients are promised. Default: all that lockwarden promises. */
+  /** Creates a lock with the assertions for that component. */
   readonly trialOf?: (place: Place, ports: TrialPorts) => Trial;
 }
 
-/** Starts it all. `flags`: for the API server. */
+/** `flags` are passed to the API server. */
 export async function startGround(
   prefix: string,
   flags: StartControlPlaneOptions['apiserverFlags'] = [],

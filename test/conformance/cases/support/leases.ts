@@ -65,7 +65,7 @@ function takeover(claim: Claim, time = fineTime): (object: JsonObject) => Fields
   return (object) => ({ ...claimed(claim, time), leaseTransitions: transitionsOf(object) + 1 });
 }
 
-/** A creation with all five fields, as client-go and those who follow it write one. */
+/** A creation with all five fields, as client-go and its ports write it. */
 function createAsClientGo(writer: Writer, lock: Place, claim: Claim, metadata?: JsonObject): Promise<Answer> {
   return writer.post(lock, lease(lock, { ...claimed(claim), leaseTransitions: 0 }, metadata));
 }
@@ -167,7 +167,7 @@ export function dotnet(pod: Writer): Omit<Client, 'create' | 'release'> {
   };
 }
 
-/** @codedependant/kubernetes-leader-election, whose first record lacks the duration by a slip of the pen. */
+/** @codedependant/kubernetes-leader-election, whose first record lacks the duration because of a typo. */
 export function codedependant(pod: Writer): Client {
   const writer = pod.using('node-fetch');
   return {
@@ -250,7 +250,7 @@ export interface KubeLeaseManager {
   createEmpty(lock: Place): Promise<Answer>;
   take(lock: Place, claim: Claim): Promise<Answer>;
   count(lock: Place): Promise<Answer>;
-  /** Also by candidates, of a lock that they take to be expired. */
+  /** Candidates also release a lock that they consider expired. */
   release(lock: Place): Promise<Answer>;
 }
 
@@ -338,7 +338,7 @@ export function zio(pod: Writer): Client {
 /** The writes of pekko, whose heartbeat is the acquire time. */
 export interface Pekko {
   createFree(lock: Place): Promise<Answer>;
-  /** Acquires, beats, takes over: all the same. */
+  /** Acquisition, heartbeat and takeover are the same write. */
   write(lock: Place, holder: string): Promise<Answer>;
 }
 

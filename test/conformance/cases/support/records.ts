@@ -13,7 +13,7 @@ export interface RecordClient {
 
 type JsonRecord = Readonly<Record<string, unknown>>;
 
-/** The record in an object's annotation; empty where there is none. */
+/** The record in an object's annotation; empty if there is none. */
 function recordIn(object: JsonObject): JsonRecord {
   const text = stringAt(objectAt(objectAt(object, 'metadata'), 'annotations'), leaderAnnotation);
   return JSON.parse(text === '' ? '{}' : text) as JsonRecord;

@@ -1,6 +1,6 @@
 /**
- * What breaks the semantics of a Lease, and can be told by nothing but the object before and after, and its stamps: whoever guards
- * refuses it, lockwarden and the switch that stands in for it. Cases 31, 37 to 43, 47, 48 and 54 to 56.
+ * Violations that the old object, the new object and their stamps are enough to detect, so that both lockwarden
+ * and the switch refuse them. Cases 31, 37 to 43, 47, 48 and 54 to 56.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -62,7 +62,7 @@ export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void 
       );
     });
 
-    it('case 39: medik8s with a slow clock takes a renew time in the future for none', async () => {
+    it('case 39: medik8s with a slow clock treats a renew time in the future as absent', async () => {
       const lock = await heldByA(ground(), 'case-39');
       const slow = { holder: 'b', durationS: 15, clockMs: -10_000 };
       await lock.refuses(() => clientGo(ground().b).take(lock, slow), 'U15 PrematureTakeover');
@@ -83,7 +83,7 @@ export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void 
       for (const client of [java, python]) {
         await lock.refuses(() => client(ground().b).take(lock, stepped), 'U15 PrematureTakeover');
       }
-      // The second, of the same pod, is told of in numbers.
+      // The second refusal of the same pod is only counted.
       lock.logged({ alsoViolated: ['RenewTimeSkewed'] });
     });
   });
@@ -138,7 +138,7 @@ export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void 
       }
     });
 
-    it('case 55: so that nobody finds it without a renew time and takes it, as JavaScript clients would', async () => {
+    it('case 55: a JavaScript client cannot take the lock by removing its renew time first', async () => {
       const lock = await heldByA(ground(), 'case-55');
       const thief = codedependant(ground().b);
       await lock.refuses(
@@ -177,7 +177,7 @@ export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void 
   describe.concurrent('the end of a lease', () => {
     const durationS = 4;
 
-    it('case 56: whoever tries again and again is refused for as long as it is certainly early', async () => {
+    it('case 56: repeated takeovers are refused for as long as they are certainly early', async () => {
       const lock = ground().trial('case-56');
       const patch = () => ({
         spec: { holderIdentity: 'b', renewTime: microTime(), acquireTime: microTime() },
@@ -192,19 +192,19 @@ export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void 
         if (status === 200) break;
         expect(status).toBe(403);
         early.push(performance.now());
-        // Refused at the latest while the lease was running by the clock of this test.
+        // A refused attempt must have started before the lease expired.
         expect(triedAt - storedAt).toBeLessThan(durationS * 1000);
         await sleep(50);
       }
-      // The write that was let through was answered only after the lease had run out, but for what it may be early.
+      // The allowed write was at most `earlyMaxMs` early.
       expect(performance.now() - sentAt).toBeGreaterThanOrEqual(durationS * 1000 - earlyMaxMs);
       expect(early.length).toBeGreaterThan(5);
-      // All but the first are told of in numbers, at ten seconds, or at the end.
+      // Only the first refusal is logged at once. The count of the others follows later.
       lock.logged({ rule: 'U15', wouldBeHolder: 'b', count: 1 });
       expect(await lock.record()).toMatchObject({ holderIdentity: 'b' });
     });
 
-    it('case 56: at its end it is anybody’s, without a warning', async () => {
+    it('case 56: anybody may take the lock at the end of the lease, without a warning', async () => {
       const lock = await heldByA(ground(), 'case-56-end', durationS);
       await lock.runsOut(durationS);
       await lock.allows(() => clientGo(ground().b).take(lock, { holder: 'b', durationS }));

@@ -1,4 +1,4 @@
-/** A ground that the dead man's switch guards alone: no lockwarden runs, nothing is logged, nobody is warned. */
+/** A cluster that only the dead man's switch protects. There are no logs and no warnings. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { expect, vi } from 'vitest';
@@ -56,7 +56,7 @@ async function isAwake(probes: Namespace): Promise<boolean> {
   return (await failureOf(probes.patch('leases', name, 'merge', spec('b')))) !== null;
 }
 
-/** What holds while lockwarden is down. */
+/** The assertions that apply while lockwarden is down. */
 class SwitchTrial extends Trial {
   #writtenAt = 0;
 
@@ -74,17 +74,17 @@ class SwitchTrial extends Trial {
     expect(await this.stored()).toEqual(stored);
   }
 
-  /** Nobody logs. */
+  /** The switch has no log. */
   override logged(): void {
     expect(this.rejections()).toEqual([]);
   }
 
-  /** Nobody looks. */
+  /** The switch has no watch to wait for. */
   override async seen(): Promise<void> {
     await Promise.resolve();
   }
 
-  /** NB: a stamp is of the second in which the write was stored, so by then its age is right. */
+  /** NB: stamps are rounded down to seconds, so the lease has also expired by its stamp. */
   override async runsOut(durationS: number): Promise<void> {
     await sleep(Math.max(0, this.#writtenAt + durationS * 1_000 - performance.now()));
   }

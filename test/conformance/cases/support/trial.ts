@@ -1,4 +1,4 @@
-/** One lock that is guarded, and what its clients are promised: an answer, what is stored afterwards, and what is logged. */
+/** One lock, with assertions on the response to a write, the stored object and the log. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { expect } from 'vitest';
@@ -14,21 +14,20 @@ import { messageOf, type Answer, type Place, type Writer } from './writer.ts';
 /** A rule as messages name it: clause and reason. */
 export type Rule = `${Clause} ${Reason}`;
 
-/** What an allowed write comes to. */
+/** The expected result of an allowed write. */
 export interface Expected {
-  /** Fields of the stored record (null: absent), or null where the object is gone. */
+  /** Fields of the stored record (null: absent), or null if the object is gone. */
   readonly record?: Readonly<Record<string, unknown>> | null;
-  /** Of what its client is warned, in the order of the headers. */
+  /** The warnings, in header order. */
   readonly warns?: readonly Rule[];
 }
 
-/** What a trial needs from its surroundings. */
 export interface TrialPorts {
   readonly admin: Writer;
   readonly rejections: () => readonly RejectionRecord[];
 }
 
-/** LIMIT: the watch delivers within milliseconds; a machine that is busy takes its time. */
+/** LIMIT: the watch delivers within milliseconds, but takes much longer on a busy machine. */
 const patienceMs = 10_000;
 const pollMs = 20;
 
@@ -67,7 +66,7 @@ export class Trial implements Place {
     return status === 404 ? null : body;
   }
 
-  /** The stored record, with null for what is absent. Null where there is no object. */
+  /** The stored record, with null for what is absent. Null if there is no object. */
   async record(): Promise<JsonObject | null> {
     const stored = await this.stored();
     if (stored === null) return null;
@@ -111,7 +110,7 @@ export class Trial implements Place {
     expect(await this.stored()).toEqual(stored);
     const [line, ...others] = this.rejections().slice(logged);
     expect(others).toEqual([]);
-    // What takes evidence away the API server refuses before it asks anybody.
+    // The switch refuses the removal of evidence before the webhook is called.
     if (bySwitch) {
       expect(['StrippedTiming', 'EvidenceTampered']).toContain(reason);
       expect(line).toBeUndefined();
@@ -136,8 +135,8 @@ export class Trial implements Place {
   }
 
   /**
-   * Resolves once the guard's watch has shown it the stored promise. A dry run says so: of a promise that it has only
-   * admitted, or whose stamps are all it has, the guard knows no lower bound of the age, or none of its own.
+   * Waits until the server's watch has delivered the stored lease. It probes with dry runs: only after the watch
+   * event does a refusal have an observed lower bound of the age.
    */
   async seen(): Promise<void> {
     const deadline = AbortSignal.timeout(patienceMs);
@@ -152,7 +151,7 @@ export class Trial implements Place {
     this.#knownAt = performance.now();
   }
 
-  /** Resolves when the promise of the last allowed write has run out for everybody, the guard included. */
+  /** Waits until the lease of the last allowed write has expired, also from the server's point of view. */
   async runsOut(durationS: number): Promise<void> {
     await this.seen();
     const dueAt = Math.max(this.#writtenAt, this.#knownAt - builtInDefaults.toleranceMs) + durationS * 1000;
@@ -187,19 +186,19 @@ export class Trial implements Place {
 }
 
 /**
- * Whether the switch refused, for this reason. NB: not by which clause: the requester's own stamp is of another second or of the same, and so
- * the switch sees two entries touched (U19) or one (U18).
+ * Whether the switch refused for this reason. NB: the clause is not compared. Depending on the second in which the
+ * requester's own stamp falls, the switch sees two changed entries (U19) or one (U18).
  */
 export function saysSwitch(answer: Answer, reason: Reason): boolean {
   return new RegExp(`\\[lockwarden U\\d+ ${reason}, switch\\]$`, 'u').test(messageOf(answer));
 }
 
-/** Whether the guard knows by its own observation how old the promise is at least. */
+/** Whether the server has observed a lower bound of the lease's age. */
 function isWitnessed({ evidence, elapsedMinMs }: RejectionRecord): boolean {
   return evidence === 'observed' && (elapsedMinMs ?? 0) > 0;
 }
 
-/** The rules of which an answer warns. Other warnings, as of the deprecated Endpoints, are the API server's own. */
+/** The rules in a response's warnings. Ignores the API server's own warnings, such as the deprecation of Endpoints. */
 export function rulesIn({ warnings }: Answer): readonly string[] {
   return warnings.flatMap(
     (warning) => /\[lockwarden (?<rule>\w+ \w+), /u.exec(warning)?.groups?.['rule'] ?? [],

@@ -1,6 +1,6 @@
 /**
- * Requests as election clients send them: as a pod, under a client's User-Agent (of which the API server makes the
- * field manager where the client names none), with the answer's warnings, which the product's own client does not read.
+ * Sends requests as election clients do: as a pod, and with the client's User-Agent, from which the API server derives
+ * the default field manager. Unlike the product's client, it also returns the warnings.
  */
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { request, type Agent, type RequestOptions } from 'node:https';
@@ -11,14 +11,13 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { isObject, stringAt, type JsonObject } from '../../../../src/api-server/json.ts';
 import type { Plural } from '../../../api-server/support/cluster.ts';
 
-/** A lock's object, by where it is. */
+/** The location of a lock object. */
 export interface Place {
   readonly plural: Plural;
   readonly namespace: string;
   readonly name: string;
 }
 
-/** What the API server said. */
 export interface Answer {
   readonly status: number;
   readonly body: JsonObject;
@@ -75,7 +74,7 @@ export class Writer {
     return new Writer(this.#config, this.#agent, { ...this.#headers, 'User-Agent': userAgent });
   }
 
-  /** Another user, as whom this one may act. */
+  /** Impersonates another user. */
   actingAs(user: string, groups: readonly string[] = []): Writer {
     return new Writer(this.#config, this.#agent, {
       ...this.#headers,
@@ -164,7 +163,6 @@ function textOfWarning(header: string): string {
   return Buffer.from(quoted.replaceAll(/\\(.)/g, '$1'), 'latin1').toString('utf8');
 }
 
-/** What a refusal says. */
 export function messageOf({ body }: Answer): string {
   return stringAt(body, 'message');
 }
