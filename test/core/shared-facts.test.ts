@@ -341,8 +341,6 @@ describe('replicas that share facts', () => {
           // A replica forgets its own observations on a deletion, but shared facts still count.
           fleet.deliver('all');
           fleet.deliver('B', (facts) => some(heardByB, facts));
-          // It has seen everything, but forgets what it need not keep.
-          fleet.deliver('all');
           // A new replica reads the stored facts, which include all but the very latest deletions.
           fleet.deliver('C', (facts) => [
             ...some(heardByC, facts),

@@ -2,19 +2,13 @@
  * Several replicas that guard one lock. Each judges the writes that are routed to it, and all receive watch events.
  * The test decides when shared facts are delivered, and when replicas start.
  */
-import { Judge, answered } from '../../src/webhook/judge.ts';
-import { LockMemories } from '../../src/webhook/lock-memories.ts';
+import { answered } from '../../src/webhook/judge.ts';
 import type { Decision } from '../../src/core/decision.ts';
-import type { LockState, LockWrite, Requester } from '../../src/core/lock.ts';
+import type { LockState, Requester } from '../../src/core/lock.ts';
 import type { LockFacts } from '../../src/core/shared-facts.ts';
-import { builtInDefaults } from '../../src/core/settings.ts';
-import { monotonicMs, serverMs } from '../../src/core/time.ts';
+import { monotonicMs } from '../../src/core/time.ts';
+import { JudgingReplica } from './judging-replica.ts';
 import { lock, record, stored, t0, type RecordOptions } from './locks.ts';
-
-interface Replica {
-  readonly memories: LockMemories;
-  readonly judge: Judge;
-}
 
 export class Fleet {
   nowMs = 0;
@@ -22,7 +16,7 @@ export class Fleet {
   readonly livingPods = new Set<string>();
   /** The published facts, in order. */
   readonly published: LockFacts[] = [];
-  readonly #replicas = new Map<string, Replica>();
+  readonly #replicas = new Map<string, JudgingReplica>();
   #version = 100;
   #uids = 0;
 
@@ -36,19 +30,14 @@ export class Fleet {
 
   /** Starts or restarts a replica, with a list and one clock sample. */
   join(name: string, publishes = true): void {
-    const memories = new LockMemories();
+    const replica = new JudgingReplica(this, ({ pod }) =>
+      answered(this.livingPods.has(pod.uid) ? 'running' : 'ended'),
+    );
+    const { memories } = replica;
     memories.onFacts((_, facts) => {
       if (publishes) this.published.push(facts);
     });
-    const judge = new Judge({
-      memories,
-      monotonicNow: () => monotonicMs(this.nowMs),
-      settingsFor: () => builtInDefaults,
-      processOf: ({ pod }) => answered(this.livingPods.has(pod.uid) ? 'running' : 'ended'),
-    });
-    const at = monotonicMs(this.nowMs);
-    memories.addClockSample(at, at, serverMs(Math.floor((t0 + this.nowMs) / 1000) * 1000));
-    this.#replicas.set(name, { memories, judge });
+    this.#replicas.set(name, replica);
     this.list(name);
     memories.listed('Lease');
   }
@@ -122,15 +111,14 @@ export class Fleet {
   }
 
   async delete(name: string, requester: Requester): Promise<Decision> {
-    const before = this.#held();
-    const decision = await this.#judge(name, { operation: 'DELETE', before, after: null, requester });
+    const decision = await this.attemptDelete(name, requester);
     if (decision.outcome === 'Allow') this.vanish();
     return decision;
   }
 
   /** A deletion that is judged, but not carried out. */
   async attemptDelete(name: string, requester: Requester): Promise<Decision> {
-    return this.#judge(name, { operation: 'DELETE', before: this.#held(), after: null, requester });
+    return this.#replica(name).judge({ before: this.#held(), after: null, requester });
   }
 
   vanish(): void {
@@ -146,8 +134,7 @@ export class Fleet {
   }
 
   #judgeNext(name: string, requester: Requester, after: LockState): Promise<Decision> {
-    const operation = this.state === null ? 'CREATE' : 'UPDATE';
-    return this.#judge(name, { operation, before: this.state, after, requester });
+    return this.#replica(name).judge({ before: this.state, after, requester });
   }
 
   #held(): LockState {
@@ -155,16 +142,7 @@ export class Fleet {
     return this.state;
   }
 
-  async #judge(
-    name: string,
-    write: Pick<LockWrite, 'operation' | 'before' | 'after' | 'requester'>,
-  ): Promise<Decision> {
-    const decision = await this.#replica(name).judge.judge({ ...write, lock, dryRun: false });
-    if (decision === null) throw new Error('the lock is not guarded');
-    return decision;
-  }
-
-  #replica(name: string): Replica {
+  #replica(name: string): JudgingReplica {
     const replica = this.#replicas.get(name);
     if (replica === undefined) throw new Error(`there is no replica ${name}`);
     return replica;

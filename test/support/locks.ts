@@ -13,7 +13,7 @@ import type {
   StampEntry,
 } from '../../src/core/lock.ts';
 import { recordOf } from '../../src/core/stamps.ts';
-import { serverMs } from '../../src/core/time.ts';
+import { serverMs, type ServerMs } from '../../src/core/time.ts';
 
 /** The moment at which most tests begin: an arbitrary whole second. */
 export const t0 = Date.parse('2026-03-01T12:00:00.000Z');
@@ -41,8 +41,13 @@ export function record(options: RecordOptions = {}): LockRecord {
   };
 }
 
-function recorded(ms: number): { raw: string; at: ReturnType<typeof serverMs> } {
+function recorded(ms: number): { raw: string; at: ServerMs } {
   return { raw: new Date(ms).toISOString(), at: serverMs(ms) };
+}
+
+/** Rounds down, as the API server does in stamps and `Date` headers. */
+export function wholeSecond(ms: number): ServerMs {
+  return serverMs(Math.floor(ms / 1000) * 1000);
 }
 
 /** An entry of managedFields. */
@@ -54,7 +59,7 @@ export function entry(
   return {
     key: `${manager}|Update`,
     manager,
-    at: at === null ? null : serverMs(Math.floor(at / 1000) * 1000),
+    at: at === null ? null : wholeSecond(at),
     ownsRenewTime: owns.renewTime ?? false,
     ownsHolder: owns.holder ?? false,
   };

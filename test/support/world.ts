@@ -2,14 +2,13 @@
  * A simulated cluster with one lock, one replica, a manual clock and a watch that can be delayed.
  * Writes go through the real `Judge`.
  */
-import { Judge, answered } from '../../src/webhook/judge.ts';
-import { LockMemories } from '../../src/webhook/lock-memories.ts';
+import { answered } from '../../src/webhook/judge.ts';
 import type { Decision } from '../../src/core/decision.ts';
-import type { LockState, LockWrite, Requester } from '../../src/core/lock.ts';
+import type { LockState, Requester } from '../../src/core/lock.ts';
 import type { ProcessState } from '../../src/core/process.ts';
-import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
-import { monotonicMs, serverMs } from '../../src/core/time.ts';
-import { lock, record, stored, t0, type RecordOptions } from './locks.ts';
+import { monotonicMs } from '../../src/core/time.ts';
+import { JudgingReplica } from './judging-replica.ts';
+import { lock, record, stored, t0, wholeSecond, type RecordOptions } from './locks.ts';
 
 export interface Outcome {
   readonly decision: Decision;
@@ -17,7 +16,6 @@ export interface Outcome {
 }
 
 export interface WorldOptions {
-  readonly settings?: Settings;
   /** Deliver each stored write to the watch at once; otherwise `deliver()` does. */
   readonly watching?: boolean;
   /** Pod lookups time out, and complete only when the test calls `answer()`. */
@@ -34,8 +32,7 @@ export class World {
   questions = 0;
   #answers: (() => void)[] = [];
   readonly #options: WorldOptions;
-  #memories = new LockMemories();
-  #judge: Judge;
+  #replica = this.#newReplica();
   #events: (() => void)[] = [];
   #uids = 0;
   #isSlow: boolean;
@@ -44,8 +41,6 @@ export class World {
   constructor(options: WorldOptions = {}) {
     this.#options = options;
     this.#isSlow = options.slow ?? false;
-    this.#judge = this.#newJudge();
-    this.dateSample();
   }
 
   advance(ms: number): void {
@@ -54,16 +49,9 @@ export class World {
 
   /** Replaces the replica. The new one has only the stored state and one clock sample. */
   restart(): void {
-    this.#memories = new LockMemories();
-    this.#judge = this.#newJudge();
+    this.#replica = this.#newReplica();
     this.#events = [];
-    if (this.state !== null) this.#memories.stored(lock, this.state, monotonicMs(this.nowMs), false);
-    this.dateSample();
-  }
-
-  dateSample(): void {
-    const at = monotonicMs(this.nowMs);
-    this.#memories.addClockSample(at, at, serverMs(Math.floor((t0 + this.nowMs) / 1000) * 1000));
+    if (this.state !== null) this.#replica.memories.stored(lock, this.state, monotonicMs(this.nowMs), false);
   }
 
   /** Completes the pending pod lookups. */
@@ -79,7 +67,7 @@ export class World {
 
   /** Reports the deletion of the namespace. */
   endNamespace(): void {
-    this.#memories.namespaceDeleted(lock.namespace);
+    this.#replica.memories.namespaceDeleted(lock.namespace);
   }
 
   /** Delivers the delayed watch events. */
@@ -91,28 +79,18 @@ export class World {
   async write(
     requester: Requester,
     options: RecordOptions,
-    more: { state?: LockState; manager?: string; dryRun?: boolean } = {},
+    more: { state?: LockState; dryRun?: boolean } = {},
   ): Promise<Outcome> {
-    const manager =
-      this.#options.untracked === true ? null : (more.manager ?? requester.pod?.name ?? requester.username);
+    const manager = this.#options.untracked === true ? null : (requester.pod?.name ?? requester.username);
     const renewed = options.renewed === undefined ? t0 + this.nowMs : options.renewed;
     const next = more.state ?? stored(record({ ...options, renewed }), t0 + this.nowMs, manager, this.state);
-    const operation = this.state === null ? 'CREATE' : 'UPDATE';
-    const write: LockWrite = {
-      operation,
-      lock,
-      before: this.state,
-      after: next,
-      requester,
-      dryRun: more.dryRun ?? false,
-    };
-    const decision = await this.#decide(write);
+    const decision = await this.#replica.judge({ before: this.state, after: next, requester }, more.dryRun);
     if (decision.outcome === 'Allow' && more.dryRun !== true) {
       const uid = this.state?.uid ?? `uid-${String(++this.#uids)}`;
-      const createdAt = this.state?.createdAt ?? serverMs(Math.floor((t0 + this.nowMs) / 1000) * 1000);
+      const createdAt = this.state?.createdAt ?? wholeSecond(t0 + this.nowMs);
       const state = { ...next, uid, createdAt, version: ++this.#version };
       this.state = state;
-      this.#event(() => this.#memories.stored(lock, state, monotonicMs(this.nowMs), true));
+      this.#event(() => this.#replica.memories.stored(lock, state, monotonicMs(this.nowMs), true));
     }
     return { decision, allowed: decision.outcome === 'Allow' };
   }
@@ -126,26 +104,13 @@ export class World {
   async delete(requester: Requester): Promise<Outcome> {
     const before = this.state;
     if (before === null) throw new Error('there is no lock to delete');
-    const decision = await this.#decide({
-      operation: 'DELETE',
-      lock,
-      before,
-      after: null,
-      requester,
-      dryRun: false,
-    });
+    const decision = await this.#replica.judge({ before, after: null, requester });
     if (decision.outcome === 'Allow') {
       this.state = null;
       const last = { ...before, version: ++this.#version };
-      this.#event(() => this.#memories.deleted(lock, last, monotonicMs(this.nowMs)));
+      this.#event(() => this.#replica.memories.deleted(lock, last, monotonicMs(this.nowMs)));
     }
     return { decision, allowed: decision.outcome === 'Allow' };
-  }
-
-  async #decide(write: LockWrite): Promise<Decision> {
-    const decision = await this.#judge.judge(write);
-    if (decision === null) throw new Error('the lock is not guarded');
-    return decision;
   }
 
   #event(event: () => void): void {
@@ -153,20 +118,15 @@ export class World {
     if (this.#options.watching !== false) this.deliver();
   }
 
-  #newJudge(): Judge {
-    return new Judge({
-      memories: this.#memories,
-      monotonicNow: () => monotonicMs(this.nowMs),
-      settingsFor: () => this.#options.settings ?? builtInDefaults,
-      processOf: ({ pod }) => {
-        this.questions += 1;
-        const state = this.livingPods.has(pod.uid) ? 'running' : 'ended';
-        if (!this.#isSlow) return answered(state);
-        const late = new Promise<ProcessState>((resolve) => {
-          this.#answers.push(() => resolve(state));
-        });
-        return { soon: Promise.resolve('unknown'), late };
-      },
+  #newReplica(): JudgingReplica {
+    return new JudgingReplica(this, ({ pod }) => {
+      this.questions += 1;
+      const state = this.livingPods.has(pod.uid) ? 'running' : 'ended';
+      if (!this.#isSlow) return answered(state);
+      const late = new Promise<ProcessState>((resolve) => {
+        this.#answers.push(() => resolve(state));
+      });
+      return { soon: Promise.resolve('unknown'), late };
     });
   }
 }

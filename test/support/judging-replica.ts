@@ -1,0 +1,33 @@
+import type { Decision } from '../../src/core/decision.ts';
+import type { LockWrite } from '../../src/core/lock.ts';
+import { builtInDefaults } from '../../src/core/settings.ts';
+import { monotonicMs } from '../../src/core/time.ts';
+import { Judge, type JudgePorts } from '../../src/webhook/judge.ts';
+import { LockMemories } from '../../src/webhook/lock-memories.ts';
+import { lock, t0, wholeSecond } from './locks.ts';
+
+/** The deciding part of a new replica: the real `Judge` under the built-in defaults, with one sample of the API server's clock. */
+export class JudgingReplica {
+  readonly memories = new LockMemories();
+  readonly #judge: Judge;
+
+  /** `clock.nowMs` is the time since `t0`. */
+  constructor(clock: { readonly nowMs: number }, processOf: JudgePorts['processOf']) {
+    const { memories } = this;
+    const monotonicNow = () => monotonicMs(clock.nowMs);
+    this.#judge = new Judge({ memories, monotonicNow, settingsFor: () => builtInDefaults, processOf });
+    memories.addClockSample(monotonicNow(), monotonicNow(), wholeSecond(t0 + clock.nowMs));
+  }
+
+  /** Judges a change of the lock. A null `before` is a creation, and a null `after` a deletion. */
+  async judge(change: Pick<LockWrite, 'before' | 'after' | 'requester'>, dryRun = false): Promise<Decision> {
+    const decision = await this.#judge.judge({ ...change, operation: operationOf(change), lock, dryRun });
+    if (decision === null) throw new Error('the lock is not guarded');
+    return decision;
+  }
+}
+
+function operationOf({ before, after }: Pick<LockWrite, 'before' | 'after'>): LockWrite['operation'] {
+  if (before === null) return 'CREATE';
+  return after === null ? 'DELETE' : 'UPDATE';
+}
