@@ -20,7 +20,7 @@ beforeEach(async () => {
   fleet.livingPods.add('a').add('b');
   await fleet.write('A', holder, { holder: 'a' });
   fleet.advance(2000);
-  fleet.unseen('a', { holder: 'a', acquired: t0 });
+  fleet.writeUnjudged('a', { holder: 'a', acquired: t0 });
   fleet.advance(500);
 });
 
@@ -114,7 +114,7 @@ describe('well-behaved clients', () => {
     fleet.join('C');
     fleet.deliver('C');
     fleet.livingPods.delete('a');
-    fleet.unseen('a', { holder: 'a', acquired: t0 });
+    fleet.writeUnjudged('a', { holder: 'a', acquired: t0 });
     expect((await fleet.write(at, pod('a', 'a-new'), release)).violations).toEqual([]);
   });
 
@@ -161,9 +161,9 @@ describe('well-behaved clients', () => {
       [1, 0, 1],
     ]) {
       fleet.join('C');
-      const told = fleet.published.filter(({ deleted }) => deleted !== null);
-      expect(told).toHaveLength(2);
-      fleet.deliver('C', () => order.map((i) => told[i]!));
+      const deletionFacts = fleet.published.filter(({ deleted }) => deleted !== null);
+      expect(deletionFacts).toHaveLength(2);
+      fleet.deliver('C', () => order.map((i) => deletionFacts[i]!));
       expect((await fleet.attempt('C', thief, { holder: 'b' })).violations).toEqual([]);
     }
   });
@@ -178,15 +178,15 @@ describe('well-behaved clients', () => {
     await fleet.delete('A', thief);
     await fleet.write('A', holder, { holder: 'a' });
     await fleet.write('A', holder, release);
-    for (const hear of [
+    for (const facts of [
       fleet.published,
       [...fleet.published].reverse(),
       fleet.published.filter(({ deleted }) => deleted),
     ]) {
       fleet.join('C');
-      fleet.deliver('C', () => hear);
+      fleet.deliver('C', () => facts);
       expect((await fleet.attempt('C', thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
-      fleet.deliver('B', () => hear);
+      fleet.deliver('B', () => facts);
       expect((await fleet.attempt('B', thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
     }
   });
@@ -194,11 +194,11 @@ describe('well-behaved clients', () => {
   it('it is free if it was deleted again, and the first deletion is delivered last', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
-    const [told] = fleet.published.slice(-1);
+    const [deletionFacts] = fleet.published.slice(-1);
     await fleet.write('B', holder, { holder: 'a' });
     await fleet.write('A', holder, release);
     await fleet.delete('A', thief);
-    fleet.deliver('B', () => [told!]);
+    fleet.deliver('B', () => [deletionFacts!]);
     expect((await fleet.write('B', thief, { holder: 'b' })).violations).toEqual([]);
   });
 
@@ -206,9 +206,9 @@ describe('well-behaved clients', () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
     fleet.deliverToAll();
-    fleet.unseen('a', { holder: 'a' });
-    fleet.unseen('a', release);
-    fleet.vanish();
+    fleet.writeUnjudged('a', { holder: 'a' });
+    fleet.writeUnjudged('a', release);
+    fleet.deleteUnjudged();
     fleet.join('C');
     fleet.deliver('C');
     expect((await fleet.write('C', thief, { holder: 'b' })).violations).toEqual([]);
@@ -217,8 +217,8 @@ describe('well-behaved clients', () => {
   it('it is free if no replica judged the write that took it back', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
-    fleet.unseen('a', { holder: 'a' });
-    fleet.unseen('a', release);
+    fleet.writeUnjudged('a', { holder: 'a' });
+    fleet.writeUnjudged('a', release);
     fleet.join('C');
     fleet.deliver('C');
     expect((await fleet.write('C', thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
@@ -227,8 +227,8 @@ describe('well-behaved clients', () => {
   it('it is free if the facts arrive before the list', async () => {
     fleet.deliverToAll();
     await fleet.delete('A', thief);
-    fleet.unseen('a', { holder: 'a' });
-    fleet.unseen('a', release);
+    fleet.writeUnjudged('a', { holder: 'a' });
+    fleet.writeUnjudged('a', release);
     const found = fleet.state;
     fleet.state = null;
     fleet.join('C');
@@ -249,9 +249,9 @@ describe('well-behaved clients', () => {
 
   it('a change of holder that no replica judged invalidates the bindings on all replicas', async () => {
     fleet.advance(15_000);
-    fleet.unseen('b', { holder: 'b', transitions: 1 });
+    fleet.writeUnjudged('b', { holder: 'b', transitions: 1 });
     fleet.advance(15_000);
-    fleet.unseen('z', { holder: 'a', transitions: 2 });
+    fleet.writeUnjudged('z', { holder: 'a', transitions: 2 });
     fleet.join('C');
     fleet.deliverToAll();
     for (const name of ['A', 'B', 'C'])

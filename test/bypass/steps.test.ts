@@ -295,7 +295,7 @@ describe('a thief on a busy API server, whose pod lookups time out', () => {
   it('does both steps at once: the second waits for the answer to the first', async () => {
     const world = await heldWorld(slow);
     await world.write(thief, { holder: null, durationS: 1 });
-    world.hurry();
+    world.answerInTime();
     const taken = await world.write(thief, { holder: 'b', transitions: 1 });
     expect(taken.decision.violations[0]).toMatchObject({ clause: 'U3', enforcement: 'Deny' });
   });
@@ -322,7 +322,7 @@ describe('well-behaved clients', () => {
   it('a lock is taken in a re-created namespace, although a live one was deleted in the old namespace', async () => {
     const world = await heldWorld();
     await world.delete(thief);
-    world.endNamespace();
+    world.deleteNamespace();
     expect((await world.write(thief, { holder: 'b' })).decision.violations).toEqual([]);
   });
 

@@ -5,9 +5,9 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { explain } from '../../src/cli/explain/explain.ts';
 import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { startGround, type Ground } from './cases/support/ground.ts';
+import { startTestCluster, type TestCluster } from './cases/support/test-cluster.ts';
 import { clientGo } from './cases/support/leases.ts';
-import type { Trial } from './cases/support/trial.ts';
+import type { TestLock } from './cases/support/test-lock.ts';
 import { messageOf, type Answer } from './cases/support/writer.ts';
 import { testIo } from '../cli/support/io.ts';
 import { crdsPath, policyCrds } from './support/crds.ts';
@@ -19,22 +19,22 @@ const inForce = { timeout: 2_000, interval: 20 };
 /** LIMIT: a new kind is served and watched within seconds, or later on a busy machine. */
 const eventually = { timeout: 30_000, interval: 100 };
 
-let ground: Ground;
+let cluster: TestCluster;
 let locks = 0;
 
 beforeAll(async () => {
-  ground = await startGround('policies', [], { audit: true });
+  cluster = await startTestCluster('policies', [], { audit: true });
   await install();
 });
 
-afterAll(() => ground.stop());
+afterAll(() => cluster.stop());
 
 async function install(): Promise<void> {
-  for (const crd of policyCrds) await accepted(ground.admin.send('POST', crdsPath, { body: crd }));
+  for (const crd of policyCrds) await accepted(cluster.admin.send('POST', crdsPath, { body: crd }));
   await vi.waitFor(async () => {
     for (const crd of policyCrds) {
       const name = nameOf(crd).split('.')[0] ?? '';
-      expect((await ground.admin.send('GET', `${group}/${name}`)).status).toBe(200);
+      expect((await cluster.admin.send('GET', `${group}/${name}`)).status).toBe(200);
     }
   }, eventually);
   await put(local('ready'), {});
@@ -55,10 +55,10 @@ interface PolicyLocation {
 }
 
 function local(name: string): PolicyLocation {
-  return { kind: 'LockPolicy', collection: `${group}/namespaces/${ground.namespace}/lockpolicies`, name };
+  return { kind: 'LockPolicy', collection: `${group}/namespaces/${cluster.namespace}/lockpolicies`, name };
 }
 
-function cluster(name: string): PolicyLocation {
+function clusterPolicy(name: string): PolicyLocation {
   return { kind: 'ClusterLockPolicy', collection: `${group}/clusterlockpolicies`, name };
 }
 
@@ -69,12 +69,12 @@ async function put({ kind, collection, name }: PolicyLocation, spec: object): Pr
   // A server-side apply, because an update would conflict with the leader, which writes the status at any moment.
   const query = { fieldManager: 'test' };
   return accepted(
-    ground.admin.send('PATCH', path, { query, body, contentType: 'application/apply-patch+yaml' }),
+    cluster.admin.send('PATCH', path, { query, body, contentType: 'application/apply-patch+yaml' }),
   );
 }
 
 async function remove({ collection, name }: PolicyLocation): Promise<void> {
-  await accepted(ground.admin.send('DELETE', `${collection}/${name}`));
+  await accepted(cluster.admin.send('DELETE', `${collection}/${name}`));
 }
 
 interface Status {
@@ -88,7 +88,7 @@ interface Status {
 /** Waits until the policy's status passes `check`. */
 async function status({ collection, name }: PolicyLocation, check: (status: Status) => void): Promise<void> {
   await vi.waitFor(async () => {
-    const { body } = await ground.admin.send('GET', `${collection}/${name}`);
+    const { body } = await cluster.admin.send('GET', `${collection}/${name}`);
     const { locksMatched, rejections, observedGeneration, conditions } = objectAt(body, 'status');
     const all = arrayAt({ conditions }, 'conditions').filter(isObject);
     check({
@@ -107,17 +107,17 @@ async function status({ collection, name }: PolicyLocation, check: (status: Stat
 }
 
 /** A lock that `a` holds for a minute. */
-async function held(name = `lock-${String((locks += 1))}`): Promise<Trial> {
-  const lock = ground.trial(name);
-  await accepted(clientGo(ground.a).create(lock, { holder: 'a', durationS: 60 }));
+async function held(name = `lock-${String((locks += 1))}`): Promise<TestLock> {
+  const lock = cluster.lock(name);
+  await accepted(clientGo(cluster.a).create(lock, { holder: 'a', durationS: 60 }));
   return lock;
 }
 
 /** Lets `b` take the lock in a dry run. */
-function tryTheft(lock: Trial): Promise<Answer> {
+function tryTheft(lock: TestLock): Promise<Answer> {
   const now = new Date().toISOString().replace('Z', '000Z');
   const spec = { holderIdentity: 'b', acquireTime: now, renewTime: now, leaseTransitions: 1 };
-  return ground.b.patch(lock, 'merge', { spec }, { dryRun: true });
+  return cluster.b.patch(lock, 'merge', { spec }, { dryRun: true });
 }
 
 describe('enforcement', () => {
@@ -129,7 +129,7 @@ describe('enforcement', () => {
     await vi.waitFor(async () => {
       const { status: code, warnings } = await tryTheft(lock);
       expect(code).toBe(200);
-      expect(warnings.join()).toMatch(new RegExp(`PrematureTakeover, lockpolicy/${ground.namespace}/team`));
+      expect(warnings.join()).toMatch(new RegExp(`PrematureTakeover, lockpolicy/${cluster.namespace}/team`));
     }, inForce);
 
     await put(local('team'), { enforcement: 'Audit' });
@@ -138,10 +138,10 @@ describe('enforcement', () => {
       inForce,
     );
     expect(
-      ground.lines().filter(({ msg, name }) => msg === 'lock write audited' && name === lock.name),
+      cluster.lines().filter(({ msg, name }) => msg === 'lock write audited' && name === lock.name),
     ).not.toEqual([]);
     await vi.waitFor(async () => {
-      const events = (await readFile(ground.auditLog, 'utf8'))
+      const events = (await readFile(cluster.auditLog, 'utf8'))
         .split('\n')
         .filter((line) => line.includes(lock.name));
       expect(events.join('\n')).toContain('"leases.lockwarden.dev/reason":"PrematureTakeover"');
@@ -170,7 +170,7 @@ describe('enforcement', () => {
   });
 
   it('a refusal by a policy’s own rule names the policy', async () => {
-    const p = `lockpolicy/${ground.namespace}/strict`;
+    const p = `lockpolicy/${cluster.namespace}/strict`;
     await put(local('strict'), {
       match: { names: ['only-*'] },
       leaseDuration: { max: '30s' },
@@ -179,7 +179,7 @@ describe('enforcement', () => {
     });
     const attempt = async (holder: string, durationS: number): Promise<string> =>
       messageOf(
-        await clientGo(holder === 'c' ? ground.c : ground.a).create(ground.trial('only-1'), {
+        await clientGo(holder === 'c' ? cluster.c : cluster.a).create(cluster.lock('only-1'), {
           holder,
           durationS,
         }),
@@ -198,7 +198,7 @@ describe('enforcement', () => {
 describe('explain', () => {
   const explained = async (lock: string): Promise<JsonObject> => {
     const io = testIo();
-    const options = { lock, namespace: ground.namespace, kubeconfig: ground.kubeconfig };
+    const options = { lock, namespace: cluster.namespace, kubeconfig: cluster.kubeconfig };
     await explain({ ...options, lockwardenNamespace: 'lockwarden-system', output: 'json' }, io);
     return JSON.parse(io.text) as JsonObject;
   };
@@ -209,11 +209,11 @@ describe('explain', () => {
     expect(await explained(`lease/${lock.name}`)).toMatchObject({
       holder: 'a',
       guarded: true,
-      policies: [`lockpolicy/${ground.namespace}/team`],
+      policies: [`lockpolicy/${cluster.namespace}/team`],
       takeover: { outcome: 'Deny' },
     });
     await vi.waitFor(
-      async () => expect(messageOf(await tryTheft(lock))).toContain(`lockpolicy/${ground.namespace}/team]`),
+      async () => expect(messageOf(await tryTheft(lock))).toContain(`lockpolicy/${cluster.namespace}/team]`),
       inForce,
     );
     await remove(local('team'));
@@ -281,7 +281,7 @@ describe('the status', () =>
 
 describe('the webhook configuration', () => {
   const entries = async (): Promise<Readonly<Record<string, string>>> => {
-    const { body } = await ground.admin.send('GET', configurationPath);
+    const { body } = await cluster.admin.send('GET', configurationPath);
     const all = arrayAt(body, 'webhooks').filter(isObject);
     return Object.fromEntries(
       all.map((each) => [
@@ -303,10 +303,10 @@ describe('the webhook configuration', () => {
     await vi.waitFor(async () => {
       const now = await entries();
       expect(now['fail-inspect.leases.lockwarden.dev']).toBe(
-        `Fail {"matchExpressions":[{"key":"kubernetes.io/metadata.name","operator":"In","values":["${ground.namespace}"]}]}`,
+        `Fail {"matchExpressions":[{"key":"kubernetes.io/metadata.name","operator":"In","values":["${cluster.namespace}"]}]}`,
       );
       expect(now['fail-renewals.leases.lockwarden.dev']).toMatch(/^Ignore/);
-      expect(now['leases.lockwarden.dev']).toContain(`"${ground.namespace}"`);
+      expect(now['leases.lockwarden.dev']).toContain(`"${cluster.namespace}"`);
       for (const same of ['records.lockwarden.dev', 'canary.lockwarden.dev'])
         expect(now[same]).toBe(before[same]);
     }, eventually);
@@ -316,43 +316,43 @@ describe('the webhook configuration', () => {
 
   it('covers kube-system only once a ClusterLockPolicy names it', async () => {
     const inSystem = { plural: 'leases', namespace: 'kube-system' } as const;
-    const lock = ground.trial('system-lock', inSystem);
-    await accepted(clientGo(ground.admin).create(lock, { holder: 'a', durationS: 60 }));
+    const lock = cluster.lock('system-lock', inSystem);
+    await accepted(clientGo(cluster.admin).create(lock, { holder: 'a', durationS: 60 }));
     const theft = (): Promise<Answer> =>
-      ground.admin.patch(lock, 'merge', { spec: { holderIdentity: 'b' } }, { dryRun: true });
-    await put(cluster('all'), { enforcement: 'Deny' });
+      cluster.admin.patch(lock, 'merge', { spec: { holderIdentity: 'b' } }, { dryRun: true });
+    await put(clusterPolicy('all'), { enforcement: 'Deny' });
     expect((await theft()).status).toBe(200);
-    await put(cluster('system'), { match: { namespaces: ['kube-system'] }, enforcement: 'Deny' });
+    await put(clusterPolicy('system'), { match: { namespaces: ['kube-system'] }, enforcement: 'Deny' });
     await vi.waitFor(
       async () => expect(messageOf(await theft())).toContain('clusterlockpolicy/system]'),
       eventually,
     );
-    await remove(cluster('system'));
-    await remove(cluster('all'));
+    await remove(clusterPolicy('system'));
+    await remove(clusterPolicy('all'));
     await vi.waitFor(async () => expect((await theft()).status).toBe(200), eventually);
   });
 });
 
 describe('the Leases of nodes', () =>
   it('are judged, and counted, once a ClusterLockPolicy names their namespace', async () => {
-    const lock = ground.trial('node-1', { plural: 'leases', namespace: 'kube-node-lease' });
-    await accepted(clientGo(ground.admin).create(lock, { holder: 'node-1', durationS: 60 }));
-    await put(cluster('nodes'), { match: { namespaces: ['kube-node-lease'] }, enforcement: 'Deny' });
-    await status(cluster('nodes'), ({ locksMatched }) => expect(locksMatched).toBe(1));
+    const lock = cluster.lock('node-1', { plural: 'leases', namespace: 'kube-node-lease' });
+    await accepted(clientGo(cluster.admin).create(lock, { holder: 'node-1', durationS: 60 }));
+    await put(clusterPolicy('nodes'), { match: { namespaces: ['kube-node-lease'] }, enforcement: 'Deny' });
+    await status(clusterPolicy('nodes'), ({ locksMatched }) => expect(locksMatched).toBe(1));
     const theft = (): Promise<Answer> =>
-      ground.admin.patch(lock, 'merge', { spec: { holderIdentity: 'b' } }, { dryRun: true });
+      cluster.admin.patch(lock, 'merge', { spec: { holderIdentity: 'b' } }, { dryRun: true });
     await vi.waitFor(
       async () => expect(messageOf(await theft())).toContain('clusterlockpolicy/nodes]'),
       eventually,
     );
-    await remove(cluster('nodes'));
+    await remove(clusterPolicy('nodes'));
     await vi.waitFor(async () => expect((await theft()).status).toBe(200), eventually);
   }));
 
 describe('a floor', () =>
   it('overrides a weaker policy of a namespace', async () => {
     const lock = await held();
-    await put(cluster('floor'), { floor: { enforcement: 'Warn' } });
+    await put(clusterPolicy('floor'), { floor: { enforcement: 'Warn' } });
     await put(local('team'), { enforcement: 'Audit' });
     await vi.waitFor(async () => {
       const { status: code, warnings } = await tryTheft(lock);
@@ -360,7 +360,7 @@ describe('a floor', () =>
       expect(warnings.join()).toContain('PrematureTakeover');
     }, inForce);
     await remove(local('team'));
-    await remove(cluster('floor'));
+    await remove(clusterPolicy('floor'));
   }));
 
 describe('a CRD that is removed', () =>
@@ -369,7 +369,7 @@ describe('a CRD that is removed', () =>
     await put(local('team'), { enforcement: 'Audit' });
     await vi.waitFor(async () => expect((await tryTheft(lock)).status).toBe(200), inForce);
     for (const crd of policyCrds) {
-      await accepted(ground.admin.send('DELETE', `${crdsPath}/${nameOf(crd)}`));
+      await accepted(cluster.admin.send('DELETE', `${crdsPath}/${nameOf(crd)}`));
     }
     await vi.waitFor(
       async () => expect(messageOf(await tryTheft(lock))).toContain('built-in defaults]'),
@@ -377,7 +377,7 @@ describe('a CRD that is removed', () =>
     );
     await vi.waitFor(async () => {
       for (const crd of policyCrds) {
-        const { status: code } = await ground.admin.send('GET', `${crdsPath}/${nameOf(crd)}`);
+        const { status: code } = await cluster.admin.send('GET', `${crdsPath}/${nameOf(crd)}`);
         expect(code).toBe(404);
       }
     }, eventually);

@@ -7,9 +7,9 @@ import {
 } from '../../src/core/flapping.ts';
 import { monotonicMs as ms } from '../../src/core/time.ts';
 
-const through = (holders: readonly string[], everyMs: number): HolderChanges =>
+const changesOf = (holders: readonly string[], everyMs: number): HolderChanges =>
   holders.reduce<HolderChanges>(
-    (hands, holder, index) => withObservedHolder(hands, holder, ms(index * everyMs)),
+    (changes, holder, index) => withObservedHolder(changes, holder, ms(index * everyMs)),
     {
       last: '',
       changedAt: [],
@@ -18,25 +18,25 @@ const through = (holders: readonly string[], everyMs: number): HolderChanges =>
 
 describe('a lock', () => {
   it('is not flapping while three replicas are replaced one by one', () =>
-    expect(isFlapping(through(['b', 'c', 'd'], 1_000), ms(3_000))).toBe(false));
+    expect(isFlapping(changesOf(['b', 'c', 'd'], 1_000), ms(3_000))).toBe(false));
 
   it('is flapping once it has changed hands four times within the window', () =>
-    expect(isFlapping(through(['a', 'b', 'a', 'b'], 1_000), ms(3_000))).toBe(true));
+    expect(isFlapping(changesOf(['a', 'b', 'a', 'b'], 1_000), ms(3_000))).toBe(true));
 
   it('does not count the same holder as a change', () =>
-    expect(through(['a', 'a', 'a', 'a', 'a'], 1_000).changedAt).toEqual([0]));
+    expect(changesOf(['a', 'a', 'a', 'a', 'a'], 1_000).changedAt).toEqual([0]));
 
   it('stops flapping when the oldest of four changes has left the window', () => {
-    const hands = through(['a', 'b', 'a', 'b'], 1_000);
-    expect(isFlapping(hands, ms(flappingWindowMs - 1))).toBe(true);
-    expect(isFlapping(hands, ms(flappingWindowMs))).toBe(false);
+    const changes = changesOf(['a', 'b', 'a', 'b'], 1_000);
+    expect(isFlapping(changes, ms(flappingWindowMs - 1))).toBe(true);
+    expect(isFlapping(changes, ms(flappingWindowMs))).toBe(false);
   });
 
   it('is not flapping when it changes hands as often, but slowly', () =>
-    expect(isFlapping(through(['a', 'b', 'a', 'b', 'a'], 200_001), ms(800_004))).toBe(false));
+    expect(isFlapping(changesOf(['a', 'b', 'a', 'b', 'a'], 200_001), ms(800_004))).toBe(false));
 
   it('keeps only the last four changes', () => {
     const holders = Array.from({ length: 1_000 }, (_, index) => String(index));
-    expect(through(holders, 1).changedAt).toEqual([996, 997, 998, 999]);
+    expect(changesOf(holders, 1).changedAt).toEqual([996, 997, 998, 999]);
   });
 });

@@ -22,7 +22,7 @@ const ended = (at: number, name = 'main'): ContainerReport => ({
 });
 /** It crashed, and waits to be started again. */
 const crashed = (at: number): ContainerReport => ({ ...ended(at), isOver: false });
-const untold: ContainerReport = { name: 'main', endedAt: null, isOver: false, runningSince: null };
+const noStatus: ContainerReport = { name: 'main', endedAt: null, isOver: false, runningSince: null };
 
 const pod = (containers: readonly ContainerReport[], more: Partial<PodReport> = {}): PodReport => ({
   uid,
@@ -98,7 +98,7 @@ describe('the end of a process is not proven', () => {
       'the lock was renewed after a container had ended',
     ],
     ['it is being deleted and still runs', pod([running(0)], last), tenancy, 'container main has not ended'],
-    ['the container has no status', pod([untold], last), tenancy, 'container main has not ended'],
+    ['the container has no status', pod([noStatus], last), tenancy, 'container main has not ended'],
     [
       'only another container has crashed',
       pod([running(0), crashed(30_000), ended(30_000, 'proxy')]),

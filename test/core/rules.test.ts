@@ -53,7 +53,7 @@ interface Case {
   /** Clause, reason and enforcement. */
   readonly code: string;
   /** The part of the message between the lock’s name and the description of its lease. */
-  readonly says: string;
+  readonly summary: string;
   readonly write: LockWrite;
   readonly known?: Facts;
   readonly settings?: Settings;
@@ -79,49 +79,50 @@ const stamped = (...entries: Parameters<typeof withEntries>[1]) =>
   update(heldByA, withEntries(heldByA, entries));
 const own = entry('a', t0, { renewTime: true, holder: true });
 
-const takings: readonly Case[] = [
-  { code: 'U15 PrematureTakeover Deny', says: early, write: taken(), known: live },
-  { code: 'U13 UncertainExpiry Warn', says: doubt, write: taken({}, untracked, null) },
+const takeovers: readonly Case[] = [
+  { code: 'U15 PrematureTakeover Deny', summary: early, write: taken(), known: live },
+  { code: 'U13 UncertainExpiry Warn', summary: doubt, write: taken({}, untracked, null) },
   {
     code: 'U12 UntimedRecord Warn',
-    says: 'the record has no duration or no renew time, so there is no promise to protect (its holder promised no time)',
+    summary:
+      'the record has no duration or no renew time, so there is no promise to protect (its holder promised no time)',
     write: taken({}, stored(record({ durationS: null }), t0, 'a')),
   },
   {
     code: 'U14 PrematureTakeover Warn',
-    says: early,
+    summary: early,
     write: { ...taken(), requester: user('system:apiserver') },
     known: live,
   },
-  { code: 'C3 PrematureRecreation Deny', says: recreated, write: created('b'), known: predecessor() },
+  { code: 'C3 PrematureRecreation Deny', summary: recreated, write: created('b'), known: predecessor() },
   {
     code: 'C3 PrematureRecreation Warn',
-    says: `${recreated} (who deleted it is not known)`,
+    summary: `${recreated} (who deleted it is not known)`,
     write: created('b'),
     known: predecessor({ attribution: 'unknown' }),
   },
   {
     code: 'C3 PrematureRecreation Deny',
-    says: `${recreated} (in its holder's name, by another pod than its holder's)`,
+    summary: `${recreated} (in its holder's name, by another pod than its holder's)`,
     write: created('a'),
     known: predecessor({ holderPod }, { holderProcess: 'running' }),
   },
   {
     code: 'C3 UncertainExpiry Warn',
-    says: `${doubt} (it was deleted while held)`,
+    summary: `${doubt} (it was deleted while held)`,
     write: created('b'),
     known: predecessor({ state: untracked, observation: null }),
   },
-  { code: 'U3 PrematureRecreation Deny', says: recreated, write: taken({}, free), known: predecessor() },
+  { code: 'U3 PrematureRecreation Deny', summary: recreated, write: taken({}, free), known: predecessor() },
   {
     code: 'S1 StaleRenewTime Deny',
-    says: `${stale} (the new renew time is 35 s behind the API server's clock, its duration only 15 s: correct the clock of the new holder, or try again in 15 s if nobody else has taken the lock)`,
+    summary: `${stale} (the new renew time is 35 s behind the API server's clock, its duration only 15 s: correct the clock of the new holder, or try again in 15 s if nobody else has taken the lock)`,
     write: taken({ renewed: t0 - 20_000 }, untracked, null),
     known: expired,
   },
   {
     code: 'S2 StaleRenewTime Deny',
-    says: `${stale} (the new renew time is 10 s behind the API server's clock, and repeats one that this identity has stored before: correct the clock of the new holder, or try again in 15 s if nobody else has taken the lock)`,
+    summary: `${stale} (the new renew time is 10 s behind the API server's clock, and repeats one that this identity has stored before: correct the clock of the new holder, or try again in 15 s if nobody else has taken the lock)`,
     write: taken({ renewed: t0 + 5000 }, untracked, null),
     known: { ...expired, storedRenewTimes: [new Date(t0 + 5000).toISOString()] },
   },
@@ -130,103 +131,116 @@ const takings: readonly Case[] = [
 const removals: readonly Case[] = [
   {
     code: 'U7 StrippedTiming Deny',
-    says: timing,
+    summary: timing,
     write: update(heldByA, then({ durationS: null })),
     known: live,
   },
   {
     code: 'U7 UncertainExpiry Warn',
-    says: `${doubt} (its timing is removed)`,
+    summary: `${doubt} (its timing is removed)`,
     write: update(untracked, then({ durationS: null }, untracked, null)),
   },
   {
     code: 'U16 StrippedRecord Deny',
-    says: `${recordLost} (the record is gone)`,
+    summary: `${recordLost} (the record is gone)`,
     write: update(heldByA, gone),
     known: live,
   },
   {
     code: 'U16 StrippedRecord Deny',
-    says: `${recordLost} (two holders)`,
+    summary: `${recordLost} (two holders)`,
     write: update(heldByA, unreadable),
     known: live,
   },
-  { code: 'U16 UncertainExpiry Warn', says: `${doubt} (the record is gone)`, write: update(untracked, gone) },
-  { code: 'U16 UncertainExpiry Warn', says: `${doubt} (two holders)`, write: update(untracked, unreadable) },
-  { code: 'U17 UnreadableRecord Warn', says: `${odd} (two holders)`, write: update(free, unreadable) },
+  {
+    code: 'U16 UncertainExpiry Warn',
+    summary: `${doubt} (the record is gone)`,
+    write: update(untracked, gone),
+  },
+  {
+    code: 'U16 UncertainExpiry Warn',
+    summary: `${doubt} (two holders)`,
+    write: update(untracked, unreadable),
+  },
+  { code: 'U17 UnreadableRecord Warn', summary: `${odd} (two holders)`, write: update(free, unreadable) },
   {
     code: 'U17 UnreadableRecord Warn',
-    says: `${odd} (two holders)`,
+    summary: `${odd} (two holders)`,
     write: create({ ...unreadable, stamps: free.stamps }),
   },
 ];
 
-const strangers: readonly Case[] = [
+const foreignWrites: readonly Case[] = [
   ...(['running', 'unknown'] as const).flatMap((holderProcess): Case[] => {
     const causes = holderProcess === 'running' ? 'Deny' : 'Warn';
-    const says =
+    const summary =
       holderProcess === 'running'
         ? release
         : `${release} (whether the holder's process still runs is not known)`;
     const known = liveWith({ holderProcess });
     return [
-      { code: `U11 ForeignRelease ${causes}`, says, write: update(heldByA, then({ holder: null })), known },
-      { code: `U6 ForeignRelease ${causes}`, says, write: update(heldByA, then({ durationS: 1 })), known },
+      {
+        code: `U11 ForeignRelease ${causes}`,
+        summary,
+        write: update(heldByA, then({ holder: null })),
+        known,
+      },
+      { code: `U6 ForeignRelease ${causes}`, summary, write: update(heldByA, then({ durationS: 1 })), known },
     ];
   }),
   {
     code: 'U8 ForeignRenewal Deny',
-    says: renewal,
+    summary: renewal,
     write: update(heldByA, then()),
     known: liveWith({ requesterAsserted: 'b', holderProcess: 'running' }),
   },
   {
     code: 'U8 ForeignRenewal Deny',
-    says: `${renewal} (it would also lengthen the lease)`,
+    summary: `${renewal} (it would also lengthen the lease)`,
     write: update(heldByA, then({ durationS: 60 })),
     known: liveWith({ holderProcess: 'running' }),
   },
   {
     code: 'U8 DuplicateIdentity Deny',
-    says: 'two pods renew one lock under the same identity (pod a goes by the same identity)',
+    summary: 'two pods renew one lock under the same identity (pod a goes by the same identity)',
     write: update(heldByA, then()),
     known: liveWith({ holderProcess: 'running', requesterSuperseded: true }),
   },
   {
     code: 'U8 DuplicateIdentity Warn',
-    says: 'two pods renew one lock under the same identity (pod reconciler goes by the same identity)',
+    summary: 'two pods renew one lock under the same identity (pod reconciler goes by the same identity)',
     write: update(heldByA, then()),
     known: liveWith({ holderPod: { ...holderPod, name: 'reconciler' }, requesterSuperseded: true }),
   },
   {
     code: 'U11 ForeignRelease Deny',
-    says: `${release} (the holder's pod was deleted, but its process may run on)`,
+    summary: `${release} (the holder's pod was deleted, but its process may run on)`,
     write: update(heldByA, then({ holder: null })),
     known: liveWith({ holderProcess: 'abandoned' }),
   },
   {
     code: 'U3 PrematureRecreation Deny',
-    says: `${recreated} (another pod had released it, or cut its lease short)`,
+    summary: `${recreated} (another pod had released it, or cut its lease short)`,
     write: taken({}, { ...free, uid: heldByA.uid }),
     known: predecessor(),
   },
-  { code: 'D4 LiveLockDeleted Audit', says: deletion, write: remove(heldByA, user()), known: live },
+  { code: 'D4 LiveLockDeleted Audit', summary: deletion, write: remove(heldByA, user()), known: live },
   {
     code: 'D4 LiveLockDeleted Audit',
-    says: `${deletion} (by another pod than its holder's)`,
+    summary: `${deletion} (by another pod than its holder's)`,
     write: remove(heldByA),
     known: liveWith({ holderProcess: 'running' }),
   },
   {
     code: 'D4 LiveLockDeleted Deny',
-    says: deletion,
+    summary: deletion,
     write: remove(heldByA, user()),
     known: live,
     settings: strictDeletion,
   },
   {
     code: 'D4 LiveLockDeleted Deny',
-    says: `${deletion} (by another pod than its holder's)`,
+    summary: `${deletion} (by another pod than its holder's)`,
     write: remove(heldByA),
     known: liveWith({ holderProcess: 'running' }),
     settings: strictDeletion,
@@ -236,37 +250,37 @@ const strangers: readonly Case[] = [
 const forgeries: readonly Case[] = [
   {
     code: 'U18 EvidenceTampered Deny',
-    says: `${tampered} (the stamp of the renew time is removed)`,
+    summary: `${tampered} (the stamp of the renew time is removed)`,
     write: stamped(),
     known: live,
   },
   {
     code: 'U18 EvidenceTampered Deny',
-    says: `${tampered} (the stamp of the renew time is moved back)`,
+    summary: `${tampered} (the stamp of the renew time is moved back)`,
     write: stamped(entry('a', t0 - 60_000, { renewTime: true, holder: true })),
     known: live,
   },
   {
     code: 'U18 EvidenceTampered Deny',
-    says: `${tampered} (the stamp of the renew time is moved to another entry)`,
+    summary: `${tampered} (the stamp of the renew time is moved to another entry)`,
     write: stamped(entry('x', t0, { renewTime: true, holder: true })),
     known: live,
   },
   {
     code: 'U18 EvidenceTampered Deny',
-    says: `${tampered} (a stamp is forged)`,
+    summary: `${tampered} (a stamp is forged)`,
     write: stamped(own, entry('x', t0 + 3000), entry('y', t0 + 3000)),
     known: live,
   },
   {
     code: 'U19 EvidenceTampered Deny',
-    says: `${tampered} (managedFields gains entries that the API server did not write for this request)`,
+    summary: `${tampered} (managedFields gains entries that the API server did not write for this request)`,
     write: stamped(own, entry('x', t0 + 3000), entry('y', t0 + 3000)),
     known: live,
   },
   {
     code: 'U19 EvidenceTampered Deny',
-    says: `${tampered} (managedFields grows to 65 entries)`,
+    summary: `${tampered} (managedFields grows to 65 entries)`,
     write: update(heldByA, { ...heldByA, stamps: { entries: [own], count: 65 } }),
     known: live,
   },
@@ -275,48 +289,51 @@ const forgeries: readonly Case[] = [
 const warnings: readonly Case[] = [
   {
     code: 'W1 RenewTimeSkewed Warn',
-    says: `${skew} (62.5 s ahead)`,
+    summary: `${skew} (62.5 s ahead)`,
     write: renewed({ renewed: t0 + 65_500 }),
     known: facts({ serverNow: at(t0 + 3000) }),
   },
   {
     code: 'W1 RenewTimeSkewed Warn',
-    says: `${skew} (63 s behind)`,
+    summary: `${skew} (63 s behind)`,
     write: renewed({ renewed: t0 - 60_000 }),
     known: facts({ serverNow: at(t0 + 3000) }),
   },
   {
     code: 'W2 RenewTimeBackward Warn',
-    says: 'the recorded renew time moves backwards on a renewal (by 1.5 s)',
+    summary: 'the recorded renew time moves backwards on a renewal (by 1.5 s)',
     write: renewed({ renewed: t0 - 1500 }),
   },
-  { code: 'W3 TransitionsOdd Warn', says: `${count} (0 becomes 2)`, write: renewed({ transitions: 2 }) },
+  { code: 'W3 TransitionsOdd Warn', summary: `${count} (0 becomes 2)`, write: renewed({ transitions: 2 }) },
   {
     code: 'W3 TransitionsOdd Warn',
-    says: `${count} (7 becomes 7)`,
+    summary: `${count} (7 becomes 7)`,
     write: taken({ transitions: 7 }, stored(record({ transitions: 7 }), t0, 'a')),
   },
   {
     code: 'W4 AcquireTimeChanged Warn',
-    says: 'the acquire time changes without a change of holder',
+    summary: 'the acquire time changes without a change of holder',
     write: renewed({ acquired: t0 + 1 }),
   },
 ];
 
 describe.each([
-  ['taking a lock', takings],
+  ['taking a lock', takeovers],
   ['removing parts of a record', removals],
-  ["acting in another's name", strangers],
+  ["acting in another's name", foreignWrites],
   ['tampering with stamps', forgeries],
   ['oddities that only cause warnings', warnings],
 ])('%s', (_, cases) => {
-  it.each(cases)('$code: $says', ({ code, says, write, known = facts(), settings = builtInDefaults }) => {
-    const objections = decide(write, known, settings).violations.map((each) => [
-      `${each.clause} ${each.reason} ${each.enforcement}`,
-      each.message.replace('lease/team/election: ', '').split('; ')[0],
-    ]);
-    expect(objections).toContainEqual([code, says]);
-  });
+  it.each(cases)(
+    '$code: $summary',
+    ({ code, summary, write, known = facts(), settings = builtInDefaults }) => {
+      const violations = decide(write, known, settings).violations.map((each) => [
+        `${each.clause} ${each.reason} ${each.enforcement}`,
+        each.message.replace('lease/team/election: ', '').split('; ')[0],
+      ]);
+      expect(violations).toContainEqual([code, summary]);
+    },
+  );
 
   it.each(cases)(
     '$code is named in the message, with the policy',

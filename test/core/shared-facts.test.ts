@@ -21,7 +21,7 @@ import { Fleet } from '../support/fleet.ts';
 import { pod, record, stored, t0 } from '../support/locks.ts';
 
 const podRef = (uid: string) => ({ namespace: 'team', name: uid, uid });
-const says = (
+const assertionOf = (
   version: number,
   holder: string,
   podUid: string | null,
@@ -79,7 +79,7 @@ describe('facts of one lock', () => {
 
   it('are limited to the most recent assertions', () => {
     const many = {
-      asserted: Array.from({ length: 20 }, (_, i) => says(i + 1, 'a', `p${String(i)}`)),
+      asserted: Array.from({ length: 20 }, (_, i) => assertionOf(i + 1, 'a', `p${String(i)}`)),
       deleted: null,
     };
     expect(mergeFacts(noFacts, many).asserted.map(({ version }) => version)).toEqual(
@@ -87,7 +87,7 @@ describe('facts of one lock', () => {
     );
     expect(mergeFacts(noFacts, many, 2).asserted.map(({ version }) => version)).toEqual([19, 20]);
     const full = mergeFacts(noFacts, many);
-    expect(mergeFacts(full, { asserted: [says(1, 'b', 'z')], deleted: null })).toBe(full);
+    expect(mergeFacts(full, { asserted: [assertionOf(1, 'b', 'z')], deleted: null })).toBe(full);
   });
 
   it('keep the later of two deletions, and the less suspicious of two attempts', () => {
@@ -114,7 +114,12 @@ describe('facts of one lock', () => {
   });
 
   it('give a pod’s last assertion', () => {
-    const asserted = [says(1, 'a', 'p'), says(2, 'b', 'q'), says(3, 'c', 'p'), says(4, 'd', null)];
+    const asserted = [
+      assertionOf(1, 'a', 'p'),
+      assertionOf(2, 'b', 'q'),
+      assertionOf(3, 'c', 'p'),
+      assertionOf(4, 'd', null),
+    ];
     expect(lastAsserted(asserted, 'p')).toBe('c');
     expect(lastAsserted(asserted, 'z')).toBeNull();
     expect(lastAsserted(asserted, null)).toBeNull();
@@ -132,31 +137,31 @@ describe('the assertions of a tenure', () => {
     transitions: null,
     ...more,
   });
-  const early = says(5, 'a', 'p', { acquireTime: 'then', transitions: 1 });
+  const early = assertionOf(5, 'a', 'p', { acquireTime: 'then', transitions: 1 });
   const list = { seenFrom: 50 };
 
   it.each<[string, readonly Assertion[], Partial<Span>, readonly number[]]>([
     ['are empty if nothing is known', [], {}, []],
-    ['include an assertion of the holder', [says(5, 'a', 'p')], {}, [5]],
-    ['are in order', [says(5, 'a', 'p'), says(6, 'a', 'q')], {}, [5, 6]],
-    ['exclude those before the span', [says(5, 'a', 'p')], { after: 5 }, []],
-    ['include one at the start of the span', [says(5, 'a', 'p')], { after: 4 }, [5]],
-    ['exclude those after the span', [says(5, 'a', 'p'), says(9, 'a', 'q')], { upTo: 8 }, [5]],
-    ['include one at the end of the span', [says(9, 'a', 'q')], { upTo: 9 }, [9]],
-    ['exclude those of another object', [says(5, 'a', 'p', { uid: 'uid-2' })], {}, []],
+    ['include an assertion of the holder', [assertionOf(5, 'a', 'p')], {}, [5]],
+    ['are in order', [assertionOf(5, 'a', 'p'), assertionOf(6, 'a', 'q')], {}, [5, 6]],
+    ['exclude those before the span', [assertionOf(5, 'a', 'p')], { after: 5 }, []],
+    ['include one at the start of the span', [assertionOf(5, 'a', 'p')], { after: 4 }, [5]],
+    ['exclude those after the span', [assertionOf(5, 'a', 'p'), assertionOf(9, 'a', 'q')], { upTo: 8 }, [5]],
+    ['include one at the end of the span', [assertionOf(9, 'a', 'q')], { upTo: 9 }, [9]],
+    ['exclude those of another object', [assertionOf(5, 'a', 'p', { uid: 'uid-2' })], {}, []],
     [
       'ignore the holder of another object',
-      [says(5, 'a', 'p'), says(6, 'b', 'q', { uid: 'uid-2' })],
+      [assertionOf(5, 'a', 'p'), assertionOf(6, 'b', 'q', { uid: 'uid-2' })],
       {},
       [5],
     ],
     [
       'exclude those before another holder',
-      [says(5, 'a', 'p'), says(6, 'b', 'q'), says(7, 'a', 'r')],
+      [assertionOf(5, 'a', 'p'), assertionOf(6, 'b', 'q'), assertionOf(7, 'a', 'r')],
       {},
       [7],
     ],
-    ['are empty if another holder came last', [says(5, 'a', 'p'), says(6, 'b', 'q')], {}, []],
+    ['are empty if another holder came last', [assertionOf(5, 'a', 'p'), assertionOf(6, 'b', 'q')], {}, []],
     [
       'include one from before the list if acquire time and count match',
       [early],
@@ -174,11 +179,16 @@ describe('the assertions of a tenure', () => {
     ['ignore fields that the record lacks', [early], { ...list }, [5]],
     [
       'ignore fields that the assertion lacks',
-      [says(5, 'a', 'p')],
+      [assertionOf(5, 'a', 'p')],
       { ...list, acquireTime: 'then', transitions: 1 },
       [5],
     ],
-    ['are empty if two pods claim the same write', [says(5, 'a', 'p'), says(5, 'a', 'q')], {}, []],
+    [
+      'are empty if two pods claim the same write',
+      [assertionOf(5, 'a', 'p'), assertionOf(5, 'a', 'q')],
+      {},
+      [],
+    ],
   ])('%s', (_, asserted, more, versions) =>
     expect(tenureOf(asserted, span(more)).map(({ version }) => version)).toEqual(versions),
   );
@@ -290,13 +300,13 @@ class History {
   ): Promise<void> {
     const decision = await this.fleet.attempt('all', this.requester(who), options);
     if (decision.outcome === 'Deny') return;
-    if (at === 'nobody') this.fleet.unseen(who, options);
+    if (at === 'nobody') this.fleet.writeUnjudged(who, options);
     else await this.fleet.write(at, this.requester(who), options);
   }
 
   async #delete(at: Step['at'], requester: ReturnType<typeof pod>): Promise<void> {
     await this.fleet.attemptDelete('all', requester);
-    if (at === 'nobody') this.fleet.vanish();
+    if (at === 'nobody') this.fleet.deleteUnjudged();
     else await this.fleet.delete(at, requester);
   }
 
@@ -316,7 +326,7 @@ class History {
 }
 
 describe('replicas that share facts', () => {
-  const told = fc.array(fc.nat(100), { maxLength: 40 });
+  const deliveries = fc.array(fc.nat(100), { maxLength: 40 });
   const some = (picks: readonly number[], facts: readonly LockFacts[]): readonly LockFacts[] =>
     facts.length === 0 ? [] : picks.map((each) => facts[each % facts.length]!);
 
@@ -327,23 +337,23 @@ describe('replicas that share facts', () => {
         fc.array(step, { minLength: 3, maxLength: 14 }),
         fc.array(last, { minLength: 3, maxLength: 3 }),
         fc.nat(14),
-        told,
-        told,
-        async (steps, ends, starts, heardByB, heardByC) => {
+        deliveries,
+        deliveries,
+        async (steps, ends, starts, deliveredToB, deliveredToC) => {
           const history = new History();
           const { fleet } = history;
           for (const [i, each] of steps.entries()) {
             if (i === starts) fleet.join('C');
             await history.play(each);
-            if (i % 3 === 0) fleet.deliver('A', (facts) => some(heardByB, facts));
+            if (i % 3 === 0) fleet.deliver('A', (facts) => some(deliveredToB, facts));
           }
           if (starts >= steps.length) fleet.join('C');
           // A replica forgets its own observations on a deletion, but shared facts still count.
           fleet.deliver('all');
-          fleet.deliver('B', (facts) => some(heardByB, facts));
+          fleet.deliver('B', (facts) => some(deliveredToB, facts));
           // A new replica reads the stored facts, which include all but the very latest deletions.
           fleet.deliver('C', (facts) => [
-            ...some(heardByC, facts),
+            ...some(deliveredToC, facts),
             ...facts.filter((each) => each.deleted !== null),
           ]);
           for (const end of ends) {

@@ -11,15 +11,15 @@ import {
 } from '../../src/election/elector.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { ElectionClock, settle } from './support/election-clock.ts';
-import { MemoryLease, MemoryLock, type Fate } from './support/memory-lock.ts';
-import { held } from './support/walk.ts';
+import { MemoryLease, MemoryLock, type RequestOutcome } from './support/memory-lock.ts';
+import { held } from './support/driver.ts';
 
 let clock: ElectionClock;
 let lock: MemoryLock;
 let log: RecordingLogger;
 let stop: AbortController;
 /** The callback calls, in order. */
-let told: string[];
+let calls: string[];
 let errors: unknown[];
 let terms: Term[];
 const unhandled: unknown[] = [];
@@ -30,7 +30,7 @@ beforeEach(() => {
   lock = new MemoryLock();
   log = new RecordingLogger();
   stop = new AbortController();
-  told = [];
+  calls = [];
   errors = [];
   terms = [];
   process.on('unhandledRejection', onUnhandled);
@@ -47,11 +47,11 @@ function create(options: Partial<ElectorOptions> = {}): Elector {
   return new Elector({
     lock,
     onStartedLeading: (term) => {
-      told.push('started');
+      calls.push('started');
       terms.push(term);
     },
-    onStoppedLeading: () => void told.push('stopped'),
-    onNewLeader: (identity) => void told.push(`leader ${identity ?? 'nobody'}`),
+    onStoppedLeading: () => void calls.push('stopped'),
+    onNewLeader: (identity) => void calls.push(`leader ${identity ?? 'nobody'}`),
     onError: (error) => void errors.push(error),
     log,
     clock,
@@ -72,12 +72,12 @@ async function lead(options: Partial<ElectorOptions> = {}) {
 describe('leading', () => {
   it('starts when the Lease is acquired, and calls the callbacks', async () => {
     const { elector, term } = await lead();
-    expect(told).toEqual(['leader baz', 'started']);
+    expect(calls).toEqual(['leader baz', 'started']);
     expect(elector).toMatchObject({ isLeader: true, leader: 'baz', name: 'bar' });
     expect(term.fence).toBe(0);
     expect(term.remainingMs()).toBe(12_000);
     expect(term.signal.aborted).toBe(false);
-    expect(lock.patience[0]?.timeoutMs).toBe(5_000);
+    expect(lock.limits[0]?.timeoutMs).toBe(5_000);
   });
 
   it('is renewed each retry period', async () => {
@@ -92,7 +92,7 @@ describe('leading', () => {
     const { elector } = await lead({ onStartedLeading: () => 'done' });
     await clock.pass(20_000, 1_000);
     expect(elector.isLeader).toBe(true);
-    expect(told).toEqual(['leader baz']);
+    expect(calls).toEqual(['leader baz']);
   });
 
   it('ends when the Lease is taken away: signal first, then the work, then the callback', async () => {
@@ -101,29 +101,29 @@ describe('leading', () => {
         terms.push(given);
         await new Promise<void>((resolve) =>
           given.signal.addEventListener('abort', () => {
-            told.push('aborted');
+            calls.push('aborted');
             resolve();
           }),
         );
         await clock.sleep(1_000, new AbortController().signal);
-        told.push('work over');
+        calls.push('work over');
       },
     });
     lock.lease.put(held('bing'));
     await clock.pass(2_000);
-    expect(told).toEqual(['leader baz', 'aborted', 'leader bing']);
+    expect(calls).toEqual(['leader baz', 'aborted', 'leader bing']);
     expect(term.signal.reason).toBeInstanceOf(NotLeading);
     expect(elector).toMatchObject({ isLeader: false, leader: 'bing' });
     await clock.pass(1_000);
     await expect(ended).resolves.toBe('lost');
-    expect(told.slice(3)).toEqual(['work over', 'stopped']);
+    expect(calls.slice(3)).toEqual(['work over', 'stopped']);
     expect(lock.lease.record.holder).toBe('bing');
     expect(lock.isClosed).toBe(true);
   });
 
   it('ends in time when the API server is out of reach', async () => {
     const { ended, term } = await lead();
-    lock.fate = () => new Error('connection refused');
+    lock.outcome = () => new Error('connection refused');
     await clock.pass(11_900);
     expect(term.signal.aborted).toBe(false);
     expect(term.remainingMs()).toBe(100);
@@ -135,7 +135,7 @@ describe('leading', () => {
 
   it('survives one request that hangs', async () => {
     const { term } = await lead();
-    lock.fate = (operation, count) => (operation === 'update' && count === 1 ? 'unsent' : 'done');
+    lock.outcome = (operation, count) => (operation === 'update' && count === 1 ? 'unsent' : 'done');
     await clock.pass(9_000);
     expect(lock.operations).toEqual(['get', 'create', 'update', 'get', 'update', 'update']);
     expect(term.signal.aborted).toBe(false);
@@ -143,7 +143,7 @@ describe('leading', () => {
 
   it('survives a lost response', async () => {
     const { term } = await lead();
-    lock.fate = (operation, count) => (operation === 'update' && count === 1 ? 'lost' : 'done');
+    lock.outcome = (operation, count) => (operation === 'update' && count === 1 ? 'lost' : 'done');
     await clock.pass(20_000);
     expect(term.signal.aborted).toBe(false);
     expect(lock.lease.record.transitions).toBe(0);
@@ -160,7 +160,7 @@ describe('a stop', () => {
       },
       onStoppedLeading: async () => {
         await clock.sleep(1_000, new AbortController().signal);
-        told.push(`stopped, held by ${lock.lease.record.holder}`);
+        calls.push(`stopped, held by ${lock.lease.record.holder}`);
       },
     });
     stop.abort();
@@ -173,14 +173,14 @@ describe('a stop', () => {
     await settle();
     await clock.pass(1_000);
     await expect(ended).resolves.toBe('stopped');
-    expect(told).toEqual(['leader baz', 'stopped, held by baz', 'leader nobody']);
+    expect(calls).toEqual(['leader baz', 'stopped, held by baz', 'leader nobody']);
     expect(lock.lease.record).toMatchObject({ holder: '', durationSeconds: 1 });
   });
 
   it('before the start sends no request, but calls onStoppedLeading', async () => {
     stop.abort();
     await expect(create().run(stop.signal)).resolves.toBe('stopped');
-    expect(told).toEqual(['stopped']);
+    expect(calls).toEqual(['stopped']);
     expect(lock.operations).toEqual([]);
   });
 
@@ -190,7 +190,7 @@ describe('a stop', () => {
     await settle();
     stop.abort();
     await expect(ended).resolves.toBe('stopped');
-    expect(told).toEqual(['leader bing', 'stopped']);
+    expect(calls).toEqual(['leader bing', 'stopped']);
     expect(lock.operations).toEqual(['get']);
   });
 
@@ -201,7 +201,7 @@ describe('a stop', () => {
       const { ended } = await lead({ recordEvent: ({ message }) => void events.push(message) });
       // Fail the fast path, so that the slow path sends the read that should hang.
       let isHung = false;
-      lock.fate = (each) => {
+      lock.outcome = (each) => {
         if (isHung) return 'done';
         if (operation === 'get' && each === 'update') return new Error('not this way');
         isHung = each === operation;
@@ -219,7 +219,7 @@ describe('a stop', () => {
 
   it('does not wait for a release that hangs for longer than the renew deadline', async () => {
     const { ended } = await lead();
-    lock.fate = (operation) => (operation === 'update' ? 'unsent' : 'done');
+    lock.outcome = (operation) => (operation === 'update' ? 'unsent' : 'done');
     stop.abort();
     await clock.pass(10_000);
     await expect(ended).resolves.toBe('stopped');
@@ -273,7 +273,7 @@ describe('the fencing token', () =>
 describe('the guard', () => {
   it('passes only if enough of the lease certainly remains', async () => {
     const { term } = await lead();
-    lock.fate = () => 'unsent';
+    lock.outcome = () => 'unsent';
     await clock.pass(2_000);
     term.guard();
     term.guard(10_000);
@@ -316,9 +316,9 @@ describe('the guard', () => {
   });
 
   it('counts from the sending of a renewal', async () => {
-    const answer = Promise.withResolvers<Fate>();
+    const answer = Promise.withResolvers<RequestOutcome>();
     const { term } = await lead();
-    lock.fate = (operation) => (operation === 'update' ? answer.promise : 'done');
+    lock.outcome = (operation) => (operation === 'update' ? answer.promise : 'done');
     await clock.pass(2_000);
     await clock.pass(4_000);
     answer.resolve('done');
@@ -338,7 +338,7 @@ describe('the metrics and Events', () => {
 
   it('report leadership and use of the slow path', async () => {
     const { ended } = await lead({ metrics, name: 'election' });
-    lock.fate = (operation, count) => (operation === 'update' && count === 1 ? new Error('no') : 'done');
+    lock.outcome = (operation, count) => (operation === 'update' && count === 1 ? new Error('no') : 'done');
     await clock.pass(4_000);
     expect(seen).toEqual(['election off', 'election on', 'election slow']);
     stop.abort();
@@ -391,7 +391,7 @@ describe('an error', () => {
     await expect(ended).resolves.toBe('failed');
     // onNewLeader is called twice: for this elector, and after the release.
     expect(errors).toEqual(Array.from({ length: name === 'onNewLeader' ? 2 : 1 }, () => new Error('mine')));
-    expect(told.at(-1)).toMatch(name === 'onNewLeader' ? 'stopped' : 'leader nobody');
+    expect(calls.at(-1)).toMatch(name === 'onNewLeader' ? 'stopped' : 'leader nobody');
     expect(lock.lease.record.holder).toBe('');
   });
 
@@ -453,7 +453,7 @@ describe('an error', () => {
     await clock.pass(4_000);
     await failure;
     expect(term.signal.aborted).toBe(true);
-    expect(told.at(-1)).toBe('stopped');
+    expect(calls.at(-1)).toBe('stopped');
   });
 
   function brokenClock(isBroken: () => boolean): ElectorOptions['clock'] & object {
@@ -479,19 +479,19 @@ describe('an elector', () => {
   });
 
   it('waits for callbacks before it resolves', async () => {
-    let isTold = false;
+    let isCalled = false;
     const { ended } = await lead({
       onNewLeader: async (identity) => {
         if (identity !== null) return;
         await clock.sleep(500, new AbortController().signal);
-        isTold = true;
+        isCalled = true;
       },
     });
     stop.abort();
     await settle();
     await clock.advance(500);
     await ended;
-    expect(isTold).toBe(true);
+    expect(isCalled).toBe(true);
   });
 
   it('calls onNewLeader only when the leader changes', async () => {
@@ -500,13 +500,13 @@ describe('an elector', () => {
     await settle();
     await clock.pass(2_000);
     lock.lease.put(held('', 1, 1));
-    lock.fate = (operation) => (operation === 'update' ? new Error('no') : 'done');
+    lock.outcome = (operation) => (operation === 'update' ? new Error('no') : 'done');
     await clock.pass(4_000);
     lock.lease.put(held('bong', 4, 2));
     await clock.pass(2_000);
     stop.abort();
     await ended;
-    expect(told).toEqual(['leader bing', 'leader nobody', 'leader bong', 'stopped']);
+    expect(calls).toEqual(['leader bing', 'leader nobody', 'leader bong', 'stopped']);
   });
 
   it('works on real time, and keeps the process alive for it', async () => {

@@ -4,7 +4,7 @@ import { Elector, ElectionHealth, type ElectorOptions } from '../../src/election
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { ElectionClock, settle } from './support/election-clock.ts';
 import { MemoryLock } from './support/memory-lock.ts';
-import { held } from './support/walk.ts';
+import { held } from './support/driver.ts';
 
 const clock = new ElectionClock();
 let lock = new MemoryLock();
@@ -43,7 +43,7 @@ describe('TestLeaderElectionHealthChecker', () => {
   it('call check when the lease is far expired', async () => {
     const { health } = start({ onStartedLeading: () => new Promise(() => undefined) });
     await settle();
-    lock.fate = () => 'unsent';
+    lock.outcome = () => 'unsent';
     await clock.pass(80_000, 1_000);
     expect(health.check()).toBeNull();
     await clock.advance(1_001);
@@ -56,7 +56,7 @@ describe('TestLeaderElectionHealthChecker', () => {
     lock.lease.put(held('otherServer', 60));
     const { health } = start();
     await settle();
-    lock.fate = () => 'unsent';
+    lock.outcome = () => 'unsent';
     await clock.pass(200_000, 1_000);
     expect(health.check()).toBeNull();
   });
@@ -70,7 +70,7 @@ describe('TestLeaderElectionHealthChecker', () => {
   it('call check when the lease is expired but inside the timeout', async () => {
     const { health } = start({ onStartedLeading: () => new Promise(() => undefined) });
     await settle();
-    lock.fate = () => 'unsent';
+    lock.outcome = () => 'unsent';
     await clock.pass(61_000, 1_000);
     expect(health.check()).toBeNull();
   });

@@ -16,7 +16,7 @@ import {
 } from '../api-server/support/fake-api-server.ts';
 
 const path = '/apis/coordination.k8s.io/v1/namespaces/test-namespace/leases';
-const patience = { timeoutMs: 5_000, signal: new AbortController().signal };
+const limits = { timeoutMs: 5_000, signal: new AbortController().signal };
 const record: LeaseRecord = {
   holder: 'test-identity',
   durationSeconds: 15,
@@ -59,42 +59,42 @@ function lease(metadata: object = {}, spec: object = { ...specOf(record), ...kep
 
 /** The request body that replaces `stored` by `record`. */
 async function sentFor(stored: object): Promise<unknown> {
-  const reading = lock.read(patience);
+  const reading = lock.read(limits);
   (await server.next()).reply(200, stored);
-  const writing = lock.replace((await reading)!, { ...record, transitions: 2 }, patience);
-  const asked = await server.next();
-  expect(asked).toMatchObject({ method: 'PUT', url: { pathname: `${path}/test-name` } });
-  asked.reply(200, lease({ resourceVersion: '8' }));
+  const writing = lock.replace((await reading)!, { ...record, transitions: 2 }, limits);
+  const request = await server.next();
+  expect(request).toMatchObject({ method: 'PUT', url: { pathname: `${path}/test-name` } });
+  request.reply(200, lease({ resourceVersion: '8' }));
   await writing;
-  return asked.body;
+  return request.body;
 }
 
 describe('reading', () => {
   it('TestGetError: a missing Lease is null, and other errors are thrown', async () => {
-    const missing = lock.read(patience);
+    const missing = lock.read(limits);
     (await server.next()).reply(404, failure(404, 'NotFound'));
     await expect(missing).resolves.toBeNull();
-    const broken = lock.read(patience);
+    const broken = lock.read(limits);
     (await server.next()).reply(500, failure(500, 'InternalError'));
     await expect(broken).rejects.toMatchObject({ kind: 'server-error' });
   });
 
   it('TestGet: returns the record and the whole object', async () => {
-    const reading = lock.read(patience);
+    const reading = lock.read(limits);
     (await server.next()).reply(200, lease());
     await expect(reading).resolves.toEqual({ record, object: lease() });
   });
 
   it('is from etcd, never from a cache', async () => {
-    const reading = lock.read(patience);
-    const asked = await server.next();
-    expect(asked).toMatchObject({ method: 'GET', url: { pathname: `${path}/test-name`, search: '' } });
-    asked.reply(200, lease());
+    const reading = lock.read(limits);
+    const request = await server.next();
+    expect(request).toMatchObject({ method: 'GET', url: { pathname: `${path}/test-name`, search: '' } });
+    request.reply(200, lease());
     await reading;
   });
 
   it('rejects a response that is not a valid Lease', async () => {
-    const reading = lock.read(patience);
+    const reading = lock.read(limits);
     (await server.next()).reply(200, { kind: 'Lease', spec: specOf(record) });
     await expect(reading).rejects.toMatchObject({ kind: 'malformed' });
   });
@@ -120,9 +120,9 @@ describe('reading', () => {
 describe('creating', () => {
   it('sends the record, with its labels', async () => {
     lock = lockWith({ app: 'x' });
-    const creating = lock.create(record, patience);
-    const asked = await server.next();
-    expect(asked).toMatchObject({
+    const creating = lock.create(record, limits);
+    const request = await server.next();
+    expect(request).toMatchObject({
       method: 'POST',
       url: { pathname: path },
       body: {
@@ -132,12 +132,12 @@ describe('creating', () => {
         spec: specOf(record),
       },
     });
-    asked.reply(201, lease());
+    request.reply(201, lease());
     await expect(creating).resolves.toEqual({ record, object: lease() });
   });
 
   it('TestCreateError: a Lease that is there already is a conflict', async () => {
-    const creating = lock.create(record, patience);
+    const creating = lock.create(record, limits);
     (await server.next()).reply(409, failure(409, 'AlreadyExists', 'it exists'));
     await expect(creating).rejects.toBeInstanceOf(LeaseConflict);
   });
@@ -146,7 +146,7 @@ describe('creating', () => {
 describe('replacing', () => {
   it('TestUpdateError: a Lease that was never read cannot be replaced', async () => {
     const stored = { record, object: {} };
-    await expect((async () => lock.replace(stored, record, patience))()).rejects.toMatchObject({
+    await expect((async () => lock.replace(stored, record, limits))()).rejects.toMatchObject({
       kind: 'malformed',
     });
     expect(server.waiting).toBe(0);
@@ -154,10 +154,10 @@ describe('replacing', () => {
 
   it('throws LeaseConflict on a conflict, and passes other errors on', async () => {
     const stored = { record, object: lease() as Record<string, unknown> };
-    const slower = lock.replace(stored, record, patience);
+    const slower = lock.replace(stored, record, limits);
     (await server.next()).reply(409, failure(409, 'Conflict', 'it has been modified'));
     await expect(slower).rejects.toBeInstanceOf(LeaseConflict);
-    const refused = lock.replace(stored, record, patience);
+    const refused = lock.replace(stored, record, limits);
     (await server.next()).reply(403, failure(403, 'Forbidden'));
     await expect(refused).rejects.toMatchObject({ kind: 'forbidden' });
   });
@@ -174,7 +174,7 @@ describe('replacing', () => {
   it('does not modify the stored Lease on failure', async () => {
     const object = lease() as Record<string, unknown>;
     const stored = { record, object };
-    const replacing = lock.replace(stored, { ...record, transitions: 9 }, patience);
+    const replacing = lock.replace(stored, { ...record, transitions: 9 }, limits);
     (await server.next()).reply(500, failure(500, 'InternalError'));
     await expect(replacing).rejects.toThrow();
     expect(stored).toEqual({ record, object: lease() });
@@ -252,11 +252,11 @@ describe('the lock', () => {
     const own = leaseLock({ api: configFor(server.url), namespace: 'a', name: 'b', identity: 'c' });
     const others = server.client.request({ method: 'GET', path: '/busy' });
     const busy = await server.next();
-    const reading = own.read(patience);
-    const asked = await server.next();
-    expect(asked.port).not.toBe(busy.port);
-    expect(asked.headers['user-agent']).toBe('leader-election');
-    asked.reply(200, lease());
+    const reading = own.read(limits);
+    const request = await server.next();
+    expect(request.port).not.toBe(busy.port);
+    expect(request.headers['user-agent']).toBe('leader-election');
+    request.reply(200, lease());
     busy.reply(200, {});
     await Promise.all([reading, others]);
     own.close();
@@ -264,11 +264,11 @@ describe('the lock', () => {
 
   it('cancels a request on abort and on timeout', async () => {
     const controller = new AbortController();
-    const reading = lock.read({ ...patience, signal: controller.signal });
+    const reading = lock.read({ ...limits, signal: controller.signal });
     await server.next();
     controller.abort();
     await expect(reading).rejects.toMatchObject({ kind: 'aborted' });
-    const slow = lock.read({ ...patience, timeoutMs: 20 });
+    const slow = lock.read({ ...limits, timeoutMs: 20 });
     await expect(slow).rejects.toMatchObject({ kind: 'timeout' });
   });
 });

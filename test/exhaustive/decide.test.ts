@@ -104,7 +104,7 @@ function inputOf(c: Case): { write: LockWrite; known: Facts } {
   const carried = carry(c.after, c.sameHolder ? 'a' : 'b', c.renewed ? newlyRenewedAt : recordedAt);
   const after = carried === null ? null : stampsAfter(c, { ...carried, uid: before?.uid ?? '' }, before);
   const { requester, bindings } = requesterOf(c);
-  const buriedState = stored(record({ holder: 'a' }), t0, null);
+  const deletedState = stored(record({ holder: 'a' }), t0, null);
   const known = facts({
     bindings,
     observation: observed(c.age, before),
@@ -112,8 +112,8 @@ function inputOf(c: Case): { write: LockWrite; known: Facts } {
       c.tombstone === 'none'
         ? null
         : {
-            state: buriedState,
-            observation: observed(c.age, buriedState),
+            state: deletedState,
+            observation: observed(c.age, deletedState),
             attribution: c.tombstone === 'byOther' ? 'other' : 'unknown',
             holderPod: bindings.holderPod ?? null,
           },

@@ -21,7 +21,7 @@ const trialsPerLock = 3;
 const leaseMs = 15_000;
 /** LIMIT: a container that ends within five seconds of taking the lock may not be the one that took it. */
 const tenureMs = 8_000;
-const patience = { timeout: 120_000, interval: 100 };
+const polling = { timeout: 120_000, interval: 100 };
 
 /** The leader's process on its node. */
 interface Leader {
@@ -120,7 +120,7 @@ async function untilHeld(lock: string, by: (holder: string) => boolean): Promise
     const holder = stringAt(await cluster.spec(namespace, lock), 'holderIdentity');
     if (!by(holder)) throw new Error(`${lock} is held by \`${holder}\``);
     return holder;
-  }, patience);
+  }, polling);
 }
 
 /** The start time of a process, or an empty string if it has ended. */
@@ -154,7 +154,7 @@ async function leaderOf(lock: string): Promise<Leader> {
 async function endLeader(lock: string, way: string): Promise<Trial> {
   await untilHeld(lock, (each) => each !== '');
   await sleep(tenureMs);
-  const leader = await vi.waitFor(() => leaderOf(lock), patience);
+  const leader = await vi.waitFor(() => leaderOf(lock), polling);
   const { renewTime } = await cluster.spec(namespace, lock);
   const sinceMs = performance.now();
   await ways[way]?.(leader);

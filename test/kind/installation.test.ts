@@ -18,7 +18,7 @@ import { KindCluster, ownNamespace, replicaSelector } from './support/cluster.ts
 import { candidates, holderOf, impatient, rogue } from './support/electors.ts';
 
 /** LIMIT: a cluster on two cores is about ten times slower than an idle machine. */
-const patience = { timeout: 120_000, interval: 500 };
+const polling = { timeout: 120_000, interval: 500 };
 /** LIMIT: client-go's lease of 15 s, plus delays on a busy machine. */
 const takeover = { timeout: 60_000, interval: 250 };
 
@@ -49,7 +49,7 @@ beforeAll(async () => {
   await cluster.untilRolledOut();
   for (const object of candidates(elections, lock, cluster.state.images.elector)) await applier.apply(object);
   await cluster.kubectl('-n', elections, 'rollout', 'status', `deployment/${lock}`, '--timeout=3m');
-  await vi.waitFor(async () => expect(await holderOf(cluster, elections, lock)).not.toBe(''), patience);
+  await vi.waitFor(async () => expect(await holderOf(cluster, elections, lock)).not.toBe(''), polling);
 });
 
 afterAll(async () => {
@@ -73,7 +73,7 @@ async function underLoad(work: () => Promise<void>): Promise<{ readonly calls: n
       stringAt(each, 'name'),
     );
     expect(names).toContain(failing);
-  }, patience);
+  }, polling);
   // The API server needs a moment to apply the new configuration.
   await sleep(2_000);
   const load = new Load(cluster.client, closed, { workers: 4, pauseMs: 50 });
@@ -95,7 +95,7 @@ function forceDelete(namespace: string, ...what: readonly string[]): Promise<str
 }
 
 /** Waits until no lockwarden pod is terminating. */
-async function untilNoneEnds(): Promise<void> {
+async function untilNoneTerminating(): Promise<void> {
   await vi.waitFor(
     async () => {
       const pods = await cluster.kubectl('-n', ownNamespace, 'get', 'pods', '-o', 'name');
@@ -130,7 +130,7 @@ describe('an installation', () => {
         expect(arrayAt(spec, 'validations').length).toBeGreaterThan(0);
         expect(status?.['observedGeneration']).toBe(metadata?.['generation']);
         expect(objectAt(status, 'typeChecking')).toEqual({});
-      }, patience);
+      }, polling);
     }
   });
 
@@ -163,7 +163,7 @@ describe('an installation', () => {
             pod: 'rogue',
           }),
         ),
-      patience,
+      polling,
     );
   });
 
@@ -189,11 +189,11 @@ describe('an installation', () => {
       return (JSON.parse(ran.stdout) as { rejections: unknown }).rejections;
     };
     const [record] = await vi.waitFor(async () => {
-      const ofLogs = (await review('--cluster')) as readonly JsonObject[];
-      expect(ofLogs.length).toBeGreaterThan(0);
-      expect(await review('--live', '--service-account', lock)).toEqual(ofLogs);
-      return ofLogs;
-    }, patience);
+      const fromLogs = (await review('--cluster')) as readonly JsonObject[];
+      expect(fromLogs.length).toBeGreaterThan(0);
+      expect(await review('--live', '--service-account', lock)).toEqual(fromLogs);
+      return fromLogs;
+    }, polling);
     await forceDelete(elections, 'pod', 'impatient');
     expect(record).toMatchObject({
       lockKind: 'Lease',
@@ -209,7 +209,7 @@ describe('an installation', () => {
       const described = await cluster.kubectl('-n', elections, 'describe', 'lease', lock);
       expect(described).toContain('PrematureTakeover');
       expect(described).toContain(`review ${stringAt(record, 'reviewUid')}`);
-    }, patience);
+    }, polling);
     expect(await holderOf(cluster, elections, lock)).toBe(holder);
   });
 
@@ -268,7 +268,7 @@ describe('under load', () => {
       await cluster.untilRolledOut();
       await cluster.kubectl('-n', ownNamespace, 'rollout', 'undo', 'deployment/lockwarden');
       await cluster.untilRolledOut();
-      await untilNoneEnds();
+      await untilNoneTerminating();
     });
     expect(calls).toBeGreaterThan(500);
   });
@@ -311,9 +311,9 @@ describe('under load', () => {
   });
 
   test('a killed leader is replaced, and the webhook is still called', async () => {
-    const leader = await vi.waitUntil(() => cluster.leader(), patience);
+    const leader = await vi.waitUntil(() => cluster.leader(), polling);
     await forceDelete(ownNamespace, 'pod', leader);
-    const next = await vi.waitUntil(() => cluster.leader(), patience);
+    const next = await vi.waitUntil(() => cluster.leader(), polling);
     expect(next).not.toBe(leader);
     await cluster.untilRolledOut();
     await untilCalled(cluster.client);
@@ -348,13 +348,13 @@ describe('with other workloads', () => {
     const holder = await holderOf(cluster, elections, lock);
     await cluster.kubectl('-n', ownNamespace, 'scale', 'deployment/lockwarden', '--replicas=0');
     await forceDelete(ownNamespace, 'pods', '-l', replicaSelector);
-    const awakeMs = await untilStoodIn();
+    const awakeMs = await untilSwitchActive();
     await forceDelete(elections, 'pod', holder);
     await vi.waitFor(async () => {
       const next = await holderOf(cluster, elections, lock);
       expect(['', holder]).not.toContain(next);
       // Thefts are also refused during the election.
-      expect(await theft()).toContain(ofSwitch);
+      expect(await theft()).toContain(switchMessage);
     }, takeover);
     await cluster.kubectl('-n', ownNamespace, 'scale', 'deployment/lockwarden', '--replicas=2');
     await cluster.untilRolledOut();
@@ -363,7 +363,7 @@ describe('with other workloads', () => {
       expect(await theft()).toContain('admission webhook');
       const logs = await cluster.kubectl('-n', ownNamespace, 'logs', '-l', replicaSelector, '--tail=-1');
       expect(logs).toContain('switch stood watch');
-    }, patience);
+    }, polling);
     console.log(`kind: the switch woke ${(awakeMs / 1_000).toFixed(1)} s after the last replica was killed`);
   });
 
@@ -382,12 +382,12 @@ describe('with other workloads', () => {
     await patch({ ingress: [] });
     let awakeMs: number;
     try {
-      awakeMs = await untilStoodIn();
+      awakeMs = await untilSwitchActive();
     } finally {
       await patch({ ingress });
     }
     await untilCalled(cluster.client);
-    await vi.waitFor(async () => expect(await theft()).toContain('admission webhook'), patience);
+    await vi.waitFor(async () => expect(await theft()).toContain('admission webhook'), polling);
     await cluster.untilRolledOut();
     console.log(`kind: the switch woke ${(awakeMs / 1_000).toFixed(1)} s after the webhook was cut off`);
   });
@@ -450,7 +450,7 @@ describe('with other workloads', () => {
     expect(await controlPlaneElections()).toEqual(controlPlane));
 });
 
-const ofSwitch = 'lockwarden is down';
+const switchMessage = 'lockwarden is down';
 let thefts = 0;
 
 /** Tries a theft and returns the refusal, or an empty string if it was allowed. */
@@ -460,9 +460,9 @@ async function theft(): Promise<string> {
 }
 
 /** Waits until the switch refuses thefts, and returns the elapsed milliseconds. */
-async function untilStoodIn(): Promise<number> {
+async function untilSwitchActive(): Promise<number> {
   const beganAt = performance.now();
-  await vi.waitFor(async () => expect(await theft()).toContain(ofSwitch), patience);
+  await vi.waitFor(async () => expect(await theft()).toContain(switchMessage), polling);
   return performance.now() - beganAt;
 }
 

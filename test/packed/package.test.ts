@@ -14,7 +14,7 @@ import { arrayAt, stringAt } from '../../src/api-server/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { endWithParent } from '../../src/sandbox/parent-watch.ts';
 import { root } from '../style/tree.ts';
-import { run, type Ended } from './support.ts';
+import { run, type ExitResult } from './support.ts';
 
 let folder: string;
 /** The sources, as npm gets them from a git address. */
@@ -27,7 +27,7 @@ let installed: string;
 let packed: readonly string[];
 
 /** LIMIT: packing builds types and a bundle, which takes twenty seconds on a busy machine. */
-const patienceMs = 240_000;
+const timeoutMs = 240_000;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-package-'));
@@ -56,7 +56,7 @@ beforeAll(async () => {
   // Offline, since they need no other package.
   const install = await run('npm', ['install', '--offline', ...tarballs], project);
   expect(install.code, install.stderr).toBe(0);
-}, patienceMs);
+}, timeoutMs);
 
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
@@ -106,7 +106,7 @@ describe('the package', () => {
 });
 
 describe('in an empty project', () => {
-  const bin = (...args: string[]): Promise<Ended> =>
+  const bin = (...args: string[]): Promise<ExitResult> =>
     run(join(project, 'node_modules', '.bin', 'lockwarden'), args, project);
 
   it('the command runs directly and with npx', async () => {

@@ -18,7 +18,7 @@ import { buildProgram } from '../../tools/image/program.ts';
 import { createOwnNamespace } from '../conformance/support/replica-set.ts';
 import { onAnyPort } from '../conformance/support/serve-process.ts';
 import { read, root } from '../style/tree.ts';
-import { run, type Ended } from './support.ts';
+import { run, type ExitResult } from './support.ts';
 
 let folder: string;
 
@@ -30,14 +30,14 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
 /** The arguments of `node` in the image's entry point, with `/app` replaced by the local folder. */
-function words(): string[] {
+function nodeArgs(): string[] {
   return entrypointOf(ownDockerfile())
     .slice(1)
     .map((word) => word.replace(/^\/app\b/, folder));
 }
 
-function lockwarden(...args: string[]): Promise<Ended> {
-  return run(process.execPath, [...words(), ...args], folder);
+function lockwarden(...args: string[]): Promise<ExitResult> {
+  return run(process.execPath, [...nodeArgs(), ...args], folder);
 }
 
 async function json(name: string): Promise<Record<string, unknown>> {
@@ -109,7 +109,7 @@ describe('the program of the image', () => {
       const client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
       await createOwnNamespace(client);
       client.close();
-      const args = [...words(), 'serve', `--kubeconfig=${plane.kubeconfig}`, ...onAnyPort];
+      const args = [...nodeArgs(), 'serve', `--kubeconfig=${plane.kubeconfig}`, ...onAnyPort];
       const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
       if (child.pid !== undefined) endWithParent(child.pid);
       const ended = once(child, 'exit');

@@ -181,11 +181,11 @@ describe('P4: conditions', () => {
 
   it('P4: a condition’s input contains no nulls', () => {
     let seen: DecisionView | null = null;
-    const look = condition((view) => {
+    const capture = condition((view) => {
       seen = view;
       return true;
     });
-    decide(taken(), expired, settings({ conditions: [look] }));
+    decide(taken(), expired, settings({ conditions: [capture] }));
     expect(seen).toEqual({
       operation: 'UPDATE',
       transition: 'takeover',
@@ -200,7 +200,7 @@ describe('P4: conditions', () => {
         pod: 'b',
       },
     });
-    decide(remove(freed, user()), facts(), settings({ conditions: [look] }));
+    decide(remove(freed, user()), facts(), settings({ conditions: [capture] }));
     expect(seen).toMatchObject({
       operation: 'DELETE',
       before: { held: false, holder: '', leaseDurationSeconds: 1 },

@@ -46,8 +46,8 @@ describe('E7: what other replicas have judged', () => {
   });
 
   it('E7: facts of an earlier tenure are ignored, based on acquire time and transition count', async () => {
-    fleet.unseen('c', { holder: 'c', transitions: 4 });
-    fleet.unseen('z', { holder: 'a', transitions: 5 });
+    fleet.writeUnjudged('c', { holder: 'c', transitions: 4 });
+    fleet.writeUnjudged('z', { holder: 'a', transitions: 5 });
     fleet.join('C');
     fleet.deliver('C');
     expect((await fleet.attempt('C', pod('b'), release)).violations).toEqual([]);
@@ -67,7 +67,7 @@ describe('E7: what other replicas have judged', () => {
 
 describe('E8: etcd was restored from a backup', () => {
   it('E8: who deleted a lock after the backup does not matter', async () => {
-    fleet.vanish();
+    fleet.deleteUnjudged();
     fleet.advance(20_000);
     const restore = fleet.backUp();
     await fleet.write('A', pod('a'), { holder: 'a' });

@@ -6,7 +6,7 @@ import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
 import { showProgress } from '../../src/print/progress.ts';
 
 /** Shared by all integration tests: a control plane, the binaries to start another, and client-go's elector. */
-export interface IntegrationGround {
+export interface IntegrationEnvironment {
   readonly controlPlane: ControlPlane;
   readonly binaries: ControlPlaneBinaries;
   readonly elector: string;
@@ -15,7 +15,7 @@ export interface IntegrationGround {
 const clientGo = fileURLToPath(new URL('../client-go', import.meta.url));
 
 /** Builds missing binaries, with progress on standard error, and starts the control plane. */
-export async function prepareGround(): Promise<IntegrationGround> {
+export async function startIntegration(): Promise<IntegrationEnvironment> {
   const { progress, intervalMs, done } = showProgress(process.stderr);
   const options = { progress, intervalMs };
   try {

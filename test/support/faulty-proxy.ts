@@ -52,20 +52,20 @@ export class FaultyProxy {
 
   /** Ends the fault. Connections that lost bytes are reset, as they eventually would be in a real network. */
   pass(): void {
-    this.#become('pass');
+    this.#setMode('pass');
     for (const each of this.#connections) if (each.up.hasLost || each.down.hasLost) close(each);
   }
 
   drop(): void {
-    this.#become('drop');
+    this.#setMode('drop');
   }
 
   halfOpen(): void {
-    this.#become('half-open');
+    this.#setMode('half-open');
   }
 
   delay(ms: number): void {
-    this.#become('delay', ms);
+    this.#setMode('delay', ms);
   }
 
   async close(): Promise<void> {
@@ -74,7 +74,7 @@ export class FaultyProxy {
     await once(this.#server, 'close');
   }
 
-  #become(mode: Mode, delayMs = 0): void {
+  #setMode(mode: Mode, delayMs = 0): void {
     this.#mode = mode;
     this.#delayMs = delayMs;
   }
@@ -92,8 +92,8 @@ export class FaultyProxy {
       },
     };
     this.#connections.add(connection);
-    this.#move(connection.up);
-    this.#move(connection.down);
+    this.#forward(connection.up);
+    this.#forward(connection.down);
     for (const socket of [client, server]) {
       socket.setNoDelay(true);
       socket.on('error', () => undefined);
@@ -104,7 +104,7 @@ export class FaultyProxy {
     }
   }
 
-  #move(stream: Stream): void {
+  #forward(stream: Stream): void {
     const deliver = (bytes: Buffer): void => {
       stream.hasLost ||= stream.isLossy();
       if (!stream.hasLost) stream.to.write(bytes);

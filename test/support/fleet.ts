@@ -98,7 +98,7 @@ export class Fleet {
   }
 
   /** A write that nobody judges: a plain renewal, or one during an outage. */
-  unseen(manager: string, options: RecordOptions): void {
+  writeUnjudged(manager: string, options: RecordOptions): void {
     this.store(this.#next(manager, options));
   }
 
@@ -112,7 +112,7 @@ export class Fleet {
 
   async delete(name: string, requester: Requester): Promise<Decision> {
     const decision = await this.attemptDelete(name, requester);
-    if (decision.outcome === 'Allow') this.vanish();
+    if (decision.outcome === 'Allow') this.deleteUnjudged();
     return decision;
   }
 
@@ -121,7 +121,7 @@ export class Fleet {
     return this.#replica(name).judge({ before: this.#held(), after: null, requester });
   }
 
-  vanish(): void {
+  deleteUnjudged(): void {
     const state = { ...this.#held(), version: ++this.#version };
     this.state = null;
     for (const { memories } of this.#replicas.values())

@@ -1,7 +1,7 @@
 import type { TestProject } from 'vitest/node';
 
 import type { ControlPlaneBinaries } from '../../src/sandbox/control-plane-binaries.ts';
-import { prepareGround } from './control-plane.ts';
+import { startIntegration } from './control-plane.ts';
 
 declare module 'vitest' {
   interface ProvidedContext {
@@ -20,7 +20,7 @@ declare module 'vitest' {
 
 /** Starts the shared control plane, and returns the teardown function. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
-  const { controlPlane, binaries, elector } = await prepareGround();
+  const { controlPlane, binaries, elector } = await startIntegration();
   project.provide('kubeconfig', controlPlane.kubeconfig);
   project.provide('server', controlPlane.server);
   project.provide('auditLog', controlPlane.auditLog ?? '');

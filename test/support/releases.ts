@@ -41,7 +41,7 @@ export async function buildRelease({ commit }: Release): Promise<BuiltRelease> {
       files: [program, manifests, 'package.json'],
       make: async (folder) => {
         await extract(commit, folder);
-        await bringPackages(folder);
+        await installPackages(folder);
         // Use the release's own bundler settings.
         const script = "import { bundle } from './tools/image/bundle.ts'; await bundle('program');";
         await run(process.execPath, ['--input-type=module', '--eval', script], folder);
@@ -62,7 +62,7 @@ async function extract(commit: string, folder: string): Promise<void> {
 }
 
 /** Reuses this checkout's node_modules if it has the same dependency ranges. Otherwise runs `npm ci`. */
-async function bringPackages(folder: string): Promise<void> {
+async function installPackages(folder: string): Promise<void> {
   const { dependencies, devDependencies } = await manifestOf(folder);
   const ours = (await manifestOf(root)).devDependencies;
   const needed = Object.entries(dependencies ?? devDependencies);

@@ -61,12 +61,12 @@ export class World {
   }
 
   /** From now on the API server answers in time. */
-  hurry(): void {
+  answerInTime(): void {
     this.#isSlow = false;
   }
 
   /** Reports the deletion of the namespace. */
-  endNamespace(): void {
+  deleteNamespace(): void {
     this.#replica.memories.namespaceDeleted(lock.namespace);
   }
 

@@ -1,5 +1,5 @@
 /** lockwarden allows the Lease writes of well-behaved clients. */
 import { allowedLeases } from './support/allowed-leases.ts';
-import { startGround } from './support/ground.ts';
+import { startTestCluster } from './support/test-cluster.ts';
 
-allowedLeases(startGround);
+allowedLeases(startTestCluster);

@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, vi } from 'vitest';
 
 import { builtInDefaults } from '../../../src/core/settings.ts';
-import type { Ground } from './support/ground.ts';
+import type { TestCluster } from './support/test-cluster.ts';
 import { refusedByStamps } from './support/refused-by-stamps.ts';
-import { startSwitchGround } from './support/switch-ground.ts';
+import { startSwitchCluster } from './support/switch-cluster.ts';
 
 // Most of a case's time is waiting until a lease has run out.
 vi.setConfig({ maxConcurrency: 16 });
@@ -12,12 +12,12 @@ vi.setConfig({ maxConcurrency: 16 });
 /** Stamps are rounded down to whole seconds. */
 const stampResolutionMs = 1_000;
 
-let ground: Ground;
+let cluster: TestCluster;
 
 beforeAll(async () => {
-  ground = await startSwitchGround('denied-leases');
+  cluster = await startSwitchCluster('denied-leases');
 });
 
-afterAll(() => ground.stop());
+afterAll(() => cluster.stop());
 
-refusedByStamps(() => ground, builtInDefaults.toleranceMs + stampResolutionMs);
+refusedByStamps(() => cluster, builtInDefaults.toleranceMs + stampResolutionMs);

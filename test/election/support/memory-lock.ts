@@ -6,7 +6,7 @@ import { objectAt, stringAt, type JsonObject } from '../../../src/api-server/jso
 export type Operation = 'get' | 'create' | 'update';
 
 /** The result of a request. `lost`: it is stored, but the response never arrives. */
-export type Fate = 'done' | 'lost' | 'unsent' | Error;
+export type RequestOutcome = 'done' | 'lost' | 'unsent' | Error;
 
 /** The Lease itself, which several locks may share. */
 export class MemoryLease {
@@ -39,32 +39,32 @@ export class MemoryLock implements ElectionLock {
   readonly operations: Operation[] = [];
   /** Every record that was to be written. */
   readonly records: LeaseRecord[] = [];
-  readonly patience: Patience[] = [];
+  readonly limits: Patience[] = [];
   isClosed = false;
   /** Decides about each request; `count` numbers those of its kind from 1. The answer comes when it resolves. */
-  fate: (operation: Operation, count: number) => Fate | Promise<Fate> = () => 'done';
+  outcome: (operation: Operation, count: number) => RequestOutcome | Promise<RequestOutcome> = () => 'done';
 
   constructor(identity = 'baz', lease = new MemoryLease()) {
     this.identity = identity;
     this.lease = lease;
   }
 
-  read(patience: Patience): Promise<StoredLease | null> {
-    return this.#answer('get', patience, () => this.#stored());
+  read(limits: Patience): Promise<StoredLease | null> {
+    return this.#answer('get', limits, () => this.#stored());
   }
 
-  create(record: LeaseRecord, patience: Patience): Promise<StoredLease> {
+  create(record: LeaseRecord, limits: Patience): Promise<StoredLease> {
     this.records.push(record);
-    return this.#answer('create', patience, () => {
+    return this.#answer('create', limits, () => {
       if (this.lease.object !== null) throw new LeaseConflict('it exists');
       this.lease.put(specOf(record));
       return this.#stored()!;
     });
   }
 
-  replace(stored: StoredLease, record: LeaseRecord, patience: Patience): Promise<StoredLease> {
+  replace(stored: StoredLease, record: LeaseRecord, limits: Patience): Promise<StoredLease> {
     this.records.push(record);
-    return this.#answer('update', patience, () => {
+    return this.#answer('update', limits, () => {
       const metadata = objectAt(stored.object, 'metadata');
       if (stringAt(metadata, 'resourceVersion') !== this.lease.version) {
         throw new LeaseConflict('it has been modified');
@@ -82,18 +82,18 @@ export class MemoryLock implements ElectionLock {
     return this.lease.object === null ? null : { record: this.lease.record, object: this.lease.object };
   }
 
-  async #answer<T>(operation: Operation, patience: Patience, act: () => T): Promise<T> {
+  async #answer<T>(operation: Operation, limits: Patience, act: () => T): Promise<T> {
     this.operations.push(operation);
-    this.patience.push(patience);
+    this.limits.push(limits);
     const count = this.operations.filter((each) => each === operation).length;
-    const decided = this.fate(operation, count);
+    const decided = this.outcome(operation, count);
     // NB: the request reaches the Lease at once; what is held back is the answer.
-    const fate = decided instanceof Promise ? null : decided;
-    if (fate instanceof Error) throw fate;
-    if (fate === 'unsent') return aborted(patience.signal);
+    const outcome = decided instanceof Promise ? null : decided;
+    if (outcome instanceof Error) throw outcome;
+    if (outcome === 'unsent') return aborted(limits.signal);
     const answer = act();
-    if (fate === 'lost') return aborted(patience.signal);
-    const late = await Promise.race([decided, aborted<Fate>(patience.signal)]);
+    if (outcome === 'lost') return aborted(limits.signal);
+    const late = await Promise.race([decided, aborted<RequestOutcome>(limits.signal)]);
     if (late instanceof Error) throw late;
     return answer;
   }

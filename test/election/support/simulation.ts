@@ -14,7 +14,7 @@ import {
 } from '../../../src/election/state.ts';
 import { rulesOf, type Rules, type Timing } from '../../../src/election/timing.ts';
 import { wallStartMs } from './election-clock.ts';
-import type { BareEvent } from './walk.ts';
+import type { BareEvent } from './driver.ts';
 
 /** A fault on one machine. */
 export interface Disturbance {
@@ -67,7 +67,7 @@ interface Candidate {
   slowUntilMs: number;
   slowMs: number;
   /** The id of the current timer. Older timers are ignored. */
-  alarm: number;
+  timerId: number;
 }
 
 function versionIn({ object }: StoredLease): number {
@@ -82,24 +82,26 @@ const calmMs = 45_000;
 export class Simulation {
   readonly #scenario: Scenario;
   readonly #candidates: Candidate[];
-  readonly #agenda: { readonly atMs: number; readonly order: number; readonly act: () => void }[] = [];
+  readonly #queue: { readonly atMs: number; readonly order: number; readonly act: () => void }[] = [];
   readonly #violations: string[] = [];
   readonly #fences: { readonly identity: string; readonly fence: number }[] = [];
   #stored: { readonly record: LeaseRecord; readonly version: number } | null = null;
   #nowMs = 0;
   #order = 0;
-  #chance: number;
+  #randomState: number;
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
-    this.#chance = scenario.seed;
-    this.#candidates = Array.from({ length: scenario.candidates }, (_, index) => this.#fresh(index, 0));
+    this.#randomState = scenario.seed;
+    this.#candidates = Array.from({ length: scenario.candidates }, (_, index) =>
+      this.#newCandidate(index, 0),
+    );
   }
 
   run(): Outcome {
     const { disturbances } = this.#scenario;
     for (const each of this.#candidates)
-      this.#at(this.#random() * 1_000, () => this.#happen(each, { type: 'started' }));
+      this.#at(this.#random() * 1_000, () => this.#dispatch(each, { type: 'started' }));
     for (const each of disturbances) this.#at(each.atMs, () => this.#disturb(each));
     const lastMs = Math.max(0, ...disturbances.map(({ atMs, ms }) => atMs + ms));
     const endMs = lastMs + calmMs;
@@ -108,13 +110,13 @@ export class Simulation {
       if (next === undefined || next.atMs > endMs) break;
       this.#nowMs = next.atMs;
       next.act();
-      this.#look();
+      this.#checkInvariant();
     }
     const leaders = this.#candidates.filter((each) => this.#acts(each)).map(({ identity }) => identity);
     return { violations: this.#violations, leaders, terms: this.#fences.length };
   }
 
-  #fresh(index: number, incarnation: number): Candidate {
+  #newCandidate(index: number, incarnation: number): Candidate {
     const identity = `${'abcdef'[index] ?? '?'}${String(incarnation)}`;
     const { timing, ratesPermille } = this.#scenario;
     return {
@@ -131,35 +133,35 @@ export class Simulation {
       deafUntilMs: 0,
       slowUntilMs: 0,
       slowMs: 0,
-      alarm: 0,
+      timerId: 0,
     };
   }
 
   #at(atMs: number, act: () => void): void {
     this.#order += 1;
-    this.#agenda.push({ atMs, order: this.#order, act });
+    this.#queue.push({ atMs, order: this.#order, act });
   }
 
   #next(): { readonly atMs: number; readonly act: () => void } | undefined {
     let best = 0;
-    for (let index = 1; index < this.#agenda.length; index += 1) {
-      const [a, b] = [this.#agenda[index]!, this.#agenda[best]!];
+    for (let index = 1; index < this.#queue.length; index += 1) {
+      const [a, b] = [this.#queue[index]!, this.#queue[best]!];
       if (a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order)) best = index;
     }
-    return this.#agenda.splice(best, 1)[0];
+    return this.#queue.splice(best, 1)[0];
   }
 
   /** SOURCE: https://en.wikipedia.org/wiki/Linear_congruential_generator (numerical recipes) */
   #random(): number {
-    this.#chance = (Math.imul(this.#chance, 1_664_525) + 1_013_904_223) >>> 0;
-    return this.#chance / 2 ** 32;
+    this.#randomState = (Math.imul(this.#randomState, 1_664_525) + 1_013_904_223) >>> 0;
+    return this.#randomState / 2 ** 32;
   }
 
   #instant(each: Candidate): Instant {
     const wallMs = wallStartMs + this.#nowMs * each.rate + each.wallOffsetMs;
     const ranMs = 1_000_000 * (each.index + 1) + this.#nowMs * each.rate - each.sleptMs;
-    const isFooled = this.#scenario.defect === 'trusts-the-wall-clock';
-    return { monotonicMs: monotonicMs(isFooled ? wallMs : ranMs), wallMs };
+    const usesWallClock = this.#scenario.defect === 'trusts-the-wall-clock';
+    return { monotonicMs: monotonicMs(usesWallClock ? wallMs : ranMs), wallMs };
   }
 
   #acts(each: Candidate): boolean {
@@ -167,17 +169,17 @@ export class Simulation {
   }
 
   /** INVARIANT: at most one candidate acts at a time. */
-  #look(): void {
+  #checkInvariant(): void {
     const acting = this.#candidates.filter((each) => this.#acts(each)).map(({ identity }) => identity);
     if (acting.length > 1) this.#violations.push(`${acting.join(' and ')} act at ${String(this.#nowMs)} ms`);
   }
 
-  #happen(each: Candidate, event: BareEvent): void {
+  #dispatch(each: Candidate, event: BareEvent): void {
     const { incarnation } = each;
     if (this.#nowMs < each.hangsUntilMs) {
       // NB: a process that resumes handles its queued events in any order.
       this.#at(each.hangsUntilMs + this.#random(), () => {
-        if (each.incarnation === incarnation) this.#happen(each, event);
+        if (each.incarnation === incarnation) this.#dispatch(each, event);
       });
       return;
     }
@@ -195,7 +197,7 @@ export class Simulation {
     const { incarnation } = each;
     const later = (ms: number, event: BareEvent): void =>
       this.#at(this.#nowMs + ms, () => {
-        if (each.incarnation === incarnation) this.#happen(each, event);
+        if (each.incarnation === incarnation) this.#dispatch(each, event);
       });
     switch (effect.type) {
       case 'read':
@@ -204,7 +206,7 @@ export class Simulation {
         this.#send(each, effect);
         break;
       case 'wake':
-        this.#arrange(each, effect.afterMs);
+        this.#setTimer(each, effect.afterMs);
         break;
       case 'lead': {
         const { identity } = each;
@@ -228,12 +230,13 @@ export class Simulation {
   }
 
   /** Replaces the timer. As in Node, it takes at least a millisecond. */
-  #arrange(each: Candidate, afterMs: number | null): void {
-    each.alarm += 1;
+  #setTimer(each: Candidate, afterMs: number | null): void {
+    each.timerId += 1;
     if (afterMs === null) return;
-    const { alarm, incarnation } = each;
+    const { timerId, incarnation } = each;
     this.#at(this.#nowMs + Math.max(1, afterMs / each.rate), () => {
-      if (each.incarnation === incarnation && each.alarm === alarm) this.#happen(each, { type: 'woke' });
+      if (each.incarnation === incarnation && each.timerId === timerId)
+        this.#dispatch(each, { type: 'woke' });
     });
   }
 
@@ -248,7 +251,7 @@ export class Simulation {
       const answer = this.#serve(request);
       if (this.#nowMs < each.deafUntilMs) return;
       this.#at(this.#nowMs + this.#latencyMs(each), () => {
-        if (each.incarnation === incarnation) this.#happen(each, answer);
+        if (each.incarnation === incarnation) this.#dispatch(each, answer);
       });
     });
   }
@@ -278,9 +281,9 @@ export class Simulation {
   #replace(each: Candidate): void {
     const incarnation = each.incarnation + 1;
     const { rate, sleptMs, wallOffsetMs } = each;
-    Object.assign(each, this.#fresh(each.index, incarnation), { rate, sleptMs, wallOffsetMs });
+    Object.assign(each, this.#newCandidate(each.index, incarnation), { rate, sleptMs, wallOffsetMs });
     this.#at(this.#nowMs + this.#random() * 5_000, () => {
-      if (each.incarnation === incarnation) this.#happen(each, { type: 'started' });
+      if (each.incarnation === incarnation) this.#dispatch(each, { type: 'started' });
     });
   }
 
@@ -309,7 +312,7 @@ export class Simulation {
         each.slowMs = ms / 6;
         break;
       case 'stop':
-        this.#happen(each, { type: 'stopped' });
+        this.#dispatch(each, { type: 'stopped' });
         break;
       case 'kill':
         this.#replace(each);

@@ -9,7 +9,7 @@ import { messageOf, type Writer } from './writer.ts';
 /** Locks with this label are shown to the gate. */
 export const gateLabel = { 'lockwarden.test/gate': 'yes' };
 
-export interface Passage {
+export interface GateReview {
   readonly uid: string;
   readonly user: string;
   /** Resource version of the review's old object. */
@@ -18,7 +18,7 @@ export interface Passage {
 
 export interface Gate {
   /** Every review so far. */
-  readonly passages: readonly Passage[];
+  readonly reviews: readonly GateReview[];
   /** Delays the next review. Resolves when it arrives, with a function that allows it. */
   hold(): Promise<() => void>;
   close(): Promise<void>;
@@ -35,16 +35,16 @@ export async function startGate(admin: Writer): Promise<Gate> {
     validityMs: 3_600_000,
     backdateMs: 3_600_000,
   });
-  const passages: Passage[] = [];
+  const reviews: GateReview[] = [];
   const holds: ((pass: () => void) => void)[] = [];
   const server = createServer({ key: certificate.keyPem, cert: certificate.certPem }, (request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
-      const asked = objectAt(JSON.parse(Buffer.concat(chunks).toString('utf8')), 'request');
-      const uid = stringAt(asked, 'uid');
-      const oldVersion = stringAt(objectAt(objectAt(asked, 'oldObject'), 'metadata'), 'resourceVersion');
-      passages.push({ uid, user: stringAt(objectAt(asked, 'userInfo'), 'username'), oldVersion });
+      const review = objectAt(JSON.parse(Buffer.concat(chunks).toString('utf8')), 'request');
+      const uid = stringAt(review, 'uid');
+      const oldVersion = stringAt(objectAt(objectAt(review, 'oldObject'), 'metadata'), 'resourceVersion');
+      reviews.push({ uid, user: stringAt(objectAt(review, 'userInfo'), 'username'), oldVersion });
       const pass = (): void => {
         const answer = {
           apiVersion: 'admission.k8s.io/v1',
@@ -63,7 +63,7 @@ export async function startGate(admin: Writer): Promise<Gate> {
   const registered = await admin.send('POST', path, { body: configuration(port, certificate.caPem) });
   if (registered.status !== 201) throw new Error(`the gate is not registered: ${messageOf(registered)}`);
   return {
-    passages,
+    reviews,
     hold: () =>
       new Promise((resolve) => {
         holds.push(resolve);

@@ -1,11 +1,11 @@
-import type { Ground } from './ground.ts';
+import type { TestCluster } from './test-cluster.ts';
 import { clientGo } from './leases.ts';
-import type { Trial } from './trial.ts';
+import type { TestLock } from './test-lock.ts';
 
 /** A Lease that `a` holds with client-go, and that the server has observed. */
-export async function heldByA(ground: Ground, name: string, durationS = 15): Promise<Trial> {
-  const lock = ground.trial(name);
-  await lock.allows(() => clientGo(ground.a).create(lock, { holder: 'a', durationS }));
+export async function heldByA(cluster: TestCluster, name: string, durationS = 15): Promise<TestLock> {
+  const lock = cluster.lock(name);
+  await lock.allows(() => clientGo(cluster.a).create(lock, { holder: 'a', durationS }));
   await lock.seen();
   return lock;
 }

@@ -213,7 +213,7 @@ export function kubeLeaderElection(pod: Writer, manager: string): Client {
 /** Of Linkerd; its count is an unsigned 16-bit number. SOURCE: https://github.com/olix0r/kubert (kubert/src/lease.rs) */
 export function kubert(pod: Writer): Client {
   const manager = 'policy-controller';
-  const guarded = async (
+  const patchIfUnchanged = async (
     lock: Place,
     type: 'apply' | 'strategic',
     change: (object: JsonObject) => Fields,
@@ -226,17 +226,17 @@ export function kubert(pod: Writer): Client {
     // Resource version 0: only if there is none yet.
     create: (lock) => pod.patch(lock, 'apply', objectOf(lock, { resourceVersion: '0' }), { manager }),
     take: (lock, claim) =>
-      guarded(lock, 'apply', (object) => ({
+      patchIfUnchanged(lock, 'apply', (object) => ({
         ...claimed(claim),
         leaseTransitions: (transitionsOf(object) > 0xffff ? 0 : transitionsOf(object)) + 1,
       })),
     renew: (lock, clockMs) =>
-      guarded(lock, 'strategic', (object) => ({
+      patchIfUnchanged(lock, 'strategic', (object) => ({
         renewTime: fineTime(clockMs),
         leaseDurationSeconds: specOf(object)['leaseDurationSeconds'],
       })),
     release: (lock) =>
-      guarded(lock, 'strategic', () => ({
+      patchIfUnchanged(lock, 'strategic', () => ({
         acquireTime: null,
         renewTime: null,
         holderIdentity: null,

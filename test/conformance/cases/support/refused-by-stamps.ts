@@ -8,7 +8,7 @@ import { describe, expect, it } from 'vitest';
 
 import { arrayAt, isObject, objectAt } from '../../../../src/api-server/json.ts';
 import { microTime } from '../../../api-server/support/cluster.ts';
-import type { Ground } from './ground.ts';
+import type { TestCluster } from './test-cluster.ts';
 import { heldByA } from './held.ts';
 import {
   camel,
@@ -21,11 +21,11 @@ import {
   python,
   type Client,
 } from './leases.ts';
-import type { Trial } from './trial.ts';
+import type { TestLock } from './test-lock.ts';
 import { messageOf, objectOf, type Answer } from './writer.ts';
 
 /** Two writes at once, of which one must win and the other be refused. */
-async function race(lock: Trial, writes: readonly (() => Promise<Answer>)[]): Promise<void> {
+async function race(lock: TestLock, writes: readonly (() => Promise<Answer>)[]): Promise<void> {
   const answers = await Promise.all(writes.map((write) => write()));
   const [refused, ...others] = answers.filter(({ status }) => status === 403);
   const won = answers.filter(({ status }) => status === 200);
@@ -37,51 +37,53 @@ async function race(lock: Trial, writes: readonly (() => Promise<Answer>)[]): Pr
 }
 
 /** Declares the cases. `earlyMaxMs`: how long before the end of a lease a takeover may pass. */
-export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void {
+export function refusedByStamps(cluster: () => TestCluster, earlyMaxMs: number): void {
   describe.concurrent('takeovers by a wrong clock', () => {
     const fast = { holder: 'b', durationS: 15, clockMs: 20_000 };
     const fastClients: Readonly<Record<string, () => Pick<Client, 'take'>>> = {
-      fabric8: () => fabric8(ground().b),
-      JavaScript: () => codedependant(ground().b),
-      'kube-leader-election': () => kubeLeaderElection(ground().b, 'b'),
+      fabric8: () => fabric8(cluster().b),
+      JavaScript: () => codedependant(cluster().b),
+      'kube-leader-election': () => kubeLeaderElection(cluster().b, 'b'),
     };
 
     for (const [client, writes] of Object.entries(fastClients)) {
       it(`case 37: ${client} with a clock twenty seconds fast takes what it believes expired`, async () => {
-        const lock = await heldByA(ground(), `case-37-${client.toLowerCase()}`);
+        const lock = await heldByA(cluster(), `case-37-${client.toLowerCase()}`);
         await lock.refuses(() => writes().take(lock, fast), 'U15 PrematureTakeover');
       });
     }
 
     it('case 38: a holder whose clock is set back by a minute looks expired on paper', async () => {
-      const lock = await heldByA(ground(), 'case-38');
-      await lock.allows(() => clientGo(ground().a).renew(lock, -60_000), { warns: ['W2 RenewTimeBackward'] });
+      const lock = await heldByA(cluster(), 'case-38');
+      await lock.allows(() => clientGo(cluster().a).renew(lock, -60_000), {
+        warns: ['W2 RenewTimeBackward'],
+      });
       await lock.refuses(
-        () => fabric8(ground().b).take(lock, { holder: 'b', durationS: 15 }),
+        () => fabric8(cluster().b).take(lock, { holder: 'b', durationS: 15 }),
         'U15 PrematureTakeover',
       );
     });
 
     it('case 39: medik8s with a slow clock treats a renew time in the future as absent', async () => {
-      const lock = await heldByA(ground(), 'case-39');
+      const lock = await heldByA(cluster(), 'case-39');
       const slow = { holder: 'b', durationS: 15, clockMs: -10_000 };
-      await lock.refuses(() => clientGo(ground().b).take(lock, slow), 'U15 PrematureTakeover');
+      await lock.refuses(() => clientGo(cluster().b).take(lock, slow), 'U15 PrematureTakeover');
     });
 
     it('case 42: a candidate waits for its own shorter duration (client-go up to 1.26, Java, Python)', async () => {
-      const lock = await heldByA(ground(), 'case-42', 60);
+      const lock = await heldByA(cluster(), 'case-42', 60);
       const own = { holder: 'b', durationS: 1 };
       await sleep(1_000);
       for (const client of [clientGo, java, python]) {
-        await lock.refuses(() => client(ground().b).take(lock, own), 'U15 PrematureTakeover');
+        await lock.refuses(() => client(cluster().b).take(lock, own), 'U15 PrematureTakeover');
       }
     });
 
     it('case 43: a candidate whose clock is set forward by an hour (Java, Python)', async () => {
-      const lock = await heldByA(ground(), 'case-43');
+      const lock = await heldByA(cluster(), 'case-43');
       const stepped = { holder: 'b', durationS: 15, clockMs: 3_600_000 };
       for (const client of [java, python]) {
-        await lock.refuses(() => client(ground().b).take(lock, stepped), 'U15 PrematureTakeover');
+        await lock.refuses(() => client(cluster().b).take(lock, stepped), 'U15 PrematureTakeover');
       }
       // The second refusal of the same pod is only counted.
       lock.logged({ alsoViolated: ['RenewTimeSkewed'] });
@@ -90,38 +92,38 @@ export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void 
 
   describe.concurrent('takeovers without a precondition, or on purpose', () => {
     it('case 31: Camel takes a live lock whose holder’s pod is not ready; its label exempts nobody', async () => {
-      const lock = ground().trial('case-31');
-      await lock.allows(() => camel(ground().a).create(lock, { holder: 'a', durationS: 30 }));
+      const lock = cluster().lock('case-31');
+      await lock.allows(() => camel(cluster().a).create(lock, { holder: 'a', durationS: 30 }));
       await lock.refuses(
-        () => camel(ground().b).take(lock, { holder: 'b', durationS: 30 }),
+        () => camel(cluster().b).take(lock, { holder: 'b', durationS: 30 }),
         'U15 PrematureTakeover',
       );
     });
 
     it('case 40: two of kube-leader-election patch an expired lock at once', async () => {
-      const lock = await heldByA(ground(), 'case-40', 2);
-      await lock.runsOut(2);
+      const lock = await heldByA(cluster(), 'case-40', 2);
+      await lock.untilExpired(2);
       await race(lock, [
-        () => kubeLeaderElection(ground().b, 'b').take(lock, { holder: 'b', durationS: 15 }),
-        () => kubeLeaderElection(ground().c, 'c').take(lock, { holder: 'c', durationS: 15 }),
+        () => kubeLeaderElection(cluster().b, 'b').take(lock, { holder: 'b', durationS: 15 }),
+        () => kubeLeaderElection(cluster().c, 'c').take(lock, { holder: 'c', durationS: 15 }),
       ]);
     });
 
     it('case 41: two standbys of kube-coordinate apply to a free lock at once', async () => {
-      const lock = ground().trial('case-41');
-      await lock.allows(() => ground().a.post(lock, { ...objectOf(lock), spec: { holderIdentity: '' } }));
+      const lock = cluster().lock('case-41');
+      await lock.allows(() => cluster().a.post(lock, { ...objectOf(lock), spec: { holderIdentity: '' } }));
       await race(lock, [
-        () => kubeCoordinate(ground().b).take(lock, { holder: 'b', durationS: 15 }),
-        () => kubeCoordinate(ground().c).take(lock, { holder: 'c', durationS: 15 }),
+        () => kubeCoordinate(cluster().b).take(lock, { holder: 'b', durationS: 15 }),
+        () => kubeCoordinate(cluster().c).take(lock, { holder: 'c', durationS: 15 }),
       ]);
     });
   });
 
   describe('releases by others', () =>
     it('case 47: another pod cuts the lease short', async () => {
-      const lock = await heldByA(ground(), 'case-47');
+      const lock = await heldByA(cluster(), 'case-47');
       const patch = { spec: { leaseDurationSeconds: 1 } };
-      await lock.refuses(() => ground().b.patch(lock, 'strategic', patch), 'U6 ForeignRelease');
+      await lock.refuses(() => cluster().b.patch(lock, 'strategic', patch), 'U6 ForeignRelease');
     }));
 
   describe.concurrent('evidence', () => {
@@ -132,25 +134,25 @@ export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void 
       ['the renew time, by Go’s zero time', { renewTime: zeroTime }],
       ['the duration', { leaseDurationSeconds: null }],
     ])('case 48: somebody removes %s', async (what, spec) => {
-      const lock = await heldByA(ground(), `case-48-${String(what.length)}`);
-      for (const writer of [ground().b, ground().a, ground().admin]) {
+      const lock = await heldByA(cluster(), `case-48-${String(what.length)}`);
+      for (const writer of [cluster().b, cluster().a, cluster().admin]) {
         await lock.refuses(() => writer.patch(lock, 'merge', { spec }), 'U7 StrippedTiming');
       }
     });
 
     it('case 55: a JavaScript client cannot take the lock by removing its renew time first', async () => {
-      const lock = await heldByA(ground(), 'case-55');
-      const thief = codedependant(ground().b);
+      const lock = await heldByA(cluster(), 'case-55');
+      const thief = codedependant(cluster().b);
       await lock.refuses(
-        () => ground().b.patch(lock, 'merge', { spec: { renewTime: null } }),
+        () => cluster().b.patch(lock, 'merge', { spec: { renewTime: null } }),
         'U7 StrippedTiming',
       );
       await lock.refuses(() => thief.take(lock, { holder: 'b', durationS: 15 }), 'U15 PrematureTakeover');
     });
 
     it('case 54: stamps are back-dated beside a label, and then the lock is taken', async () => {
-      const lock = await heldByA(ground(), 'case-54');
-      const thief = ground().b.using('thief/v1');
+      const lock = await heldByA(cluster(), 'case-54');
+      const thief = cluster().b.using('thief/v1');
       const label = (value: string) =>
         thief.patch(lock, 'merge', { metadata: { labels: { harmless: value } } });
       const backdate = async (): Promise<Answer> => {
@@ -178,17 +180,17 @@ export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void 
     const durationS = 4;
 
     it('case 56: repeated takeovers are refused for as long as they are certainly early', async () => {
-      const lock = ground().trial('case-56');
+      const lock = cluster().lock('case-56');
       const patch = () => ({
         spec: { holderIdentity: 'b', renewTime: microTime(), acquireTime: microTime() },
       });
       const sentAt = performance.now();
-      await lock.allows(() => clientGo(ground().a).create(lock, { holder: 'a', durationS }));
+      await lock.allows(() => clientGo(cluster().a).create(lock, { holder: 'a', durationS }));
       const storedAt = performance.now();
       const early: number[] = [];
       for (;;) {
         const triedAt = performance.now();
-        const { status } = await ground().b.patch(lock, 'merge', patch());
+        const { status } = await cluster().b.patch(lock, 'merge', patch());
         if (status === 200) break;
         expect(status).toBe(403);
         early.push(performance.now());
@@ -205,9 +207,9 @@ export function refusedByStamps(ground: () => Ground, earlyMaxMs: number): void 
     });
 
     it('case 56: anybody may take the lock at the end of the lease, without a warning', async () => {
-      const lock = await heldByA(ground(), 'case-56-end', durationS);
-      await lock.runsOut(durationS);
-      await lock.allows(() => clientGo(ground().b).take(lock, { holder: 'b', durationS }));
+      const lock = await heldByA(cluster(), 'case-56-end', durationS);
+      await lock.untilExpired(durationS);
+      await lock.allows(() => clientGo(cluster().b).take(lock, { holder: 'b', durationS }));
     });
   });
 }

@@ -7,10 +7,10 @@ import { startControlPlane, type StartControlPlaneOptions } from '../../../../sr
 import type { Plural } from '../../../api-server/support/cluster.ts';
 import { createTestNamespace } from '../../../support/identities.ts';
 import { startInProcessServer, type InProcessServer, type LogLine } from '../../support/in-process-server.ts';
-import { Trial, type TrialPorts } from './trial.ts';
+import { TestLock, type TestLockPorts } from './test-lock.ts';
 import { Writer, type Place } from './writer.ts';
 
-export interface Ground {
+export interface TestCluster {
   readonly kubeconfig: string;
   readonly namespace: string;
   readonly admin: Writer;
@@ -24,7 +24,7 @@ export interface Ground {
   uidOf(pod: string): Promise<string>;
   deletePod(name: string): Promise<void>;
   /** A lock that no other case uses. */
-  trial(name: string, where?: { readonly plural?: Plural; readonly namespace?: string }): Trial;
+  lock(name: string, where?: { readonly plural?: Plural; readonly namespace?: string }): TestLock;
   /** Lets the candidates write in another namespace, which is created. */
   openNamespace(name: string): Promise<void>;
   /** The server's log so far. */
@@ -32,7 +32,7 @@ export interface Ground {
   /** The API server's audit log, or empty. */
   readonly auditLog: string;
   /** Replaces the server by one with an empty memory. */
-  restartGuard(options: { readonly inspectRenewals: boolean }): Promise<void>;
+  restartServer(options: { readonly inspectRenewals: boolean }): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -42,28 +42,28 @@ const lockRules = [
   { apiGroups: [''], resources: ['configmaps', 'endpoints'], verbs: ['*'] },
 ];
 
-export interface GroundOptions extends Pick<StartControlPlaneOptions, 'audit'> {
+export interface TestClusterOptions extends Pick<StartControlPlaneOptions, 'audit'> {
   /** Starts the component under test. Default: lockwarden. */
-  readonly guardWith?: (kubeconfig: string) => Promise<InProcessServer>;
+  readonly protectWith?: (kubeconfig: string) => Promise<InProcessServer>;
   /** Creates a lock with the assertions for that component. */
-  readonly trialOf?: (place: Place, ports: TrialPorts) => Trial;
+  readonly createLock?: (place: Place, ports: TestLockPorts) => TestLock;
 }
 
 /** `flags` are passed to the API server. */
-export async function startGround(
+export async function startTestCluster(
   prefix: string,
   flags: StartControlPlaneOptions['apiserverFlags'] = [],
-  options: GroundOptions = {},
-): Promise<Ground> {
-  const { audit = false, guardWith = startInProcessServer } = options;
-  const { trialOf = (place: Place, ports: TrialPorts) => new Trial(place, ports) } = options;
+  options: TestClusterOptions = {},
+): Promise<TestCluster> {
+  const { audit = false, protectWith = startInProcessServer } = options;
+  const { createLock = (place: Place, ports: TestLockPorts) => new TestLock(place, ports) } = options;
   const binaries = inject('binaries');
   const controlPlane = await startControlPlane({ binaries, apiserverFlags: flags, audit });
   const { kubeconfig } = controlPlane;
   const agent = new Agent({ keepAlive: true });
-  let guarded: InProcessServer | null = null;
+  let server: InProcessServer | null = null;
   const stop = async (): Promise<void> => {
-    await guarded?.stop();
+    await server?.stop();
     agent.destroy();
     await controlPlane.stop();
   };
@@ -75,8 +75,8 @@ export async function startGround(
     const pod = async (name: string): Promise<Writer> =>
       new Writer((await namespace.pod(name, serviceAccount)).config, agent);
     const [a, b, c] = await Promise.all([pod('a'), pod('b'), pod('c')]);
-    guarded = await guardWith(kubeconfig);
-    const rejections = (): ReturnType<InProcessServer['rejections']> => guarded?.rejections() ?? [];
+    server = await protectWith(kubeconfig);
+    const rejections = (): ReturnType<InProcessServer['rejections']> => server?.rejections() ?? [];
     return {
       kubeconfig,
       namespace: namespace.name,
@@ -87,14 +87,14 @@ export async function startGround(
       pod,
       stop,
       auditLog: controlPlane.auditLog ?? '',
-      lines: () => guarded?.lines() ?? [],
+      lines: () => server?.lines() ?? [],
       uidOf: async (name) =>
         (await core.readNamespacedPod({ namespace: namespace.name, name })).metadata?.uid ?? '',
       deletePod: async (name) => {
         await core.deleteNamespacedPod({ namespace: namespace.name, name, gracePeriodSeconds: 0 });
       },
-      trial: (name, { plural = 'leases', namespace: where = namespace.name } = {}) =>
-        trialOf({ plural, namespace: where, name }, { admin, rejections }),
+      lock: (name, { plural = 'leases', namespace: where = namespace.name } = {}) =>
+        createLock({ plural, namespace: where, name }, { admin, rejections }),
       openNamespace: async (name) => {
         const metadata = { name: serviceAccount, namespace: name };
         const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${name}`;
@@ -104,9 +104,9 @@ export async function startGround(
         await admin.send('POST', `${rbac}/roles`, { body: { metadata, rules: lockRules } });
         await admin.send('POST', `${rbac}/rolebindings`, { body: { metadata, roleRef, subjects } });
       },
-      restartGuard: async (options) => {
-        await guarded?.stop();
-        guarded = await startInProcessServer(kubeconfig, options);
+      restartServer: async (options) => {
+        await server?.stop();
+        server = await startInProcessServer(kubeconfig, options);
       },
     };
   } catch (error) {

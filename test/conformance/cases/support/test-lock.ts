@@ -22,13 +22,13 @@ export interface Expected {
   readonly warns?: readonly Rule[];
 }
 
-export interface TrialPorts {
+export interface TestLockPorts {
   readonly admin: Writer;
   readonly rejections: () => readonly RejectionRecord[];
 }
 
 /** LIMIT: the watch delivers within milliseconds, but takes much longer on a busy machine. */
-const patienceMs = 10_000;
+const timeoutMs = 10_000;
 const pollMs = 20;
 
 const absent = {
@@ -45,15 +45,15 @@ const kinds: Readonly<Record<Plural, string>> = {
   endpoints: 'Endpoints',
 };
 
-export class Trial implements Place {
+export class TestLock implements Place {
   readonly plural: Plural;
   readonly namespace: string;
   readonly name: string;
-  readonly #ports: TrialPorts;
+  readonly #ports: TestLockPorts;
   #writtenAt = 0;
   #knownAt = 0;
 
-  constructor({ plural, namespace, name }: Place, ports: TrialPorts) {
+  constructor({ plural, namespace, name }: Place, ports: TestLockPorts) {
     this.plural = plural;
     this.namespace = namespace;
     this.name = name;
@@ -92,7 +92,7 @@ export class Trial implements Place {
   /** The write is refused for this one reason, changes nothing, and leaves one line in the log, unless it only repeats one. */
   async refuses(write: () => Promise<Answer>, rule: Rule): Promise<void> {
     const [clause, reason] = rule.split(' ') as [Clause, Reason];
-    await this.#inApiServersCache();
+    await this.#untilCached();
     const stored = await this.stored();
     const logged = this.rejections().length;
     const answer = await write();
@@ -102,7 +102,7 @@ export class Trial implements Place {
       reason: 'Forbidden',
       message: expect.stringContaining(`: ${reasons[reason]}`) as string,
     });
-    const bySwitch = saysSwitch(answer, reason);
+    const bySwitch = isRefusedBySwitch(answer, reason);
     if (!bySwitch)
       expect(messageOf(answer)).toMatch(
         new RegExp(`\\[lockwarden ${rule}, ${builtInDefaults.policy}\\]$`, 'u'),
@@ -116,10 +116,10 @@ export class Trial implements Place {
       expect(line).toBeUndefined();
       return;
     }
-    const told = { rule: clause, reason, lockKind: kinds[this.plural], dryRun: false };
-    if (line === undefined) expect(this.rejections()).toContainEqual(expect.objectContaining(told));
+    const expected = { rule: clause, reason, lockKind: kinds[this.plural], dryRun: false };
+    if (line === undefined) expect(this.rejections()).toContainEqual(expect.objectContaining(expected));
     else {
-      expect(line).toMatchObject(told);
+      expect(line).toMatchObject(expected);
       expect(messageOf(answer)).toContain(line.detail);
     }
   }
@@ -139,20 +139,20 @@ export class Trial implements Place {
    * event does a refusal have an observed lower bound of the age.
    */
   async seen(): Promise<void> {
-    const deadline = AbortSignal.timeout(patienceMs);
+    const deadline = AbortSignal.timeout(timeoutMs);
     for (;;) {
       const logged = this.#lines().length;
-      const answer = await this.#ports.admin.patch(this, 'merge', this.#thief(), { dryRun: true });
+      const answer = await this.#ports.admin.patch(this, 'merge', this.#takeoverPatch(), { dryRun: true });
       const line = this.#lines().slice(logged).at(-1);
-      if (line === undefined ? !rulesIn(answer).includes('U13 UncertainExpiry') : isWitnessed(line)) break;
-      if (deadline.aborted) throw new Error(`the guard has not seen ${this.name}: ${messageOf(answer)}`);
+      if (line === undefined ? !rulesIn(answer).includes('U13 UncertainExpiry') : isObserved(line)) break;
+      if (deadline.aborted) throw new Error(`the server has not seen ${this.name}: ${messageOf(answer)}`);
       await sleep(pollMs);
     }
     this.#knownAt = performance.now();
   }
 
   /** Waits until the lease of the last allowed write has expired, also from the server's point of view. */
-  async runsOut(durationS: number): Promise<void> {
+  async untilExpired(durationS: number): Promise<void> {
     await this.seen();
     const dueAt = Math.max(this.#writtenAt, this.#knownAt - builtInDefaults.toleranceMs) + durationS * 1000;
     await sleep(Math.max(0, dueAt - performance.now()));
@@ -167,7 +167,7 @@ export class Trial implements Place {
       );
   }
 
-  #thief(): JsonObject {
+  #takeoverPatch(): JsonObject {
     const record = { holderIdentity: 'thief', leaseDurationSeconds: 15, renewTime: microTime() };
     if (this.plural === 'leases') return { spec: record };
     return { metadata: { annotations: { [leaderAnnotation]: JSON.stringify(record) } } };
@@ -178,7 +178,7 @@ export class Trial implements Place {
    * "not older than" makes the cache catch up, so that what is refused is refused once.
    * SOURCE: https://kubernetes.io/docs/reference/using-api/api-concepts/#semantics-for-get-and-list
    */
-  async #inApiServersCache(): Promise<void> {
+  async #untilCached(): Promise<void> {
     const stored = await this.stored();
     if (stored === null) return;
     await this.#ports.admin.get(this, { resourceVersion: versionOf(stored) });
@@ -189,12 +189,12 @@ export class Trial implements Place {
  * Whether the switch refused for this reason. NB: the clause is not compared. Depending on the second in which the
  * requester's own stamp falls, the switch sees two changed entries (U19) or one (U18).
  */
-export function saysSwitch(answer: Answer, reason: Reason): boolean {
+export function isRefusedBySwitch(answer: Answer, reason: Reason): boolean {
   return new RegExp(`\\[lockwarden U\\d+ ${reason}, switch\\]$`, 'u').test(messageOf(answer));
 }
 
 /** Whether the server has observed a lower bound of the lease's age. */
-function isWitnessed({ evidence, elapsedMinMs }: RejectionRecord): boolean {
+function isObserved({ evidence, elapsedMinMs }: RejectionRecord): boolean {
   return evidence === 'observed' && (elapsedMinMs ?? 0) > 0;
 }
 

@@ -17,17 +17,17 @@ import { MemoryLease } from './memory-lock.ts';
 
 /** An event without the time and the random number, which the driver adds. */
 export type BareEvent = Event extends infer E ? (E extends Event ? Omit<E, 'at' | 'random'> : never) : never;
-type Asked = Extract<Effect, { readonly id: number }>;
+type PendingRequest = Extract<Effect, { readonly id: number }>;
 
-export class Walk {
+export class Driver {
   readonly rules: Rules;
   readonly lease: MemoryLease;
   state: State = initialState;
   /** Short descriptions of all effects except `wake` and requests. */
-  readonly told: string[] = [];
+  readonly reported: string[] = [];
   /** Every request, in client-go's words. */
   readonly operations: string[] = [];
-  request: Asked | null = null;
+  request: PendingRequest | null = null;
   wakeAfterMs: number | null = null;
   nowMs = 1_000_000;
   wallOffsetMs = 0;
@@ -51,10 +51,10 @@ export class Walk {
     return certainForMs(this.rules, this.state, this.at);
   }
 
-  happen(event: BareEvent): this {
+  dispatch(event: BareEvent): this {
     const { state, effects } = step(this.rules, this.state, { ...event, at: this.at, random: this.random });
     this.state = state;
-    for (const effect of effects) this.#note(effect);
+    for (const effect of effects) this.#record(effect);
     return this;
   }
 
@@ -66,14 +66,14 @@ export class Walk {
 
   /** Advances the time and wakes the machine. */
   pass(ms: number): this {
-    return this.stall(ms).happen({ type: 'woke' });
+    return this.stall(ms).dispatch({ type: 'woke' });
   }
 
   /** Completes the pending request, with a delay of `ms` in each direction. */
   serve(ms = 0): this {
     this.stall(ms);
-    const answer = this.reach();
-    return this.stall(ms).happen(answer);
+    const answer = this.apply();
+    return this.stall(ms).dispatch(answer);
   }
 
   /** Serves until no request is under way. */
@@ -83,7 +83,7 @@ export class Walk {
   }
 
   /** Applies the pending request to the Lease, and returns the response without delivering it. */
-  reach(): BareEvent {
+  apply(): BareEvent {
     const { request, lease } = this;
     if (request === null) throw new Error('no request is under way');
     this.request = null;
@@ -107,15 +107,15 @@ export class Walk {
     const { request } = this;
     if (request === null) throw new Error('no request is under way');
     this.request = null;
-    return this.happen({ type: 'failed', id: request.id, conflict });
+    return this.dispatch({ type: 'failed', id: request.id, conflict });
   }
 
   /** Starts, and acquires the Lease as it is. */
   lead(): this {
-    return this.happen({ type: 'started' }).serveAll();
+    return this.dispatch({ type: 'started' }).serveAll();
   }
 
-  #note(effect: Effect): void {
+  #record(effect: Effect): void {
     switch (effect.type) {
       case 'wake':
         this.wakeAfterMs = effect.afterMs;
@@ -128,19 +128,19 @@ export class Walk {
         break;
       case 'cancel':
         this.request = null;
-        this.told.push('cancel');
+        this.reported.push('cancel');
         break;
       case 'leader':
-        this.told.push(`leader ${effect.identity}`);
+        this.reported.push(`leader ${effect.identity}`);
         break;
       case 'lead':
-        this.told.push(`lead ${String(effect.fence)}`);
+        this.reported.push(`lead ${String(effect.fence)}`);
         break;
       case 'end':
-        this.told.push(`end ${effect.why}`);
+        this.reported.push(`end ${effect.why}`);
         break;
       default:
-        this.told.push(effect.type);
+        this.reported.push(effect.type);
     }
   }
 }

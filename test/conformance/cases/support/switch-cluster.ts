@@ -11,29 +11,29 @@ import { switchScope } from '../../../../src/cel/switch-terms.ts';
 import { failureOf, microTime, Namespace } from '../../../api-server/support/cluster.ts';
 import type { InProcessServer } from '../../support/in-process-server.ts';
 import { installSwitch, ownNamespace } from '../../support/switch.ts';
-import { startGround, type Ground, type GroundOptions } from './ground.ts';
-import { saysSwitch, Trial, type Expected, type Rule } from './trial.ts';
+import { startTestCluster, type TestCluster, type TestClusterOptions } from './test-cluster.ts';
+import { isRefusedBySwitch, TestLock, type Expected, type Rule } from './test-lock.ts';
 import { messageOf, type Answer } from './writer.ts';
 
-/** As `startGround`, with the switch in place of lockwarden, under the built-in defaults. */
-export function startSwitchGround(
+/** As `startTestCluster`, with the switch in place of lockwarden, under the built-in defaults. */
+export function startSwitchCluster(
   prefix: string,
-  flags?: Parameters<typeof startGround>[1],
-  options: GroundOptions = {},
-): Promise<Ground> {
-  return startGround(`${prefix}-switch`, flags, {
+  flags?: Parameters<typeof startTestCluster>[1],
+  options: TestClusterOptions = {},
+): Promise<TestCluster> {
+  return startTestCluster(`${prefix}-switch`, flags, {
     ...options,
-    guardWith: standIn,
-    trialOf: (place, ports) => new SwitchTrial(place, ports),
+    protectWith: startSwitch,
+    createLock: (place, ports) => new SwitchLock(place, ports),
   });
 }
 
-async function standIn(kubeconfig: string): Promise<InProcessServer> {
+async function startSwitch(kubeconfig: string): Promise<InProcessServer> {
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
   const store = new PolicyStore(ownNamespace);
   await installSwitch(client, switchScope(store, ownNamespace));
   const probes = new Namespace(client, 'default');
-  await vi.waitUntil(() => isAwake(probes), { timeout: 30_000, interval: 100 });
+  await vi.waitUntil(() => isSwitchActive(probes), { timeout: 30_000, interval: 100 });
   return {
     lines: () => [],
     rejections: () => [],
@@ -46,7 +46,7 @@ async function standIn(kubeconfig: string): Promise<InProcessServer> {
 
 let probed = 0;
 
-async function isAwake(probes: Namespace): Promise<boolean> {
+async function isSwitchActive(probes: Namespace): Promise<boolean> {
   probed += 1;
   const name = `probe-${String(probed)}`;
   const spec = (holderIdentity: string) => ({
@@ -57,7 +57,7 @@ async function isAwake(probes: Namespace): Promise<boolean> {
 }
 
 /** The assertions that apply while lockwarden is down. */
-class SwitchTrial extends Trial {
+class SwitchLock extends TestLock {
   #writtenAt = 0;
 
   override async allows(write: () => Promise<Answer>, expected: Expected = {}): Promise<Answer> {
@@ -70,7 +70,7 @@ class SwitchTrial extends Trial {
     const stored = await this.stored();
     const answer = await write();
     expect(answer.status, `${rule}: ${messageOf(answer)}`).toBe(403);
-    expect(saysSwitch(answer, rule.split(' ')[1] as Reason), messageOf(answer)).toBe(true);
+    expect(isRefusedBySwitch(answer, rule.split(' ')[1] as Reason), messageOf(answer)).toBe(true);
     expect(await this.stored()).toEqual(stored);
   }
 
@@ -85,7 +85,7 @@ class SwitchTrial extends Trial {
   }
 
   /** NB: stamps are rounded down to seconds, so the lease has also expired by its stamp. */
-  override async runsOut(durationS: number): Promise<void> {
+  override async untilExpired(durationS: number): Promise<void> {
     await sleep(Math.max(0, this.#writtenAt + durationS * 1_000 - performance.now()));
   }
 }
