@@ -14,7 +14,7 @@ export async function readText(path: string, stdin: StandardInput): Promise<stri
     for await (const chunk of source) {
       read.push(Buffer.from(chunk));
       bytes += chunk.length;
-      if (bytes >= textBytesMax) throw tooLarge();
+      if (bytes >= textBytesMax) throw new Error(tooLarge);
     }
     return textOf(Buffer.concat(read));
   } catch (error) {
@@ -23,10 +23,7 @@ export async function readText(path: string, stdin: StandardInput): Promise<stri
 }
 
 /** Streams a log of any size as UTF-8. @throws LockwardenError `StorageFailed`, saying what is wrong with the file */
-export async function* readLog(
-  path: string,
-  chunks: AsyncIterable<Buffer>,
-): AsyncGenerator<Buffer, void, void> {
+export async function* readLog(path: string, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
   try {
     yield* decoded(chunks);
   } catch (error) {
@@ -48,11 +45,11 @@ export function unreadable(
   return new LockwardenError(code, `${name} cannot be read: ${whyUnreadable(error)}`, { cause: error });
 }
 
-const sentences: Readonly<Partial<Record<string, string>>> = {
+const explanations: Readonly<Partial<Record<string, string>>> = {
   ENOENT: 'there is no such file or folder',
   EACCES: 'you may not read it; run as a user who may, or give a copy',
   EISDIR: 'it is a folder; give files',
-  ERR_BUFFER_TOO_LARGE: messageOf(tooLarge()),
+  ERR_BUFFER_TOO_LARGE: tooLarge,
   Z_BUF_ERROR: 'it is compressed and cut short; copy it again',
   Z_DATA_ERROR: 'it is compressed and damaged; copy it again',
 };
@@ -60,6 +57,6 @@ const sentences: Readonly<Partial<Record<string, string>>> = {
 /** Why a file could not be read, as a clause for messages. */
 export function whyUnreadable(error: unknown): string {
   const code = systemCodeOf(error) ?? '';
-  if (code.startsWith('ZSTD_')) return sentences['Z_DATA_ERROR'] ?? code;
-  return sentences[code] ?? messageOf(error);
+  if (code.startsWith('ZSTD_')) return explanations['Z_DATA_ERROR'] ?? code;
+  return explanations[code] ?? messageOf(error);
 }

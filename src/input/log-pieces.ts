@@ -12,27 +12,24 @@ export type Piece = { readonly bytes: Buffer; readonly complete: boolean } | { r
  */
 export const pieceBytesMax = 20 * 2 ** 20;
 
-/** Yields the pieces of each chunk together. Yielding them one by one would take much of the time when most are skipped. */
+/** Yields the pieces of each chunk together. Yielding them one by one would push much of the time when most are skipped. */
 export async function* piecesByChunk(
   chunks: AsyncIterable<Buffer>,
   bytesMax = pieceBytesMax,
 ): AsyncGenerator<readonly Piece[], void, void> {
-  const laidOut = new MultilineJsonJoiner(bytesMax);
+  const joiner = new MultilineJsonJoiner(bytesMax);
   for await (const lines of linesByChunk(chunks, bytesMax)) {
-    const pieces = lines.flatMap((line) => laidOut.take(line));
+    const pieces = lines.flatMap((line) => joiner.push(line));
     if (pieces.length > 0) yield pieces;
   }
-  const rest = laidOut.end();
+  const rest = joiner.end();
   if (rest.length > 0) yield rest;
 }
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
 
-async function* linesByChunk(
-  chunks: AsyncIterable<Buffer>,
-  bytesMax: number,
-): AsyncGenerator<readonly Piece[], void, void> {
+async function* linesByChunk(chunks: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Piece[]> {
   let pending: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of chunks) {
@@ -43,7 +40,7 @@ async function* linesByChunk(
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {
       bytes += end - start;
-      lines.push(pieceOf([...pending, chunk.subarray(start, end)], bytes, { bytesMax, complete: true }));
+      lines.push(pieceOf([...pending, chunk.subarray(start, end)], bytes, bytesMax, true));
       pending = [];
       bytes = 0;
       start = end + 1;
@@ -53,14 +50,10 @@ async function* linesByChunk(
     if (bytes <= bytesMax) pending.push(chunk.subarray(start));
     else pending = [];
   }
-  if (bytes > 0) yield [pieceOf(pending, bytes, { bytesMax, complete: false })];
+  if (bytes > 0) yield [pieceOf(pending, bytes, bytesMax, false)];
 }
 
-function pieceOf(
-  parts: readonly Buffer[],
-  bytes: number,
-  { bytesMax, complete }: { readonly bytesMax: number; readonly complete: boolean },
-): Piece {
+function pieceOf(parts: readonly Buffer[], bytes: number, bytesMax: number, complete: boolean): Piece {
   if (bytes > bytesMax) return { tooLong: true };
   const [only = Buffer.alloc(0), ...others] = parts;
   return { bytes: others.length === 0 ? only : Buffer.concat(parts), complete };
@@ -82,7 +75,7 @@ class MultilineJsonJoiner {
     this.#bytesMax = bytesMax;
   }
 
-  take(line: Piece): readonly Piece[] {
+  push(line: Piece): readonly Piece[] {
     if ('tooLong' in line) return [...this.end(), line];
     const { bytes } = line;
     const indent = bytes.findIndex((byte) => byte > space);
@@ -95,9 +88,9 @@ class MultilineJsonJoiner {
     }
     if (indent === -1) return [];
     if (indent <= this.#indent) {
-      if (bytes[indent] !== closeBrace) return [...this.end(), ...this.take(line)];
+      if (bytes[indent] !== closeBrace) return [...this.end(), ...this.push(line)];
       this.#add(bytes.subarray(0, indent + 1));
-      return this.#ended(true);
+      return this.#finish(true);
     }
     if (this.#lines.length === 1) this.#innerIndent = indent;
     if (indent === this.#innerIndent && recordList.test(bytes.toString('latin1'))) this.#lines = null;
@@ -107,7 +100,7 @@ class MultilineJsonJoiner {
 
   /** Flushes an unfinished object. */
   end(): readonly Piece[] {
-    return this.#lines === null ? [] : this.#ended(false);
+    return this.#lines === null ? [] : this.#finish(false);
   }
 
   #begin(bytes: Buffer, indent: number): void {
@@ -121,10 +114,10 @@ class MultilineJsonJoiner {
     if (this.#bytes <= this.#bytesMax) this.#lines?.push(lineEnd, bytes);
   }
 
-  #ended(complete: boolean): readonly Piece[] {
+  #finish(complete: boolean): readonly Piece[] {
     const lines = this.#lines ?? [];
     this.#lines = null;
-    return [pieceOf(lines, this.#bytes, { bytesMax: this.#bytesMax, complete })];
+    return [pieceOf(lines, this.#bytes, this.#bytesMax, complete)];
   }
 }
 

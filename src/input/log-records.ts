@@ -16,7 +16,7 @@ export type FoundRecords = readonly LogRecord[] | 'torn' | 'none';
 
 /** Finds the objects that `isRecord` accepts. */
 export function recordsIn(text: string, isRecord: (value: JsonObject) => boolean): FoundRecords {
-  return inText(text, { isRecord, writtenAt: '', depth: depthMax });
+  return searchText(text, { isRecord, writtenAt: '', depth: depthMax });
 }
 
 /** LIMIT: a record in a container log line, in a message, in a list of search results is ten levels deep. */
@@ -32,10 +32,10 @@ interface Search {
 
 const time = /\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)/;
 
-function inText(coloured: string, search: Search): FoundRecords {
+function searchText(coloured: string, search: Search): FoundRecords {
   const text = coloured.includes('\u001b') ? stripVTControlCharacters(coloured) : coloured;
-  const whole = parsed(text);
-  if (whole !== undefined) return inValue(whole, search);
+  const whole = parseJson(text);
+  if (whole !== undefined) return searchValue(whole, search);
   const records: LogRecord[] = [];
   const starts = /\{\s*\\*"|\{\}/g;
   let [isTorn, restAt] = [false, 0];
@@ -43,7 +43,7 @@ function inText(coloured: string, search: Search): FoundRecords {
     const index = starts.exec(text)?.index;
     if (index === undefined) break;
     const end = endOf(text, index);
-    const value = end === null ? undefined : valueIn(text.slice(index, end));
+    const value = end === null ? undefined : parseEmbedded(text.slice(index, end));
     isTorn ||= end === null;
     if (end === null || value === undefined) {
       failures += 1;
@@ -52,7 +52,7 @@ function inText(coloured: string, search: Search): FoundRecords {
     }
     const writtenAt = time.exec(text.slice(restAt, index))?.[0] ?? search.writtenAt;
     starts.lastIndex = restAt = end;
-    const found = inValue(value, { ...search, writtenAt, depth: search.depth - 1 });
+    const found = searchValue(value, { ...search, writtenAt, depth: search.depth - 1 });
     if (typeof found !== 'string') records.push(...found);
   }
   if (records.length > 0) return records;
@@ -65,11 +65,11 @@ const quotedObject = /^\{\s*(\\+"|"")/;
 /** The end of the object at `start`, or of the enclosing string if the object is quoted. Null if it is unterminated. */
 function endOf(text: string, start: number): number | null {
   const quotes = quotedObject.exec(text.slice(start, start + 64))?.[1];
-  if (quotes !== undefined) return quotes === '""' ? endOfCell(text, start) : endOfText(text, start);
+  if (quotes !== undefined) return quotes === '""' ? endOfCell(text, start) : endOfString(text, start);
   let depth = 0;
   for (let at = start; at < text.length; at += 1) {
     const character = text[at];
-    if (character === '"') at = endOfText(text, at + 1) ?? text.length;
+    if (character === '"') at = endOfString(text, at + 1) ?? text.length;
     else if (character === '{') depth += 1;
     else if (character === '}') depth -= 1;
     if (depth === 0) return at + 1;
@@ -78,7 +78,7 @@ function endOf(text: string, start: number): number | null {
 }
 
 /** The index of the closing quote of a JSON string. */
-function endOfText(text: string, start: number): number | null {
+function endOfString(text: string, start: number): number | null {
   for (let at = text.indexOf('"', start); at !== -1; at = text.indexOf('"', at + 1)) {
     let before = at;
     while (text[before - 1] === '\\') before -= 1;
@@ -95,23 +95,23 @@ function endOfCell(text: string, start: number): number | null {
 }
 
 /** Parses an object. For a quoted object, returns the unescaped string. */
-function valueIn(text: string): unknown {
+function parseEmbedded(text: string): unknown {
   const quotes = quotedObject.exec(text)?.[1];
-  if (quotes === undefined) return parsed(text);
-  return quotes === '""' ? text.replaceAll('""', '"') : parsed(`"${text}"`);
+  if (quotes === undefined) return parseJson(text);
+  return quotes === '""' ? text.replaceAll('""', '"') : parseJson(`"${text}"`);
 }
 
-function inValue(value: unknown, search: Search): FoundRecords {
-  if (typeof value === 'string') return value.includes('{') ? inText(value, search) : 'none';
+function searchValue(value: unknown, search: Search): FoundRecords {
+  if (typeof value === 'string') return value.includes('{') ? searchText(value, search) : 'none';
   if (typeof value !== 'object' || value === null || search.depth === 0) return 'none';
   if (isObject(value) && search.isRecord(value)) return [{ value, writtenAt: search.writtenAt }];
   const children: readonly unknown[] = Object.values(value);
   // SOURCE: https://systemd.io/JOURNAL_EXPORT_FORMATS (JSON): text with control characters is a list of its bytes
   if (Array.isArray(value) && children.length > 0 && children.every(isByte))
-    return inText(Buffer.from(children).toString('utf8'), search);
-  const beside = children.find((each) => typeof each === 'string' && time.test(each.slice(0, timeMax)));
-  const writtenAt = typeof beside === 'string' ? beside : search.writtenAt;
-  const found = children.map((each) => inValue(each, { ...search, writtenAt, depth: search.depth - 1 }));
+    return searchText(Buffer.from(children).toString('utf8'), search);
+  const sibling = children.find((each) => typeof each === 'string' && time.test(each.slice(0, timeMax)));
+  const writtenAt = typeof sibling === 'string' ? sibling : search.writtenAt;
+  const found = children.map((each) => searchValue(each, { ...search, writtenAt, depth: search.depth - 1 }));
   const records = found.filter((each) => typeof each !== 'string');
   if (records.length === 0) return found.includes('torn') ? 'torn' : 'none';
   // Some shippers keep both the raw text and the parsed record, so only an object's first match counts.
@@ -126,7 +126,7 @@ function isByte(value: unknown): value is number {
 }
 
 /** Undefined if the text is not a JSON object, array or string. */
-function parsed(text: string): unknown {
+function parseJson(text: string): unknown {
   if (!/^\s*[[{"]/.test(text)) return undefined;
   const whole = text.trimEnd();
   try {

@@ -6,14 +6,14 @@ import type { SourceFile } from './manifests.ts';
 /** The kind of log that a command expects. */
 export type LogKind = 'an audit log of an API server' | 'a log of lockwarden';
 
-interface Form {
+interface Format {
   readonly pattern: RegExp;
   readonly is: string;
   readonly advice: string;
 }
 
 /** The first match wins. */
-const forms: readonly Form[] = [
+const formats: readonly Format[] = [
   {
     pattern: /audit\.k8s\.io\//,
     is: 'an audit log of an API server',
@@ -54,31 +54,31 @@ const textMax = 4_096;
 
 /** Tracks whether an input has any record of the expected kind. */
 export class FormatDetector {
-  readonly #wanted: LogKind;
-  #isKnown = false;
+  readonly #expected: LogKind;
+  #hasRecords = false;
   #hasLongLines = false;
   /** The first lines in which nothing was found. */
-  #unknown = '';
+  #sample = '';
 
-  constructor(wanted: LogKind) {
-    this.#wanted = wanted;
+  constructor(expected: LogKind) {
+    this.#expected = expected;
   }
 
-  /** Why nothing was recognised, and what to do; null: something was. */
+  /** Why nothing was recognised, and what to do; null if a record was found. */
   get whyNothing(): string | null {
-    if (this.#isKnown) return null;
-    if (this.#unknown !== '') return looksLike(this.#unknown, this.#wanted);
+    if (this.#hasRecords) return null;
+    if (this.#sample !== '') return looksLike(this.#sample, this.#expected);
     return this.#hasLongLines
       ? 'its lines are longer than 20 MiB; write one record a line (`jq -c`)'
       : 'it is empty; check how it was saved';
   }
 
   found(): void {
-    this.#isKnown = true;
+    this.#hasRecords = true;
   }
 
   foundNothingIn(text: string): void {
-    if (this.#unknown.length < textMax) this.#unknown += `${text.slice(0, textMax)}\n`;
+    if (this.#sample.length < textMax) this.#sample += `${text.slice(0, textMax)}\n`;
   }
 
   passedOverLongLine(): void {
@@ -86,31 +86,31 @@ export class FormatDetector {
   }
 }
 
-/** What kubectl prints of a cluster without policies. */
+/** kubectl's output for a cluster without policies. */
 const emptyList = /\bitems"?\s*:\s*\[\]/;
 
 /** For files in which no policy was found. @throws LockwardenError `UsageInvalid`, unless they come from a cluster that has none */
 export function refuseWithoutPolicies(files: readonly SourceFile[]): void {
   if (files.some(({ text }) => emptyList.test(text))) return;
   const names = files.map(({ name }) => `\`${name}\``).join(', ');
-  const form = formOf(files[0]?.text.slice(0, textMax) ?? '');
+  const format = formatOf(files[0]?.text.slice(0, textMax) ?? '');
   const advice =
-    form === undefined || form.is === 'Kubernetes objects'
+    format === undefined || format.is === 'Kubernetes objects'
       ? 'give files with a LockPolicy or ClusterLockPolicy'
-      : `it looks like ${form.is}; ${form.advice}`;
+      : `it looks like ${format.is}; ${format.advice}`;
   throw usageError(`there is no policy in ${names}: ${advice}`);
 }
 
-function formOf(text: string): Form | undefined {
+function formatOf(text: string): Format | undefined {
   const plain = stripVTControlCharacters(text);
-  return forms.find(({ pattern }) => pattern.test(plain));
+  return formats.find(({ pattern }) => pattern.test(plain));
 }
 
-/** A sentence without its beginning: `it looks like X; do Y`. */
-function looksLike(text: string, wanted: LogKind): string {
-  const form = formOf(text);
-  if (form?.is === wanted)
+/** A clause such as `it looks like X; do Y`. */
+function looksLike(text: string, expected: LogKind): string {
+  const format = formatOf(text);
+  if (format?.is === expected)
     return 'its records are incomplete or were changed; save it again as JSON, one record a line';
-  if (form !== undefined) return `it looks like ${form.is}; ${form.advice}`;
+  if (format !== undefined) return `it looks like ${format.is}; ${format.advice}`;
   return 'it looks like plain text; check which file it is, and whether its lines are JSON';
 }

@@ -15,13 +15,10 @@ export interface Manifest {
 }
 
 /** The objects of a file, with Lists flattened. */
-export function readManifests({
-  name,
-  text,
-}: SourceFile): { readonly manifests: readonly Manifest[] } | { readonly faults: readonly Fault[] } {
-  const yaml = readYaml(text, 'kubectl');
+export function readManifests(file: SourceFile): { manifests: Manifest[] } | { faults: readonly Fault[] } {
+  const yaml = readYaml(file.text, 'kubectl');
   if ('faults' in yaml) return yaml;
-  return { manifests: yaml.documents.flatMap((document) => objectsOf(name, document)) };
+  return { manifests: yaml.documents.flatMap((document) => objectsOf(file.name, document)) };
 }
 
 /** The object of a document, or the items of a List. Items inherit a missing `apiVersion` and `kind` from a typed List. */
@@ -41,13 +38,10 @@ function objectsOf(file: string, { value, placeOf }: YamlDocument): readonly Man
 
 /** The value at a path; undefined if there is none. */
 export function valueAt(value: unknown, path: Path): unknown {
-  return path.reduce<unknown>(
-    (current, step) =>
-      typeof current === 'object' && current !== null
-        ? (current as Record<PropertyKey, unknown>)[step]
-        : undefined,
-    value,
-  );
+  let current = value;
+  for (const key of path)
+    current = typeof current === 'object' && current !== null ? Reflect.get(current, key) : undefined;
+  return current;
 }
 
 /** LIMIT: enough to recognize a value. */

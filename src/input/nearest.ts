@@ -1,28 +1,25 @@
 /** Suggestions for misspelled names. */
 
 /** LIMIT: names of this length or more may have two typos (very long ones more); shorter names only one. */
-const twoMistakesLength = 5;
+const twoTyposLength = 5;
 
 /** The entry of `known` that is closest to `name`; null if none is close enough. */
 export function nearest(name: string, known: Iterable<string>): string | null {
-  const mistakesMax = name.length >= twoMistakesLength ? Math.max(2, Math.floor(name.length / 4)) : 1;
-  let best: { readonly name: string; readonly distance: number } | null = null;
-  for (const each of known) {
-    const distance = distanceOf(name.toLowerCase(), each.toLowerCase());
-    if (distance <= mistakesMax && (best === null || distance < best.distance))
-      best = { name: each, distance };
-  }
-  return best?.name ?? null;
+  const typosMax = name.length >= twoTyposLength ? Math.max(2, Math.floor(name.length / 4)) : 1;
+  const close = [...known]
+    .map((entry) => ({ entry, typos: editDistance(name.toLowerCase(), entry.toLowerCase()) }))
+    .filter(({ typos }) => typos <= typosMax);
+  return close.sort((a, b) => a.typos - b.typos)[0]?.entry ?? null;
 }
 
 /** `; did you mean X?`, or nothing. */
 export function suggestion(name: string, known: Iterable<string>): string {
-  const meant = nearest(name, known);
-  return meant === null ? '' : `; did you mean \`${meant}\`?`;
+  const match = nearest(name, known);
+  return match === null ? '' : `; did you mean \`${match}\`?`;
 }
 
-/** Edit distance: the number of insertions, deletions, replacements and adjacent swaps that turn `a` into `b`. */
-function distanceOf(a: string, b: string): number {
+/** The number of insertions, deletions, replacements and adjacent swaps that turn `a` into `b`. */
+function editDistance(a: string, b: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, index) => index);
   for (let row = 1; row <= a.length; row += 1) {

@@ -1,20 +1,6 @@
 /** Parses YAML (and thus JSON) with source positions, so that errors have line numbers. */
-import {
-  isAlias,
-  isMap,
-  isNode,
-  isScalar,
-  isSeq,
-  LineCounter,
-  parseAllDocuments,
-  visit,
-  type Document,
-  type DocumentOptions,
-  type Node,
-  type ParseOptions,
-  type SchemaOptions,
-  type YAMLMap,
-} from 'yaml';
+import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit } from 'yaml';
+import type { Document, DocumentOptions, ParseOptions, SchemaOptions } from 'yaml';
 import { messageOf } from '../errors.ts';
 
 /** A position in a file. Lines and columns start at 1. */
@@ -83,13 +69,8 @@ export function readYaml(
       const place = (offset: number): Place => placeAt(lines, start + offset);
       const parsed = parseAllDocuments(part, reader === 'kubectl' ? asKubectl : options);
       for (const document of parsed as readonly Document[]) {
-        const wrong = [
-          ...document.errors.map(({ pos, message }) => ({ offset: pos[0], message })),
-          ...misplaced(document),
-        ];
-        faults.push(
-          ...wrong.map(({ offset, message }) => ({ ...place(offset), message: asClause(message) })),
-        );
+        for (const [offset, message] of errorsIn(document))
+          faults.push({ ...place(offset), message: asClause(message) });
         if (faults.length > 0 || isEmpty(document)) continue;
         documents.push({
           value: document.toJS({ maxAliasCount: aliasesMax }),
@@ -117,62 +98,44 @@ function isEmpty({ contents }: Document): boolean {
   return contents === null || (isScalar(contents) && contents.value === null);
 }
 
-interface Misplaced {
-  readonly offset: number;
-  readonly message: string;
-}
-
-/** Finds duplicate keys, and aliases without a preceding anchor. */
-function misplaced(document: Document): readonly Misplaced[] {
-  const found: Misplaced[] = [];
+/** Syntax errors, duplicate keys, and aliases without a preceding anchor. */
+function errorsIn(document: Document): readonly [offset: number, message: string][] {
+  const errors = document.errors.map(({ pos, message }): [number, string] => [pos[0], message]);
   visit(document, {
-    Map: (_, map) => {
-      found.push(...repeatedKeys(map));
+    Map: (_, { items }) => {
+      const seen = new Set<string>();
+      for (const { key } of items) {
+        if (!isScalar(key) || key.value === '<<') continue;
+        const name = String(key.value);
+        if (seen.has(name)) errors.push([offsetOf(key), `the key \`${name}\` stands twice`]);
+        seen.add(name);
+      }
     },
     Alias: (_, alias) => {
       if (alias.resolve(document) === undefined)
-        found.push({ offset: offsetOf(alias), message: `there is no anchor \`&${alias.source}\` before it` });
+        errors.push([offsetOf(alias), `there is no anchor \`&${alias.source}\` before it`]);
     },
   });
-  return found;
+  return errors;
 }
 
-function repeatedKeys(map: YAMLMap): readonly Misplaced[] {
-  const seen = new Set<string>();
-  const found: Misplaced[] = [];
-  for (const { key } of map.items) {
-    if (!isScalar(key) || key.value === '<<') continue;
-    const name = String(key.value);
-    if (seen.has(name)) found.push({ offset: offsetOf(key), message: `the key \`${name}\` stands twice` });
-    seen.add(name);
-  }
-  return found;
-}
-
-/** Where a path begins in its document. */
 function offsetAt(document: Document, path: Path): number {
-  let current: unknown = document.contents;
-  let place: unknown = document.contents;
+  let node: unknown = document.contents;
+  let offset = offsetOf(node);
   for (const step of path) {
-    const node: unknown = isAlias(current) ? current.resolve(document) : current;
-    const found = childOf(node, step);
-    if (found === null) break;
-    place = found.place;
-    current = found.value;
+    const child = childOf(isAlias(node) ? node.resolve(document) : node, step);
+    if (child === undefined) break;
+    offset = offsetOf(child.key);
+    node = child.value;
   }
-  return offsetOf(place);
+  return offset;
 }
 
-function childOf(node: unknown, step: PropertyKey): { place: unknown; value: unknown } | null {
-  if (isMap(node)) {
-    const pair = node.items.find(({ key }) => isScalar(key) && String(key.value) === String(step));
-    return pair === undefined ? null : { place: pair.key, value: pair.value };
-  }
-  if (isSeq<Node>(node) && typeof step === 'number') {
-    const item = node.items[step];
-    return item === undefined ? null : { place: item, value: item };
-  }
-  return null;
+/** A list item is its own key. */
+function childOf(node: unknown, step: PropertyKey): { key: unknown; value: unknown } | undefined {
+  if (isMap(node)) return node.items.find(({ key }) => isScalar(key) && String(key.value) === String(step));
+  const item = isSeq(node) && typeof step === 'number' ? node.items[step] : undefined;
+  return item === undefined ? undefined : { key: item, value: item };
 }
 
 function offsetOf(node: unknown): number {

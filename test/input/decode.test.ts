@@ -1,4 +1,4 @@
-/** One text, as editors, shells and API servers save it. */
+/** The same text in the encodings of editors, shells and API servers. */
 import { text } from 'node:stream/consumers';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
@@ -17,10 +17,10 @@ const forms: Readonly<Record<string, Buffer>> = {
   'big-endian UTF-16 with a mark': Buffer.concat([Buffer.from([0xfe, 0xff]), bigEndian]),
   'big-endian UTF-16 without a mark': bigEndian,
   gzip: gzipSync(utf8),
-  'two gzip files, put together': Buffer.concat([gzipSync('{"a":"é"}\n'), gzipSync('{"b":2}\n')]),
+  'two gzip files, concatenated': Buffer.concat([gzipSync('{"a":"é"}\n'), gzipSync('{"b":2}\n')]),
   'gzip of UTF-16': gzipSync(utf16),
   zstd: zstdCompressSync(utf8),
-  'two zstd files, put together': Buffer.concat([
+  'two zstd files, concatenated': Buffer.concat([
     zstdCompressSync('{"a":"é"}\n'),
     zstdCompressSync('{"b":2}\n'),
   ]),
@@ -36,30 +36,30 @@ describe('a file', () => {
     for (const size of [1, 7, 1_000]) expect(await text(decoded(pieces(bytes, size)))).toBe(original);
   });
 
-  it.each(['\r\n', '\r'])('has line feeds, whatever ended its lines', (end) =>
+  it.each(['\r\n', '\r'])('has %j converted to line feeds', (end) =>
     expect(textOf(Buffer.from(original.replaceAll('\n', end)))).toBe(original),
   );
 
   it.each([
     ['a zip archive', Buffer.from('PK\x03\x04 and more')],
     ['a tar archive', gzipSync(Buffer.concat([Buffer.alloc(257, 'x'), Buffer.from('ustar')]))],
-  ])('that is %s says so', async (what, bytes) => {
+  ])('that is %s is refused', async (what, bytes) => {
     expect(() => textOf(bytes)).toThrow(`it is ${what}; unpack it first`);
     await expect(text(decoded(pieces(bytes, 1_000)))).rejects.toThrow(what);
   });
 
-  it('of another encoding is not guessed at', () => {
+  it('in another encoding is refused', () => {
     expect(() => textOf(Buffer.from('a: é', 'latin1'))).toThrow('save it as UTF-8');
     expect(textOf(Buffer.from('a: \ufffd'))).toBe('a: \ufffd');
   });
 
-  it('is refused where it is too large, also once it is unpacked', () => {
+  it('is refused if it is too large, also after decompression', () => {
     const large = Buffer.alloc(textBytesMax, ' ');
     for (const bytes of [large, gzipSync(large), zstdCompressSync(large)])
       expect(() => textOf(bytes)).toThrow();
   });
 
-  it('that is empty is empty', async () => {
+  it('may be empty', async () => {
     expect(textOf(Buffer.alloc(0))).toBe('');
     expect(await text(decoded(pieces(Buffer.alloc(0), 1)))).toBe('');
   });

@@ -17,12 +17,12 @@ async function piecesIn(chunks: readonly string[], bytesMax?: number): Promise<r
 }
 
 describe('lines', () => {
-  it('come whole, however they are cut into chunks, and whatever ends them', async () => {
+  it('are joined across chunks, with any line ending', async () => {
     expect(await piecesIn(['ab', 'c\nd', '\n', '\nef\n'])).toEqual(['abc', 'd', 'ef']);
     expect(await piecesIn(['a\r', '\nb\rc'])).toEqual(['a', 'b', 'c…']);
   });
 
-  it('are passed over where they are too long, and what follows is read', async () => {
+  it('are skipped if they are too long, and what follows is read', async () => {
     expect(await piecesIn(['a\n', '1234', '5678', '9\nb\n'], 8)).toEqual(['a', '(too long)', 'b']);
     expect(await piecesIn(['123456789'], 8)).toEqual(['(too long)']);
     expect(await piecesIn(['12345678\n'], 8)).toEqual(['12345678']);
@@ -42,7 +42,7 @@ describe('an object that is printed with indentation', () => {
     expect(await parsed(`${JSON.stringify(answer, null, indent)}\n`)).toEqual(objects);
   });
 
-  it('that does not end is torn, and what follows is read', async () => {
+  it('without an end is incomplete, and what follows is read', async () => {
     expect(await piecesIn(['{\n  "a": 1,\n{"b": 2}\n'])).toEqual(['{\n  "a": 1,…', '{"b": 2}']);
     expect(await piecesIn(['{\n  "a": 1,\n  "b": 2\n}\nx\n'], 12)).toEqual(['(too long)', 'x']);
   });

@@ -20,8 +20,8 @@ describe('a record', () => {
       coloured: `\u001b[32m${line.replace(':', '\u001b[0m:')}\u001b[0m`,
       'a member of a list': `[{"other":1},${line}]`,
       'followed by a comma': `  ${line},`,
-      'a text in an object': JSON.stringify({ log: `${line}\n`, stream: 'stdout' }),
-      'a text in a text': JSON.stringify({ message: JSON.stringify({ log: `prefix ${line}` }) }),
+      'a string in an object': JSON.stringify({ log: `${line}\n`, stream: 'stdout' }),
+      'a string in a string': JSON.stringify({ message: JSON.stringify({ log: `prefix ${line}` }) }),
       'the bytes of a text': JSON.stringify({ MESSAGE: [...Buffer.from(line)] }),
       'an object in an object': JSON.stringify({ hits: { hits: [{ _source: { json: record } }] } }),
       'a value in a line of key=value': `ts=1 msg=${JSON.stringify(line)} level=info`,
@@ -40,10 +40,10 @@ describe('a record', () => {
     ]);
   });
 
-  it('counts once where a shipper keeps its text beside its fields', () =>
+  it('counts once if a shipper keeps its text beside its fields', () =>
     expect(find(JSON.stringify({ log: line, parsed: record }))).toEqual([record]));
 
-  it('that does not end is torn, and other text is none', () => {
+  it('is `torn` if it is truncated, and `none` if it is absent', () => {
     expect(find(line.slice(0, 30))).toBe('torn');
     expect(find(`prefix ${line.slice(0, -1)}`)).toBe('torn');
     expect(find(JSON.stringify({ log: line.slice(0, 30) }))).toBe('torn');
@@ -55,7 +55,7 @@ describe('a record', () => {
     expect(found).toMatchObject([{ writtenAt: '2026-03-01T00:00:01.5Z' }]);
   });
 
-  it('is looked for in little time, whatever a line holds', () => {
+  it('is searched for quickly in any line', () => {
     const size = 2 ** 20;
     for (const part of ['{"', '{\\"', '{""', '{"a":', '[', '"\\', '\\'])
       expect(['torn', 'none']).toContain(find(part.repeat(size / part.length)));

@@ -28,9 +28,9 @@ describe('readManifests', () => {
     ['2001-12-14', '2001-12-14'],
     ['1h30m', '1h30m'],
     ['~', null],
-  ])('takes `%s` as kubectl does', (text, value) => expect(valueOf(text)).toEqual(value));
+  ])('parses `%s` as kubectl does', (text, value) => expect(valueOf(text)).toEqual(value));
 
-  it('reads the items of Lists, also of one in another, with their places', () => {
+  it('reads the items of nested Lists, with their positions', () => {
     const text = [
       'kind: List',
       'items:',
@@ -55,6 +55,6 @@ describe('readManifests', () => {
     expect(manifests(text).map(({ value }) => value)).toEqual([{ a: '}{' }, { a: '"} {' }]),
   );
 
-  it('places what is in the second of two JSON documents', () =>
+  it('locates a key in the second of two JSON documents', () =>
     expect(manifests('{"a": 1}\n{\n  "b": 1}')[1]?.placeOf(['b'])).toEqual({ line: 3, column: 3 }));
 });
