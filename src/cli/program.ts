@@ -6,7 +6,6 @@ import { CliCommand, collected, flag, withWords } from './command.ts';
 import { addCompletion } from './completion/command.ts';
 import { addFence } from './fence/flags.ts';
 import * as help from './help.ts';
-import type { TestOptions } from './policies/test.ts';
 import { addReview, withLive } from './review/flags.ts';
 import { withServeFlags } from './serve/flags.ts';
 
@@ -193,11 +192,7 @@ function addTest(program: CliCommand): void {
     .option('--context <name>', 'with --cluster: context of the kubeconfig')
     .option('--scale <factor>', 'with --cluster: multiply all durations by this factor', '1')
     .addHelpText('after', help.test)
-    .runs(async () => {
-      const { test } = await import('./policies/test.ts');
-      const { processIo } = await import('./policies/test-io.ts');
-      return (options: TestOptions) => test(options, processIo());
-    });
+    .runs(async () => (await import('./policies/test.ts')).test);
 }
 
 function addRender(program: CliCommand): void {

@@ -3,7 +3,7 @@ import type { LockKind, LockRef } from '../core/lock.ts';
 import { leaderAnnotation } from '../locks/annotation.ts';
 import { isObject, at, textAt, type JsonObject } from '../locks/json.ts';
 import { microTime, secondTime } from '../api-server/times.ts';
-import { objectAt } from '../api-server/json.ts';
+import { objectAt, parseJson } from '../api-server/json.ts';
 
 /** The API group, version and resource of each lock kind. */
 export const kinds: Readonly<Record<LockKind, { group: string; version: string; resource: string }>> = {
@@ -62,7 +62,8 @@ export function releasedLock(kind: LockKind, old: JsonObject, nowMs: number): Js
 
 /** The record in an object; null if it is missing or unreadable. */
 export function storedRecordOf(kind: LockKind, object: JsonObject): ClientRecord | null {
-  const record = kind === 'Lease' ? at(object, 'spec') : parseAnnotation(object);
+  const annotation = textAt(object, 'metadata', 'annotations', leaderAnnotation);
+  const record = kind === 'Lease' ? at(object, 'spec') : parseJson(annotation);
   if (!isObject(record)) return null;
   const seconds = record['leaseDurationSeconds'];
   const transitions = record[transitionsKey(kind)];
@@ -83,12 +84,4 @@ function withRecord(kind: LockKind, object: JsonObject, record: JsonObject): Jso
   const metadata = objectAt(object, 'metadata');
   const annotations = { ...objectAt(metadata, 'annotations'), [leaderAnnotation]: JSON.stringify(record) };
   return { ...object, metadata: { ...metadata, annotations } };
-}
-
-function parseAnnotation(object: JsonObject): unknown {
-  try {
-    return JSON.parse(textAt(object, 'metadata', 'annotations', leaderAnnotation));
-  } catch {
-    return null;
-  }
 }

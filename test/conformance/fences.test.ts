@@ -30,6 +30,7 @@ import {
 import { startLateApiServer } from './support/late-api-server.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { clientFor } from './support/requests.ts';
+import { testIo } from '../cli/support/io.ts';
 
 /** LIMIT: an API server learns of a new policy within a second or so, and of a Lease within milliseconds. */
 const patience = { timeout: 20_000, interval: 20 };
@@ -214,10 +215,7 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
     metadata: { name, namespace },
     spec,
   };
-  const io = {
-    readStandardInput: () => Promise.resolve(JSON.stringify(manifest)),
-    write: (text: string) => void outputs.push(text),
-  };
+  const io = testIo({ input: JSON.stringify(manifest), stdout: { write: (text) => outputs.push(text) } });
   const lock = 'lease/operator';
   expect(await fenceSuggest({ lock, namespace, kubeconfig, auditLog: auditLog ?? '' }, io)).toBe(0);
   expect(parse(outputs[0] ?? '')).toEqual({

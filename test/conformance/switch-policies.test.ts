@@ -18,6 +18,7 @@ import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { createOwnNamespace, ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import { configurationPath, findObject, mergePatch, nameOf } from './support/requests.ts';
 import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import { testIo } from '../cli/support/io.ts';
 
 const objects = inertObjects;
 const install = objectsIn(read('manifests/install.yaml'));
@@ -249,20 +250,11 @@ describe('several replicas, with the manifests and their rights', () => {
     await start();
     await expectQuiet();
     expect(await states()).toEqual(allAre('inert'));
-    let text = '';
-    const io = {
-      readStandardInput: () => Promise.resolve(''),
-      write: (part: string) => {
-        text += part;
-      },
-      warn: (line: string) => {
-        expect.fail(line);
-      },
-    };
+    const io = testIo({ stderr: { write: (line) => expect.fail(line) } });
     const { kubeconfig } = controlPlane;
     const named = { namespace: ownNamespace, serviceAccount: 'lockwarden', output: 'yaml' };
     await render({ files: [], kubeconfig, ...named }, io);
-    const rendered = objectsIn(text);
+    const rendered = objectsIn(io.text);
     for (const object of rendered) await applier.apply(object);
     expect(await states()).toEqual(allAre('active'));
     await replicas.close();

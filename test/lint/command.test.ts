@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { lint } from '../../src/cli/policies/lint.ts';
+import { testIo } from '../cli/support/io.ts';
 
 const clean = `apiVersion: lockwarden.dev/v1alpha1
 kind: LockPolicy
@@ -27,17 +28,9 @@ interface Ran {
 }
 
 async function run(files: readonly string[], output = 'text', standardInput = ''): Promise<Ran> {
-  let text = '';
-  const exitCode = await lint(
-    { files, output, lockwardenNamespace: 'lockwarden-system' },
-    {
-      readStandardInput: () => Promise.resolve(standardInput),
-      write: (part) => {
-        text += part;
-      },
-    },
-  );
-  return { exitCode, text };
+  const io = testIo({ input: standardInput });
+  const exitCode = await lint({ files, output, lockwardenNamespace: 'lockwarden-system' }, io);
+  return { exitCode, text: io.text };
 }
 
 beforeAll(async () => {

@@ -3,7 +3,7 @@ import { anchorObjects } from '../../cel/anchors.ts';
 import { fenceObjects } from '../../fence/objects.ts';
 import { choiceOf } from '../choice.ts';
 import { fencesOf } from './files.ts';
-import { processIo, type LintIo } from '../policies/lint.ts';
+import { processIo, type Io } from '../io.ts';
 import { printers } from '../policies/render.ts';
 
 export interface FenceOptions {
@@ -13,9 +13,9 @@ export interface FenceOptions {
 }
 
 /** Prints the objects. Resolves to the exit code. @throws LockwardenError `UsageInvalid` */
-export async function fence(options: FenceOptions, io: LintIo = processIo): Promise<number> {
+export async function fence(options: FenceOptions, io: Io = processIo()): Promise<number> {
   const print = printers[choiceOf('--output', options.output, ['yaml', 'json'])];
-  const fences = await fencesOf(options.files, io.readStandardInput);
-  io.write(print([...anchorObjects('Validating'), ...fences.flatMap(fenceObjects)]));
+  const fences = await fencesOf(options.files, io.stdin);
+  io.stdout.write(print([...anchorObjects('Validating'), ...fences.flatMap(fenceObjects)]));
   return 0;
 }

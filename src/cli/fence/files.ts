@@ -2,6 +2,7 @@
 import { usageError } from '../../errors.ts';
 import type { LockFence } from '../../fence/api.ts';
 import { readFences } from '../../fence/parse.ts';
+import type { StandardInput } from '../../input/files.ts';
 import type { SourceFile } from '../../input/manifests.ts';
 import { policyFiles } from '../policies/files.ts';
 
@@ -12,9 +13,9 @@ import { policyFiles } from '../policies/files.ts';
  */
 export async function fencesOf(
   names: readonly string[],
-  readStandardInput: () => Promise<string>,
+  stdin: StandardInput,
 ): Promise<readonly LockFence[]> {
-  const files = await policyFiles(names, readStandardInput);
+  const files = await policyFiles(names, stdin);
   const fences = files.flatMap(fencesIn);
   if (fences.length === 0) throw usageError('there is no LockFence in these files');
   return fences;

@@ -9,7 +9,7 @@ import { refusalMark } from '../../fence/expressions.ts';
 import { isIdentityOf, podPattern } from '../../fence/pods.ts';
 import { listAt, textAt } from '../../locks/json.ts';
 import { Table } from '../../print/table.ts';
-import { processIo, type LintIo } from '../policies/lint.ts';
+import { processIo, type Io } from '../io.ts';
 import { fencesOf } from './files.ts';
 import { protectedObject } from './protected-object.ts';
 
@@ -32,10 +32,10 @@ interface Trial {
 }
 
 /** Prints each trial. Resolves to 0 if the holders may write and nobody else may, else to 3. */
-export async function fenceProve(options: FenceProveOptions, io: LintIo = processIo): Promise<number> {
+export async function fenceProve(options: FenceProveOptions, io: Io = processIo()): Promise<number> {
   const insecure = options.server.find((server) => !/^https:\/\/[^/]/.test(server));
   if (insecure !== undefined) throw usageError(`--server cannot be \`${insecure}\`: give https://HOST:PORT`);
-  const fences = await fencesOf(options.files, io.readStandardInput);
+  const fences = await fencesOf(options.files, io.stdin);
   const source = { file: options.kubeconfig, context: options.context };
   const admin = createKubeClient(loadKubeconfig(source));
   try {
@@ -49,7 +49,7 @@ export async function fenceProve(options: FenceProveOptions, io: LintIo = proces
           trials.push({ fence, server, pod, holds: isIdentityOf(pod, holder), ...outcome });
         }
     }
-    io.write(table().print(trials));
+    io.stdout.write(table().print(trials));
     return trials.every(isExpectedResult) ? 0 : 3;
   } finally {
     admin.close();

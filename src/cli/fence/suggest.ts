@@ -14,7 +14,7 @@ import { at, listAt, textAt, type JsonObject } from '../../locks/json.ts';
 import { apiVersion } from '../../policy/api.ts';
 import { printData } from '../../print/data.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
-import { processIo, type LintIo } from '../policies/lint.ts';
+import { processIo, type Io } from '../io.ts';
 
 export interface FenceSuggestOptions extends LockOptions {
   /** A file, or `-` for standard input. */
@@ -22,7 +22,7 @@ export interface FenceSuggestOptions extends LockOptions {
 }
 
 /** Prints a fence that only warns. Resolves to the exit code. @throws LockwardenError if the lock cannot be fenced */
-export async function fenceSuggest(options: FenceSuggestOptions, io: LintIo = processIo): Promise<number> {
+export async function fenceSuggest(options: FenceSuggestOptions, io: Io = processIo()): Promise<number> {
   const { lock, config } = lockAndConfig(options);
   const { kind, namespace, name } = lock;
   if (kind !== 'Lease') throw unfenceable(describeLock(lock), 'only Leases can be fenced');
@@ -39,7 +39,7 @@ export async function fenceSuggest(options: FenceSuggestOptions, io: LintIo = pr
     // The name must be a DNS label, which cannot end with `-`.
     const metadata = { name: name.replaceAll('.', '-').slice(0, 63).replace(/-+$/, ''), namespace };
     const spec = { lock: name, candidates, writes, enforcement: 'Warn' };
-    io.write(printData({ apiVersion, kind: lockFence.kind, metadata, spec }, 'yaml'));
+    io.stdout.write(printData({ apiVersion, kind: lockFence.kind, metadata, spec }, 'yaml'));
     return 0;
   } finally {
     client.close();

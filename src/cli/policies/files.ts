@@ -2,55 +2,42 @@
 import { glob, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { usageError } from '../../errors.ts';
-import { readText, whyUnreadable } from '../../input/files.ts';
+import { readText, type StandardInput } from '../../input/files.ts';
 import type { SourceFile } from '../../input/manifests.ts';
+
+/**
+ * Recognises policy files in a folder by `apiVersion` or `kind`. Either is enough, because the other may be misspelled. A
+ * CustomResourceDefinition also contains the kind, but indented further.
+ */
+const policyPattern =
+  /\bapiVersion["']?\s*:\s*["']?lockwarden\.dev\/|(?:^(?:- | {2})?|["'])kind["']?\s*:\s*["']?(?:Cluster)?LockPolicy\b/m;
 
 /**
  * Reads the given paths without duplicates. A folder yields its policy files, and `-` is standard input.
  *
  * @throws LockwardenError `UsageInvalid` for a file that cannot be read
  */
-export async function policyFiles(
-  names: readonly string[],
-  readStandardInput: () => Promise<string>,
-): Promise<readonly SourceFile[]> {
-  const files = new Map<string, SourceFile>();
-  for (const name of names)
-    for (const file of await filesOf(name, readStandardInput)) files.set(file.name, file);
-  return [...files.values()];
-}
-
-async function filesOf(
-  name: string,
-  readStandardInput: () => Promise<string>,
-): Promise<readonly SourceFile[]> {
-  if (name === '-') return [{ name: '<standard input>', text: await readStandardInput() }];
-  const found = await stat(name).catch((error: unknown) => {
-    throw usageError(`\`${name}\` cannot be read: ${whyUnreadable(error)}`);
-  });
-  return found.isDirectory() ? filesIn(name) : [await fileAt(name)];
+export async function policyFiles(paths: readonly string[], stdin: StandardInput): Promise<SourceFile[]> {
+  const files: SourceFile[] = [];
+  for (const path of paths) {
+    // If `stat` fails, `readText` reports why.
+    const stats = path === '-' ? null : await stat(path).catch(() => null);
+    if (stats?.isDirectory() === true) files.push(...(await filesIn(path, stdin)));
+    else files.push({ name: path === '-' ? '<standard input>' : path, text: await readText(path, stdin) });
+  }
+  return [...new Map(files.map((file) => [file.name, file])).values()];
 }
 
 /** The files of a folder that hold policies; not its policy tests, which `lockwarden test` reads. */
-async function filesIn(folder: string): Promise<readonly SourceFile[]> {
+async function filesIn(folder: string, stdin: StandardInput): Promise<readonly SourceFile[]> {
   const exclude = (name: string): boolean => name === 'node_modules';
   const files: SourceFile[] = [];
   for await (const path of glob('**/*.{yaml,yml,json}', { cwd: folder, exclude })) {
     if (/\.locktest\.ya?ml$/.test(path)) continue;
-    const file = await fileAt(join(folder, path));
-    if (policyForm.test(file.text)) files.push(file);
+    const name = join(folder, path);
+    const text = await readText(name, stdin);
+    if (policyPattern.test(text)) files.push({ name, text });
   }
   if (files.length > 0) return files.sort((a, b) => (a.name < b.name ? -1 : 1));
   throw usageError(`\`${folder}\` holds no policies: name files, or another folder`);
-}
-
-/**
- * Recognises policy files in a folder by `apiVersion` or `kind`. Either is enough, because the other may be misspelled. A
- * CustomResourceDefinition also contains the kind, but indented further.
- */
-const policyForm =
-  /\bapiVersion["']?\s*:\s*["']?lockwarden\.dev\/|(?:^(?:- | {2})?|["'])kind["']?\s*:\s*["']?(?:Cluster)?LockPolicy\b/m;
-
-async function fileAt(path: string): Promise<SourceFile> {
-  return { name: path, text: await readText(path, () => process.stdin) };
 }

@@ -3,7 +3,6 @@ import { LockwardenError, usageError } from '../../errors.ts';
 import { createKubeClient } from '../../api-server/client.ts';
 import type { JsonObject } from '../../api-server/json.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
-import { readText } from '../../input/files.ts';
 import { refuseWithoutPolicies } from '../../input/looks-like.ts';
 import { policiesOf } from '../../lint/lint.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -14,6 +13,7 @@ import { printData, yaml } from '../../print/data.ts';
 import { printable } from '../../print/text.ts';
 import { choiceOf } from '../choice.ts';
 import { readPolicies } from '../cluster/policies.ts';
+import { processIo, type Io } from '../io.ts';
 import { policyFiles } from './files.ts';
 
 export interface RenderOptions {
@@ -23,52 +23,34 @@ export interface RenderOptions {
   readonly context?: string;
   /** lockwarden's own namespace. */
   readonly namespace: string;
-  /** The ServiceAccount with which lockwarden writes its guard Lease. */
+  /** The ServiceAccount with which lockwarden writes its heartbeat Lease. */
   readonly serviceAccount: string;
   readonly output: string;
 }
 
-export interface RenderIo {
-  readonly readStandardInput: () => Promise<string>;
-  readonly write: (text: string) => void;
-  /** Prints a one-line warning that the output may be incomplete. */
-  readonly warn: (line: string) => void;
-}
-
-const processIo: RenderIo = {
-  readStandardInput: () => readText('-', () => process.stdin),
-  write: (output) => {
-    process.stdout.write(output);
-  },
-  warn: (line) => {
-    process.stderr.write(`lockwarden: ${printable(line)}\n`);
-  },
-};
-
 /** Prints the objects. Resolves to the exit code. @throws LockwardenError, KubeError */
-export async function render(options: RenderOptions, io: RenderIo = processIo): Promise<number> {
+export async function render(options: RenderOptions, io: Io = processIo()): Promise<number> {
   const { namespace: ownNamespace, serviceAccount } = options;
   const print = printers[choiceOf('--output', options.output, ['yaml', 'json'])];
   const store = await (options.files.length > 0 ? storeOfFiles(options, io) : storeOfCluster(options));
   const username = `system:serviceaccount:${ownNamespace}:${serviceAccount}`;
   const objects = switchObjects({ scope: switchScope(store, ownNamespace), ownNamespace, username });
-  io.write(print(objects));
+  io.stdout.write(print(objects));
   return 0;
 }
 
-async function storeOfFiles({ files, namespace }: RenderOptions, io: RenderIo): Promise<PolicyStore> {
-  const read = await policyFiles(files, io.readStandardInput);
+async function storeOfFiles({ files, namespace }: RenderOptions, io: Io): Promise<PolicyStore> {
+  const read = await policyFiles(files, io.stdin);
   const { store, byLabels, errors } = policiesOf(read, namespace);
   const [first] = errors;
   if (first !== undefined) {
-    const place = `${first.file}:${String(first.line)}`;
-    const advice = `\`lockwarden lint\` tells more`;
-    throw usageError(`${place}: ${first.message}: ${first.suggestion}; ${advice}`);
+    const { file, line, message, suggestion } = first;
+    throw usageError(`${file}:${line}: ${message}: ${suggestion}; \`lockwarden lint\` lists all errors`);
   }
   if ([...store.policies].length === 0) refuseWithoutPolicies(read);
   for (const ref of byLabels) {
-    const needed = 'what it says holds for the namespaces that are among the files, and for no others';
-    io.warn(`${describePolicy(ref)} selects namespaces by labels: ${needed}`);
+    const warning = 'selects namespaces by labels: it applies only to the Namespaces in these files';
+    io.stderr.write(`lockwarden: ${printable(describePolicy(ref))} ${warning}\n`);
   }
   return store;
 }

@@ -1,7 +1,7 @@
 /** `lockwarden test`: runs suites of policy tests, offline or on a cluster. */
 import { statSync } from 'node:fs';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
-import type { Clock } from '../../clock.ts';
+import { systemClock, type Clock } from '../../clock.ts';
 import { LockwardenError, messageOf, misusedFlag, usageError } from '../../errors.ts';
 import { readText } from '../../input/files.ts';
 import { findSuites } from '../../policy-tests/find.ts';
@@ -17,6 +17,7 @@ import { FileWatch } from '../../policy-tests/watch-files.ts';
 import { painter, takesColour, type Printed } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import { showProgress } from '../../print/progress.ts';
+import { untilSignalled } from '../signals.ts';
 
 const reports = { tree: treeOf, json: jsonOf, junit: junitOf };
 
@@ -45,7 +46,7 @@ export interface TestIo {
 type Settings = Omit<TestOptions, 'scale'> & { readonly scale: number; readonly pattern: RegExp };
 
 /** Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a suite is invalid. @throws LockwardenError */
-export async function test(options: TestOptions, io: TestIo): Promise<number> {
+export async function test(options: TestOptions, io: TestIo = processIo()): Promise<number> {
   const settings = settingsOf(options);
   if (settings.watch) return runOnChanges(settings, io);
   try {
@@ -55,6 +56,16 @@ export async function test(options: TestOptions, io: TestIo): Promise<number> {
     io.stderr.write('lockwarden: interrupted before all tests had run; their objects were removed\n');
     return 1;
   }
+}
+
+/** The first SIGTERM or SIGINT ends a run gracefully. The second one exits immediately. */
+function processIo(): TestIo {
+  const { stdin, stdout, stderr, env } = process;
+  const { first, second } = untilSignalled();
+  const interrupt = new AbortController();
+  void first.then(() => interrupt.abort());
+  void second.then(() => process.exit(1));
+  return { stdin, stdout, stderr, env, clock: systemClock(), signal: interrupt.signal };
 }
 
 function settingsOf(options: TestOptions): Settings {

@@ -5,7 +5,7 @@
 import { namespaceOf } from '../../config.ts';
 import { enforcements } from '../../core/reasons.ts';
 import { usageError } from '../../errors.ts';
-import { nameOf, readText } from '../../input/files.ts';
+import { nameOf } from '../../input/files.ts';
 import { refuseWithoutPolicies } from '../../input/looks-like.ts';
 import { policiesOf } from '../../lint/lint.ts';
 import type { LintRule } from '../../lint/finding.ts';
@@ -65,7 +65,7 @@ async function loadPolicies(
   ownNamespace: string,
   { stdin }: Io,
 ): Promise<PolicyStore> {
-  const files = await policyFiles(names, () => readText('-', stdin));
+  const files = await policyFiles(names, stdin);
   const { store, errors } = policiesOf(files, ownNamespace);
   const faults = errors.filter(({ rule }) => refusedByCluster.includes(rule));
   if (faults.length > 0) {

@@ -4,6 +4,7 @@ import { anchorObjects } from '../../../src/cel/anchors.ts';
 import { fence } from '../../../src/cli/fence/fence.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
 import { fence as operator, manifestWith } from '../../fence/support/fence.ts';
+import { testIo } from '../support/io.ts';
 
 const file = (lock: string): string => `apiVersion: v1
 kind: ConfigMap
@@ -19,13 +20,9 @@ spec:
 `;
 
 async function run(standardInput: string, output = 'yaml'): Promise<string> {
-  let text = '';
-  const write = (part: string): void => {
-    text += part;
-  };
-  const io = { readStandardInput: () => Promise.resolve(standardInput), write };
+  const io = testIo({ input: standardInput });
   expect(await fence({ files: ['-'], output }, io)).toBe(0);
-  return text;
+  return io.text;
 }
 
 describe('lockwarden fence', () => {

@@ -9,6 +9,7 @@ import { fenceSuggest } from '../../../src/cli/fence/suggest.ts';
 import { failure, kubeconfigText } from '../../api-server/support/fake-api-server.ts';
 import { startCluster, type Cluster } from '../../fence/support/cluster.ts';
 import { manifestWith } from '../../fence/support/fence.ts';
+import { testIo } from '../support/io.ts';
 
 const [leader, standby] = ['operator-7d4b9c8f6d-x2x4z', 'operator-7d4b9c8f6d-b5n6m'];
 const lease = '/apis/coordination.k8s.io/v1/namespaces/team/leases/operator';
@@ -17,17 +18,11 @@ const manifest = JSON.stringify(manifestWith());
 let cluster: Cluster;
 let folder: string;
 let kubeconfig: string;
-let output: string;
-const io = {
-  readStandardInput: () => Promise.resolve(manifest),
-  write: (text: string) => {
-    output += text;
-  },
-};
+let io: ReturnType<typeof testIo>;
 
 beforeEach(async () => {
   cluster = await startCluster();
-  output = '';
+  io = testIo({ input: manifest });
   folder = await mkdtemp(join(tmpdir(), 'fence-'));
   kubeconfig = join(folder, 'kubeconfig');
   await writeFile(kubeconfig, kubeconfigText(cluster.server.url, 'team'));
@@ -65,9 +60,9 @@ describe('fence prove', () => {
   it('exits with 0 if the holder may write and the others may not', async () => {
     refuse([standby]);
     expect(await prove()).toBe(0);
-    expect(output).toMatch(new RegExp(`${leader} +yes +passes +yes\\n`));
-    expect(output).toMatch(new RegExp(`${standby} +no +refused +yes\\n`));
-    expect(output).not.toContain('migrate');
+    expect(io.text).toMatch(new RegExp(`${leader} +yes +passes +yes\\n`));
+    expect(io.text).toMatch(new RegExp(`${standby} +no +refused +yes\\n`));
+    expect(io.text).not.toContain('migrate');
   });
 
   it.each([[[]], [[leader]], [[leader, standby]]])('exits with 3 if %j are refused', async (refused) => {
@@ -107,7 +102,7 @@ describe('fence suggest', () => {
     const refused = event(standby, 'configmaps', { code: 403 });
     const shared = [event(leader, 'secrets'), event(standby, 'secrets')];
     expect(await suggest(before, refused, 'no JSON', ...shared, event(leader, 'configmaps'))).toBe(0);
-    expect(parse(output)).toMatchObject({
+    expect(parse(io.text)).toMatchObject({
       metadata: { name: 'operator', namespace: 'team' },
       spec: {
         candidates: { serviceAccount: 'operator' },
@@ -123,7 +118,7 @@ describe('fence suggest', () => {
     cluster.objects.delete(lease);
     cluster.objects.set(lease.replace(/operator$/, name), { metadata: { name }, spec });
     await suggestFor(`lease/${name}`, event(leader, 'configmaps'));
-    expect(parse(output)).toMatchObject({ metadata: { name: 'a'.repeat(62) }, spec: { lock: name } });
+    expect(parse(io.text)).toMatchObject({ metadata: { name: 'a'.repeat(62) }, spec: { lock: name } });
   });
 
   it('says why a lock cannot be fenced', async () => {

@@ -1,51 +1,20 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { render, type RenderOptions } from '../../../src/cli/policies/render.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { inertObjects, switchObjects } from '../../../src/cel/switch-policies.ts';
 import { switchScope } from '../../../src/cel/switch-terms.ts';
+import { folder, policy, put } from '../../policy-tests/suites.ts';
+import { testIo, type Output } from '../support/io.ts';
 
-const policy = (spec: string, name = 'p'): string => `apiVersion: lockwarden.dev/v1alpha1
-kind: ClusterLockPolicy
-metadata: { name: ${name} }
-spec: ${spec}
-`;
-
-let folder: string;
-
-beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'lockwarden-render-'));
-});
-
-afterAll(() => rm(folder, { recursive: true }));
-
-interface Ran {
-  readonly text: string;
-  readonly warnings: readonly string[];
+async function run(input: string, options: Partial<RenderOptions> = {}): Promise<Output> {
+  const io = testIo({ input });
+  const defaults = { namespace: 'lockwarden-system', serviceAccount: 'lockwarden', output: 'yaml' };
+  expect(await render({ files: ['-'], ...defaults, ...options }, io)).toBe(0);
+  return io;
 }
 
-async function run(standardInput: string, options: Partial<RenderOptions> = {}): Promise<Ran> {
-  let text = '';
-  const warnings: string[] = [];
-  const byDefault = { namespace: 'lockwarden-system', serviceAccount: 'lockwarden', output: 'yaml' };
-  const exitCode = await render(
-    { files: ['-'], ...byDefault, ...options },
-    {
-      readStandardInput: () => Promise.resolve(standardInput),
-      write: (part) => {
-        text += part;
-      },
-      warn: (line) => warnings.push(line),
-    },
-  );
-  expect(exitCode).toBe(0);
-  return { text, warnings };
-}
-
-const objectsIn = ({ text }: Ran): readonly unknown[] =>
+const objectsIn = ({ text }: Output): readonly unknown[] =>
   parseAllDocuments(text).map((document) => document.toJS() as unknown);
 
 describe('lockwarden render', () => {
@@ -54,57 +23,53 @@ describe('lockwarden render', () => {
     const store = new PolicyStore(ownNamespace);
     const ref = { kind: 'ClusterLockPolicy', namespace: '', name: 'p' } as const;
     store.put({ ref, generation: 1, spec: { tolerance: '5s' } });
-    const ran = await run(policy('{ tolerance: 5s }'), { namespace: 'own', serviceAccount: 'guard' });
-    expect(objectsIn(ran)).toEqual(
+    const output = await run(policy('{ tolerance: 5s }'), { namespace: 'own', serviceAccount: 'guard' });
+    expect(objectsIn(output)).toEqual(
       switchObjects({
         scope: switchScope(store, ownNamespace),
         ownNamespace,
         username: 'system:serviceaccount:own:guard',
       }),
     );
-    expect(ran.warnings).toEqual([]);
+    expect(output.errors).toBe('');
   });
 
   it('prints a List in JSON', async () => {
     const { text } = await run(policy('{ enforcement: Audit }'), { output: 'json' });
-    expect(JSON.parse(text)).toEqual({
-      apiVersion: 'v1',
-      kind: 'List',
-      items: inertObjects,
-    });
+    expect(JSON.parse(text)).toEqual({ apiVersion: 'v1', kind: 'List', items: inertObjects });
   });
 
   it('reads files and folders', async () => {
-    await writeFile(join(folder, 'policy.yaml'), policy('{ tolerance: 7s }'));
+    put('policy.yaml', policy('{ tolerance: 7s }'));
     expect((await run('', { files: [folder] })).text).toContain('7000');
   });
 
-  it('goes by the labels of namespaces that are among the files, and says so', async () => {
+  it('uses the labels of Namespaces in the files, with a warning', async () => {
     const selecting = policy(
       '{ match: { namespaceSelector: { matchLabels: { tier: gold } } }, tolerance: 7s }',
     );
-    const namespace = `---
+    const namespace = `
+---
 apiVersion: v1
 kind: Namespace
 metadata: { name: team, labels: { tier: gold } }
 `;
     expect((await run(selecting)).text).not.toContain('7000');
-    const ran = await run(selecting + namespace);
-    expect(ran.text).toContain('7000');
-    expect(ran.warnings).toHaveLength(1);
-    expect(ran.warnings[0]).toContain('selects namespaces by labels');
+    const output = await run(selecting + namespace);
+    expect(output.text).toContain('7000');
+    expect(output.errors).toMatch(/^.* selects namespaces by labels.*\n$/);
   });
 
-  it('prints nothing of policies with a mistake, and names the first', async () => {
+  it('refuses invalid policies, and names the first error', async () => {
     await expect(run(policy('{ tolerance: soon }'))).rejects.toMatchObject({ code: 'UsageInvalid' });
-    await expect(run(policy('{ tolerance: soon }'))).rejects.toThrow(/<standard input>:4/);
+    await expect(run(policy('{ tolerance: soon }'))).rejects.toThrow(/<standard input>:1/);
   });
 
-  it('prints nothing where there is no policy', async () => {
+  it('refuses input without a policy', async () => {
     await expect(run('apiVersion: v1\nkind: Service\n')).rejects.toThrow('there is no policy in');
   });
 
-  it('knows two formats', async () => {
+  it('refuses an unknown format', async () => {
     await expect(run(policy('{}'), { output: 'xml' })).rejects.toThrow('--output does not take `xml`');
   });
 });
