@@ -1,4 +1,4 @@
-# Refuses nothing and warns nobody; records what would have been refused.
+# Records violations, without refusals or warnings.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:

@@ -3,7 +3,7 @@ apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
 policies:
   - policy.yaml
-  # A namespace that is ahead of the rest of the cluster.
+  # This namespace already enforces the rules.
   - apiVersion: lockwarden.dev/v1alpha1
     kind: LockPolicy
     metadata: { name: enforced, namespace: ahead }

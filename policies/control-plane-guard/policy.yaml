@@ -1,4 +1,4 @@
-# Guards the election locks of the control plane, which nothing guards otherwise.
+# Guards the control plane's election locks, which are not guarded by default.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:
@@ -6,7 +6,7 @@ metadata:
 spec:
   match:
     kinds: [Lease]
-    # Only full names reach the system's namespaces.
+    # A system namespace is covered only if it is listed by its full name.
     namespaces: [kube-system]
     names: [kube-controller-manager, kube-scheduler, cloud-controller-manager]
   enforcement: Deny

@@ -3,7 +3,7 @@ apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
 policies: [policy.yaml]
 
-# Of the three the one that a test cluster does not have: a lock that is in use is never played with.
+# A test cluster does not have this one of the three locks. Tests never use an existing lock.
 lock: { namespace: kube-system, name: cloud-controller-manager, start: { holder: leader } }
 
 actors:

@@ -2,7 +2,7 @@
 apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
 metadata: { name: default-cluster-guard-floor }
-# What namespaces make of the cluster's guard: each of these asks for more than the floor allows.
+# Each of these LockPolicies asks for more than the floor allows.
 policies:
   - policy.yaml
   - apiVersion: lockwarden.dev/v1alpha1

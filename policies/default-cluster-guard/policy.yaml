@@ -1,10 +1,10 @@
-# What holds without any policy, written down, and a floor under what namespaces make of it.
+# States the built-in defaults, and limits how far a namespace can relax them.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:
   name: default-cluster-guard
 spec:
-  # `enforcement` is not set: without a policy it is Deny, and with audit-only beside this one, Audit.
+  # `enforcement` is not set, so it is Deny by default, and Audit while audit-only is applied.
   profile: Compatible
   tolerance: 1s
   deletion: Tombstone

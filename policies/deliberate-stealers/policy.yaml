@@ -1,4 +1,4 @@
-# Clients that take live locks on purpose: they may, with a warning, and nobody else.
+# Allows Istio and Camel to take live locks, with a warning. Everyone else is refused.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:
@@ -6,7 +6,7 @@ metadata:
 spec:
   match:
     namespaces: [istio-system]
-    # Only a policy that names them covers Istio’s locks.
+    # Istio's locks are covered only by a policy that names them.
     names: [istio-*]
   enforcement: Deny
   exempt:

@@ -1,14 +1,14 @@
-# Records what happens to the control plane’s locks, and refuses nothing there.
+# Records violations in kube-system, without refusing them.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:
   name: kube-system-observe
 spec:
   match:
-    # Only full names reach the system’s namespaces.
+    # A system namespace is covered only if it is listed by its full name.
     namespaces: [kube-system]
     excludeNames:
-      # Heartbeats of servers, which elect nobody, and the API server’s own election.
+      # Server heartbeats, which are not elections, and the API server's own election.
       - apiserver-*
       - konnectivity-*
       - leader-election-controller

@@ -1,4 +1,4 @@
-# Locks in ConfigMaps and Endpoints: guarded like Leases, with room for their whole seconds, and no new ones unnoticed.
+# Gives locks in ConfigMaps and Endpoints more tolerance, and warns about new ones.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:

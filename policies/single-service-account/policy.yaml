@@ -1,4 +1,4 @@
-# One lock, one ServiceAccount: nobody else takes it, whatever RBAC lets them write.
+# Only one ServiceAccount can take this lock, even if RBAC lets others write it.
 apiVersion: lockwarden.dev/v1alpha1
 kind: LockPolicy
 metadata:
@@ -10,6 +10,6 @@ spec:
     names: [orders-controller]
   candidates:
     serviceAccounts: [orders-controller]
-    # Identities of controller-runtime: the pod’s name, `_`, and something random.
+    # A controller-runtime identity is the pod's name, `_`, and a random suffix.
     holder: PodNamePrefix
   message: this lock is the orders controller’s; ask the orders team

@@ -1,4 +1,4 @@
-# Leases that only client-go, or a client that writes as it does, is to hold.
+# Requires that Leases are written as client-go writes them.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:
