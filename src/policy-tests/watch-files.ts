@@ -1,4 +1,5 @@
 /** Notices changes of files. */
+import { existsSync } from 'node:fs';
 import { watch } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,9 +25,13 @@ export class FileWatch {
     void this.#follow(folder, true);
   }
 
-  /** Adds files to the watch. */
+  /** If a file's folder does not exist yet, watches the nearest parent that does. */
   followFiles(files: readonly string[]): void {
-    for (const folder of new Set(files.map((file) => dirname(file)))) void this.#follow(folder, false);
+    for (const file of files) {
+      let folder = dirname(file);
+      while (!existsSync(folder) && folder !== dirname(folder)) folder = dirname(folder);
+      void this.#follow(folder, false);
+    }
   }
 
   /** Waits for a change since the last call, and then for a quiet period. Resolves to false if the watch has ended. */

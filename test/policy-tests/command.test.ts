@@ -1,6 +1,7 @@
 /** `lockwarden test` as a function: paths in, text and exit codes out. */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Readable } from 'node:stream';
 import { describe, expect, it, vi } from 'vitest';
 import { test, type TestOptions } from '../../src/cli/policies/test.ts';
@@ -181,5 +182,17 @@ describe('lockwarden test --watch', () => {
       '1 failed, 3 passed in 0 ms',
       '2 passed in 0 ms',
     ]);
+  });
+
+  it('waits for a missing policy folder instead of running in a loop', async () => {
+    const stop = new AbortController();
+    const running = run({ paths: [put('suites/a.locktest.yaml', withPolicy)], watch: true }, stop);
+    await vi.waitFor(() => expect(output.stderr).toContain('watching'), patience);
+    await sleep(500);
+    expect(output.stderr.match(/cannot be read/g)).toHaveLength(1);
+    put('policies/p.yaml', policy('{}'));
+    await untilRuns(1);
+    stop.abort();
+    expect(await running).toMatchObject({ code: 0 });
   });
 });
