@@ -35,8 +35,9 @@ function subjectOf(key: PropertyKey | undefined): string {
 
 function problemOf(issue: Issue, value: unknown): string {
   if (value === undefined) return 'is missing';
-  if (issue.code === 'too_small') return 'is empty';
   const refusal = `does not take ${quoted(value)}`;
+  if (issue.code === 'too_small')
+    return typeof value === 'number' ? `${refusal}: give at least ${issue.minimum}` : 'is empty';
   if (issue.code === 'invalid_type') return `${refusal}: give ${typeNames[issue.expected] ?? issue.expected}`;
   if (issue.code !== 'invalid_value') return `${refusal}: ${asClause(issue.message)}`;
   const choices = issue.values.map(String);

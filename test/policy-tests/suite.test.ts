@@ -109,6 +109,7 @@ describe('an error in a suite is reported with its line', () => {
     ],
     [`  - { name: t, steps: [${step}] }`, '7: the name `t` appears twice'],
     ['  - { name: u, steps: [] }', '7: `steps` is empty'],
+    ['lock: { start: { transitions: -1 } }', '7: `transitions` does not take `-1`: give at least 0'],
     ['polices: []', '7: the field `polices` is not known; did you mean `policies`?'],
     ['policies: [p.yml]', '7: `p.yml` cannot be read: there is no such file or folder'],
     [`policies: [${policy('{}')}, ${policy('{}')}]`, '7: the policy `clusterlockpolicy/p` appears twice'],
