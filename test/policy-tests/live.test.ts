@@ -75,6 +75,13 @@ it('creates a namespace once, requires the same labels in all suites, and delete
   expect(await writes).toEqual([{ metadata }, 'DELETE /api/v1/namespaces/shop']);
 });
 
+it('gives each generated namespace a unique name and the labels of the default namespace', async () => {
+  const writes = answer(ok, missing, ok, ok, ok);
+  await run(`${timeline(renewal)}namespaces: [{ name: locktest, labels: { tier: prod } }]`);
+  const name = expect.stringMatching(/^locktest-\w{6}-1$/) as string;
+  expect(await writes).toContainEqual({ metadata: { name, labels: { tier: 'prod' } } });
+});
+
 it('deletes only what it may have created, the newest first, and reports leftovers', async () => {
   const created = new CreatedObjects(server.client);
   const taken = new KubeError('already-exists', 'it exists', { status: 409 });

@@ -113,7 +113,8 @@ export class LiveRunner {
     const accounts = jobs.flatMap(({ moved }) => principalsOf(moved)).filter((as) => as.kind === 'account');
     const policies = suite.policies.filter(({ hasNamespace }) => hasNamespace).map(({ ref }) => ref);
     for (const { namespace } of [...locks, ...accounts, ...policies]) {
-      const labels = suite.namespaces.get(namespace) ?? {};
+      const isGenerated = jobs.some(({ id }) => id === namespace);
+      const labels = suite.namespaces.get(isGenerated ? defaultNamespace : namespace) ?? {};
       const earlier = this.#namespaceLabels.get(namespace);
       if (earlier === undefined) await applyNamespace(namespace, labels, this.#session, this.#namespaces);
       else if (!isDeepStrictEqual(earlier, labels))
