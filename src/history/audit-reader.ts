@@ -38,7 +38,7 @@ export class AuditReader {
 
   read(piece: Piece): readonly LoggedWrite[] {
     if ('tooLong' in piece) {
-      this.format.passedOverLongLine();
+      this.format.skippedLongLine();
       return this.#skipLine('tooLong');
     }
     const { bytes, complete } = piece;

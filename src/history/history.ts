@@ -18,7 +18,7 @@ import { mayBeLock } from '../locks/registry.ts';
 import { builtInSettings } from '../policy/built-in.ts';
 import type { PolicyStore } from '../policy/store.ts';
 import { kinds } from '../policy-tests/lock-object.ts';
-import { webhooksAsked, webhooksFor } from '../policy-tests/model/webhooks.ts';
+import { matchingWebhooks, webhooksFor } from '../policy-tests/model/webhooks.ts';
 import { printable } from '../print/text.ts';
 import { rejectionRecord } from '../records/record.ts';
 import type { LoggedWrite } from './audit-event.ts';
@@ -210,7 +210,7 @@ export class History {
   #reachesWebhook({ kind, namespace, name }: LockRef, { before, after }: Change): boolean {
     const [resource, oldObject, object] = [kinds[kind], before?.object ?? null, after?.object ?? null];
     const request = { operation: 'UPDATE', resource, namespace, name, object, oldObject, dryRun: false };
-    return webhooksAsked(this.#webhooks, request, this.options.store.labelsOf(namespace)).length > 0;
+    return matchingWebhooks(this.#webhooks, request, this.options.store.labelsOf(namespace)).length > 0;
   }
 }
 

@@ -81,7 +81,7 @@ export class FormatDetector {
     if (this.#sample.length < textMax) this.#sample += `${text.slice(0, textMax)}\n`;
   }
 
-  passedOverLongLine(): void {
+  skippedLongLine(): void {
     this.#hasLongLines = true;
   }
 }

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../src/locks/json.ts';
 import { holds } from '../../src/policy-tests/model/expressions.ts';
-import { webhooksAsked } from '../../src/policy-tests/model/webhooks.ts';
+import { matchingWebhooks } from '../../src/policy-tests/model/webhooks.ts';
 import { policy, suiteOf } from './suites.ts';
 
 const { webhooks, store } = suiteOf(`policies:
@@ -48,7 +48,7 @@ it.each([
   ['a takeover', 'lockwarden-system', [], takeover],
 ])('%s in %s goes to %j', (_, namespace, expected, changes) => {
   const review = { ...renewal, namespace, userInfo: { username: 'jane' }, ...changes };
-  const names = webhooksAsked(webhooks, review, store.labelsOf(namespace)).map(({ name }) => name);
+  const names = matchingWebhooks(webhooks, review, store.labelsOf(namespace)).map(({ name }) => name);
   expect(names).toEqual(expected.map((name) => `${name}.lockwarden.dev`));
 });
 

@@ -20,7 +20,7 @@ export function webhooksFor(store: PolicyStore, ownNamespace: string): readonly 
 }
 
 /** @param labels those of the request's namespace */
-export function webhooksAsked(
+export function matchingWebhooks(
   webhooks: readonly JsonObject[],
   review: JsonObject,
   labels: Labels,

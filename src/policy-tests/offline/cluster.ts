@@ -17,7 +17,7 @@ import { mayBeLock, readLock } from '../../locks/registry.ts';
 import { waiting } from '../../policy/policy.ts';
 import { refusalBy } from '../model/admission-policy.ts';
 import { ApiServerModel, type LockRequest, type Responses } from '../model/api-server.ts';
-import { webhooksAsked } from '../model/webhooks.ts';
+import { matchingWebhooks } from '../model/webhooks.ts';
 import type { Answer } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';
 import type { Suite } from '../suite.ts';
@@ -173,7 +173,7 @@ export class OfflineCluster implements TestCluster {
 
   async #admit(review: JsonObject): Promise<Responses> {
     const { store, webhooks } = this.#suite;
-    const matching = webhooksAsked(webhooks, review, store.labelsOf(this.#lock.namespace));
+    const matching = matchingWebhooks(webhooks, review, store.labelsOf(this.#lock.namespace));
     if (matching.length === 0) return [];
     const envelope = { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request: review };
     const parsed = parseReview(JSON.stringify(envelope));

@@ -34,7 +34,7 @@ export class Collector {
         if ('tooLong' in piece) {
           this.lines += 1;
           this.#incomplete += 1;
-          detector.passedOverLongLine();
+          detector.skippedLongLine();
         } else this.#addLine(piece.bytes.toString('utf8'), detector);
       }
     return detector.whyNothing;
