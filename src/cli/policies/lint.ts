@@ -26,7 +26,7 @@ export interface LintOptions {
 export async function lint(options: LintOptions, io: Io = processIo()): Promise<number> {
   const format = choiceOf('--output', options.output, ['text', 'json']);
   if (options.files.length === 0)
-    throw usageError('there is nothing to check: give files or folders, or `-` for standard input');
+    throw usageError('there is nothing to check: name files or folders, or `-` for standard input');
   const files = await policyFiles(options.files, io.stdin);
   const { policies, findings: inPolicies } = lintFiles(files, options.lockwardenNamespace);
   const { fences, findings: inFences } = lintFences(files);
