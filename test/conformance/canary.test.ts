@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { Server } from '../../src/serve/server.ts';
+import type { Server } from '../../src/serve/server.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';

@@ -7,7 +7,7 @@ import { AuthenticationV1Api, VersionApi } from '@kubernetes/client-node';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { startControlPlane } from '../../src/sandbox/control-plane.ts';
-import { Elector } from '../../src/sandbox/demo/elector.ts';
+import type { Elector } from '../../src/sandbox/demo/elector.ts';
 import { connect, createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { startElector } from './support/pod-elector.ts';
 
