@@ -187,7 +187,8 @@ export class Watch {
     } catch (error) {
       const failure = this.#failureOf(error);
       // After bad data or an error in the sink, it is unclear what was delivered. Only a new list resolves that.
-      this.#mustList ||= ['gone', 'invalid', 'malformed', 'too-large'].includes(failure.kind);
+      // After a 404, the sink may have dropped its objects.
+      this.#mustList ||= ['gone', 'invalid', 'malformed', 'too-large', 'not-found'].includes(failure.kind);
       return failure;
     } finally {
       this.#update({ connectedSince: null });
