@@ -55,10 +55,11 @@ async function stopInOrder(components: ShutdownComponents, hurry: AbortSignal): 
   // The switch must wake before the answers stop: before a standalone process unregisters, and long before a replica has drained.
   if (context.isStandalone) {
     await wakeSwitch(components, hurry);
-    // A write that is under way may still be stored, so the tasks must end before their objects are removed.
-    await Promise.race([leadership.resign(), untilAborted(hurry)]);
+    // Each removal waits only for its own task, so a hanging write of another task cannot keep the webhook registered.
+    const resigned = leadership.resign();
     await unregister(components, hurry);
     await drain(components);
+    await Promise.race([resigned, untilAborted(hurry)]);
   } else {
     await Promise.all([wakeSwitch(components, hurry), drain(components), leadership.resign()]);
   }

@@ -11,6 +11,7 @@ import { isKind, isUnserved, KubeError } from '../api-server/errors.ts';
 import type { JsonObject } from '../api-server/json.ts';
 import { KeptObject } from '../api-server/kept-object.ts';
 import { Loop } from '../api-server/loop.ts';
+import { untilAborted } from '../api-server/ports.ts';
 import { ownName } from '../api-server/own-user.ts';
 import { changeSink, Watch } from '../api-server/watch.ts';
 import { specDrift } from '../cel/webhook-drift.ts';
@@ -81,6 +82,8 @@ export class SwitchKeeper implements LeaderTask {
 
   /** After the term: deletes what this process has created, bindings first, and leaves the rest inert. @throws KubeError */
   async remove(signal: AbortSignal): Promise<void> {
+    // A write that is under way may still be stored.
+    await Promise.race([this.#running, untilAborted(signal)]);
     // A process that was not allowed to read the objects has created none.
     const hasKept = [...this.#kept.values()].some(({ applied }) => applied !== null);
     if (!hasKept) return;

@@ -7,6 +7,7 @@ import { KubeError } from '../api-server/errors.ts';
 import { arrayAt, type JsonObject } from '../api-server/json.ts';
 import { KeptObject, type KeepResult } from '../api-server/kept-object.ts';
 import { Loop } from '../api-server/loop.ts';
+import { untilAborted } from '../api-server/ports.ts';
 import { configurationName, configurationsPath, desiredConfiguration } from '../cel/webhook-configuration.ts';
 import { drift } from '../cel/webhook-drift.ts';
 import { writeLimitsOf, type LeaderTask } from '../election/leader-task.ts';
@@ -42,6 +43,7 @@ export class WebhookWriter implements LeaderTask {
   #kept: KeptObject;
   /** Null unless this replica leads. */
   #loop: Loop | null = null;
+  #running = Promise.resolve();
   #desired: JsonObject | null = null;
   /** The bundle that was written last in this term; null: none yet. */
   #published: string | null = null;
@@ -93,7 +95,8 @@ export class WebhookWriter implements LeaderTask {
       backoff: { baseMs: 200, capMs: retryCapMs },
       sleep: this.#context.sleep,
     });
-    await this.#loop.run(term.signal);
+    this.#running = this.#loop.run(term.signal);
+    await this.#running;
     this.#loop = null;
   }
 
@@ -104,6 +107,8 @@ export class WebhookWriter implements LeaderTask {
    * @throws KubeError; `aborted` if `signal` aborts
    */
   async remove(signal: AbortSignal): Promise<void> {
+    // A write that is under way may still be stored.
+    await Promise.race([this.#running, untilAborted(signal)]);
     const ours = [this.#desired, this.#kept.applied].filter((each) => each !== null);
     if (ours.length === 0) return;
     const found = { isOurs: false };

@@ -42,7 +42,12 @@ test.each([
     { heartbeat: null },
     'resign unregister switch drain reporter rest',
   ],
-  ['one whose tasks still write', standalone, { leadership: { resign: hang } }, 'heartbeat leave release'],
+  [
+    'one whose tasks still write',
+    standalone,
+    { leadership: { resign: hang } },
+    'heartbeat leave release unregister switch drain',
+  ],
   ['the last replica', {}, {}, 'heartbeat drain resign leave release reporter rest'],
   ['a replica that still answers', {}, { webhook: { drain: hang } }, 'heartbeat resign leave release'],
 ])('the order of steps of %s', async (_, options, overrides, expected) => {
@@ -77,7 +82,7 @@ test('a replica gives up after the grace period, a standalone process after a se
 });
 
 test('a second signal aborts writes, closes connections, and logs what is left behind', async () => {
-  const kept = { remove: (signal: AbortSignal) => Promise.reject(signal.reason as Error) };
+  const kept = { remove: (signal: AbortSignal) => untilAborted(signal).then(() => signal.throwIfAborted()) };
   const overrides = { leadership: { resign: hang }, webhookWriter: kept, switchKeeper: kept };
   const { calls, done, hurry } = run(standalone, overrides);
   await sleep(20);

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { WebhookWriter } from '../../src/serve/webhook-writer.ts';
 import { arrayAt, objectAt, stringAt } from '../../src/api-server/json.ts';
@@ -163,7 +164,9 @@ describe('unregistering', () => {
     store.holdsNextWrite = true;
     startTerm();
     await store.hanging;
-    const removing = endTerm().then(() => writer.remove(signal));
+    term.abort();
+    const removing = writer.remove(signal);
+    expect(await Promise.race([removing, sleep(50, 'waiting')])).toBe('waiting');
     store.held?.();
     await removing;
     expect(store.writes.lines).toEqual(['POST', 'DELETE 2']);
