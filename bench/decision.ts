@@ -40,18 +40,14 @@ interface Row {
 }
 
 function handlerWith(memories: LockMemories, counts: boolean): ReturnType<typeof createHandler> {
-  const { decisions: counters } = metrics;
   const judge = new Judge({
     memories,
     monotonicNow: () => clock.monotonicMs(),
     settingsFor: (lock) => builtInSettings(lock, namespace),
     processOf: () => answered('unknown'),
-    ...(counts && {
-      onJudged: (...judged) => counters.judged(...judged),
-    }),
+    ...(counts && { metrics }),
   });
-  const ignore = (): void => undefined;
-  return createHandler({ judge, countDecision: counts ? counters.countDecision : ignore });
+  return createHandler(judge);
 }
 
 function requestIn(text: string): AdmissionRequest {

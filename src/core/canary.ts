@@ -10,14 +10,8 @@ export const canaryName = 'lockwarden-canary';
 
 export const canarySettings: Settings = { ...builtInDefaults, policy: 'built-in canary' };
 
-/** Whether a write is an attempt on the canary. */
-export type IsCanary = (write: LockWrite) => boolean;
-
-/**
- * The attempts on the canary of the lockwarden in `ownNamespace`: dry runs only. Other writes there are not reviewed, so that
- * lockwarden's own objects can be changed while it is down.
- */
-export function canaryIn(ownNamespace: string): IsCanary {
-  return ({ operation, dryRun, lock: { kind, namespace, name } }) =>
-    dryRun && operation === 'UPDATE' && kind === 'Lease' && namespace === ownNamespace && name === canaryName;
+/** Only dry runs count. Other writes in `ownNamespace` are not reviewed, so that lockwarden's objects can be changed while it is down. */
+export function isCanaryAttempt({ operation, dryRun, lock }: LockWrite, ownNamespace: string): boolean {
+  const isCanary = lock.kind === 'Lease' && lock.namespace === ownNamespace && lock.name === canaryName;
+  return isCanary && dryRun && operation === 'UPDATE';
 }

@@ -1,19 +1,12 @@
 /** Metrics about decisions. No label takes its value from a write. */
 import type { Decision } from '../core/decision.ts';
 import { isTimed } from '../core/expiry.ts';
-import { lockKinds, type LockKind, type LockWrite } from '../core/lock.ts';
-import { reasons, type Enforcement, type Reason } from '../core/reasons.ts';
+import { lockKinds, type LockWrite } from '../core/lock.ts';
+import { reasons } from '../core/reasons.ts';
 import type { MetricRegistry } from './registry.ts';
 
 export interface DecisionMetrics {
-  /** Counts one decision: `reason` is the first violation's, `None` if there is none. */
-  readonly countDecision: (
-    kind: LockKind | 'Other',
-    outcome: 'Allow' | 'Warn' | 'Deny',
-    reason: Reason | 'None',
-  ) => void;
-  /** Records the evidence and duration of a decision, and counts allowed takeovers. */
-  readonly judged: (write: LockWrite, decision: Decision, tookMs: number) => void;
+  record(write: LockWrite, decision: Decision, tookMs: number): void;
 }
 
 /** LIMIT: a decision takes about ten microseconds, plus up to 800 ms for a pod lookup. More means that the process was stalled. */
@@ -54,11 +47,10 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
       decisions.inc({ kind, outcome: 'Deny', reason, enforcement: 'Deny' }, 0);
 
   return {
-    countDecision: (kind, outcome, reason) =>
-      decisions.inc({ kind, outcome, reason, enforcement: enforcementOf(outcome, reason) }),
-    judged: (write, decision, tookMs) => {
+    record: (write, decision, tookMs) => {
       const { expiry, outcome, transition } = decision;
       const source = isTimed(expiry) ? expiry.source : 'none';
+      decisions.inc({ kind: write.lock.kind, ...labelsOf(decision) });
       durationSeconds.observe(tookMs / 1000);
       evidence.inc({ source, verdict: expiry.verdict });
       if (transition === 'takeover' && outcome === 'Allow' && !write.dryRun)
@@ -67,8 +59,11 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
   };
 }
 
-/** The enforcement of the first violation. The severest comes first, so it follows from the outcome. */
-function enforcementOf(outcome: 'Allow' | 'Warn' | 'Deny', reason: Reason | 'None'): Enforcement | 'None' {
-  if (outcome !== 'Allow') return outcome;
-  return reason === 'None' ? 'None' : 'Audit';
+/** The labels come from the first violation, which is the severest. */
+function labelsOf({
+  outcome,
+  violations: [first],
+}: Decision): Record<'outcome' | 'reason' | 'enforcement', string> {
+  const { reason = 'None', enforcement = 'None' } = first ?? {};
+  return { outcome: enforcement === 'Warn' ? 'Warn' : outcome, reason, enforcement };
 }

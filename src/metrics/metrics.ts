@@ -13,7 +13,6 @@ export type MalformedCause =
   'method' | 'path' | 'contentType' | 'review' | 'size' | 'slow' | 'overload' | 'gone' | 'http';
 
 export type WebhookMetrics = Metrics['webhook'];
-export type ReadApiMetrics = Metrics['readApi'];
 
 /** LIMIT: from a tenth of a millisecond, which a plain decision takes, to the webhook's timeout of two seconds. */
 const durationBuckets = [

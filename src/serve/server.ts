@@ -224,9 +224,17 @@ function createReporter(
   events: EventRecorder,
 ): DecisionReporter {
   const { config, memories, metrics, serverTime, clock, logger: log } = context;
-  const outputs = { log, events, recent, policies, dropped: metrics.reviewsDropped };
-  const nowMs = (): number => serverTime.estimateMs;
-  return new DecisionReporter({ ...outputs, instance: config.replicaName, memories, clock, nowMs });
+  return new DecisionReporter({
+    instance: config.replicaName,
+    memories,
+    policies,
+    recent,
+    events,
+    dropped: metrics.reviewsDropped,
+    nowMs: () => serverTime.estimateMs,
+    clock,
+    log,
+  });
 }
 
 function createReadApi(context: Context, store: PolicyStore, recent: RecentRejections): ReadApi {

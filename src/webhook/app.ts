@@ -11,20 +11,22 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import express from 'express';
 import type { Clock } from '../clock.ts';
+import { canaryName } from '../core/canary.ts';
 import type { WebhookMetrics, MalformedCause } from '../metrics/metrics.ts';
 import type { Log } from '../records/logger.ts';
 import { BodyReader, type Body } from './body.ts';
 import type { ReviewHandler } from './handler.ts';
+import type { JudgePorts } from './judge.ts';
 import type { RequestLimits } from './limits.ts';
 import { errored, type AdmissionReviewResponse } from './response.ts';
 import { findUid, parseReview, type AdmissionRequest } from './review.ts';
+import { answerUnjudged } from './unjudged.ts';
 
 export interface AppOptions {
   readonly judge: ReviewHandler;
-  /** Answers a request that could not be judged. `why` is a lower-case clause. */
-  readonly unjudged: (request: AdmissionRequest, why: string) => AdmissionReviewResponse;
-  /** Requests after whose answer the connection is closed. */
-  readonly closesAfter: (request: AdmissionRequest) => boolean;
+  /** The settings say how to answer if the judge fails. */
+  readonly settingsFor: JudgePorts['settingsFor'];
+  readonly ownNamespace: string;
   readonly limits: RequestLimits;
   readonly clock: Clock;
   readonly log: Log;
@@ -121,8 +123,10 @@ async function judgeInTime(
   review: AdmissionRequest,
   response: ServerResponse,
 ): Promise<AdmissionReviewResponse | null> {
-  const { judge, unjudged, closesAfter, limits, metrics, log } = options;
-  if (closesAfter(review)) response.shouldKeepAlive = false;
+  const { judge, settingsFor, ownNamespace, limits, metrics, log } = options;
+  // Each canary attempt needs a new connection, because a reused one tests neither the Service nor the certificate.
+  if (review.dryRun && review.name === canaryName && review.namespace === ownNamespace)
+    response.shouldKeepAlive = false;
   let timer: NodeJS.Timeout | undefined;
   try {
     const answer = judge(review);
@@ -139,11 +143,11 @@ async function judgeInTime(
     }
     metrics.unjudged.inc({ cause: 'late' });
     log.warn({ reviewUid: review.uid }, 'judgement took too long');
-    return unjudged(review, 'it took too long');
+    return answerUnjudged(review, 'it took too long', settingsFor);
   } catch (error) {
     metrics.unjudged.inc({ cause: 'failed' });
     log.error({ reviewUid: review.uid, err: error }, 'judgement failed');
-    return unjudged(review, 'internal error');
+    return answerUnjudged(review, 'internal error', settingsFor);
   } finally {
     clearTimeout(timer);
   }

@@ -1,8 +1,6 @@
 /** Handles one admission request: converts it to a lock write, judges it, reports the decision and builds the answer. */
-import type { IsCanary } from '../core/canary.ts';
 import type { Decision } from '../core/decision.ts';
-import type { LockKind, LockWrite } from '../core/lock.ts';
-import type { Reason } from '../core/reasons.ts';
+import type { LockWrite } from '../core/lock.ts';
 import { at } from '../locks/json.ts';
 import { toLockWrite } from '../locks/write.ts';
 import { apiGroup } from '../policy/api.ts';
@@ -16,29 +14,14 @@ export type ReviewHandler = (
   request: AdmissionRequest,
 ) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
 
-type Outcome = 'Allow' | 'Warn' | 'Deny';
-
-export interface HandlerPorts {
-  readonly judge: Judge;
-  readonly countDecision: (kind: LockKind, outcome: Outcome, reason: Reason | 'None') => void;
-  /** Called with each decision, except for the canary. Must not throw or block. */
-  readonly report?: (write: LockWrite, decision: Decision, reviewUid: string) => void;
-  readonly canary?: {
-    readonly isCanary: IsCanary;
-    /** Counts an answer to a canary attempt. These are lockwarden's own writes, so they are not reported as decisions. */
-    readonly count: (outcome: 'Deny' | 'Allow') => void;
-  };
-}
+/** Called with each decision, except for the canary. Must not throw or block. */
+export type Report = (write: LockWrite, decision: Decision, reviewUid: string) => void;
 
 /** The handler is synchronous unless it must look up a pod. It throws or rejects only on a bug, and `app.ts` then answers. */
-export function createHandler({ judge, countDecision, report, canary }: HandlerPorts): ReviewHandler {
+export function createHandler(judge: Judge, report?: Report): ReviewHandler {
   function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
-    if (canary?.isCanary(write) === true) {
-      canary.count(decision?.outcome ?? 'Allow');
-      return answerCanary(uid, decision);
-    }
     if (decision === null) return allowed(uid);
-    countDecision(write.lock.kind, outcomeOf(decision), decision.violations[0]?.reason ?? 'None');
+    if (judge.isCanary(write)) return answerCanary(uid, decision);
     report?.(write, decision, uid);
     return answer(uid, decision);
   }
@@ -69,9 +52,9 @@ function answerPolicy({ uid, kind, namespace, name, object }: AdmissionRequest):
 }
 
 /** An allowed attempt gets a warning, so that the canary can distinguish it from one that never reached lockwarden. */
-function answerCanary(uid: string, decision: Decision | null): AdmissionReviewResponse {
-  if (decision?.outcome === 'Deny') return answer(uid, decision);
-  const why = decision?.violations[0]?.message ?? 'it found nothing wrong';
+function answerCanary(uid: string, decision: Decision): AdmissionReviewResponse {
+  if (decision.outcome === 'Deny') return answer(uid, decision);
+  const why = decision.violations[0]?.message ?? 'it found nothing wrong';
   return allowed(uid, { warnings: [`lockwarden did not refuse an attempt on its canary: ${why}`] });
 }
 
@@ -82,9 +65,4 @@ function answer(uid: string, { outcome, violations }: Decision): AdmissionReview
   const auditAnnotations = { reason: first.reason, clause: first.clause, detail: first.message };
   if (outcome === 'Deny') return denied(uid, { message: first.message, warnings, auditAnnotations });
   return allowed(uid, { warnings, auditAnnotations });
-}
-
-function outcomeOf({ outcome, violations }: Decision): Outcome {
-  if (outcome === 'Deny') return 'Deny';
-  return violations[0]?.enforcement === 'Warn' ? 'Warn' : 'Allow';
 }

@@ -3,7 +3,7 @@
  * allowed write. That check is the only wait on the admission path.
  */
 import type { ProcessAnswer } from '../api-server/holder-processes.ts';
-import { canarySettings, type IsCanary } from '../core/canary.ts';
+import { canarySettings, isCanaryAttempt } from '../core/canary.ts';
 import { belatedAttribution, decide } from '../core/decide.ts';
 import type { Decision } from '../core/decision.ts';
 import type { Facts, ProcessQuestion } from '../core/facts.ts';
@@ -12,6 +12,7 @@ import type { LockRef, LockWrite } from '../core/lock.ts';
 import type { ProcessState } from '../core/process.ts';
 import type { Settings } from '../core/settings.ts';
 import type { MonotonicMs } from '../core/time.ts';
+import type { Metrics } from '../metrics/metrics.ts';
 import type { LockMemories } from './lock-memories.ts';
 
 export function answered(state: ProcessState): ProcessAnswer {
@@ -24,14 +25,13 @@ export interface JudgePorts {
   readonly monotonicNow: () => MonotonicMs;
   /** The settings in force for a lock; null: not judged at all. Synchronous: policies are cached. */
   readonly settingsFor: (lock: LockRef) => Settings | null;
-  /** Recognises canary attempts, which are judged regardless of `settingsFor`. Default: false. */
-  readonly isCanary?: IsCanary;
+  /** The namespace of the canary, which is judged regardless of `settingsFor`. Default: there is no canary. */
+  readonly ownNamespace?: string;
   /** Whether lockwarden itself writes a lock that it may release early. It then counts as in `releasersGroup`. Default: false. */
   readonly isReleaser?: (write: LockWrite) => boolean;
   /** Whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
   readonly processOf: (question: ProcessQuestion) => ProcessAnswer;
-  /** Called with each decision and its duration, except for the canary. */
-  readonly onJudged?: (write: LockWrite, decision: Decision, tookMs: number) => void;
+  readonly metrics?: Metrics;
 }
 
 export class Judge {
@@ -41,18 +41,24 @@ export class Judge {
     this.#ports = ports;
   }
 
+  isCanary(write: LockWrite): boolean {
+    const { ownNamespace } = this.#ports;
+    return ownNamespace !== undefined && isCanaryAttempt(write, ownNamespace);
+  }
+
   /** The decision about a write, or null if no settings cover its lock. Synchronous unless the holder's process must be checked. */
   judge(given: LockWrite): Decision | null | Promise<Decision> {
-    const { memories, monotonicNow, settingsFor, isCanary, isReleaser, onJudged } = this.#ports;
+    const { memories, monotonicNow, settingsFor, isReleaser, metrics } = this.#ports;
     const write = isReleaser?.(given) === true ? asReleaser(given) : given;
-    const isCanaryAttempt = isCanary?.(write) === true;
-    const settings = isCanaryAttempt ? canarySettings : settingsFor(write.lock);
+    const isCanary = this.isCanary(write);
+    const settings = isCanary ? canarySettings : settingsFor(write.lock);
     if (settings === null) return null;
     const at = monotonicNow();
     const facts = memories.factsFor(write, at);
     const conclude = (decision: Decision): Decision => {
       if (decision.effect !== null) memories.admitted(write.lock, decision.effect, at);
-      if (!isCanaryAttempt) onJudged?.(write, decision, monotonicNow() - at);
+      if (isCanary) metrics?.canary.reviews.inc({ outcome: decision.outcome });
+      else metrics?.decisions.record(write, decision, monotonicNow() - at);
       return decision;
     };
     const decision = decide(write, facts, settings);

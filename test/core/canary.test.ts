@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { canaryIn, canarySettings } from '../../src/core/canary.ts';
+import { canarySettings, isCanaryAttempt } from '../../src/core/canary.ts';
 import type { LockWrite } from '../../src/core/lock.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 
@@ -20,10 +20,10 @@ it.each<[string, Partial<LockWrite>]>([
   ['a lock of that name elsewhere', { lock: { ...attempt.lock, namespace: 'team' } }],
   ['an object of that name of another kind', { lock: { ...attempt.lock, kind: 'ConfigMap' } }],
 ])('%s is not a canary request', (_, change) =>
-  expect(canaryIn('own')({ ...attempt, ...change })).toBe(false),
+  expect(isCanaryAttempt({ ...attempt, ...change }, 'own')).toBe(false),
 );
 
 it('a dry-run update is a canary request, and is judged by the defaults under its own policy name', () => {
-  expect(canaryIn('own')(attempt)).toBe(true);
+  expect(isCanaryAttempt(attempt, 'own')).toBe(true);
   expect(canarySettings).toEqual({ ...builtInDefaults, policy: 'built-in canary' });
 });

@@ -66,10 +66,9 @@ function replica() {
     monotonicNow: () => context.clock.monotonicMs(),
     settingsFor: (lock) => builtInSettings(lock, 'lockwarden-system'),
     processOf: () => answered('unknown'),
-    onJudged: (...judged) => metrics.decisions.judged(...judged),
+    metrics,
   });
-  const { countDecision } = metrics.decisions;
-  return { metrics, memories, handle: createHandler({ judge, countDecision }) };
+  return { metrics, memories, handle: createHandler(judge) };
 }
 
 async function attack({ memories, handle }: ReturnType<typeof replica>, from: number, to: number) {

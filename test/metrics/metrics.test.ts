@@ -16,19 +16,25 @@ const create = (): Metrics => createMetrics(context.clock, { processMetrics: fal
 describe('the metrics', () => {
   it('count decisions by kind, outcome, reason and enforcement', async () => {
     const metrics = create();
-    const { countDecision } = metrics.decisions;
-    countDecision('Lease', 'Deny', 'PrematureTakeover');
-    countDecision('Lease', 'Deny', 'PrematureTakeover');
-    countDecision('Lease', 'Warn', 'UncertainExpiry');
-    countDecision('Lease', 'Allow', 'TransitionsOdd');
-    countDecision('Other', 'Allow', 'None');
+    const write = update(heldByA, takenBy(5_000));
+    const denial = decide(write, { ...nothingKnown, serverNow: null }, builtInDefaults);
+    for (const [outcome, reason, enforcement] of [
+      ['Deny', 'PrematureTakeover', 'Deny'],
+      ['Deny', 'PrematureTakeover', 'Deny'],
+      ['Allow', 'UncertainExpiry', 'Warn'],
+      ['Allow', 'TransitionsOdd', 'Audit'],
+    ] as const) {
+      const violations = [{ ...denial.violations[0]!, reason, enforcement }];
+      metrics.decisions.record(write, { ...denial, outcome, violations }, 0);
+    }
+    metrics.decisions.record(write, { ...denial, outcome: 'Allow', violations: [] }, 0);
     const text = await metrics.registry.metrics();
     const counted = [...text.matchAll(/^lockwarden_admission_decisions_total\{(.*)\} ([1-9]\d*)$/gmu)];
     expect(counted.map(([, labels, value]) => `${labels ?? ''} ${value ?? ''}`).sort()).toEqual([
+      'kind="Lease",outcome="Allow",reason="None",enforcement="None" 1',
       'kind="Lease",outcome="Allow",reason="TransitionsOdd",enforcement="Audit" 1',
       'kind="Lease",outcome="Deny",reason="PrematureTakeover",enforcement="Deny" 2',
       'kind="Lease",outcome="Warn",reason="UncertainExpiry",enforcement="Warn" 1',
-      'kind="Other",outcome="Allow",reason="None",enforcement="None" 1',
     ]);
   });
 
@@ -45,7 +51,7 @@ describe('the metrics', () => {
     const late = update(heldByA, takenBy(60_000));
     for (const write of [early, late, { ...late, dryRun: true }]) {
       const facts = { ...nothingKnown, serverNow: null };
-      metrics.decisions.judged(write, decide(write, facts, builtInDefaults), 0.04);
+      metrics.decisions.record(write, decide(write, facts, builtInDefaults), 0.04);
     }
     const text = await metrics.registry.metrics();
     expect(text).toContain('lockwarden_admission_evidence_total{source="stamped",verdict="live"} 1');

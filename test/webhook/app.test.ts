@@ -63,9 +63,10 @@ describe('a review', () => {
     expect((await post(leaseReviewBody(), options)).review).toEqual(allowed(reviewUid));
   });
 
-  it('closes its connection if `closesAfter` selects it', async () => {
-    const { raw } = await start(undefined, {}, ({ name }) => name === 'last');
-    const [one, two] = [leaseReviewBody({ name: 'first' }), leaseReviewBody({ name: 'last' })];
+  it('closes its connection if it is an attempt on the canary', async () => {
+    const { raw } = await start();
+    const canary = { namespace: 'own', name: 'lockwarden-canary' };
+    const [one, two] = [leaseReviewBody(canary), leaseReviewBody({ ...canary, dryRun: true })];
     const { socket, until, ended } = raw(head(one.length) + one);
     expect(await until((received) => parseAnswers(received).length === 1)).not.toContain('Connection: close');
     socket.write(head(two.length) + two);
@@ -75,7 +76,7 @@ describe('a review', () => {
   it.each(['/validate', '/validate?timeout=2s', '/validate/'])(
     'that hits a bug gets 500, and the server keeps running (%s)',
     async (path) => {
-      const { post, log } = await start(undefined, {}, defect);
+      const { post, log } = await start(({ uid }) => ({ ...allowed(uid), toJSON: defect }));
       const replies = [await post(leaseReviewBody(), { path }), await post(leaseReviewBody(), { path })];
       for (const { status, review } of replies) {
         expect(status).toBe(500);

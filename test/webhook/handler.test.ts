@@ -1,9 +1,10 @@
-import { describe, expect, it } from 'vitest';
+import { Counter } from 'prom-client';
+import { assert, describe, expect, it, vi } from 'vitest';
 import { createHandler } from '../../src/webhook/handler.ts';
 import { Judge } from '../../src/webhook/judge.ts';
 import { LockMemories } from '../../src/webhook/lock-memories.ts';
 import type { AdmissionRequest } from '../../src/webhook/review.ts';
-import { canaryIn } from '../../src/core/canary.ts';
+import { Metrics } from '../../src/metrics/metrics.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { builtInSettings } from '../../src/policy/built-in.ts';
 import { parsedLeaseRequest } from '../support/admission-review.ts';
@@ -58,27 +59,33 @@ function handler(ownNamespace = 'lockwarden-system') {
     [];
   const counted: string[] = [];
   const answered: string[] = [];
-  const isCanary = canaryIn(ownNamespace);
-  const handle = createHandler({
-    judge: new Judge({
-      memories: new LockMemories(),
-      monotonicNow: () => monotonicMs(0),
-      settingsFor: (lock) => builtInSettings(lock, ownNamespace),
-      isCanary,
-      processOf: () => {
-        throw new Error('must not be asked');
-      },
-    }),
-    countDecision: (kind, outcome, reason) => void counted.push(`${kind} ${outcome} ${reason}`),
-    report: ({ requester }, { violations, transition }, reviewUid) =>
+  const metrics = new Metrics({ monotonicMs: () => monotonicMs(0) });
+  const decisions = metrics.registry.getSingleMetric('lockwarden_admission_decisions_total');
+  assert(decisions instanceof Counter);
+  const into = (lines: string[]) => (labels: unknown) =>
+    void lines.push(Object.values(labels as object).join(' '));
+  vi.spyOn(decisions, 'inc').mockImplementation(into(counted));
+  vi.spyOn(metrics.canary.reviews, 'inc').mockImplementation(into(answered));
+  const judge = new Judge({
+    memories: new LockMemories(),
+    monotonicNow: () => monotonicMs(0),
+    settingsFor: (lock) => builtInSettings(lock, ownNamespace),
+    ownNamespace,
+    metrics,
+    processOf: () => {
+      throw new Error('must not be asked');
+    },
+  });
+  const handle = createHandler(
+    judge,
+    ({ requester }, { violations, transition }, reviewUid) =>
       void reported.push({
         reason: violations[0]?.reason,
         transition,
         requester: requester.username,
         reviewUid,
       }),
-    canary: { isCanary, count: (outcome) => void answered.push(outcome) },
-  });
+  );
   return { handle, reported, counted, answered };
 }
 
@@ -99,7 +106,7 @@ describe('an admission request', () => {
     expect(reported).toEqual([
       { reason: 'PrematureTakeover', transition: 'takeover', requester, reviewUid: 'review-1' },
     ]);
-    expect(counted).toEqual(['Lease Deny PrematureTakeover']);
+    expect(counted).toEqual(['Lease Deny PrematureTakeover Deny']);
   });
 
   const conditions = [{ name: 'c', expression: 'after.nobody == "x"' }];
@@ -122,7 +129,7 @@ describe('an admission request', () => {
     const { response } = await handle({ ...takeover, object });
     expect(response).toEqual({ uid: 'review-1', allowed: true });
     expect(reported).toMatchObject([{ reason: undefined, transition: 'renew' }]);
-    expect(counted).toEqual(['Lease Allow None']);
+    expect(counted).toEqual(['Lease Allow None None']);
   });
 
   it('that moves the renewal time backward gets a warning', async () => {
@@ -146,7 +153,7 @@ describe('an admission request', () => {
     const { response } = await handle({ ...takeover, oldObject: stamped });
     expect(response).toMatchObject({ allowed: true, auditAnnotations: { reason: 'UncertainExpiry' } });
     expect(reported).toMatchObject([{ reason: 'UncertainExpiry', reviewUid: 'review-1' }]);
-    expect(counted).toEqual(['Lease Warn UncertainExpiry']);
+    expect(counted).toEqual(['Lease Warn UncertainExpiry Warn']);
   });
 
   it('for another kind of object is allowed with a warning', async () => {

@@ -26,24 +26,20 @@ async function judge(
   let nowMs = 0;
   let memories = new LockMemories();
   const reported: RejectionRecord[] = [];
-  const transitions: string[] = [];
   for (const { atMs, stored, request } of writes) {
     nowMs = atMs;
     if (forgets) memories = new LockMemories();
     const at = monotonicMs(nowMs);
     memories.addClockSample(at, at, serverMs(Math.floor(atMs / 1000) * 1000));
-    const handle = createHandler({
-      judge: new Judge({
-        memories,
-        monotonicNow: () => monotonicMs(nowMs),
-        settingsFor: (lock) => builtInSettings(lock, 'lockwarden-system'),
-        processOf: () => answered('running'),
-      }),
-      countDecision: (_kind, outcome, reason) => void transitions.push(`${outcome} ${reason}`),
-      report: (write, decision, reviewUid) => {
-        const record = rejectionRecord(write, decision, { reviewUid, instance: 'replica-0', atMs: nowMs });
-        if (record !== null) reported.push(record);
-      },
+    const judge = new Judge({
+      memories,
+      monotonicNow: () => monotonicMs(nowMs),
+      settingsFor: (lock) => builtInSettings(lock, 'lockwarden-system'),
+      processOf: () => answered('running'),
+    });
+    const handle = createHandler(judge, (write, decision, reviewUid) => {
+      const record = rejectionRecord(write, decision, { reviewUid, instance: 'replica-0', atMs: nowMs });
+      if (record !== null) reported.push(record);
     });
     const answer = await handle(request);
     expect(answer.response, `${request.uid}: ${JSON.stringify(answer.response)}`).toMatchObject({
@@ -54,7 +50,7 @@ async function judge(
     if (watches && stored && 'after' in write && write.after !== null)
       memories.stored(write.lock, write.after, at, true);
   }
-  return { reported, transitions };
+  return { reported };
 }
 
 describe('every write that was recorded of a real client is allowed', () => {

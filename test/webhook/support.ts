@@ -5,7 +5,7 @@ import type { Counter, Gauge } from 'prom-client';
 import { onTestFinished } from 'vitest';
 import { systemClock } from '../../src/clock.ts';
 import { createMetrics, type WebhookMetrics } from '../../src/metrics/metrics.ts';
-import { createApp, type AppOptions } from '../../src/webhook/app.ts';
+import { createApp } from '../../src/webhook/app.ts';
 import type { ReviewHandler } from '../../src/webhook/handler.ts';
 import { HttpsListener } from '../../src/webhook/https.ts';
 import {
@@ -15,7 +15,7 @@ import {
   type RequestLimits,
 } from '../../src/webhook/limits.ts';
 import { Readiness } from '../../src/webhook/readiness.ts';
-import { allowed, couldNotJudge, type AdmissionReviewResponse } from '../../src/webhook/response.ts';
+import { allowed, type AdmissionReviewResponse } from '../../src/webhook/response.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { issueServingCertificate, type ServingCertificate } from '../support/serving-certificate.ts';
 
@@ -50,13 +50,19 @@ export const certificate = await issueCertificate();
 export function createWebhook(
   judge: ReviewHandler = ({ uid }) => Promise.resolve(allowed(uid)),
   overrides: Limits = {},
-  closesAfter: AppOptions['closesAfter'] = () => false,
 ): Webhook {
   const [clock, log, readiness] = [systemClock(), new RecordingLogger(), new Readiness(['serving'])];
   const metrics = createMetrics(clock, { processMetrics: false }).webhook;
   const limits = { ...requestLimits, ...connectionLimits, lingerMs: 20, ...overrides };
-  const unjudged: AppOptions['unjudged'] = ({ uid }, why) => couldNotJudge(uid, why);
-  const handler = createApp({ judge, unjudged, closesAfter, limits, clock, metrics, log: log as never });
+  const handler = createApp({
+    judge,
+    settingsFor: () => null,
+    ownNamespace: 'own',
+    limits,
+    clock,
+    metrics,
+    log: log as never,
+  });
   const listener = new HttpsListener({ handler, limits, metrics, readiness });
   onTestFinished(() => listener.drain({ settleMs: 0, graceMs: 0 }));
   return { listener, metrics, readiness, log };

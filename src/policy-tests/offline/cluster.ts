@@ -168,7 +168,7 @@ export class OfflineCluster implements TestCluster {
       processOf: () => answered('running'),
       isReleaser: ({ requester }) => requester.username === releaser.username,
     });
-    return { memories, review: createHandler({ judge, countDecision: () => undefined }) };
+    return { memories, review: createHandler(judge) };
   }
 
   async #admit(review: JsonObject): Promise<Responses> {

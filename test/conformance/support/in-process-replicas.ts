@@ -76,7 +76,7 @@ export class Replica {
       settingsFor: () => builtInDefaults,
       processOf: (question) => processes.lookUp(question),
     });
-    this.handler = createHandler({ judge, countDecision: () => undefined });
+    this.handler = createHandler(judge);
     this.#parts = [samples, watch, this.shared];
     this.#synced = [time.promise, untilListed(context, 'Lease', 'SharedFacts')];
   }
