@@ -9,7 +9,7 @@ import { lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import type { LockStore } from '../../history/lock-store.ts';
 import { watchedWrite, type SeenWrite } from '../../history/seen-write.ts';
 import { counted } from '../../print/words.ts';
-import { factsSelector, readShard, shardOf } from '../../serve/fact-shard.ts';
+import { factsSelector, readShard, shardOf, type FactsOfLock } from '../../serve/fact-shard.ts';
 import { lockResources } from '../../serve/lock-watch.ts';
 import { listEach, type ClusterScope } from './read.ts';
 
@@ -52,18 +52,19 @@ async function listKind(
   }
 }
 
-/** Loads the facts that replicas have shared, such as which pod acquired which lock. With `only`, reads just the shard of that lock. */
-export function readFacts(scope: ClusterScope, locks: LockStore, only?: LockRef): Promise<void> {
+/** Reads the facts that replicas have shared, such as which pod acquired which lock. With `only`, reads just the shard of that lock. */
+export async function readFacts(scope: ClusterScope, only?: LockRef): Promise<readonly FactsOfLock[]> {
   const at = scope.clock.monotonicMs();
   const shards = {
     path: `/api/v1/namespaces/${scope.ownNamespace}/configmaps`,
     labelSelector: factsSelector,
     ...(only && { fieldSelector: `metadata.name=${shardOf(only)}` }),
   };
-  return listEach(scope.client, shards, ({ name, object }) => {
-    for (const { lock, facts } of readShard(name, object, new Map(), at).changed)
-      locks.applyFacts(lock, facts, at);
+  const factsByShard: (readonly FactsOfLock[])[] = [];
+  await listEach(scope.client, shards, ({ name, object }) => {
+    factsByShard.push(readShard(name, object, new Map(), at).changed);
   });
+  return factsByShard.flat();
 }
 
 export interface LockReceiver {

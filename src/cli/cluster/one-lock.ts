@@ -39,18 +39,22 @@ export function pathOfLock({ kind, namespace, name }: LockRef): string {
 /** @throws KubeError */
 export async function findLock(scope: ClusterScope, lock: LockRef): Promise<FoundLock> {
   const { client, clock } = scope;
-  const [object, sample] = await Promise.all([
+  // All reads run at once, because each round trip gives a renewal more time to conflict with a release.
+  const readingFacts = readFacts(scope, lock);
+  const [object, sample, [limit = null]] = await Promise.all([
     getObject(client, pathOfLock(lock)),
     sampleServerTime(client, clock),
+    limitIfDenied('what lockwarden has seen of this lock is not known', readingFacts),
   ]);
+  const shard = limit === null ? await readingFacts : [];
+
+  const at = clock.monotonicMs();
   const locks = new LockStore();
   const history = locks.open(lock);
   if (sample !== null) locks.addClockSample(sample);
-  if (object !== null) locks.found(lock, object, clock.monotonicMs());
-  const facts = readFacts(scope, locks, lock);
-  const [limit = null] = await limitIfDenied('what lockwarden has seen of this lock is not known', facts);
+  if (object !== null) locks.found(lock, object, at);
+  for (const entry of shard) locks.applyFacts(entry.lock, entry.facts, at);
 
-  const at = clock.monotonicMs();
   const now = locks.serverTimeAt(at);
   if (now === null) throw new KubeError('malformed', 'the API server does not say what time it is');
   const state = history.last?.state ?? null;

@@ -65,10 +65,7 @@ export class ClusterView implements RowSources {
     const { client, namespace, ownNamespace } = this.scope;
     const [policies, factLimits, configuration, fences] = await Promise.all([
       readPolicies(client, namespace, ownNamespace),
-      limitIfDenied(
-        'which pods took locks is not known but from identities',
-        readFacts(this.scope, this.locks),
-      ),
+      limitIfDenied('which pods took locks is not known but from identities', this.#loadFacts()),
       readObject(client, configurationPath),
       readFences(client),
     ]);
@@ -78,6 +75,11 @@ export class ClusterView implements RowSources {
     this.#limits = [...policies.limits, ...factLimits];
     if (configuration.kind === 'refused')
       this.#limits.push(`whether lockwarden is registered is not known: ${configuration.why}`);
+  }
+
+  async #loadFacts(): Promise<void> {
+    const at = this.scope.clock.monotonicMs();
+    for (const { lock, facts } of await readFacts(this.scope)) this.locks.applyFacts(lock, facts, at);
   }
 
   async #listPods(namespace: string | null): Promise<void> {
