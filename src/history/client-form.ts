@@ -2,6 +2,7 @@
  * Identifies the client library of a lock by its user agent and the form of its records. Used only for reports, never for decisions.
  * The forms are those of the recordings in test/fixtures/wire.
  */
+import { parseJson } from '../api-server/json.ts';
 import { nodeNamespace } from '../policy/built-in.ts';
 import type { LockRecord, LockRef } from '../core/lock.ts';
 import { at, textAt, type JsonObject } from '../locks/json.ts';
@@ -86,9 +87,6 @@ function byRecord({ lock, object, record, onlyMilliseconds }: ClientTraits): Cli
 }
 
 function annotationOf(object: JsonObject): unknown {
-  try {
-    return JSON.parse(textAt(object, 'metadata', 'annotations', leaderAnnotation) || 'null');
-  } catch {
-    return null;
-  }
+  const text = textAt(object, 'metadata', 'annotations', leaderAnnotation);
+  return text === '' ? undefined : parseJson(text);
 }

@@ -110,7 +110,8 @@ export class History {
     const known = this.locks.get(lock)?.last ?? null;
     const objects = shows === 'deleted' && object !== null ? [object] : [object, known?.object];
     if (!objects.some((each) => mayBeLock(lock.kind, each))) return;
-    if (lock.namespace !== (this.options.namespace ?? lock.namespace)) {
+    const { namespace } = this.options;
+    if (namespace !== null && namespace !== lock.namespace) {
       this.counts.elsewhere += 1;
       return;
     }
@@ -132,7 +133,8 @@ export class History {
     const isStored = request?.dryRun !== true;
     // If a known lock is created again, its deletion was missed.
     if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
-    const [before, after] = [stateBefore(seen, known), stateAfter(seen, known)];
+    const before = stateBefore(seen, known);
+    const after = stateAfter(seen, known);
     if (settings !== null && before !== 'unknown')
       this.#judge(seen, { before, after }, request === null ? { ...settings, ...anyRequester } : settings);
     if (isStored) this.locks.wrote(seen, after);
@@ -208,8 +210,15 @@ export class History {
 
   /** Evaluates the webhook's match conditions for an update. LIMIT: this takes milliseconds, so call it only if the result matters. */
   #reachesWebhook({ kind, namespace, name }: LockRef, { before, after }: Change): boolean {
-    const [resource, oldObject, object] = [kinds[kind], before?.object ?? null, after?.object ?? null];
-    const request = { operation: 'UPDATE', resource, namespace, name, object, oldObject, dryRun: false };
+    const request = {
+      operation: 'UPDATE',
+      resource: kinds[kind],
+      namespace,
+      name,
+      object: after?.object ?? null,
+      oldObject: before?.object ?? null,
+      dryRun: false,
+    };
     return matchingWebhooks(this.#webhooks, request, this.options.store.labelsOf(namespace)).length > 0;
   }
 }

@@ -79,7 +79,8 @@ function leaseMsOf({ lastHeld }: LockHistory): number | null {
  * to renewals, so the problem shows only when the holder next takes a lock.
  */
 function isNextTakeoverDenied(history: LockHistory, { enforcement, toleranceMs }: Settings): boolean {
-  const [offset, leaseMs] = [history.clockOffset(), leaseMsOf(history)];
+  const offset = history.clockOffset();
+  const leaseMs = leaseMsOf(history);
   if (enforcement.StaleRenewTime !== 'Deny' || offset === null || leaseMs === null) return false;
   return -offset.max >= leaseMs + toleranceMs;
 }
@@ -87,7 +88,8 @@ function isNextTakeoverDenied(history: LockHistory, { enforcement, toleranceMs }
 function remarksAbout(history: LockHistory, settings: Settings): readonly string[] {
   const record = history.lastHeld?.record ?? null;
   const { asked, renewals } = history.verdicts.calls;
-  const [client, clock] = [history.client(), clockRemark(history)];
+  const client = history.client();
+  const clock = clockRemark(history);
   return [
     unreadableRemark(history),
     untimedRemark(record),

@@ -8,7 +8,7 @@ import type { LockFacts } from '../core/shared-facts.ts';
 import { serverMs, type Interval, type MonotonicMs } from '../core/time.ts';
 import type { JsonObject } from '../locks/json.ts';
 import { LockHistory } from './lock-history.ts';
-import { setRecent } from './recent.ts';
+import { setNewest } from '../records/lru.ts';
 import { stateAfter, stateBefore, storedState, type SeenWrite } from './seen-write.ts';
 
 /** LIMIT: as many locks as a replica remembers, which is more than a cluster of 5,000 nodes has. */
@@ -107,7 +107,7 @@ export class LockStore {
   open(lock: LockRef): LockHistory {
     const key = describeLock(lock);
     const history = this.#locks.get(key) ?? new LockHistory(lock);
-    const evicted = setRecent(this.#locks, key, history, this.#locksMax);
+    const evicted = setNewest(this.#locks, key, history, this.#locksMax);
     if (evicted?.last != null) this.evictions += 1;
     return history;
   }

@@ -2,7 +2,7 @@
 import type { Enforcement } from '../core/reasons.ts';
 import { mergeRecords } from '../records/record.ts';
 import type { RejectionRecord } from '../records/record-schema.ts';
-import { setRecent } from './recent.ts';
+import { setNewest } from '../records/lru.ts';
 
 export type PastRecord = RejectionRecord & {
   /** The user agent; empty if there is none. */
@@ -30,8 +30,8 @@ export class PastRecords {
     this.writes[record.enforcement] += 1;
     const key = keyOf(record);
     const first = this.#records.get(key);
-    const merged = first && { ...mergeRecords(first, record), agent: first.agent, manager: first.manager };
-    const evicted = setRecent(this.#records, key, merged ?? record, this.#max);
+    const merged = first === undefined ? record : mergeRecords(first, record);
+    const evicted = setNewest(this.#records, key, merged, this.#max);
     if (evicted === undefined) return;
     this.dropped.records += 1;
     this.dropped.writes += evicted.count;

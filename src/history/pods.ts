@@ -1,6 +1,6 @@
 /** Finds the pod that holds a lock, and whether it still runs. */
 import type { PodRef } from '../core/facts.ts';
-import { setRecent } from './recent.ts';
+import { setNewest } from '../records/lru.ts';
 
 export interface HolderPod {
   readonly namespace: string;
@@ -42,7 +42,7 @@ export class PodIndex {
   }
 
   remove({ namespace, name }: Omit<PodRef, 'uid'>): void {
-    setRecent(this.#ended, `${namespace}/${name}`, true, endedMax);
+    setNewest(this.#ended, `${namespace}/${name}`, true, endedMax);
     this.#replace(namespace, name, []);
   }
 

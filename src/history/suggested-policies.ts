@@ -72,7 +72,7 @@ function suitsStrict(lock: LockReport): boolean {
   return kind === 'Lease' && isClientGo && isClean && isQuiet && isDefault && lock.holderChanges > 0;
 }
 
-/** Locks of one namespace and kind that have the same proposal share a policy. */
+/** Locks of one namespace and kind that have the same proposal share a policy, up to `namesMax` of them. */
 function policiesFor(
   locks: readonly LockReport[],
   prefix: string,
@@ -83,8 +83,9 @@ function policiesFor(
   );
   const documents = new Map<string, string>();
   for (const group of groups.values()) {
-    for (let first = group[0]; first !== undefined; first = group[0]) {
-      const lockNames = group.splice(0, namesMax).map(({ name }) => name);
+    for (const [index, first] of group.entries()) {
+      if (index % namesMax !== 0) continue;
+      const lockNames = group.slice(index, index + namesMax).map(({ name }) => name);
       let name = `${prefix}-${first.namespace}`;
       for (let suffix = 2; documents.has(name); suffix += 1) name = `${prefix}-${first.namespace}-${suffix}`;
       documents.set(name, documentOf(name, first, lockNames.sort(), propose(first)));

@@ -90,9 +90,8 @@ export async function readFences(client: KubeClient): Promise<ReadonlyMap<string
   if (answer.kind !== 'found') return answer.kind === 'missing' ? new Map() : null;
   const fences = new Map<string, readonly string[]>();
   for (const binding of listAt(answer.object, 'items')) {
-    const [name = '', namespace = ''] = ['name', 'namespace'].map((key) =>
-      textAt(binding, 'spec', 'paramRef', key),
-    );
+    const name = textAt(binding, 'spec', 'paramRef', 'name');
+    const namespace = textAt(binding, 'spec', 'paramRef', 'namespace');
     const lock = describeLock({ kind: 'Lease', namespace, name });
     const fenceName = textAt(binding, 'spec', 'policyName')
       .replace('lockwarden-fence-', '')

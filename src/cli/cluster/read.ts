@@ -1,6 +1,6 @@
 /** Reads from a cluster for a user who may lack permissions. A denied read becomes a limit: a sentence about what is not known. */
 import type { KubeClient } from '../../api-server/client.ts';
-import { isKind, KubeError } from '../../api-server/errors.ts';
+import { isKind, KubeError, nullIf } from '../../api-server/errors.ts';
 import { isObject, type JsonObject } from '../../api-server/json.ts';
 import { listPages } from '../../api-server/list.ts';
 import type { WatchedObject, WatchedResource } from '../../api-server/resource.ts';
@@ -16,17 +16,13 @@ export interface ClusterScope {
 
 /** Null if the object does not exist. @throws KubeError */
 export async function getObject(client: KubeClient, path: string): Promise<JsonObject | null> {
-  try {
-    const { body } = await client.request({ method: 'GET', path });
-    if (isObject(body)) return body;
-    throw new KubeError(
-      'malformed',
-      `the answer for \`${path}\` is not an object; check the address of the API server`,
-    );
-  } catch (error) {
-    if (isKind(error, 'not-found')) return null;
-    throw error;
-  }
+  const response = await client.request({ method: 'GET', path }).catch(nullIf('not-found'));
+  if (response === null) return null;
+  if (isObject(response.body)) return response.body;
+  throw new KubeError(
+    'malformed',
+    `the answer for \`${path}\` is not an object; check the address of the API server`,
+  );
 }
 
 /** Calls `visit` for each object. A kind that the API server does not serve counts as empty. @throws KubeError */

@@ -69,7 +69,8 @@ async function checkAndRelease(task: Release, showsHolder: boolean, io: Io): Pro
     const holding = holdingOf(found);
     if (holding === null) return { outcome: 'Free', why: null, was: previous };
     if (showsHolder) io.stdout.write(`${describeLock(lock)}\n${describeHolding(holding)}`);
-    const obstacle = whyChanged(previous ?? holding, holding, force) ?? (force ? null : whyHeld(holding));
+    const change = previous === null ? null : whyChanged(previous, holding, force);
+    const obstacle = change ?? (force ? null : whyHeld(holding));
     try {
       const held = { object, holder: holding.holder, atMs: Math.round(found.now.min) };
       const why = obstacle ?? (await write(task, held, io));
