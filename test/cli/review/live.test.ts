@@ -88,6 +88,23 @@ describe('lockwarden review --live --server', () => {
     await printed('first x1', 'second x1', 'first x6', 'third x1');
   });
 
+  it('resumes a dropped replica without waiting for the next search', async () => {
+    const { recent, api, port } = replica;
+    let sleeps = 0;
+    const sleep = async (_ms: number, signal: AbortSignal) => {
+      sleeps += 1;
+      // The first sleep is the pause between searches. Five retries follow.
+      if (sleeps === 6) await startReplica(recent, port);
+      if ((sleeps === 1 || sleeps > 6) && !signal.aborted) await once(signal, 'abort');
+    };
+    report(recent, 'team', 'first');
+    const printed = follow(options, { sleep });
+    await printed('first x1');
+    await api.close();
+    report(recent, 'team', 'second');
+    await printed('first x1', 'second x1');
+  });
+
   it('reads all pages, and counts nothing twice if the connection ends between two', async () => {
     const { recent, api } = replica;
     for (let index = 0; index < 900; index += 1) report(recent, 'team', `r-${index}`, { count: 2 });

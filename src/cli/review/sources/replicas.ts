@@ -79,6 +79,7 @@ async function followAll(source: ReplicaSource<Replica>, io: ReviewIo, until: Ab
   const failure = new AbortController();
   const signal = AbortSignal.any([until, failure.signal]);
   const followed = new Map<string, Promise<void>>();
+  let dropped = new AbortController();
   const fail = (error: unknown): void => {
     if (!signal.aborted) failure.abort(error);
   };
@@ -94,6 +95,7 @@ async function followAll(source: ReplicaSource<Replica>, io: ReviewIo, until: Ab
       await io.sleep(backoff.nextMs(), signal);
     }
     followed.delete(replica.id);
+    dropped.abort();
   }
 
   const backoff = new Backoff();
@@ -103,7 +105,8 @@ async function followAll(source: ReplicaSource<Replica>, io: ReviewIo, until: Ab
         if (!followed.has(replica.id)) followed.set(replica.id, followOne(replica));
       if (followed.size === 0) fail(source.noReplicas);
       backoff.reset();
-      await io.sleep(findEveryMs, signal);
+      dropped = new AbortController();
+      await io.sleep(findEveryMs, AbortSignal.any([signal, dropped.signal]));
     } catch (error) {
       // If nothing is being followed, even a transient error is reported: the user would see nothing otherwise.
       if (followed.size === 0 || !source.isTransient(error)) fail(error);

@@ -70,12 +70,15 @@ export async function list(...args: Parameters<typeof run>): Promise<Listed> {
 }
 
 /** Starts `review -f`, and interrupts it after the test. The result waits until exactly these `UID xCOUNT` have been printed. */
-export function follow(options: Partial<ReviewOptions>): (...expected: string[]) => Promise<void> {
+export function follow(
+  options: Partial<ReviewOptions>,
+  overrides: Partial<ReviewIo> = {},
+): (...expected: string[]) => Promise<void> {
   const { io, written } = fakeIo();
   const interrupt = Promise.withResolvers<null>();
   const done = review(
     { ...defaults, ...options, follow: true },
-    { ...io, interrupted: () => interrupt.promise },
+    { ...io, ...overrides, interrupted: () => interrupt.promise },
   );
   const printed = () =>
     (written.out.match(/.+/g) ?? [])
