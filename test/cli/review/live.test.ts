@@ -128,8 +128,8 @@ describe('lockwarden review --live --server', () => {
     [{ files: ['a.log'] }, 'reads no logs'],
   ])('fails with %o', (change, message) => expect(run({ ...options, ...change })).rejects.toThrow(message));
 
-  it('fails with another CA, an invalid token, plain HTTP or a stopped replica', async () => {
-    const failure = (change: object) => expect(run({ ...options, ...change })).rejects;
+  it.each([false, true])('fails with a wrong CA, token or server (follow: %s)', async (isFollowing) => {
+    const failure = (change: object) => expect(run({ ...options, follow: isFollowing, ...change })).rejects;
     await failure({ caFile: tempFile(otherCertificate.caPem) }).toThrow(
       /unable to verify|self-signed|issuer/,
     );
@@ -146,6 +146,7 @@ describe('lockwarden review --live', () => {
   const { WebSocketServer } = require('ws') as { WebSocketServer: new (options: object) => EventEmitter };
   let ready: Record<string, typeof replica>;
   let other: typeof replica;
+  let mayForward: boolean;
 
   async function answer(incoming: IncomingMessage): Promise<object> {
     if (incoming.url === '/api/v1/namespaces/team/serviceaccounts/reader/token') {
@@ -181,6 +182,7 @@ describe('lockwarden review --live', () => {
   }
 
   beforeEach(async () => {
+    mayForward = true;
     other = await startReplica();
     ready = { a: replica, b: other };
     report(replica.recent, 'team', 'from-a');
@@ -188,7 +190,12 @@ describe('lockwarden review --live', () => {
     const server = createServer((incoming, response) => {
       void answer(incoming).then((body) => response.end(JSON.stringify(body)));
     });
-    new WebSocketServer({ server, handleProtocols: () => 'v4.channel.k8s.io' }).on('connection', forward);
+    new WebSocketServer({
+      server,
+      handleProtocols: () => 'v4.channel.k8s.io',
+      verifyClient: (_info: unknown, done: (isAllowed: boolean, status: number) => void) =>
+        done(mayForward, 403),
+    }).on('connection', forward);
     await once(server.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => server.close().closeAllConnections());
     const kubeconfig = tempFile(kubeconfigText(`http://127.0.0.1:${(server.address() as AddressInfo).port}`));
@@ -205,6 +212,24 @@ describe('lockwarden review --live', () => {
     const { uids, err } = await list({ ...options, serviceAccount: 'team/reader' });
     expect(uids).toEqual(['from-a']);
     expect(err).toContain('lockwarden: left out: b cannot be read from: connect ECONNREFUSED');
+  });
+
+  it('stops following if port-forwards are forbidden', async () => {
+    mayForward = false;
+    await expect(run({ ...options, follow: true })).rejects.toThrow('`create` on `pods/portforward`');
+  });
+
+  it('warns once about a replica that cannot be followed, and keeps trying', async () => {
+    other.api.reload(otherCertificate);
+    const warnings: string[] = [];
+    const printed = follow(options, { stderr: { write: (text) => warnings.push(text) } });
+    await printed('from-a x1');
+    await expect.poll(() => warnings, { timeout: 15_000 }).not.toEqual([]);
+    report(replica.recent, 'team', 'later');
+    await printed('from-a x1', 'later x1');
+    other.api.reload(certificate);
+    await printed('from-a x1', 'later x1', 'from-b x1');
+    expect(warnings).toEqual([expect.stringContaining('lockwarden: still trying: b cannot be read from')]);
   });
 
   it('fails if no replica is ready', async () => {

@@ -5,6 +5,8 @@ import { createKubeClient, type KubeClient } from '../../../api-server/client.ts
 import { arrayAt } from '../../../api-server/json.ts';
 import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../../config.ts';
+import { messageOf } from '../../../errors.ts';
+import { printable } from '../../../print/text.ts';
 import type { ReviewIo, ReviewSourceOptions } from '../io.ts';
 
 /** The labels that all lockwarden manifests put on their pods. */
@@ -67,7 +69,7 @@ export async function readReplicas(
   io: ReviewIo,
   until?: AbortSignal,
 ): Promise<void> {
-  if (until !== undefined) return followAll(source, io, until);
+  if (until !== undefined) return new Follower(source, io, until).run();
   const { signal } = new AbortController();
   const replicas = await source.find(signal);
   if (replicas.length === 0) throw source.noReplicas;
@@ -75,44 +77,87 @@ export async function readReplicas(
 }
 
 /** Follows each replica separately, and picks up new ones. The first permanent error ends all streams. */
-async function followAll(source: ReplicaSource<Replica>, io: ReviewIo, until: AbortSignal): Promise<void> {
-  const failure = new AbortController();
-  const signal = AbortSignal.any([until, failure.signal]);
-  const followed = new Map<string, Promise<void>>();
-  let dropped = new AbortController();
-  const fail = (error: unknown): void => {
-    if (!signal.aborted) failure.abort(error);
-  };
+class Follower {
+  readonly #source: ReplicaSource<Replica>;
+  readonly #io: ReviewIo;
+  readonly #failure = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #followed = new Map<string, Promise<void>>();
+  /** The replicas that were dropped and have not worked since. */
+  readonly #outages = new Map<string, { readonly error: unknown; isReported: boolean }>();
+  /** Ends the pause between searches when a replica is dropped. */
+  #dropped = new AbortController();
+  #hasConnected = false;
 
-  async function followOne(replica: Replica): Promise<void> {
+  constructor(source: ReplicaSource<Replica>, io: ReviewIo, until: AbortSignal) {
+    this.#source = source;
+    this.#io = io;
+    this.#signal = AbortSignal.any([until, this.#failure.signal]);
+  }
+
+  async run(): Promise<void> {
     const backoff = new Backoff();
-    while (!signal.aborted && backoff.attempts < source.attemptsMax) {
+    while (!this.#signal.aborted) {
       try {
-        if ((await source.stream(replica, signal, () => backoff.reset())) === 'deleted') return;
+        const replicas = await this.#source.find(this.#signal);
+        this.#reportOutages(replicas);
+        for (const replica of replicas)
+          if (!this.#followed.has(replica.id)) this.#followed.set(replica.id, this.#follow(replica));
+        if (this.#followed.size === 0) this.#fail(this.#source.noReplicas);
+        backoff.reset();
+        this.#dropped = new AbortController();
+        await this.#io.sleep(findEveryMs, AbortSignal.any([this.#signal, this.#dropped.signal]));
       } catch (error) {
-        if (!source.isTransient(error)) fail(error);
+        // If nothing is being followed, even a transient error is reported: the user would see nothing otherwise.
+        if (this.#followed.size === 0 || !this.#source.isTransient(error)) this.#fail(error);
+        await this.#io.sleep(backoff.nextMs(), this.#signal);
       }
-      await io.sleep(backoff.nextMs(), signal);
     }
-    followed.delete(replica.id);
-    dropped.abort();
+    this.#failure.signal.throwIfAborted();
+    await Promise.all(this.#followed.values());
   }
 
-  const backoff = new Backoff();
-  while (!signal.aborted) {
-    try {
-      for (const replica of await source.find(signal))
-        if (!followed.has(replica.id)) followed.set(replica.id, followOne(replica));
-      if (followed.size === 0) fail(source.noReplicas);
+  async #follow(replica: Replica): Promise<void> {
+    const backoff = new Backoff();
+    const onProgress = (): void => {
       backoff.reset();
-      dropped = new AbortController();
-      await io.sleep(findEveryMs, AbortSignal.any([signal, dropped.signal]));
-    } catch (error) {
-      // If nothing is being followed, even a transient error is reported: the user would see nothing otherwise.
-      if (followed.size === 0 || !source.isTransient(error)) fail(error);
-      await io.sleep(backoff.nextMs(), signal);
+      this.#hasConnected = true;
+      this.#outages.delete(replica.id);
+    };
+    let lastError: unknown;
+    while (!this.#signal.aborted && backoff.attempts < this.#source.attemptsMax) {
+      try {
+        if ((await this.#source.stream(replica, this.#signal, onProgress)) === 'deleted') return;
+      } catch (error) {
+        lastError = error;
+        if (!this.#source.isTransient(error)) this.#fail(error);
+      }
+      await this.#io.sleep(backoff.nextMs(), this.#signal);
+    }
+    if (this.#signal.aborted) return;
+    if (!this.#outages.has(replica.id))
+      this.#outages.set(replica.id, { error: lastError, isReported: false });
+    this.#followed.delete(replica.id);
+    this.#dropped.abort();
+  }
+
+  /**
+   * If no replica has ever worked, the setup is wrong and the command fails. After that, an outage is only a warning: even an untrusted
+   * certificate may be due to a rotation of the CA, which each search reads again.
+   */
+  #reportOutages(replicas: readonly Replica[]): void {
+    const outages = replicas.flatMap(({ id }) => this.#outages.get(id) ?? []);
+    if (!this.#hasConnected) {
+      if (outages[0] !== undefined && outages.length === replicas.length) this.#fail(outages[0].error);
+      return;
+    }
+    for (const outage of outages.filter(({ isReported }) => !isReported)) {
+      this.#io.stderr.write(`lockwarden: still trying: ${printable(messageOf(outage.error))}\n`);
+      outage.isReported = true;
     }
   }
-  failure.signal.throwIfAborted();
-  await Promise.all(followed.values());
+
+  #fail(error: unknown): void {
+    if (!this.#signal.aborted) this.#failure.abort(error);
+  }
 }
