@@ -3,7 +3,6 @@ import { randomUUID } from 'node:crypto';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { Backoff } from '../api-server/backoff.ts';
 import type { EventRecorder } from '../api-server/event-recorder.ts';
-import { Loop } from '../api-server/loop.ts';
 import type { ElectionConfig } from '../config.ts';
 import { Elector, leaseLock, type Term } from '../election/elector.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
@@ -13,18 +12,18 @@ import type { Context } from './context.ts';
 export const electionName = 'lockwarden';
 
 /** LIMIT: the usual retry period, so a replica that lost the Lease rejoins the election without extra delay. */
-const backoff = { baseMs: 2_000 };
+const rejoinMs = 2_000;
 
 export class Leadership {
   readonly #context: Context;
   readonly #kubeconfig: KubeConfig;
-  readonly #events: EventRecorder;
+  readonly #events: Pick<EventRecorder, 'record'>;
   readonly #resigning = new AbortController();
   #tasks: readonly LeaderTask[] = [];
   #elector: Elector | null = null;
   #running = Promise.resolve();
 
-  constructor(context: Context, kubeconfig: KubeConfig, events: EventRecorder) {
+  constructor(context: Context, kubeconfig: KubeConfig, events: Pick<EventRecorder, 'record'>) {
     this.#context = context;
     this.#kubeconfig = kubeconfig;
     this.#events = events;
@@ -57,18 +56,20 @@ export class Leadership {
     await Promise.all(this.#tasks.map((task) => task.run(term)));
   }
 
-  #campaign(election: ElectionConfig, signal: AbortSignal): Promise<void> {
-    const { config, logger } = this.#context;
+  async #campaign(election: ElectionConfig, signal: AbortSignal): Promise<void> {
+    const { config, logger, sleep } = this.#context;
     const identity = `${config.replicaName}_${randomUUID()}`;
-    return new Loop({
-      check: async () => {
+    const backoff = new Backoff({ baseMs: rejoinMs });
+    while (!signal.aborted) {
+      try {
         this.#elector = this.#createElector(election, identity);
-        await this.#elector.run(signal);
-        return new Backoff(backoff).nextMs();
-      },
-      onError: (error) => logger.error({ err: error }, 'election failed'),
-      backoff,
-    }).run(signal);
+        // A replica whose tasks keep failing waits longer each time, so that another one gets the Lease.
+        if ((await this.#elector.run(signal)) === 'lost') backoff.reset();
+      } catch (error) {
+        logger.error({ err: error }, 'election failed');
+      }
+      await sleep(backoff.nextMs(), signal);
+    }
   }
 
   #createElector(election: ElectionConfig, identity: string): Elector {
