@@ -1,6 +1,7 @@
-/** Setup errors and cleanup of a run on a cluster. test/conformance runs whole suites on a real one. */
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+/** Setup errors, crashes and cleanup of a run on a cluster. test/conformance runs whole suites on a real one. */
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { KubeError } from '../../src/api-server/errors.ts';
+import { LiveActors } from '../../src/policy-tests/live/actors.ts';
 import { CreatedObjects } from '../../src/policy-tests/live/created.ts';
 import { LiveRunner } from '../../src/policy-tests/live/run.ts';
 import { Session } from '../../src/policy-tests/live/session.ts';
@@ -10,11 +11,12 @@ import {
   startFakeApiServer,
   type FakeApiServer,
 } from '../api-server/support/fake-api-server.ts';
-import { clock, suiteOf, timeline } from './suites.ts';
+import { clock, policy, suiteOf, timeline } from './suites.ts';
 
 const ok = 200;
 const missing = 404;
 const exists = 409;
+const now = '2026-01-01T00:00:00.000Z';
 const renewal = ['1s a renew allow'];
 const inShop = timeline(renewal, { lock: 'namespace: shop' });
 const labelled = `${inShop}namespaces: [{ name: shop, labels: { tier: prod } }]`;
@@ -43,6 +45,8 @@ async function answer(...statuses: readonly number[]): Promise<readonly unknown[
 function run(...texts: readonly string[]): Promise<unknown> {
   const session = new Session(configFor(server.url), clock, new AbortController().signal);
   vi.spyOn(session, 'measureTime').mockResolvedValue();
+  vi.spyOn(session, 'sleep').mockResolvedValue();
+  vi.spyOn(session, 'nowMs').mockReturnValue(Date.parse(now));
   return new LiveRunner(session, { progress: vi.fn(), intervalMs: 1_000 }).run(texts.map(suiteOf), 1);
 }
 
@@ -80,6 +84,32 @@ it('gives each generated namespace a unique name and the labels of the default n
   await run(`${timeline(renewal)}namespaces: [{ name: locktest, labels: { tier: prod } }]`);
   const name = expect.stringMatching(/^locktest-\w{6}-1$/) as string;
   expect(await writes).toContainEqual({ metadata: { name, labels: { tier: 'prod' } } });
+});
+
+it.each([
+  ['main', '{ action: Release }'],
+  ['elector', '{ action: Release, container: elector }'],
+])('reports a crash of the container %s in the status of the actor’s pod', async (name, deadHolder) => {
+  const createActors = vi.spyOn(LiveActors.prototype, 'create').mockResolvedValue();
+  onTestFinished(() => createActors.mockRestore());
+  const results = run(`policies: [${policy(`{ deadHolder: ${deadHolder} }`, 'p', 'LockPolicy')}]
+tests: [{ name: t, steps: [{ actor: frozen, action: freeze }, { actor: leader, action: crash }] }]`);
+  // lockwarden is installed, the namespace and the policy are created, and the lock does not exist.
+  await answer(ok, ok, missing, ok, ok);
+  (await server.next()).reply(ok, { status: { conditions: [{ type: 'Ready', status: 'True' }] } });
+  await answer(missing);
+
+  const crash = await server.next();
+  const terminated = { containerID: 'locktest://crashed', exitCode: 137, finishedAt: now };
+  expect(crash.url.pathname).toMatch(/^\/api\/v1\/namespaces\/locktest-\w{6}-1\/pods\/leader\/status$/);
+  expect(crash).toMatchObject({
+    method: 'PATCH',
+    headers: { 'content-type': 'application/merge-patch+json' },
+    body: { status: { containerStatuses: [{ name, state: { terminated } }] } },
+  });
+  crash.reply(ok, {});
+  await answer(ok, ok);
+  expect(await results).toMatchObject([{ tests: [{ passed: true }] }]);
 });
 
 it('deletes only what it may have created, the newest first, and reports leftovers', async () => {
