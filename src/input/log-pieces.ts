@@ -12,7 +12,7 @@ export type Piece = { readonly bytes: Buffer; readonly complete: boolean } | { r
  */
 export const pieceBytesMax = 20 * 2 ** 20;
 
-/** Yields the pieces of each chunk together. Yielding them one by one would push much of the time when most are skipped. */
+/** Yields the pieces of each chunk together. Yielding them one by one would take much of the time when most are skipped. */
 export async function* piecesByChunk(
   chunks: AsyncIterable<Buffer>,
   bytesMax = pieceBytesMax,
