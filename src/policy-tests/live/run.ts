@@ -7,6 +7,7 @@ import { describeLock } from '../../core/lock.ts';
 import { LockwardenError } from '../../errors.ts';
 import { apiVersion } from '../../policy/api.ts';
 import type { Labels } from '../../policy/selector.ts';
+import type { ShownProgress } from '../../print/progress.ts';
 import { fittingScale } from '../offline/run.ts';
 import { Player, type Play } from '../play.ts';
 import { coverageError, resultOf, type SuiteResult } from '../result.ts';
@@ -19,11 +20,7 @@ import { runWithRetries, type Attempt, type LiveResult } from './retry.ts';
 import { setupError, type Session } from './session.ts';
 import { applyNamespace, applyPolicy, untilInForce } from './setup.ts';
 
-interface Output {
-  /** Prints a line. On a terminal, a line that continues the previous one replaces it. */
-  readonly progress: (line: string) => void;
-  readonly intervalMs: number;
-}
+type Output = Pick<ShownProgress, 'progress' | 'intervalMs'>;
 
 interface Job extends Attempt {
   /** A unique name for the test's Role, and for the namespace that replaces the default one. */

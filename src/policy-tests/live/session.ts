@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
-import { isKind } from '../../api-server/errors.ts';
+import { nullIf } from '../../api-server/errors.ts';
 import { sampleServerTime } from '../../api-server/server-time.ts';
 import type { Clock } from '../../clock.ts';
 import { sampleDate, serverTimeAt, unknownClock } from '../../core/server-clock.ts';
@@ -56,13 +56,8 @@ export class Session {
 
   /** Null if the object does not exist. */
   async get(path: string, signal = this.signal): Promise<JsonObject | null> {
-    try {
-      const { body } = await this.admin.request({ method: 'GET', path, signal });
-      return isObject(body) ? body : null;
-    } catch (error) {
-      if (isKind(error, 'not-found')) return null;
-      throw error;
-    }
+    const response = await this.admin.request({ method: 'GET', path, signal }).catch(nullIf('not-found'));
+    return isObject(response?.body) ? response.body : null;
   }
 }
 

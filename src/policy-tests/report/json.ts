@@ -8,8 +8,9 @@ import type { Step } from '../test-case.ts';
 
 export function jsonOf(results: readonly SuiteResult[], tookMs: number): string {
   const suites = results.map(({ name, path, tests }) => ({ name, path, tests: tests.map(testReport) }));
-  const totals = { ...countOf(results), tookMs: Math.round(tookMs) };
-  return printData({ apiVersion, kind: 'LockTestReport', ...totals, suites }, 'json');
+  const { passed, failed } = countOf(results);
+  const report = { apiVersion, kind: 'LockTestReport', passed, failed, tookMs: Math.round(tookMs), suites };
+  return printData(report, 'json');
 }
 
 function testReport({ test, passed, why, steps: played, coveredBy, scale, tookMs }: TestResult): object {
