@@ -1,11 +1,9 @@
 /** The options and I/O that the `lockwarden review` commands share. */
 import { addAbortSignal } from 'node:stream';
-import { setTimeout as delay } from 'node:timers/promises';
-import { systemClock, type Clock } from '../../clock.ts';
 import { usageError } from '../../errors.ts';
 import { durationMs } from '../../policy/duration.ts';
 import type { Printed } from '../../print/terminal.ts';
-import { untilSignalled } from '../signals.ts';
+import { processIo, type Io } from '../io.ts';
 
 /** Selects the logs or replicas to read. flags.ts describes each option. */
 export interface ReviewSourceOptions {
@@ -28,31 +26,15 @@ export interface ReviewSourceOptions {
   readonly readPort?: string;
 }
 
-export interface ReviewIo {
+export interface ReviewIo extends Omit<Io, 'stdin'> {
   readonly stdout: Printed & { readonly columns?: number | undefined };
-  readonly stderr: Printed;
   /** Ends early when `signal` aborts. */
   readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
   readonly stdinIsTerminal: boolean;
-  readonly env: Readonly<Partial<Record<string, string>>>;
-  readonly clock: Clock;
-  /** Resolves after `ms`, or when `signal` aborts. */
-  readonly sleep: (ms: number, signal: AbortSignal) => Promise<unknown>;
-  /** Resolves when the user interrupts the command. */
-  readonly interrupted: () => Promise<unknown>;
 }
 
 export function processReviewIo(): ReviewIo {
-  return {
-    stdout: process.stdout,
-    stderr: process.stderr,
-    stdin: readStdin,
-    stdinIsTerminal: process.stdin.isTTY,
-    env: process.env,
-    clock: systemClock(),
-    sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
-    interrupted: () => untilSignalled().first,
-  };
+  return { ...processIo(), stdin: readStdin, stdinIsTerminal: process.stdin.isTTY };
 }
 
 async function* readStdin(signal: AbortSignal): AsyncGenerator<Buffer, void, void> {

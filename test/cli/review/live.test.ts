@@ -91,11 +91,11 @@ describe('lockwarden review --live --server', () => {
   it('resumes a dropped replica without waiting for the next search', async () => {
     const { recent, api, port } = replica;
     let sleeps = 0;
-    const sleep = async (_ms: number, signal: AbortSignal) => {
+    const sleep = async (_ms: number, signal?: AbortSignal) => {
       sleeps += 1;
       // The first sleep is the pause between searches. Five retries follow.
       if (sleeps === 6) await startReplica(recent, port);
-      if ((sleeps === 1 || sleeps > 6) && !signal.aborted) await once(signal, 'abort');
+      if ((sleeps === 1 || sleeps > 6) && signal?.aborted === false) await once(signal, 'abort');
     };
     report(recent, 'team', 'first');
     const printed = follow(options, { sleep });
