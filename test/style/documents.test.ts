@@ -37,3 +37,11 @@ describe('docs/dependencies.md', () =>
     expect(names.length).toBeGreaterThan(10);
     expect(names.filter((name) => !documented.includes(`\`${name}\``))).toEqual([]);
   }));
+
+it('the documents name only source files that exist', () => {
+  const sources = files('{src,test,tools,bench,docs}/**/*.ts');
+  const text = [...files('*.md'), ...files('docs/**/*.md')].map(read).join('\n');
+  const named = text.match(/(?<=`)[\w/.-]+\.ts(?=`)/g) ?? [];
+  expect(named.length).toBeGreaterThan(20);
+  expect(named.filter((name) => !sources.some((path) => `/${path}`.endsWith(`/${name}`)))).toEqual([]);
+});
