@@ -81,7 +81,7 @@ function readKubeconfig(file: string): Kubeconfig {
   const yaml = readYaml(text, 'kubectl');
   if ('faults' in yaml) {
     const [{ line, message } = { line: 1, message: '' }] = yaml.faults;
-    throw unreadable(`line ${String(line)}: ${message}`);
+    throw unreadable(`line ${line}: ${message}`);
   }
   const content = yaml.documents[0]?.value ?? {};
   if (!isObject(content)) throw unreadable('it is not a kubeconfig');

@@ -26,6 +26,6 @@ export async function until<T>(check: () => Promise<T | null> | T | null, wait: 
   }
   throw new LockwardenError(
     'ScenarioFailed',
-    `this did not happen within ${String(wait.timeoutMs / 1_000)} s: ${wait.what}`,
+    `this did not happen within ${wait.timeoutMs / 1_000} s: ${wait.what}`,
   );
 }

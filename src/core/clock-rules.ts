@@ -72,5 +72,5 @@ function adviceFor(context: Context): string {
   const waitMs = precedenceMs(context);
   const advice = 'correct the clock of the new holder';
   if (waitMs === 0) return `${advice}, unless this restores a backup`;
-  return `${advice}, or try again in ${String(Math.ceil(waitMs / 1000))} s if nobody else has taken the lock`;
+  return `${advice}, or try again in ${Math.ceil(waitMs / 1000)} s if nobody else has taken the lock`;
 }

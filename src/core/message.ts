@@ -74,10 +74,10 @@ function describeAge(ageMs: { readonly min: number; readonly max: number }): str
 }
 
 function waitOf(expiry: PromiseExpiry): string {
-  return `${String(Math.max(1, Math.ceil((expiry.leaseDurationMs - expiry.ageMs.min) / 1000)))} s`;
+  return `${Math.max(1, Math.ceil((expiry.leaseDurationMs - expiry.ageMs.min) / 1000))} s`;
 }
 
 /** A duration in sentences, to a tenth of a second. */
 export function seconds(ms: number): string {
-  return `${String(Math.round(ms / 100) / 10)} s`;
+  return `${Math.round(ms / 100) / 10} s`;
 }

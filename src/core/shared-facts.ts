@@ -199,7 +199,7 @@ function laterPod(a: PodRef | null, b: PodRef | null): PodRef | null {
 }
 
 function identityOf({ version, uid, holder, pod }: Assertion): string {
-  return `${String(version)} ${uid} ${pod?.uid ?? ''} ${holder}`;
+  return `${version} ${uid} ${pod?.uid ?? ''} ${holder}`;
 }
 
 function byVersion(a: Assertion, b: Assertion): number {

@@ -29,7 +29,7 @@ const knownKeys = [
 /** Reads the annotation's text. The empty text and `{}` are records that nobody holds. */
 export function readJsonRecord(text: string): RecordReading {
   if (text.trim() === '') return { kind: 'record', record: emptyRecord };
-  if (text.length > lengthMax) return unreadable(`it is longer than ${String(lengthMax)} characters`);
+  if (text.length > lengthMax) return unreadable(`it is longer than ${lengthMax} characters`);
   if ((text.match(/[[{]/g) ?? []).length > bracketsMax) return unreadable('it is nested');
   const properties = propertiesOf(text);
   if (typeof properties === 'string') return unreadable(properties);

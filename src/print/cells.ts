@@ -21,5 +21,5 @@ export function clockCell(bounds: Interval | null): string {
   const middle = (bounds.min + bounds.max) / 2;
   const sign = middle < 0 ? '-' : '+';
   const half = Math.round((bounds.max - bounds.min) / 200) / 10;
-  return `${sign}${durationCell(Math.abs(middle))} ±${String(half)}s`;
+  return `${sign}${durationCell(Math.abs(middle))} ±${half}s`;
 }

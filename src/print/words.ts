@@ -7,7 +7,7 @@ export function instant(ms: number): string {
 
 /** `1 lock`, `2 locks`. */
 export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${String(count)} ${count === 1 ? one : many}`;
+  return `${count} ${count === 1 ? one : many}`;
 }
 
 /** `a`, `a and b`, `a, b and c`. */

@@ -161,7 +161,7 @@ describe('a write', () => {
   });
 
   test('is dropped if the queue is full', async () => {
-    for (let index = 0; index < 300; index += 1) recorder.record(event('n', `lock-${String(index)}`));
+    for (let index = 0; index < 300; index += 1) recorder.record(event('n', `lock-${index}`));
     expect(dropped).toEqual(Array.from({ length: 44 }, () => 'noRoom'));
     for (let index = 0; index < 256; index += 1) (await expectNext('POST', events, {})).reply(201, {});
     // Written series make room.

@@ -36,7 +36,7 @@ function kubeconfig({
   more,
 }: Content = {}): string {
   files += 1;
-  const path = join(folder, `config-${String(files)}`);
+  const path = join(folder, `config-${files}`);
   const config = {
     'current-context': name,
     clusters: [{ name, cluster: { server } }],

@@ -134,7 +134,7 @@ describe('a thief who knows about stamps', () => {
     let planted = 0;
     for (let step = 0; step < 100; step++) {
       const outcome = await world.patch(thief, (state) =>
-        withEntries(state, [...state.stamps.entries, entry(`x${String(step)}`, t0 + world.nowMs)]),
+        withEntries(state, [...state.stamps.entries, entry(`x${step}`, t0 + world.nowMs)]),
       );
       if (!outcome.allowed) break;
       planted += 1;

@@ -154,7 +154,7 @@ describe('drift', () => {
     for (const odd of [null, undefined, 'x', [], {}]) expect(drift(odd, desired)).not.toEqual([]);
     const scrambled = {
       webhooks: desired.webhooks.map(() =>
-        Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`f${String(i)}`, 1])),
+        Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`f${i}`, 1])),
       ),
     };
     expect(drift(scrambled, desired)).toHaveLength(20);

@@ -43,7 +43,7 @@ function testOf({ title, changed, moments }: Case): object {
     input_series: Object.entries({ ...healthy, ...changed }).map(([series, values]) => ({ series, values })),
     promql_expr_test: moments.map(({ at, fires }) => ({
       expr: 'group by (alertname) (ALERTS{alertstate="firing"})',
-      eval_time: `${String(at)}m`,
+      eval_time: `${at}m`,
       exp_samples: fires.map((alertname) => ({ labels: `{alertname="${alertname}"}`, value: 1 })),
     })),
   };

@@ -42,7 +42,7 @@ test(
     let thefts = 0;
     await vi.waitFor(
       async () => {
-        const name = `lock-${String((thefts += 1))}`;
+        const name = `lock-${(thefts += 1)}`;
         const spec = { holderIdentity: 'a', leaseDurationSeconds: 600, renewTime: now(), acquireTime: now() };
         await team.post('leases', name, { spec });
         const taken = { holderIdentity: 'b', renewTime: now(), acquireTime: now() };

@@ -53,7 +53,7 @@ async function steal(
 }
 
 test.each(Object.entries(firstSteps))('a thief does not get a lock if it first %s', async (way, end) => {
-  const names = Array.from({ length: locksEach }, (_, i) => `${way.replaceAll(' ', '-')}-${String(i)}`);
+  const names = Array.from({ length: locksEach }, (_, i) => `${way.replaceAll(' ', '-')}-${i}`);
   const locks = names.map((name) => cluster.lock(name));
   for (const lock of locks)
     expect(passed(await clientGo(cluster.a).create(lock, { holder: 'a', durationS: 30 }))).toBe(true);
@@ -61,7 +61,7 @@ test.each(Object.entries(firstSteps))('a thief does not get a lock if it first %
   for (const lock of locks) attempts.push(await steal(lock, end));
   const [first, both] = [0, 1].map((step) => attempts.filter((steps) => steps[step]).length);
   process.stdout.write(
-    `${way}: ${String(first)} of ${String(locksEach)} first steps passed, ${String(both)} thefts\n`,
+    `${way}: ${String(first)} of ${locksEach} first steps passed, ${String(both)} thefts\n`,
   );
   expect(both).toBe(0);
 });

@@ -83,7 +83,7 @@ async function start({
   running.push(server);
   await server.start();
   const get = async (path: string): Promise<string> =>
-    (await fetch(`http://${bindAddress}:${String(healthPort)}${path}`)).text();
+    (await fetch(`http://${bindAddress}:${healthPort}${path}`)).text();
   return {
     server,
     lines,
@@ -131,7 +131,7 @@ async function writeBundle(caPem: string): Promise<void> {
 /** Forged `managedFields` entries. */
 function planted(count: number): readonly JsonObject[] {
   return Array.from({ length: count }, (_, index) => ({
-    manager: `m${String(index)}`,
+    manager: `m${index}`,
     operation: 'Update',
     apiVersion: 'coordination.k8s.io/v1',
     time: '2020-01-01T00:00:00Z',
@@ -366,7 +366,7 @@ describe('the canary detects within ten seconds', () => {
       try {
         const { linesOf, lines, metric, server } = await startProven({
           port,
-          webhookUrl: `https://127.0.0.1:${String(proxy.port)}`,
+          webhookUrl: `https://127.0.0.1:${proxy.port}`,
         });
         const from = lines.length;
         proxy.stall(which);

@@ -252,7 +252,7 @@ describe('a policy', () => {
 describe('every policy of policies/', () => {
   const shipped = files('policies/*/policy.yaml').flatMap((path) =>
     parseAllDocuments(read(path)).map(
-      (document, index) => [`${path} (${String(index + 1)})`, document.toJS() as JsonObject] as const,
+      (document, index) => [`${path} (${index + 1})`, document.toJS() as JsonObject] as const,
     ),
   );
 

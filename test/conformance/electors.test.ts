@@ -58,7 +58,7 @@ interface Election {
 /** Starts an election, and waits until all candidates know the leader. They are named after the lock: `crash-0`, `crash-1`... */
 async function elect(name: string, count: number, options: Partial<ElectorOptions> = {}): Promise<Election> {
   const candidates = await Promise.all(
-    Array.from({ length: count }, (_, index) => electors.start(name, `${name}-${String(index)}`, options)),
+    Array.from({ length: count }, (_, index) => electors.start(name, `${name}-${index}`, options)),
   );
   const { identity } = await Promise.race(candidates.map((each) => each.until('started-leading')));
   await Promise.all(candidates.map((each) => each.until('new-leader', ({ leader }) => leader === identity)));

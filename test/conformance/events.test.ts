@@ -10,7 +10,7 @@ import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { clientFor } from './support/requests.ts';
 
 const client = clientFor(inject('kubeconfig'));
-const name = `events-${String(process.pid)}`;
+const name = `events-${process.pid}`;
 const logger = new RecordingLogger();
 const dropped: string[] = [];
 
@@ -77,7 +77,7 @@ test('Events with overlong fields or about cluster-scoped objects are accepted',
     apiVersion: 'admissionregistration.k8s.io/v1',
     kind: 'ValidatingWebhookConfiguration',
     namespace: '',
-    name: `lockwarden-${String(process.pid)}`,
+    name: `lockwarden-${process.pid}`,
   };
   const word = 'R'.repeat(300);
   recorder.record({ ...elected, regarding, note, reason: word, action: word });

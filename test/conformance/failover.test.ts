@@ -74,7 +74,7 @@ async function elect(
 ): Promise<{ readonly leader: Candidate; readonly others: readonly Candidate[] }> {
   const candidates = await Promise.all(
     [0, 1, 2].map(async (index) => {
-      const pod = `${name}-${String(index)}`;
+      const pod = `${name}-${index}`;
       const { kubeconfig } = await team.pod(pod, 'candidate');
       const identity = `${pod}_${randomUUID()}`;
       const options = {
@@ -142,9 +142,7 @@ async function crash(name: string): Promise<number> {
 describe('client-go’s next leader', () => {
   test('leads within seconds after a crash, and without the policy only when the lease has run out', async () => {
     const [fast, slow] = await Promise.all([crash('fast-crash'), crash('slow-crash')]);
-    console.log(
-      `next leader after ${String(Math.round(fast))} ms, without the policy ${String(Math.round(slow))} ms`,
-    );
+    console.log(`next leader after ${Math.round(fast)} ms, without the policy ${Math.round(slow)} ms`);
     expect(fast).toBeLessThan(10_000);
     expect(slow).toBeGreaterThan(12_000);
     const released = await lockwarden.untilLine('lock released for its dead holder');

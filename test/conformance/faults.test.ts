@@ -148,10 +148,10 @@ describe.concurrent('lockwarden exits with an error if', () => {
     const port = typeof address === 'object' && address !== null ? address.port : 0;
     try {
       const kubeconfig = `--kubeconfig=${controlPlane.kubeconfig}`;
-      await expectExit([kubeconfig, ...onAnyPort, `${flag}=${String(port)}`], {
+      await expectExit([kubeconfig, ...onAnyPort, `${flag}=${port}`], {
         code: 1,
         sentence: new RegExp(
-          `^lockwarden: cannot listen on \`127\\.0\\.0\\.1:${String(port)}\`: the port is taken; .* ${flag}\n$`,
+          `^lockwarden: cannot listen on \`127\\.0\\.0\\.1:${port}\`: the port is taken; .* ${flag}\n$`,
         ),
       });
     } finally {

@@ -309,7 +309,7 @@ describe.concurrent('with real clients and clocks', () => {
     const [lockCount, rounds, lateMs] = [20, 10, 500];
     const crowd = await createFencedTeam(controlPlane.kubeconfig, client, 'takeovers');
     await team.hold(first, { leaseDurationSeconds: 60 });
-    const locks = Array.from({ length: lockCount }, (_, index) => `lock-${String(index)}`);
+    const locks = Array.from({ length: lockCount }, (_, index) => `lock-${index}`);
     const starting = startLateApiServer(controlPlane, inject('binaries').kubeApiserver, lateMs);
     await Promise.all([starting, ...locks.map((lock) => protect(crowd, lock))]);
     await using late = await starting;

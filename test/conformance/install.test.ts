@@ -83,7 +83,7 @@ class NamespaceLoad {
 
   async #work(client: KubeClient): Promise<void> {
     while (!this.#stopped) {
-      const body = { metadata: { name: `probe-${String(this.done)}` } };
+      const body = { metadata: { name: `probe-${this.done}` } };
       const query = { dryRun: 'All' };
       const failure = await failureOf(
         client.request({ method: 'POST', path: '/api/v1/namespaces', query, body }),
@@ -220,7 +220,7 @@ describe.each([
   ['in file order', install, install.toReversed()],
   ['backwards', install.toReversed(), install],
   ...[1, 2].map(
-    (seed) => [`shuffled (${String(seed)})`, shuffled(install, seed), shuffled(install, seed + 100)] as const,
+    (seed) => [`shuffled (${seed})`, shuffled(install, seed), shuffled(install, seed + 100)] as const,
   ),
 ] as const)('the objects %s', (_, applied, removed) =>
   test('are applied, take effect, and are deleted while replicas still run', { timeout }, async () => {

@@ -25,7 +25,7 @@ import { configurationsPath } from './support/requests.ts';
 
 const config = loadKubeconfig({ file: inject('kubeconfig') });
 const client = createKubeClient(config);
-const name = `match-conditions-${String(process.pid)}`;
+const name = `match-conditions-${process.pid}`;
 
 let webhook: CountingWebhook;
 let ns: Namespace;
@@ -116,7 +116,7 @@ const leaseForms: Readonly<Record<string, (lock: string, renewTime: string) => P
       lock,
       'apply',
       { spec: { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime } },
-      `elector-${String(Number(renewTime.slice(20, 26)) % 5)}`,
+      `elector-${Number(renewTime.slice(20, 26)) % 5}`,
     ),
   'merge patch whose manager changes in a rollout': (lock, renewTime) =>
     ns.patch(
@@ -124,7 +124,7 @@ const leaseForms: Readonly<Record<string, (lock: string, renewTime: string) => P
       lock,
       'merge',
       { spec: { renewTime } },
-      `elector-${String(Number(renewTime.slice(20, 26)) % 3)}`,
+      `elector-${Number(renewTime.slice(20, 26)) % 3}`,
     ),
 };
 
@@ -142,7 +142,7 @@ const held = (holder = 'a'): JsonObject => ({
 describe('leases: plain renewals are not sent', () => {
   for (const [form, renew] of Object.entries(leaseForms)) {
     test(form, { timeout: 60_000 }, async () => {
-      const lock = `renewed-${String(Object.keys(leaseForms).indexOf(form))}`;
+      const lock = `renewed-${Object.keys(leaseForms).indexOf(form)}`;
       await ns.post('leases', lock, held());
       const calls = await callsOf(async () => {
         for (let micros = 0; micros < renewals; micros += 1) await renew(lock, microTime(0, micros));
@@ -208,7 +208,7 @@ describe('records in annotations: plain renewals are not sent', () => {
   for (const plural of ['configmaps', 'endpoints'] as const) {
     for (const [index, [form, { json, time, write }]] of Object.entries(recordForms).entries()) {
       test(`${plural}, ${form}`, { timeout: 60_000 }, async () => {
-        const lock = `renewed-${String(index)}`;
+        const lock = `renewed-${index}`;
         await ns.post(plural, lock, setRecord(json(time(-1))));
         // The first server-side apply takes the record over from another manager's entry: not a plain renewal.
         await write(plural, lock, json(time(0)));
@@ -226,7 +226,7 @@ describe('writes that do not concern a lock are not sent', () => {
     test(`ordinary ${plural}: 25 objects created, replaced, patched and deleted`, async () => {
       const calls = await callsOf(async () => {
         for (let index = 0; index < 25; index += 1) {
-          const each = `ordinary-${String(index)}`;
+          const each = `ordinary-${index}`;
           await ns.post(plural, each, { metadata: { annotations: { other: 'x' } } });
           await ns.put(plural, each, (object) => withMetadata(object, { labels: { a: '1' } }));
           await ns.patch(plural, each, 'merge', { metadata: { annotations: { other: null } } });
@@ -274,7 +274,7 @@ const stampsOf = (object: JsonObject): readonly JsonObject[] =>
 
 const planted = (count: number): readonly JsonObject[] =>
   Array.from({ length: count }, (_, index) => ({
-    manager: `planted-${String(index)}`,
+    manager: `planted-${index}`,
     operation: 'Update',
     apiVersion: 'coordination.k8s.io/v1',
     time: '2026-01-01T00:00:00Z',
@@ -530,7 +530,7 @@ describe('changes of holder, timing or stamps are sent', () => {
   for (const [what, { plural, object, write }] of Object.entries({ ...sentLeases, ...sentRecords })) {
     test(what, async () => {
       locks += 1;
-      const lock = `sent-${String(locks)}`;
+      const lock = `sent-${locks}`;
       const created = await callsOf(async () => {
         const sent = object();
         const body = await ns.post(plural, lock, sent);
@@ -560,13 +560,13 @@ describe('locks with many field managers', () => {
   /** Server-side apply by many managers: each leaves an entry, and the API server merges none of them. */
   async function addManagers(plural: Plural, lock: string): Promise<void> {
     for (let managerIndex = 0; managerIndex < managerCount; managerIndex += 1) {
-      const labels = { [`hand-${String(managerIndex)}`]: 'x' };
+      const labels = { [`hand-${managerIndex}`]: 'x' };
       await ns.patch(
         plural,
         lock,
         'apply',
         { metadata: { labels } },
-        `${'manager'.repeat(16)}-${String(managerIndex)}`,
+        `${'manager'.repeat(16)}-${managerIndex}`,
       );
     }
   }
@@ -720,7 +720,7 @@ describe('no expression ever fails', () => {
       await fc.assert(
         fc.asyncProperty(fc.array(arbitrary, { minLength: 2, maxLength: 4 }), async (objects) => {
           run += 1;
-          accepted += await writeAll(plural, `fuzz-${String(run)}`, objects);
+          accepted += await writeAll(plural, `fuzz-${run}`, objects);
         }),
         { numRuns: 60, endOnFailure: true },
       );
@@ -741,7 +741,7 @@ describe('no expression ever fails', () => {
     try {
       let refusal = null;
       for (let attempt = 0; attempt < 200 && refusal === null; attempt += 1) {
-        refusal = await failureOf(ns.post('leases', `failing-${String(attempt)}`, { spec: {} }));
+        refusal = await failureOf(ns.post('leases', `failing-${attempt}`, { spec: {} }));
       }
       expect(refusal).toMatchObject({ status: 403, missing: null });
       expect(refusal?.message).toMatch(/evaluat|no such key/iu);

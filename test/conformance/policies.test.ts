@@ -107,7 +107,7 @@ async function status({ collection, name }: PolicyLocation, check: (status: Stat
 }
 
 /** A lock that `a` holds for a minute. */
-async function held(name = `lock-${String((locks += 1))}`): Promise<TestLock> {
+async function held(name = `lock-${(locks += 1)}`): Promise<TestLock> {
   const lock = cluster.lock(name);
   await accepted(clientGo(cluster.a).create(lock, { holder: 'a', durationS: 60 }));
   return lock;

@@ -173,7 +173,7 @@ test('the token of a deleted ServiceAccount soon stops working, and its streams 
 /** The lines of a stream, once it has ended. */
 async function readStream(path: string, token: string): Promise<readonly JsonObject[]> {
   const headers = { authorization: `Bearer ${token}` };
-  const { text } = await getText(`https://127.0.0.1:${String(readPort)}${path}`, { headers, ca });
+  const { text } = await getText(`https://127.0.0.1:${readPort}${path}`, { headers, ca });
   return text
     .trim()
     .split('\n')
@@ -183,7 +183,7 @@ async function readStream(path: string, token: string): Promise<readonly JsonObj
 test('`review --live` reads the API as a ServiceAccount, and shows the same as for the log', async () => {
   const live = [
     ...['--live', '--kubeconfig', controlPlane.kubeconfig, '--service-account', 'reader', '-n', team.name],
-    ...['--server', `https://127.0.0.1:${String(readPort)}`],
+    ...['--server', `https://127.0.0.1:${readPort}`],
   ];
   const log = join(folder, 'replica.log');
   await writeFile(log, lockwarden.output);

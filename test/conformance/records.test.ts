@@ -228,7 +228,7 @@ test(
     await leader.until('started-leading');
     const alice = await createCandidate(namespace, 'candidate', 'storm-holder');
     const rogue = await createCandidate(namespace, 'candidate', 'storm-rogue');
-    const name = (index: number): string => `storm-${String(index % storm.locks)}`;
+    const name = (index: number): string => `storm-${index % storm.locks}`;
     await inParallel(storm.locks, async (index) => expect(await alice.create(name(index), 3_600)).toBeNull());
     const [refusedBefore, linesBefore] = [await refusals(), lockwarden.lines.length];
     const beganAt = performance.now();
@@ -237,7 +237,7 @@ test(
     for (const begin of [0, half]) {
       await inParallel(half, async (nth) => {
         const index = begin + nth;
-        const failure = await rogue.take(name(index), `rogue-${String(index)}`);
+        const failure = await rogue.take(name(index), `rogue-${index}`);
         expect(failure).toMatchObject({ status: 403 });
         if (index % 200 === 199) await memory.take();
       });
@@ -248,8 +248,8 @@ test(
     const dropped =
       (await lockwarden.metric('lockwarden_reviews_dropped_total', { record: 'violation' })) ?? 0;
     console.log(
-      `${String(storm.refusals)} refusals in ${(tookMs / 1_000).toFixed(1)} s; ${memory.describe()}; ` +
-        `${String(lines)} lines, ${String(dropped)} dropped`,
+      `${storm.refusals} refusals in ${(tookMs / 1_000).toFixed(1)} s; ${memory.describe()}; ` +
+        `${lines} lines, ${dropped} dropped`,
     );
     expect((await refusals()) - refusedBefore).toBe(storm.refusals);
     // Resident memory includes garbage, which is not collected while there is room. The limit in the manifests is 512 MiB.

@@ -95,7 +95,7 @@ test('elections continue, and only premature takeovers are refused', { timeout: 
   await other.untilReceived('deleted');
   await b.locks.delete('leases', 'deleted');
   expect(await b.create('deleted', 600)).toMatchObject({ status: 403 });
-  for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-${String(i)}`);
+  for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-${i}`);
   // After the lost writes: each watch notices the restore by its own last version, and no bookmark comes in so short a time.
   expect(await a.create('new', 600)).toBeNull();
   await other.untilReceived('new');
@@ -131,7 +131,7 @@ test('elections continue, and only premature takeovers are refused', { timeout: 
 test('legitimate writes pass if the API server was not restarted', { timeout: 120_000 }, async () => {
   expect(await a.create('held', 600)).toBeNull();
   await backUp();
-  for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-again-${String(i)}`);
+  for (let i = 0; i < lostWrites; i += 1) await a.locks.post('configmaps', `lost-again-${i}`);
   const { length: refusedBefore } = lockwarden.rejections();
   await restore();
   await untilRenewed();

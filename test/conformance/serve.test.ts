@@ -351,7 +351,7 @@ describe('environment variables', () => {
         LOCKWARDEN_PORT: String(port),
         LOCKWARDEN_HEALTH_PORT: String(healthPort),
         LOCKWARDEN_BIND_ADDRESS: '127.0.0.1',
-        LOCKWARDEN_WEBHOOK_URL: `https://127.0.0.1:${String(port)}`,
+        LOCKWARDEN_WEBHOOK_URL: `https://127.0.0.1:${port}`,
         LOCKWARDEN_INSPECT_RENEWALS: 'true',
       },
     });
@@ -359,7 +359,7 @@ describe('environment variables', () => {
     expect(await lockwarden.untilLine('health port listening')).toMatchObject({ healthPort });
     expect(await lockwarden.untilLine('webhook listening')).toMatchObject({ port });
     const leases = await leasesEntry();
-    expect(objectAt(leases, 'clientConfig')['url']).toBe(`https://127.0.0.1:${String(port)}/validate`);
+    expect(objectAt(leases, 'clientConfig')['url']).toBe(`https://127.0.0.1:${port}/validate`);
     expect(JSON.stringify(leases['namespaceSelector'])).toContain('"guards"');
     expect(skipsRenewals(leases)).toBe(false);
     await expectShutdown(lockwarden, 'SIGINT');

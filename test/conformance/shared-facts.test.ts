@@ -12,7 +12,7 @@ import { clientFor, configurationsPath, nameOf } from './support/requests.ts';
 
 const kubeconfig = inject('kubeconfig');
 const client = clientFor(kubeconfig);
-const name = `shared-facts-${String(process.pid)}`;
+const name = `shared-facts-${process.pid}`;
 
 let team: TestNamespace;
 let own: Namespace;
@@ -226,7 +226,7 @@ test('a confirmed change of holder reaches another replica quickly', async () =>
     (share) => sorted[Math.floor((changes - 1) * share)],
   );
   console.log(
-    `the window over ${String(changes)} changes: median ${median.toFixed(1)} ms, p95 ${p95.toFixed(1)} ms, longest ${longest.toFixed(1)} ms`,
+    `the window over ${changes} changes: median ${median.toFixed(1)} ms, p95 ${p95.toFixed(1)} ms, longest ${longest.toFixed(1)} ms`,
   );
   expect(median).toBeLessThan(250);
   expect(longest).toBeLessThan(5_000);

@@ -178,7 +178,7 @@ describe('a suite on a cluster', () => {
     const kubeconfig = join(folder, 'slow.kubeconfig');
     const direct = await readFile(plane.kubeconfig, 'utf8');
     const { port } = new URL(admin.server);
-    await writeFile(kubeconfig, direct.replace(`:${port}`, `:${String(network.port)}`));
+    await writeFile(kubeconfig, direct.replace(`:${port}`, `:${network.port}`));
     const runs: string[] = [];
     // Delay the first run, so that its premature takeover arrives after the lease has expired.
     const delayFirstRun = (line: string): void => {
@@ -289,7 +289,7 @@ const planted = (count: number): readonly JsonObject[] =>
     },
   }));
 
-const time = (second: number): string => `2026-01-01T00:00:0${String(second)}.000000Z`;
+const time = (second: number): string => `2026-01-01T00:00:0${second}.000000Z`;
 const merge = (patch: JsonObject): LockRequest => ({ method: 'PATCH', body: patch });
 
 /** Writes in order, each by a field manager. */

@@ -51,7 +51,7 @@ afterAll(async () => {
 /** Lets `bob` take a lock that `alice` has just acquired for a minute. Returns the refusal, or null. */
 async function theft(): Promise<KubeError | null> {
   locks += 1;
-  const name = `lock-${String(locks)}`;
+  const name = `lock-${locks}`;
   expect(await alice.create(name, 60)).toBeNull();
   return bob.take(name);
 }
@@ -99,7 +99,7 @@ test(
     await lockwarden.kill();
     const { tookMs, passed } = await untilRefused(switchMessage);
     console.log(
-      `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after kill -9; ${String(passed)} thefts passed before`,
+      `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after kill -9; ${passed} thefts passed before`,
     );
     expect(passed).toBeGreaterThan(0);
     expect(await bob.take('due')).toBeNull();
@@ -133,7 +133,7 @@ test('while lockwarden is frozen, the switch refuses thefts', { timeout: 120_000
   lockwarden.signal('SIGSTOP');
   const { tookMs, passed } = await untilRefused(switchMessage);
   console.log(
-    `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after SIGSTOP; ${String(passed)} thefts passed before`,
+    `stand-in: awake ${(tookMs / 1_000).toFixed(1)} s after SIGSTOP; ${passed} thefts passed before`,
   );
   lockwarden.signal('SIGCONT');
   await untilRefused(webhookMessage);

@@ -360,7 +360,7 @@ describe('a standalone process', () => {
       let thefts = 0;
       await vi.waitFor(async () => {
         thefts += 1;
-        expect(await theft(`nobody-stands-in-${String(thefts)}`)).toBeNull();
+        expect(await theft(`nobody-stands-in-${thefts}`)).toBeNull();
       }, patience);
       for (const object of objects) await client.request({ method: 'DELETE', path: pathOf(object) });
     },

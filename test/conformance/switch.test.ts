@@ -62,7 +62,7 @@ afterAll(async () => {
 /** A lock that `a` has just taken, or renewed, for `seconds`. */
 async function lock(seconds = 15, manager = 'elector'): Promise<string> {
   locks += 1;
-  const name = `lock-${String(locks)}`;
+  const name = `lock-${locks}`;
   const renewTime = microTime();
   const spec = {
     holderIdentity: 'a',
@@ -326,7 +326,7 @@ describe('while awake, the switch', () => {
   });
 
   test('allows a release that removes all fields of its writer, and so all stamps', async () => {
-    const name = `released-${String(locks)}`;
+    const name = `released-${locks}`;
     const spec = {
       holderIdentity: 'a',
       leaseDurationSeconds: 15,
@@ -483,7 +483,7 @@ test('the policies of ten thousand tenants do not affect each other, whatever th
   // NB: before the change, both may be taken. Each attempt uses a new holder, since the same one would only renew.
   let attempts = 0;
   const refusal = async (): Promise<string | undefined> =>
-    (await takeOfLast('known-9998', `taker-${String((attempts += 1))}`))?.message;
+    (await takeOfLast('known-9998', `taker-${(attempts += 1)}`))?.message;
   await expect.poll(refusal, { timeout: 40_000 }).toContain('takes the lock');
   expect(await takeOfLast('known-9999', 'b')).toBeNull();
   expectRefusal(await take(await lock()), 'takes the lock');

@@ -124,7 +124,7 @@ describe('under a policy that sets every field, as strictly as it can', () => {
   let namespace: Namespace;
 
   beforeAll(async () => {
-    const names = systemDeleters.flatMap((_, index) => [`up-${String(index)}`, `down-${String(index)}`]);
+    const names = systemDeleters.flatMap((_, index) => [`up-${index}`, `down-${index}`]);
     namespace = await createProtectedNamespace('every-field', ['kept', ...names], strictest);
     await vi.waitFor(async () => {
       for (const answer of await deletions(namespace, 'kept')) expect(answer).toContain('[lockwarden ');
@@ -133,7 +133,7 @@ describe('under a policy that sets every field, as strictly as it can', () => {
 
   it.each(systemDeleters.map((user, index) => [user, index] as const))(
     'while lockwarden answers, %s deletes live locks of every kind',
-    async (user, index) => expect(await deletions(namespace, `up-${String(index)}`, user)).toEqual(deleted),
+    async (user, index) => expect(await deletions(namespace, `up-${index}`, user)).toEqual(deleted),
   );
 
   it('a lock that a system controller deleted is recreated without a warning', async () => {
@@ -164,8 +164,7 @@ describe('under a policy that sets every field, as strictly as it can', () => {
 
     it.each(systemDeleters.map((user, index) => [user, index] as const))(
       '%s deletes live locks of every kind',
-      async (user, index) =>
-        expect(await deletions(namespace, `down-${String(index)}`, user)).toEqual(deleted),
+      async (user, index) => expect(await deletions(namespace, `down-${index}`, user)).toEqual(deleted),
     );
 
     it('the namespace controller deletes all remaining locks, as for a terminating namespace', async () => {

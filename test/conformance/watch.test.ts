@@ -147,8 +147,7 @@ describe('leases', () => {
   });
 
   test('are listed completely across pages', { timeout: 60_000 }, async () => {
-    for (let index = 0; index < 510; index += 1)
-      await ns.post('leases', `lock-${String(index)}`, { spec: {} });
+    for (let index = 0; index < 510; index += 1) await ns.post('leases', `lock-${index}`, { spec: {} });
     await start(leases);
     expect(sink.lines.filter((line) => !line.startsWith('listed'))).toEqual(['synced', 'connected']);
     expect(sink.lines.filter((line) => line.startsWith('listed'))).toHaveLength(510);
@@ -224,10 +223,9 @@ describe('ConfigMaps', () => {
 
   const count = 300;
 
-  test(`${String(count)} of 100 KiB do not come into memory`, { timeout: 120_000 }, async () => {
+  test(`${count} of 100 KiB do not come into memory`, { timeout: 120_000 }, async () => {
     const data = { payload: 'x'.repeat(100 * 1024) };
-    for (let index = 0; index < count; index += 1)
-      await ns.post('configmaps', `large-${String(index)}`, { data });
+    for (let index = 0; index < count; index += 1) await ns.post('configmaps', `large-${index}`, { data });
     await ns.post('configmaps', 'lock', { ...withRecord({}, '{}'), data });
     const before = heapBytes();
     await start(records);

@@ -274,13 +274,13 @@ describe('bindings between holders and pods', () => {
   });
 
   it('only the last fifteen superseded pods are remembered', () => {
-    const uids = Array.from({ length: 20 }, (_, i) => `p${String(i)}`);
+    const uids = Array.from({ length: 20 }, (_, i) => `p${i}`);
     const memory = renewedBy('a', uids);
     expect(uids.filter((uid) => isSuperseded(memory, uid))).toEqual(uids.slice(4, 19));
   });
 
   it('only the assertions of the last sixteen pods are remembered', () => {
-    const uids = Array.from({ length: 20 }, (_, i) => `p${String(i)}`);
+    const uids = Array.from({ length: 20 }, (_, i) => `p${i}`);
     const memory = renewedBy('a', uids);
     const remembered = uids.filter(
       (uid) => known(memory, update(heldByA, heldByB, pod(uid)), 0).bindings.requesterAsserted === 'a',

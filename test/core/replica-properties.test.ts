@@ -40,9 +40,9 @@ class History {
     if (what === 'wait') fleet.advance(16_000);
     if (what === 'process' || what === 'pod') this.#processes[who] += 1;
     if (what === 'pod') {
-      fleet.livingPods.delete(`${who}-pod-${String(this.#pods[who])}`);
+      fleet.livingPods.delete(`${who}-pod-${this.#pods[who]}`);
       this.#pods[who] += 1;
-      fleet.livingPods.add(`${who}-pod-${String(this.#pods[who])}`);
+      fleet.livingPods.add(`${who}-pod-${this.#pods[who]}`);
     }
     if (what === 'take' && !mine) await this.#write(at, who, this.#taking(who));
     if (what === 'renew' && mine) await this.#write(at, who, this.#renewal());
@@ -71,11 +71,11 @@ class History {
   }
 
   identity(who: 'web' | 'dep' | 'thief'): string {
-    return who === 'dep' ? `dep-${String(this.#processes.dep)}` : who;
+    return who === 'dep' ? `dep-${this.#processes.dep}` : who;
   }
 
   requester(who: 'web' | 'dep') {
-    return pod(`${who}-0`, `${who}-pod-${String(this.#pods[who])}`);
+    return pod(`${who}-0`, `${who}-pod-${this.#pods[who]}`);
   }
 
   async #write(

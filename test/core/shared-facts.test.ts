@@ -56,7 +56,7 @@ const deletion: fc.Arbitrary<Deletion> = fc
     holderPod: fc.option(fc.constantFrom(podRef('a'), podRef('b'))),
     spentBy: fc.integer({ min: 0, max: 3 }).map(serverMs),
   })
-  .map((each) => ({ ...deleted('other'), ...each, uid: `uid-${String(each.version)}` }));
+  .map((each) => ({ ...deleted('other'), ...each, uid: `uid-${each.version}` }));
 const oneFact: fc.Arbitrary<LockFacts> = fc.oneof(
   assertion.map((each) => ({ asserted: [each], deleted: null })),
   deletion.map((each) => ({ asserted: [], deleted: each })),
@@ -78,7 +78,7 @@ describe('facts of one lock', () => {
 
   it('are limited to the most recent assertions', () => {
     const many = {
-      asserted: Array.from({ length: 20 }, (_, i) => assertionOf(i + 1, 'a', `p${String(i)}`)),
+      asserted: Array.from({ length: 20 }, (_, i) => assertionOf(i + 1, 'a', `p${i}`)),
       deleted: null,
     };
     expect(mergeFacts(noFacts, many).asserted.map(({ version }) => version)).toEqual(

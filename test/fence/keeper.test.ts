@@ -84,7 +84,7 @@ it('keeps the last good state of an invalid fence, and says what is wrong', asyn
 });
 
 it('truncates a message that the API server would refuse', async () => {
-  const objects = Object.fromEntries(Array.from({ length: 1_000 }, (_, index) => [`!${String(index)}`, 'x']));
+  const objects = Object.fromEntries(Array.from({ length: 1_000 }, (_, index) => [`!${index}`, 'x']));
   put({ ...fence, writes: [{ resources: ['configmaps'], objects }] }, 2);
   await until(() => JSON.stringify(conditionsOf(cluster.objects.get(path))).includes('"Invalid"'));
   const [condition] = conditionsOf(cluster.objects.get(path)) as readonly { readonly message: string }[];

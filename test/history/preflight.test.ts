@@ -81,7 +81,7 @@ describe('the recordings of real clients', () => {
   it.each(recordings())('%s: an audit log with gaps causes no denial', (name) => {
     for (const every of [2, 3, 5, 7]) {
       const events = eventsOf(name).filter((_, index) => index % every !== 0);
-      expect(denials(auditReport(events)), `without each ${String(every)}th line`).toEqual([]);
+      expect(denials(auditReport(events)), `without each ${every}th line`).toEqual([]);
     }
   });
 

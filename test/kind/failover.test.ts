@@ -192,7 +192,7 @@ test(
       await cluster.kubectl('-n', namespace, 'delete', 'deployment', lock, '--wait=false');
     };
     const running = elections.map(async (election) => {
-      for (let round = 1; next < trials; round += 1) await runElection(`${election}-${String(round)}`);
+      for (let round = 1; next < trials; round += 1) await runElection(`${election}-${round}`);
     });
     const failures = (await Promise.allSettled(running)).filter(({ status }) => status === 'rejected');
     const fast = done.filter(({ lock }) => lock.startsWith('fast'));

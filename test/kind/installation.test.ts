@@ -60,7 +60,7 @@ afterAll(async () => {
 /** Runs `work` during elections in a namespace that fails closed. None of their writes may fail. */
 async function underLoad(work: () => Promise<void>): Promise<{ readonly calls: number }> {
   loads += 1;
-  const closed = `closed-${String(loads)}`;
+  const closed = `closed-${loads}`;
   await Namespace.create(cluster.client, closed);
   await applier.apply({
     apiVersion: 'lockwarden.dev/v1alpha1',
@@ -456,7 +456,7 @@ let thefts = 0;
 /** Tries a theft and returns the refusal, or an empty string if it was allowed. */
 async function theft(): Promise<string> {
   thefts += 1;
-  return (await failureOf(steal(`${elections}/stolen-${String(thefts)}`)))?.message ?? '';
+  return (await failureOf(steal(`${elections}/stolen-${thefts}`)))?.message ?? '';
 }
 
 /** Waits until the switch refuses thefts, and returns the elapsed milliseconds. */

@@ -65,14 +65,14 @@ describe('a bad file', () => {
     expect(expected.length).toBeGreaterThan(0);
     const findings = findingsIn(path);
     const byLine = (list: readonly { line: number; rule: string }[]): readonly string[] =>
-      list.map(({ line, rule }) => `${String(line)} ${rule}`).sort();
+      list.map(({ line, rule }) => `${line} ${rule}`).sort();
     expect(byLine(findings)).toEqual(byLine(expected));
     for (const { line, rule, excerpt } of expected) {
       const found = findings.filter((each) => each.line === line && each.rule === rule);
       const texts = found.map(({ message, suggestion }) => `${message}\n${suggestion}`);
       expect(
         texts.some((text) => text.includes(excerpt)),
-        `${String(line)}: ${excerpt}\n${texts.join('\n')}`,
+        `${line}: ${excerpt}\n${texts.join('\n')}`,
       ).toBe(true);
     }
   });
@@ -169,10 +169,7 @@ describe('large input takes only seconds:', () => {
   it.each<[string, string]>([
     ['a policy of 1 MiB in one line', policy(`message: ${'x'.repeat(2 ** 20)}`)],
     ['20,000 conditions', policy(`conditions:\n${'- { name: a, expression: after.held }\n'.repeat(20_000)}`)],
-    [
-      '20,000 unknown fields',
-      policy(Array.from({ length: 20_000 }, (_, i) => `f${String(i)}: 1`).join('\n')),
-    ],
+    ['20,000 unknown fields', policy(Array.from({ length: 20_000 }, (_, i) => `f${i}: 1`).join('\n'))],
     ['lists within lists', policy(`match: ${'['.repeat(100_000)}`)],
     ['aliases of aliases', bomb()],
     ['an expression of brackets', policy(`conditions: [{ name: a, expression: "${'('.repeat(1_000)}" }]`)],
@@ -210,8 +207,8 @@ describe('large input takes only seconds:', () => {
 /** Nine levels of ten aliases each: a billion values. */
 function bomb(): string {
   const levels = Array.from({ length: 9 }, (_, level) => {
-    const value = level === 0 ? 'x' : `*l${String(level - 1)}`;
-    return `l${String(level)}: &l${String(level)} [${Array(10).fill(value).join(', ')}]`;
+    const value = level === 0 ? 'x' : `*l${level - 1}`;
+    return `l${level}: &l${level} [${Array(10).fill(value).join(', ')}]`;
   });
   return `${levels.join('\n')}\n`;
 }

@@ -10,7 +10,7 @@ import { context } from '../serve/fixture.ts';
 
 /** What ends up in text of one's own making: quotes, line breaks, label syntax, and lengths that add up. */
 const hostile = (index: number): string =>
-  `evil-${String(index)}"} 1\nlockwarden_ready{x="\\${'é'.repeat(index % 50)}\u202e`;
+  `evil-${index}"} 1\nlockwarden_ready{x="\\${'é'.repeat(index % 50)}\u202e`;
 const groups = ['coordination.k8s.io', '', 'evil.example', 'apps'];
 const kinds = ['Lease', 'ConfigMap', 'Endpoints', 'Evil'];
 const operations = ['CREATE', 'UPDATE', 'DELETE'];

@@ -31,7 +31,7 @@ export function takeApart(expression: string): Query {
   const grouping: string[] = [];
   const textOf = ({ from, to }: Node): string => expression.slice(from, to);
   const visit = (node: Node, functions: readonly string[]): void => {
-    if (node.type.isError) throw new Error(`not PromQL at ${String(node.from)}: ${expression}`);
+    if (node.type.isError) throw new Error(`not PromQL at ${node.from}: ${expression}`);
     const name = node.name === 'FunctionCall' ? node.getChild('FunctionIdentifier') : null;
     const within = name === null ? functions : [...functions, textOf(name)];
     if (node.name === 'VectorSelector') selectors.push(selectorOf(node, within, textOf));

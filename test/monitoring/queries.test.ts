@@ -189,8 +189,8 @@ describe('the dashboard', () => {
       for (let x = gridPos.x; x < gridPos.x + gridPos.w; x += 1)
         for (let y = gridPos.y; y < gridPos.y + gridPos.h; y += 1) {
           expect(x).toBeLessThan(24);
-          expect(taken).not.toContain(`${String(x)},${String(y)}`);
-          taken.add(`${String(x)},${String(y)}`);
+          expect(taken).not.toContain(`${x},${y}`);
+          taken.add(`${x},${y}`);
         }
   });
 });

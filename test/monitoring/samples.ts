@@ -17,12 +17,12 @@ export interface Case {
 }
 
 const day = 86_400;
-const steady = (value: number): string => `${String(value)}x300`;
+const steady = (value: number): string => `${value}x300`;
 /** A value that becomes another after some samples. */
 const then = (before: number, samples: number, after: number): string =>
-  `${String(before)}x${String(samples - 1)} ${String(after)}x300`;
+  `${before}x${samples - 1} ${after}x300`;
 /** A counter that is constant, and then grows by `step` with each sample. */
-const grows = (from: number, step: number): string => `0x${String(from - 1)} 0+${String(step)}x300`;
+const grows = (from: number, step: number): string => `0x${from - 1} 0+${step}x300`;
 const expiry = (certificate: string, instance = 'a'): string =>
   `lockwarden_certificate_expiration_timestamp_seconds{certificate="${certificate}", instance="${instance}"}`;
 const leads = (instance: string): string =>

@@ -122,7 +122,7 @@ describe('an error in a suite is reported with its line', () => {
 
   it('a file that is something else', () => {
     const read = readSuite('x.locktest.yaml', 'kind: Pod\napiVersion: v1\n');
-    expect(read.faults.map(({ line, message }) => `${String(line)}: ${message}`)).toEqual([
+    expect(read.faults.map(({ line, message }) => `${line}: ${message}`)).toEqual([
       '1: `kind` does not take `Pod`; give `LockTest`',
       '1: `tests` is missing',
       '2: `apiVersion` does not take `v1`; give `lockwarden.dev/v1alpha1`',

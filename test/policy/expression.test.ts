@@ -69,7 +69,7 @@ describe('an expression', () => {
   );
 
   it('may compare all groups of a user with each other, but not again and again for one write', () => {
-    const groups = Array.from({ length: 64 }, (_, index) => `oidc:department-of-something-${String(index)}`);
+    const groups = Array.from({ length: 64 }, (_, index) => `oidc:department-of-something-${index}`);
     const write = { ...view, requester: { ...view.requester, groups } };
     const compiled = compile(
       'requester.groups.all(a, requester.groups.all(b, a != b || requester.pod != ""))',

@@ -129,9 +129,9 @@ describe('a token', () => {
     await warm();
     const evil = await signingKey('key-1');
     const forgeries = await Promise.all(
-      Array.from({ length: 300 }, (_, index) => cluster.mint(`x:${String(index)}`, {}, evil)),
+      Array.from({ length: 300 }, (_, index) => cluster.mint(`x:${index}`, {}, evil)),
     );
-    const garbage = Array.from({ length: 3_000 }, (_, index) => `garbage.${String(index)}.x`);
+    const garbage = Array.from({ length: 3_000 }, (_, index) => `garbage.${index}.x`);
     await Promise.all([...forgeries, ...garbage].map((token) => login(token)));
     expect(await outcomes()).toEqual({ malformed: 3_000, signature: 300 });
     expect(cluster.asked).toEqual([]);
@@ -344,9 +344,9 @@ describe('a permission', () => {
     const caller = await newCaller();
     const { cacheEntriesMax } = readLimits;
     for (let index = 0; index <= cacheEntriesMax; index += 1)
-      await access(caller, { namespace: `n${String(index)}` });
+      await access(caller, { namespace: `n${index}` });
     cluster.asked.length = 0;
-    await access(caller, { namespace: `n${String(cacheEntriesMax)}` });
+    await access(caller, { namespace: `n${cacheEntriesMax}` });
     expect(cluster.asked).toEqual([]);
     await access(caller, { namespace: 'n0' });
     expect(cluster.asked).toEqual([accessReview]);

@@ -57,7 +57,7 @@ describe('a list of rejections', () => {
   });
 
   it('has pages that new records do not shift', async () => {
-    for (let index = 0; index < 5; index += 1) report(serving.recent, 'team', `more-${String(index)}`);
+    for (let index = 0; index < 5; index += 1) report(serving.recent, 'team', `more-${index}`);
     const first = await serving.get(`${ours}&limit=3`, token);
     expect(uids(first)).toEqual(['more-4', 'more-3', 'more-2']);
     report(serving.recent, 'team', 'newest');
@@ -130,7 +130,7 @@ describe('isolation of namespaces', () => {
   });
 
   it('a continue token is encrypted, and valid only for its query', async () => {
-    for (let index = 0; index < 900; index += 1) report(serving.recent, 'secret', `t-${String(index)}`);
+    for (let index = 0; index < 900; index += 1) report(serving.recent, 'secret', `t-${index}`);
     report(serving.recent, 'team', 'ours-3');
     const first = await serving.get(`${ours}&limit=1`, token);
     const sealed = continued(first);
@@ -303,8 +303,8 @@ describe('a watch', () => {
     // Another token of the same user is no other user.
     expect(await serving.get(path, await serving.cluster.mint('team:reader'))).toMatchObject({ status: 429 });
     for (let index = streamsPerUserMax; index < streamsMax; index += 1) {
-      serving.cluster.rights.add(`reader-${String(index)} watch rejections team`);
-      await follow(await serving.cluster.mint(`team:reader-${String(index)}`));
+      serving.cluster.rights.add(`reader-${index} watch rejections team`);
+      await follow(await serving.cluster.mint(`team:reader-${index}`));
     }
     expect(await streams()).toBe(streamsMax);
     serving.cluster.rights.add('late watch rejections team');
@@ -357,7 +357,7 @@ describe('a watch', () => {
     response.pause();
     const detail = 'x'.repeat(1_000);
     for (let index = 0; index < 20_000; index += 1) {
-      report(serving.recent, 'team', `flood-${String(index)}`, { detail });
+      report(serving.recent, 'team', `flood-${index}`, { detail });
       if (index % 100 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     await expect.poll(streams, { timeout: 5_000 }).toBe(0);

@@ -161,7 +161,7 @@ describe('U19: a write adds only the entry that the API server writes', () => {
 
   it('U19: adding more than 32 entries is refused, even on a free lock', () => {
     const free = withEntries(stored(record({ holder: null }), t0), [owner]);
-    const entries = Array.from({ length: 33 }, (_, index) => entry(`x${String(index)}`, t0 - 60_000));
+    const entries = Array.from({ length: 33 }, (_, index) => entry(`x${index}`, t0 - 60_000));
     for (const before of [null, free]) {
       const judged = (count: number) => {
         const after = withEntries(free, entries.slice(0, count));

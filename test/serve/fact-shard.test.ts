@@ -18,7 +18,7 @@ const shard = 'lockwarden-facts-03';
 const locks: readonly LockRef[] = Array.from({ length: 20_000 }, (_, i) => ({
   kind: 'Lease' as const,
   namespace: 'team',
-  name: `l${String(i)}`,
+  name: `l${i}`,
 })).filter((each) => shardOf(each) === shard);
 const [one, two, three] = locks as [LockRef, LockRef, LockRef];
 const unmarked = { uid: 'u', acquireTime: null, transitions: null, pod: null };
@@ -46,7 +46,7 @@ describe('the choice of a ConfigMap', () => {
   it('spreads locks evenly', () => {
     const counts = new Map<string, number>();
     for (let i = 0; i < 6400; i += 1) {
-      const name = shardOf({ kind: 'Lease', namespace: `n${String(i % 37)}`, name: `lock-${String(i)}` });
+      const name = shardOf({ kind: 'Lease', namespace: `n${i % 37}`, name: `lock-${i}` });
       counts.set(name, (counts.get(name) ?? 0) + 1);
     }
     expect(counts.size).toBe(64);

@@ -128,7 +128,7 @@ test.each([
   const starting = replica.start();
   await expect(starting).rejects.toMatchObject({
     code: 'ListenFailed',
-    message: expect.stringMatching(new RegExp(`127\\.0\\.0\\.1:${String(taken)}.*${flag}$`)) as string,
+    message: expect.stringMatching(new RegExp(`127\\.0\\.0\\.1:${taken}.*${flag}$`)) as string,
   });
   await replica.stop();
   other.close();

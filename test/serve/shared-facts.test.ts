@@ -165,7 +165,7 @@ describe('published facts', () => {
 
   it('are batched by ConfigMap', async () => {
     await start();
-    const same = Array.from({ length: 2000 }, (_, i) => named(`l${String(i)}`)).filter(
+    const same = Array.from({ length: 2000 }, (_, i) => named(`l${i}`)).filter(
       (each) => shardOf(each) === name,
     );
     for (const each of same) shared.publish(each, facts(5));
@@ -246,7 +246,7 @@ describe('published facts', () => {
     await start();
     shared.publish(lock, facts(5, 'h'.repeat(300)));
     expect(await metric('shared_facts_dropped_total{cause="size"}')).toBe(1);
-    const sameShard = Array.from({ length: 40_000 }, (_, i) => named(`l${String(i)}`))
+    const sameShard = Array.from({ length: 40_000 }, (_, i) => named(`l${i}`))
       .filter((each) => shardOf(each) === name)
       .slice(0, 520);
     for (const each of sameShard) shared.publish(each, facts(5));

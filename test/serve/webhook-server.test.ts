@@ -30,7 +30,7 @@ async function review(report: (answersSoFar: number) => void) {
   listener.reload(certificate);
   const port = await listener.listen(0, '127.0.0.1');
   const body = leaseReviewBody();
-  const head = `POST /validate HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: ${String(body.length)}\r\n\r\n`;
+  const head = `POST /validate HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n`;
   const { ended } = converse(connect({ port, host: '127.0.0.1', ca: caPem }), head + body);
   return parseAnswers(await ended);
 }

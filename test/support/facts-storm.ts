@@ -81,8 +81,8 @@ export function describeStorm(result: Storm): string {
   const { locks, tookMs, received, dropped, failures, writes, bytes, lagMs, cpuS } = result;
   const seconds = tookMs / 1000;
   return (
-    `${String(locks)} locks changed hands in ${seconds.toFixed(1)} s: ${String(received)} known to the other replica, ` +
-    `${String(dropped)} dropped, ${String(failures)} failed writes; ${(writes / seconds).toFixed(1)} writes/s, ` +
+    `${locks} locks changed hands in ${seconds.toFixed(1)} s: ${received} known to the other replica, ` +
+    `${dropped} dropped, ${failures} failed writes; ${(writes / seconds).toFixed(1)} writes/s, ` +
     `${(bytes / seconds / 1024).toFixed(0)} KiB/s; lag median ${lagMs.p50.toFixed(0)} ms, p99 ${lagMs.p99.toFixed(0)} ms, ` +
     `longest ${lagMs.max.toFixed(0)} ms; ${((cpuS / seconds) * 100).toFixed(0)} % of a core for both replicas`
   );
@@ -96,12 +96,12 @@ function replica(client: KubeClient, namespace: string, onFacts: (lock: LockRef)
 }
 
 function lockAt(index: number): LockRef {
-  return { kind: 'Lease', namespace: `team-${String(index % 200)}`, name: `operator-${String(index)}` };
+  return { kind: 'Lease', namespace: `team-${index % 200}`, name: `operator-${index}` };
 }
 
 function factsOf(index: number) {
-  const name = `operator-${String(index)}-7d4b9c6f5-x2x7k`;
-  const pod = { namespace: `team-${String(index % 200)}`, name, uid: randomUUID() };
+  const name = `operator-${index}-7d4b9c6f5-x2x7k`;
+  const pod = { namespace: `team-${index % 200}`, name, uid: randomUUID() };
   const acquireTime = `${new Date().toISOString().slice(0, -1)}000Z`;
   const assertion = { uid: randomUUID(), version: 1_000 + index, holder: `${name}_${randomUUID()}` };
   return { asserted: [{ ...assertion, pod, acquireTime, transitions: 1 }], deleted: null };

@@ -103,7 +103,7 @@ export class Fleet {
   }
 
   store(next: LockState): void {
-    const uid = this.state?.uid ?? `uid-${String(++this.#uids)}`;
+    const uid = this.state?.uid ?? `uid-${++this.#uids}`;
     const state = { ...next, uid, version: ++this.#version };
     this.state = state;
     for (const { memories } of this.#replicas.values())

@@ -46,7 +46,7 @@ export function writesOf(name: string): RecordedWrite[] {
       stored: line.stored,
       agent: line.agent,
       request: {
-        uid: `${name}-${String(index)}`,
+        uid: `${name}-${index}`,
         kind: { group: kind === 'Lease' ? 'coordination.k8s.io' : '', version: 'v1', kind },
         resource: {
           group: kind === 'Lease' ? 'coordination.k8s.io' : '',

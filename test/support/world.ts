@@ -86,7 +86,7 @@ export class World {
     const next = more.state ?? stored(record({ ...options, renewed }), t0 + this.nowMs, manager, this.state);
     const decision = await this.#replica.judge({ before: this.state, after: next, requester }, more.dryRun);
     if (decision.outcome === 'Allow' && more.dryRun !== true) {
-      const uid = this.state?.uid ?? `uid-${String(++this.#uids)}`;
+      const uid = this.state?.uid ?? `uid-${++this.#uids}`;
       const createdAt = this.state?.createdAt ?? wholeSecond(t0 + this.nowMs);
       const state = { ...next, uid, createdAt, version: ++this.#version };
       this.state = state;

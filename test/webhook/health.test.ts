@@ -14,7 +14,7 @@ beforeEach(async () => {
   readiness = new Readiness(['certificate', 'caches', 'webhook']);
   registry = new Registry();
   health = createHealthServer(readiness, registry);
-  base = `http://127.0.0.1:${String(await health.listen(0, '127.0.0.1'))}`;
+  base = `http://127.0.0.1:${await health.listen(0, '127.0.0.1')}`;
 });
 
 afterEach(() => health.close());

@@ -206,5 +206,5 @@ function ageCell({ renewedAgoMs, evidence }: LockRow): string {
 function policyCell({ policies, enforcement }: LockRow): string {
   const last = policies.at(-1);
   if (last === undefined) return enforcement === null ? nothing : 'defaults';
-  return policies.length === 1 ? last : `${last} +${String(policies.length - 1)}`;
+  return policies.length === 1 ? last : `${last} +${policies.length - 1}`;
 }

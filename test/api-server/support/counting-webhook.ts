@@ -50,7 +50,7 @@ export async function startCountingWebhook(): Promise<CountingWebhook> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
   return {
-    url: `https://127.0.0.1:${String(port)}`,
+    url: `https://127.0.0.1:${port}`,
     caBundle: certificate.caPem,
     take: () => calls.splice(0),
     close: () =>

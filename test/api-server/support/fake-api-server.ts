@@ -44,7 +44,7 @@ export async function startFakeApiServer(): Promise<FakeApiServer> {
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const url = `http://127.0.0.1:${String((server.address() as AddressInfo).port)}`;
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const client = createKubeClient(configFor(url));
   return {
     url,

@@ -61,7 +61,7 @@ export class ClusterAuthority {
   /** Requests a rotation without waiting for it to finish. */
   async rotate(what: 'leaf' | 'authority'): Promise<Rotation> {
     this.#tokens += 1;
-    const token = `test-${String(this.#tokens)}`;
+    const token = `test-${this.#tokens}`;
     const annotations = { [rotateAnnotation]: `${what}:${token}` };
     await mergePatch(this.#client, secretPath, { metadata: { annotations } });
     return {

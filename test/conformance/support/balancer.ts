@@ -144,7 +144,7 @@ export class Balancer {
 /** Whether a replica reports that it is ready; null if it does not respond. */
 async function readiness({ healthPort }: Member): Promise<boolean | null> {
   try {
-    const url = `http://${host}:${String(healthPort)}/readyz`;
+    const url = `http://${host}:${healthPort}/readyz`;
     return (await fetch(url, { signal: AbortSignal.timeout(1_000) })).ok;
   } catch {
     return null;

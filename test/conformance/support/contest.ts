@@ -140,12 +140,12 @@ export class Contest {
    */
   async enter(kind: Kind, releases = kind === 'ours'): Promise<Contestant> {
     const { kubeconfig, clientGo, namespace, name } = this.#options;
-    const identity = `${kind}-${String(this.#all.length)}`;
+    const identity = `${kind}-${this.#all.length}`;
     const text = await readFile(kubeconfig, 'utf8');
     const url = /"server": "([^"]+)"/.exec(text)?.[1] ?? '';
     const network = await FaultyProxy.start(url);
     const own = join(this.#folder, `${identity}.kubeconfig`);
-    await writeFile(own, text.replace(url, `https://127.0.0.1:${String(network.port)}`));
+    await writeFile(own, text.replace(url, `https://127.0.0.1:${network.port}`));
     const elector = new Elector({
       binary: kind === 'ours' ? join(this.#folder, 'ours') : clientGo,
       kubeconfig: own,

@@ -8,7 +8,7 @@ const patienceMs = 10_000;
 
 /** Node flags that make a process silently open its inspector on `port` when it receives SIGUSR1. */
 export const inspectable = (port: number): readonly string[] => [
-  `--inspect-port=${loopback}:${String(port)}`,
+  `--inspect-port=${loopback}:${port}`,
   '--inspect-publish-uid=http',
 ];
 
@@ -34,7 +34,7 @@ async function inspectorOf(port: number): Promise<string> {
   const deadline = AbortSignal.timeout(patienceMs);
   while (!deadline.aborted) {
     try {
-      const response = await fetch(`http://${loopback}:${String(port)}/json/list`);
+      const response = await fetch(`http://${loopback}:${port}/json/list`);
       const [target] = (await response.json()) as readonly { readonly webSocketDebuggerUrl: string }[];
       if (target !== undefined) return target.webSocketDebuggerUrl;
     } catch {

@@ -143,7 +143,7 @@ export async function startRouter(name: string, namespace: string): Promise<Rout
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
   const desired = desiredConfiguration({
-    address: { kind: 'url', url: `https://127.0.0.1:${String(port)}/validate` },
+    address: { kind: 'url', url: `https://127.0.0.1:${port}/validate` },
     caBundle: certificate.caPem,
     ownNamespace: 'lockwarden-system',
     notLocks: [],

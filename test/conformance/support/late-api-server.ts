@@ -27,7 +27,7 @@ export async function startLateApiServer(
   const config = loadKubeconfig({ file: plane.kubeconfig });
   config.clusters = config.clusters.map((each) => ({
     ...each,
-    server: `https://${loopback}:${String(port)}`,
+    server: `https://${loopback}:${port}`,
   }));
   const client = createKubeClient(config);
   const apiserver = createComponent({
@@ -35,8 +35,8 @@ export async function startLateApiServer(
     command,
     args: [
       ...plane.apiserverFlags,
-      `--secure-port=${String(port)}`,
-      `--etcd-servers-overrides=coordination.k8s.io/leases#https://${loopback}:${String(proxy.port)}`,
+      `--secure-port=${port}`,
+      `--etcd-servers-overrides=coordination.k8s.io/leases#https://${loopback}:${proxy.port}`,
     ],
     cwd: dirname(plane.kubeconfig),
     env: process.env,

@@ -30,7 +30,7 @@ export class LiveLocks {
   /** Creates `count` locks, each named after its holder. */
   static async start(namespace: TestNamespace, count: number): Promise<LiveLocks> {
     await namespace.serviceAccount('candidate');
-    const names = Array.from({ length: count }, (_, index) => `holder-${String(index)}`);
+    const names = Array.from({ length: count }, (_, index) => `holder-${index}`);
     const holders = await Promise.all(names.map((name) => createCandidate(namespace, 'candidate', name)));
     for (const holder of holders) {
       const failure = await holder.create(holder.name, leaseDurationSeconds);

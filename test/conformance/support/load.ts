@@ -86,7 +86,7 @@ export class Load {
       // INVARIANT: there is no `await` between the last check and the increment, so no write starts during a pause.
       while (this.#paused !== null) await this.#paused;
       this.#inFlight += 1;
-      await this.#writeOnce(held, `w${this.#id}-${String(index)}-${String(turn)}`);
+      await this.#writeOnce(held, `w${this.#id}-${index}-${turn}`);
       this.#inFlight -= 1;
       if (this.#inFlight === 0) this.#onIdle();
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);

@@ -38,6 +38,6 @@ export async function publishedBundle(client: KubeClient): Promise<string> {
 
 export async function readApi({ port, ca }: ReadApi, path: string, token: string | null): Promise<Reply> {
   const headers = token === null ? {} : { authorization: `Bearer ${token}` };
-  const { status, text } = await getText(`https://127.0.0.1:${String(port)}${path}`, { headers, ca });
+  const { status, text } = await getText(`https://127.0.0.1:${port}${path}`, { headers, ca });
   return { status, body: JSON.parse(text) as JsonObject };
 }

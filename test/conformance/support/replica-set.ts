@@ -118,16 +118,16 @@ export class ReplicaSet {
 
   async #startOne(program: string): Promise<Replica> {
     this.#count += 1;
-    const name = `replica-${String(this.#count)}`;
+    const name = `replica-${this.#count}`;
     const [port = 0, healthPort = 0] = await freePorts(2);
     const process = startServe({
       kubeconfig: this.#options.kubeconfig,
       program,
       args: [
-        `--port=${String(port)}`,
-        `--health-port=${String(healthPort)}`,
+        `--port=${port}`,
+        `--health-port=${healthPort}`,
         '--bind-address=127.0.0.1',
-        `--webhook-url=https://127.0.0.1:${String(this.balancer.port)}`,
+        `--webhook-url=https://127.0.0.1:${this.balancer.port}`,
         `--namespace=${ownNamespace}`,
         `--replica-name=${name}`,
         ...electionFlags,

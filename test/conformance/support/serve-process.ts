@@ -143,7 +143,7 @@ export function startServe(options: ServeOptions = {}): ServeProcess {
           settle(() => resolve(hit));
         } else if (ended) fail('ended without');
       };
-      const timer = setTimeout(() => fail(`did not log within ${String(patienceMs)} ms`), patienceMs);
+      const timer = setTimeout(() => fail(`did not log within ${patienceMs} ms`), patienceMs);
       waiters.add(check);
       check();
     });
@@ -157,7 +157,7 @@ export function startServe(options: ServeOptions = {}): ServeProcess {
     const deadline = AbortSignal.timeout(patienceMs);
     while (!(await predicate())) {
       if (deadline.aborted || ended) {
-        throw new Error(`lockwarden: not ${what} within ${String(patienceMs)} ms; its output:\n${output}`);
+        throw new Error(`lockwarden: not ${what} within ${patienceMs} ms; its output:\n${output}`);
       }
       await sleep(pollMs);
     }

@@ -39,8 +39,8 @@ export async function changeSwitch(client: KubeClient, scope: SwitchScope): Prom
 export function scopeOfTenants(count: number): SwitchScope {
   const store = new PolicyStore(ownNamespace);
   for (let index = 0; index < count; index += 1) {
-    const ref = { kind: 'LockPolicy', namespace: `tenant-${String(index)}`, name: 'locks' } as const;
-    const spec = { match: { names: [`known-${String(index)}`] }, enforcement: 'Audit' };
+    const ref = { kind: 'LockPolicy', namespace: `tenant-${index}`, name: 'locks' } as const;
+    const spec = { match: { names: [`known-${index}`] }, enforcement: 'Audit' };
     store.put({ ref, generation: 1, spec });
   }
   return switchScope(store, ownNamespace);

@@ -14,5 +14,5 @@ export async function repeat(
 }
 
 export function logDuration(what: string, ms: number): void {
-  console.log(`${what}: ${String(Math.round(ms))} ms`);
+  console.log(`${what}: ${Math.round(ms)} ms`);
 }

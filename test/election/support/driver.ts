@@ -134,7 +134,7 @@ export class Driver {
         this.reported.push(`leader ${effect.identity}`);
         break;
       case 'lead':
-        this.reported.push(`lead ${String(effect.fence)}`);
+        this.reported.push(`lead ${effect.fence}`);
         break;
       case 'end':
         this.reported.push(`end ${effect.why}`);

@@ -117,7 +117,7 @@ export class Simulation {
   }
 
   #newCandidate(index: number, incarnation: number): Candidate {
-    const identity = `${'abcdef'[index] ?? '?'}${String(incarnation)}`;
+    const identity = `${'abcdef'[index] ?? '?'}${incarnation}`;
     const { timing, ratesPermille } = this.#scenario;
     return {
       identity,
@@ -171,7 +171,7 @@ export class Simulation {
   /** INVARIANT: at most one candidate acts at a time. */
   #checkInvariant(): void {
     const acting = this.#candidates.filter((each) => this.#acts(each)).map(({ identity }) => identity);
-    if (acting.length > 1) this.#violations.push(`${acting.join(' and ')} act at ${String(this.#nowMs)} ms`);
+    if (acting.length > 1) this.#violations.push(`${acting.join(' and ')} act at ${this.#nowMs} ms`);
   }
 
   #dispatch(each: Candidate, event: BareEvent): void {
@@ -213,7 +213,7 @@ export class Simulation {
         const { fence } = effect;
         const stale = this.#fences.find((one) => one.identity !== identity && one.fence >= fence);
         if (stale !== undefined) {
-          this.#violations.push(`${identity} leads with the fence ${String(fence)} after ${stale.identity}`);
+          this.#violations.push(`${identity} leads with the fence ${fence} after ${stale.identity}`);
         }
         this.#fences.push({ identity, fence });
         break;

@@ -82,7 +82,7 @@ function configuration(port: number, caPem: string): JsonObject {
     webhooks: [
       {
         name: 'gate.lockwarden.test',
-        clientConfig: { url: `https://127.0.0.1:${String(port)}/`, caBundle: btoa(caPem) },
+        clientConfig: { url: `https://127.0.0.1:${port}/`, caBundle: btoa(caPem) },
         rules: [
           {
             apiGroups: ['coordination.k8s.io'],

@@ -97,7 +97,7 @@ export function fabric8ConfigMap(pod: Writer, labels: JsonObject): RecordClient 
   const writer = pod.using('fabric8-kubernetes-client/7.9.0');
   const record = ({ holder, durationS, clockMs }: Claim, leaderTransitions: number): JsonRecord => ({
     holderIdentity: holder,
-    leaseDuration: `PT${String(durationS)}S`,
+    leaseDuration: `PT${durationS}S`,
     acquireTime: microTime(clockMs),
     renewTime: microTime(clockMs),
     leaderTransitions,

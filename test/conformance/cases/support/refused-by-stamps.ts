@@ -134,7 +134,7 @@ export function refusedByStamps(cluster: () => TestCluster, earlyMaxMs: number):
       ['the renew time, by Go’s zero time', { renewTime: zeroTime }],
       ['the duration', { leaseDurationSeconds: null }],
     ])('case 48: somebody removes %s', async (what, spec) => {
-      const lock = await heldByA(cluster(), `case-48-${String(what.length)}`);
+      const lock = await heldByA(cluster(), `case-48-${what.length}`);
       for (const writer of [cluster().b, cluster().a, cluster().admin]) {
         await lock.refuses(() => writer.patch(lock, 'merge', { spec }), 'U7 StrippedTiming');
       }

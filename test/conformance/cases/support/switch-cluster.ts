@@ -48,7 +48,7 @@ let probed = 0;
 
 async function isSwitchActive(probes: Namespace): Promise<boolean> {
   probed += 1;
-  const name = `probe-${String(probed)}`;
+  const name = `probe-${probed}`;
   const spec = (holderIdentity: string) => ({
     spec: { holderIdentity, leaseDurationSeconds: 60, renewTime: microTime() },
   });

@@ -80,7 +80,7 @@ export class TestLock implements Place {
     const before = this.rejections();
     const answer = await write();
     this.#writtenAt = performance.now();
-    expect([200, 201], `${String(answer.status)} ${messageOf(answer)}`).toContain(answer.status);
+    expect([200, 201], `${answer.status} ${messageOf(answer)}`).toContain(answer.status);
     expect(rulesIn(answer)).toEqual(warns);
     expect(this.rejections()).toEqual(before);
     if (record === null) expect(await this.stored()).toBeNull();
