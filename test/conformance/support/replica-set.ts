@@ -137,6 +137,11 @@ export class ReplicaSet {
     const replica = { name, port, process };
     this.#replicas.set(name, replica);
     this.history.push(replica);
+    // Otherwise a crash would show only as a timeout in a later step. Tests end replicas with SIGTERM (code 0) or SIGKILL.
+    void process.exit.then(({ code, signal }) => {
+      if (code !== 0 && signal !== 'SIGKILL')
+        console.error(`${name} exited (${String(code ?? signal)}):\n${process.output.slice(-4_000)}`);
+    });
     this.balancer.add({ name, port, healthPort });
     return replica;
   }
