@@ -29,7 +29,7 @@ groups:
           summary: No replica of lockwarden is ready, or none is scraped.
           description: >-
             Locks change hands unjudged, and where a policy fails closed nobody takes a lock. Look at the pods
-            (`kubectl -n lockwarden-system get pods`); if they are well, at Prometheus's way to their port 8080.
+            (`kubectl -n lockwarden-system get pods`); if they are healthy, check that Prometheus can reach their port 8080.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenabsent
       - alert: LockwardenReplicaNotReady
         expr: lockwarden_ready == 0
@@ -69,8 +69,8 @@ groups:
         annotations:
           summary: A certificate of lockwarden should have been renewed and was not.
           description: >-
-            The {{ $labels.certificate }} of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}. `lockwarden certs status` says
-            what holds the renewal up. It can wait for the morning.
+            The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. `lockwarden certs status` says
+            what blocks the renewal. It can wait for the morning.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardencertificatenearend
       - alert: LockwardenCertificateEnds
         expr: lockwarden_certificate_expiration_timestamp_seconds - time() < 86400
@@ -78,10 +78,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A certificate of lockwarden ends within a day.
+          summary: A certificate of lockwarden expires within a day.
           description: >-
-            The {{ $labels.certificate }} of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}; then API servers do not trust
-            it, and locks change hands unjudged. `lockwarden certs status`, and `lockwarden certs rotate --wait`.
+            The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}; then API servers do not trust
+            it, and locks change hands unjudged. Run `lockwarden certs status`, then `lockwarden certs rotate --wait`.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardencertificateends
       - alert: LockwardenNoLeader
         # LIMIT: an election takes a lease of 15 s and up to 4 s; three scrapes of half a minute have to agree.
@@ -92,7 +92,7 @@ groups:
         annotations:
           summary: No replica of lockwarden leads.
           description: >-
-            Reviews are answered, but nobody renews certificates or puts the webhook configuration back. Look for `election` in the logs; the
+            Reviews are answered, but nobody renews certificates or repairs the webhook configuration. Look for `election` in the logs; the
             Lease is `lockwarden-system/lockwarden`. It can wait for the morning.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennoleader
       - alert: LockwardenTwoLeaders
@@ -104,7 +104,7 @@ groups:
         annotations:
           summary: More than one replica of lockwarden says that it leads.
           description: >-
-            {{ $value }} replicas lead at once. Their writes are fenced, so nothing is torn; but either two installations share one
+            {{ $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either two installations share one
             Prometheus without a `cluster` label, or this is a defect. Delete all pods but one, and report it with their logs.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardentwoleaders
       - alert: LockwardenRejectionsSpike
@@ -119,7 +119,7 @@ groups:
           summary: lockwarden refuses writes to locks again and again.
           description: >-
             {{ $value | humanize }} writes to locks of kind {{ $labels.kind }} were refused within ten minutes for {{ $labels.reason }}.
-            Look for `lock write rejected` in the logs: who, which lock, why. If what was refused is right, let the lock warn
+            Look for `lock write rejected` in the logs: who, which lock, why. If the writes are legitimate, let the lock warn
             only (`enforcement: Warn` in its policy) and look at it in the morning.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenrejectionsspike
       - alert: LockwardenLockFlapping
@@ -128,7 +128,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A lock goes to and fro among its candidates.
+          summary: A lock changes its holder too often.
           description: >-
             {{ $value }} locks of kind {{ $labels.kind }} changed hands four times or more within ten minutes: their programs lead in turns
             and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short.
@@ -157,8 +157,8 @@ groups:
         annotations:
           summary: lockwarden does not see a kind of lock.
           description: >-
-            The watch of {{ $labels.instance }} on {{ $labels.kind }} is cut or silent: such locks are judged by their stamps alone. Look for
-            `watch on locks interrupted` in its log; a right may be missing. Deleting the pod makes it begin anew.
+            The watch of {{ $labels.instance }} on {{ $labels.kind }} is disconnected or silent: such locks are judged by their stamps alone. Look for
+            `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenwatchsilent
       - alert: LockwardenUnjudged
         expr: sum by (cluster, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
@@ -168,7 +168,7 @@ groups:
           summary: Writes to locks were not judged.
           description: >-
             {{ $value | humanize }} reviews of {{ $labels.instance }} were not judged within ten minutes ({{ $labels.cause }}). `late`: give it
-            more processor. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning.
+            more CPU. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenunjudged
       - alert: LockwardenSlow
         # LIMIT: an API server waits two seconds. Answers that take a quarter of that leave no room for load spikes.
@@ -183,7 +183,7 @@ groups:
           summary: lockwarden takes long to answer.
           description: >-
             One in a hundred answers of {{ $labels.instance }} takes more than {{ $value | humanize }} s; after 2 s the write passes unjudged.
-            Look at its processor (is there a limit?) and its event loop.
+            Look at its CPU (is there a limit?) and its event loop.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenslow
       - alert: LockwardenLogLinesDropped
         expr: increase(lockwarden_log_lines_dropped_total[10m]) > 0
@@ -192,8 +192,8 @@ groups:
         annotations:
           summary: Lines of lockwarden's log are lost.
           description: >-
-            {{ $labels.instance }} could not write {{ $value | humanize }} lines within ten minutes, refusals perhaps among them; their
-            numbers are right in the metrics all the same. Look at the node's disk and at what reads its logs.
+            {{ $labels.instance }} could not write {{ $value | humanize }} lines within ten minutes, possibly including refusals; the
+            metrics still count them. Look at the node's disk and at what reads its logs.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenloglinesdropped
       - alert: LockwardenEventsDropped
         expr: sum by (cluster, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
@@ -202,6 +202,6 @@ groups:
         annotations:
           summary: Events of lockwarden are lost.
           description: >-
-            {{ $labels.instance }} told of {{ $value | humanize }} happenings by no Event ({{ $labels.cause }}). The log has them. `notWritten`:
-            look for `events not written`; a right or a quota may be missing. It can wait for the morning.
+            {{ $labels.instance }} dropped {{ $value | humanize }} Events ({{ $labels.cause }}). The log has them. `notWritten`:
+            look for `events not written`; a permission or a quota may be missing. It can wait for the morning.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardeneventsdropped
