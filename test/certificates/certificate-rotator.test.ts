@@ -27,6 +27,10 @@ function secret(request: string, data = secretData(first)): JsonObject {
   };
 }
 
+function fenced(fence: unknown): JsonObject {
+  return { metadata: { resourceVersion: '7', annotations: { 'lockwarden.dev/fence': fence } } };
+}
+
 /** Starts a term in the cluster `here`, in which one replica serves `first`. No watch runs. */
 function lead(term: Partial<Term> = {}, isStandalone = false, nowMs: number | null = t0) {
   const clock = new ManualTime();
@@ -96,6 +100,15 @@ describe('the rotator', () => {
     ]);
     expect(body).toHaveProperty(['metadata', 'labels', 'app.kubernetes.io/managed-by'], 'lockwarden');
     expect(Object.keys(objectAt(body, 'data'))).toEqual([...Object.keys(secretData(first)), 'theirs']);
+  });
+
+  it('replaces the fence of an earlier term, and reports the read and the write', async () => {
+    const { store, idle, onChange } = lead();
+    await answerRead(fenced('2'));
+    await acceptWrite();
+    await idle();
+    expect(fenceIn(store.secret!)).toBe(3);
+    expect(onChange).toHaveBeenCalledTimes(2);
   });
 
   it('reads the Secret at the start of each term', async () => {
@@ -172,4 +185,10 @@ it('parses rotation requests', () => {
   expect(requestIn(secret('authority:a.b_c:d-1'))).toEqual({ what: 'authority', token: 'a.b_c:d-1' });
   for (const text of ['', 'authority:', 'leaf', 'root:1', 'leaf:with space', `leaf:${'x'.repeat(101)}`])
     expect(requestIn(secret(text))).toBeNull();
+});
+
+it('parses fences', () => {
+  expect(fenceIn(fenced('0'))).toBe(0);
+  for (const fence of [undefined, 'twelve', '-3', '9'.repeat(20), 12])
+    expect(fenceIn(fenced(fence))).toBe(-1);
 });

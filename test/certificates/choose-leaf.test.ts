@@ -130,6 +130,12 @@ describe('a replica issues its own leaf', () => {
     expect(choose(last, null, { nowMs: endMs - 2_000 })).toMatchObject({ leaf: null, issuer: null });
   });
 
+  it('or keeps the stored one on its last day if the CA is not trusted', () => {
+    const stored = { ...first, current: other.current };
+    const changed = { nowMs: nearExpiry + hour, bundles: [bundle(first)] };
+    for (const served of [null, first]) expect(choose(stored, served, changed)).toEqual(serves(first));
+  });
+
   it('only with a CA of its own that is valid and trusted', () => {
     expect(choose(first, null, { nowMs: t0 + 100 * day, bundles: [bundle(other)] })).toEqual(expired);
     expect(choose(first, null, { nowMs: t0 + 366 * day })).toEqual(expired);

@@ -14,11 +14,13 @@ import {
   offer,
   rotated,
   stable,
+  step,
   t0,
 } from './support/rotation.ts';
 
 const first = await stable();
 const switched = await rotated(first);
+const replacement = await step(null, 'replaceBroken', t0, { serveAtOnce: false });
 const problemLine = 'error serving certificate not in order';
 const reload = vi.fn<CertificateServer['reload']>();
 const source = { isExternal: false, start: vi.fn(), stop: vi.fn(), read: vi.fn<() => Offer | null>() };
@@ -126,6 +128,12 @@ describe('the serving certificate', () => {
 
 it.each([
   ['comes from the source', offer(first), [''], bundle(first)],
+  [
+    'keeps a lost CA that replicas may still use',
+    offer(replacement),
+    [bundle(first)],
+    bundle(replacement, first),
+  ],
   ['stays while the Secret cannot be read', null, ['published', 'published'], 'published'],
   ['is unknown if the entries differ too', null, ['published', 'edited'], null],
   ['is unknown without Secret and entries', null, [], null],

@@ -213,6 +213,11 @@ describe('a request', () => {
     expect(serving.cluster.asked).toEqual([]);
   });
 
+  it('cannot connect while the certificate is withheld', async () => {
+    serving.api.withhold();
+    await expect(serving.get(ours, token)).rejects.toThrow(/disconnected|ECONNRESET/);
+  });
+
   it('that hits a bug gets 500, and is logged without the token', async () => {
     serving.recent.list = () => {
       throw new Error('a defect');

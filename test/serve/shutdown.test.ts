@@ -56,6 +56,16 @@ test.each([
   expect(calls.join(' ')).toBe(`readApi canary ${expected}`);
 });
 
+test('a standalone process continues after a roster timeout and a failed removal', async () => {
+  const { calls, done } = run(standalone, {
+    roster: { leave: (signal) => untilAborted(signal).then(() => false) },
+    webhookWriter: { remove: () => Promise.reject(new Error('forbidden')) },
+  });
+  await done;
+  expect(calls.join(' ')).toBe('readApi canary heartbeat resign switch drain reporter rest');
+  expect(logger.lines).toEqual(['error webhook configuration not removed']);
+});
+
 test('the guard Lease is left to expire if the roster does not answer', async () => {
   const { calls, done } = run({}, { roster: { leave: (signal) => untilAborted(signal).then(() => false) } });
   await done;

@@ -80,6 +80,15 @@ describe('the webhook writer', () => {
     expect(store.object).not.toBeNull();
   });
 
+  it('waits for the initial sync', async () => {
+    writer = new WebhookWriter(configure(standalone), policies, certificates);
+    await lead();
+    expect(store.object).toBeNull();
+    await untilListed(context);
+    await check();
+    expect(store.object).not.toBeNull();
+  });
+
   it('follows changes of policies and certificates', async () => {
     await lead();
     logger.take();
@@ -177,7 +186,7 @@ describe('unregistering', () => {
     startTerm();
     await store.hanging;
     term.abort();
-    await expect(writer.remove(AbortSignal.abort())).rejects.toMatchObject({ kind: 'aborted' });
+    await expect(writer.remove(AbortSignal.timeout(20))).rejects.toMatchObject({ kind: 'aborted' });
     store.held?.();
   });
 
