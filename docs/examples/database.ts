@@ -1,6 +1,6 @@
 /**
- * A row of a database that an old leader cannot overwrite: each write carries the fencing token of its term, and the row keeps the highest
- * one. SQLite stands for any database here. PostgreSQL takes the same statement, with `token bigint`, `$1` and `$2`.
+ * A database row that an old leader cannot overwrite. Each write carries the fencing token of its term, and the row keeps the highest
+ * one. The example uses SQLite. PostgreSQL accepts the same statement, with `token bigint`, `$1` and `$2`.
  *
  * Call it from `onStartedLeading`, as in elect.ts. A new leader writes the row once before it relies on it: from then on the old one is refused.
  */
@@ -14,7 +14,7 @@ const write = `
   ON CONFLICT (name) DO UPDATE SET value = counter.value + 1, token = excluded.token
   WHERE counter.token <= excluded.token`;
 
-/** Counts up. Returns false, and changes nothing, if a later leader has written the row. */
+/** Increments the counter. Returns false, and changes nothing, if a later leader has written the row. */
 export function countUp(database: DatabaseSync, name: string, { token }: Pick<Term, 'token'>): boolean {
   return Number(database.prepare(write).run(name, BigInt(token)).changes) === 1;
 }

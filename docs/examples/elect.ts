@@ -1,10 +1,10 @@
 /**
- * A program of which several replicas run and one at a time works: it counts up in a ConfigMap.
+ * A program with several replicas. Only the leader works: it increments a counter in a ConfigMap.
  *
- *     node elect.ts                                                         # where lockwarden is installed
+ *     node elect.ts                                                         # if lockwarden is installed
  *     node --conditions=lockwarden-source docs/examples/elect.ts            # in a checkout, without a build
  *
- * The cluster is that of the kubeconfig; NAMESPACE is where the Lease and the ConfigMap are. SIGTERM ends it in order.
+ * It uses the cluster in the kubeconfig, and keeps the Lease and the ConfigMap in NAMESPACE. SIGTERM shuts it down gracefully.
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -18,7 +18,7 @@ const config = new KubeConfig();
 config.loadFromDefault();
 const core = config.makeApiClient(CoreV1Api);
 
-/** Goes on until the term is over. Whatever else goes wrong ends the election, and the next replica takes over. */
+/** Runs until the term ends. Any error except NotLeading ends the election, and another replica takes over. */
 async function work(term: Term): Promise<void> {
   console.log(`leading, token ${term.token}`);
   while (!term.signal.aborted) {
@@ -32,14 +32,14 @@ async function work(term: Term): Promise<void> {
   }
 }
 
-/** One protected write: look, check, write what is still as it was looked at. */
+/** One protected write: read, check leadership, and write only if the object is unchanged. */
 async function countUp(term: Term): Promise<void> {
   const found = await read();
   const map = found ?? new V1ConfigMap();
   map.data = { count: String(Number(map.data?.['count'] ?? 0) + 1) };
   term.guard();
-  // Whoever stalls between the guard and the write may come late. What was read carries its resource version, so the API
-  // server refuses a late one. For stores that know no such thing there is `term.token`: see database.ts.
+  // The process may stall between the guard and the write. The resource version makes the API server refuse the write if
+  // the object has changed meanwhile. For stores without such versions, use `term.token`: see database.ts.
   if (found === null) {
     map.metadata = new V1ObjectMeta();
     map.metadata.name = name;
@@ -76,5 +76,5 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
   });
 }
 const end = await elector.run(stop.signal);
-// Whoever has lost the lease starts anew, with a new identity: let what runs the process restart it.
+// After losing the lease, exit with an error, so that the supervisor restarts the process with a new identity.
 process.exitCode = end === 'stopped' ? 0 : 1;

@@ -1,4 +1,4 @@
-// Stands for election, and prints a line every second while it leads. Ctrl-C gives the lease back.
+// Joins the election, and prints a line every second while it leads. Ctrl-C releases the lease.
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KubeConfig } from '@kubernetes/client-node';
