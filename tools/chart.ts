@@ -22,7 +22,7 @@ export const switches: Readonly<Record<string, string>> = {
   mutatingAnchor: 'mutating-anchor',
 };
 
-const header = 'Made from manifests/ by `npm run render`; what is changed here is lost.';
+const header = 'Generated from manifests/ by `npm run render`. Do not edit.';
 const folder = 'charts/lockwarden';
 
 /** The generated files: their texts by path in the checkout. */

@@ -20,14 +20,14 @@ import { dashboard } from './monitoring/dashboard.ts';
 import { prometheusRule } from './monitoring/prometheus-rule.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const header = '# Made from src/policy/api.ts by `npm run generate`; what is changed here is lost.\n';
+const header = '# Generated from src/policy/api.ts or src/fence/api.ts by `npm run generate`. Do not edit.\n';
 
-const switchHeader = `# What the leader fills in, and what refuses nothing until then: the policies by which the API server stands in for lockwarden while it is
-# down. INVARIANT: no field that the leader changes is in here, so no \`kubectl apply\` ever takes away what it has written.
-# Made from src/cel/switch-policies.ts by \`npm run generate\`; what is changed here is lost.
+const switchHeader = `# Admission policies that protect Leases while lockwarden is down. They refuse nothing until the leader fills them in.
+# INVARIANT: this file has no field that the leader changes, so \`kubectl apply\` never reverts the leader's writes.
+# Generated from src/cel/switch-policies.ts by \`npm run generate\`. Do not edit.
 `;
-const anchorHeader = `# Matches nothing. While it exists, API servers go on following Leases, whoever deletes other policies: src/cel/anchors.ts.
-# Made from there by \`npm run generate\`; what is changed here is lost.
+const anchorHeader = `# This policy matches nothing. It keeps API servers watching Leases when other policies are deleted.
+# Generated from src/cel/anchors.ts by \`npm run generate\`. Do not edit.
 `;
 
 function formatYaml(text: string): Promise<string> {
@@ -76,7 +76,7 @@ export async function generated(): Promise<ReadonlyMap<string, string>> {
 export async function monitoring(): Promise<ReadonlyMap<string, string>> {
   const folder = 'manifests/monitoring';
   const rules = parse(await readFile(join(root, folder, 'rules.yaml'), 'utf8')) as { groups: unknown[] };
-  const ruleHeader = `# Made from ${folder}/rules.yaml by \`npm run generate\`; what is changed here is lost.\n`;
+  const ruleHeader = `# Generated from ${folder}/rules.yaml by \`npm run generate\`. Do not edit.\n`;
   const yaml = stringify(prometheusRule(rules), { lineWidth: 110 });
   return new Map([
     [`${folder}/prometheus-rule.yaml`, await formatYaml(ruleHeader + yaml)],

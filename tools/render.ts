@@ -21,7 +21,7 @@ const kustomize = {
   packagePath: 'sigs.k8s.io/kustomize/kustomize/v5',
 };
 const header =
-  '# lockwarden, installed cluster-wide: docs/install.md. Made from manifests/base by `npm run render`; what is changed here is lost.\n';
+  '# Installs lockwarden cluster-wide; see docs/install.md. Generated from manifests/base by `npm run render`. Do not edit.\n';
 /** LIMIT: more than ten times the size of the CRDs, which are about 50 KB. */
 const outputBytesMax = 2 ** 20;
 

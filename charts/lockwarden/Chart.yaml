@@ -1,4 +1,4 @@
-# Made from manifests/ by `npm run render`; what is changed here is lost.
+# Generated from manifests/ by `npm run render`. Do not edit.
 apiVersion: v2
 name: lockwarden
 description: Makes the API server refuse takeovers that break leader election

@@ -4,34 +4,34 @@ image:
   repository: ghcr.io/lockwarden/lockwarden
   # Default: the version of the chart.
   tag: ''
-  # Such as sha256:..., instead of a tag. A tag can be moved, a digest cannot.
+  # Pins the image by digest (sha256:...) instead of by tag, which can be moved.
   digest: ''
 
 # Settings of lockwarden (`lockwarden serve --help`), such as LOCKWARDEN_LOG_LEVEL: debug
 env: {}
 
-# Fields of the pods, as in Kubernetes. Not set by default.
+# Standard pod spec fields. Not set by default.
 # imagePullSecrets: [{ name: registry }]
 # nodeSelector: {}
 # tolerations: []
 
 # Records what would be refused, and refuses nothing. Start with it in a cluster that is in use.
 auditOnly: false
-# Three replicas on three nodes. Recommended where there are as many.
+# Runs three replicas on three nodes. Recommended for clusters with three or more nodes.
 ha: false
-# For clusters whose API servers cannot reach pods
+# Uses the host network, for clusters whose API servers cannot reach pods.
 hostNetwork: false
-# For OpenShift
+# Lets OpenShift assign the user ID.
 openshift: false
-# A serving certificate from cert-manager, which must be installed
+# Gets the serving certificate from cert-manager, which must be installed.
 certManager: false
-# The role by which lockwarden releases the locks of crashed leaders
+# Adds the role that lockwarden needs to release the locks of crashed leaders.
 failover: false
-# Policies that refuse late writes of old leaders
+# Enables LockFences, which refuse late writes of old leaders.
 fences: false
-# Serves refusals and locks to those whom RBAC permits
+# Enables the read API, which shows each caller the refusals and locks that RBAC allows.
 readApi: false
-# For the Prometheus Operator, which must be installed
+# Adds a ServiceMonitor for the Prometheus Operator, which must be installed.
 serviceMonitor: false
-# For Kubernetes 1.36 and later, if MutatingAdmissionPolicies use Leases
+# Enable on Kubernetes 1.36 and later if MutatingAdmissionPolicies use Leases as parameters.
 mutatingAnchor: false

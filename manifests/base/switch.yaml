@@ -1,6 +1,6 @@
-# What the leader fills in, and what refuses nothing until then: the policies by which the API server stands in for lockwarden while it is
-# down. INVARIANT: no field that the leader changes is in here, so no `kubectl apply` ever takes away what it has written.
-# Made from src/cel/switch-policies.ts by `npm run generate`; what is changed here is lost.
+# Admission policies that protect Leases while lockwarden is down. They refuse nothing until the leader fills them in.
+# INVARIANT: this file has no field that the leader changes, so `kubectl apply` never reverts the leader's writes.
+# Generated from src/cel/switch-policies.ts by `npm run generate`. Do not edit.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

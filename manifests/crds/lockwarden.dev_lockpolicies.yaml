@@ -1,4 +1,4 @@
-# Made from src/policy/api.ts by `npm run generate`; what is changed here is lost.
+# Generated from src/policy/api.ts or src/fence/api.ts by `npm run generate`. Do not edit.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -19,15 +19,15 @@ spec:
   scope: Namespaced
   versions:
     - additionalPrinterColumns:
-        - description: What violations cause. Empty where less specific policies decide.
+        - description: How violations are handled. Empty if inherited from less specific policies.
           jsonPath: .spec.enforcement
           name: Enforcement
           type: string
-        - description: How many locks there are that the policy has a say in.
+        - description: The number of locks that the policy applies to.
           jsonPath: .status.locksMatched
           name: Locks
           type: integer
-        - description: How many writes have been refused under it.
+        - description: The number of writes refused under this policy.
           jsonPath: .status.rejections
           name: Rejections
           type: integer
@@ -42,7 +42,7 @@ spec:
       name: v1alpha1
       schema:
         openAPIV3Schema:
-          description: LockPolicy says how the election locks of its namespace are guarded.
+          description: LockPolicy configures the protection of leader-election locks in its namespace.
           properties:
             apiVersion:
               description: '`lockwarden.dev/v1alpha1`.'
@@ -53,16 +53,17 @@ spec:
             metadata:
               type: object
             spec:
-              description: How which locks of the namespace are guarded.
+              description: Selects locks in the namespace, and configures their protection.
               properties:
                 candidates:
-                  description: Who may take the lock. Renewals by who holds it already are not asked.
+                  description: Who may take the lock. Renewals by the current holder are not checked.
                   properties:
                     holder:
                       default: Any
                       description:
-                        'How the holder must agree with the pod of the token that takes the lock: not at all, be its
-                        name, or begin with it (HolderMismatch).'
+                        'How the holder identity must match the pod that the requester’s token is bound to
+                        (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it
+                        starts with the pod name.'
                       enum:
                         - Any
                         - PodName
@@ -70,15 +71,15 @@ spec:
                       type: string
                     holderExpression:
                       description:
-                        A CEL expression that must be true of whoever takes the lock (HolderMismatch). The variables are
-                        those of conditions.
+                        A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same
+                        variables as `conditions`.
                       maxLength: 1024
                       minLength: 1
                       type: string
                     serviceAccounts:
                       description:
-                        ServiceAccounts that may take the lock, `name` for one of the lock’s namespace or
-                        `namespace/name` (CandidateNotAllowed).
+                        ServiceAccounts that may take the lock (CandidateNotAllowed), as `namespace/name`. A LockPolicy
+                        also accepts `name` for one in its own namespace.
                       items:
                         maxLength: 506
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?\/)?[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
@@ -89,8 +90,8 @@ spec:
                   type: object
                 conditions:
                   description:
-                    What must also be true of a write that changes a promise (ConditionNotMet). Those of all policies
-                    of a lock add up.
+                    Additional conditions for writes that change the state of the lock, except renewals
+                    (ConditionNotMet). The conditions of all matching policies apply.
                   items:
                     properties:
                       expression:
@@ -98,17 +99,17 @@ spec:
                           'A CEL expression that must be true. Variables: `operation`, `transition`, `lock` (kind,
                           namespace, name), `before` and `after` (held, holder, leaseDurationSeconds,
                           transitions), `lease` (state, elapsedSeconds, remainingSeconds), `requester`
-                          (username, groups, serviceAccount, pod). The function `like(text, pattern)` compares
-                          with `*` for any run of characters.'
+                          (username, groups, serviceAccount, pod). The function `like(text, pattern)` matches
+                          a pattern, in which `*` stands for zero or more characters.'
                         maxLength: 1024
                         minLength: 1
                         type: string
                       message:
-                        description: What the denial says. The expression, if absent.
+                        description: 'The denial message. Default: the expression.'
                         maxLength: 256
                         type: string
                       name:
-                        description: A name for messages.
+                        description: The name of the condition, shown in messages.
                         maxLength: 63
                         pattern: ^[A-Za-z]([-_A-Za-z0-9]*[A-Za-z0-9])?$
                         type: string
@@ -122,14 +123,14 @@ spec:
                     - name
                   x-kubernetes-list-type: map
                 deadHolder:
-                  description: What happens to a Lease whose holder dies before its lease has run out.
+                  description: How to handle a Lease whose holder dies before it expires.
                   properties:
                     action:
                       default: Wait
                       description:
-                        Wait lets the lease run out. Record also reports when the lock could have been released. Release
-                        releases it once the kubelet has reported that the holder’s process has ended.
-                        ReleaseSilent does so after two missed renewals, without proof, where a LockFence
+                        Wait lets the lease expire. Record also reports when the lock could have been released. Release
+                        releases it once the kubelet reports that the holder’s process has ended.
+                        ReleaseSilent also releases it without proof after two missed renewals, if a LockFence
                         refuses late writes of the old leader.
                       enum:
                         - Wait
@@ -138,31 +139,31 @@ spec:
                         - ReleaseSilent
                       type: string
                     container:
-                      description: The container that elects. If absent, every container of the pod must have ended.
+                      description: The container that runs the election. If unset, all containers of the pod must have ended.
                       maxLength: 63
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                   type: object
                 deletion:
                   description:
-                    'What deleting a live lock does: it passes, and the name stays guarded until the lease would have
-                    run out, or it is refused.'
+                    How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the
+                    lease would have expired. Deny refuses it.
                   enum:
                     - Tombstone
                     - Deny
                   type: string
                 enforcement:
                   description:
-                    'What violations cause: Deny refuses them, Warn lets them pass with a warning to the client,
-                    Audit only records them. A ceiling: rules that only warn by their profile go on warning
-                    under Deny. Deny, if nothing says otherwise.'
+                    'How violations are handled: Deny refuses them, Warn allows them with a warning to the client,
+                    and Audit only records them. This is an upper limit: rules that only warn in the profile
+                    still only warn under Deny. Inherited if unset; the built-in default is Deny.'
                   enum:
                     - Deny
                     - Warn
                     - Audit
                   type: string
                 exempt:
-                  description: 'Who may break the rules with a warning: break-glass.'
+                  description: Users and groups that get a warning instead of a refusal, for emergency access.
                   properties:
                     groups:
                       description: Groups.
@@ -183,27 +184,27 @@ spec:
                   type: object
                 failurePolicy:
                   description:
-                    What the API server does with writes to these locks, renewals excepted, while lockwarden does not
-                    answer. Ignore, if nothing says otherwise.
+                    How the API server handles writes to these locks, except renewals, while lockwarden does not
+                    answer. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
                   type: string
                 inspectRenewals:
                   description:
-                    Have plain renewals reviewed too, which costs each of them a call. false, if nothing says
-                    otherwise.
+                    Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if
+                    unset; the built-in default is false.
                   type: boolean
                 leaseDuration:
-                  description: Bounds on the lease duration of whoever takes a lock (LeaseDurationOutOfBounds).
+                  description: Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).
                   properties:
                     max:
-                      description: 'The longest lease that may be taken. Numbers with units: `500ms`, `15s`, `1m30s`.'
+                      description: 'The longest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`.'
                       maxLength: 16
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
                     min:
-                      description: 'The shortest lease that may be taken. Numbers with units: `500ms`, `15s`, `1m30s`.'
+                      description: 'The shortest allowed lease duration. Numbers with units: `500ms`, `15s`, `1m30s`.'
                       maxLength: 16
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
@@ -212,12 +213,12 @@ spec:
                     - message: min must not be longer than max
                       rule: '!has(self.min) || !has(self.max) || duration(self.min) <= duration(self.max)'
                 match:
-                  description: Which locks of this namespace. All, if absent.
+                  description: 'Selects locks in this namespace. Default: all.'
                   properties:
                     excludeNames:
-                      description: Names of locks that are left out again.
+                      description: The lock names to exclude.
                       items:
-                        description: A name, in which `*` stands for any run of characters, also none.
+                        description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
                         minLength: 1
                         pattern: ^[a-z0-9*]([-.a-z0-9*]*[a-z0-9*])?$
@@ -226,7 +227,7 @@ spec:
                       minItems: 1
                       type: array
                     kinds:
-                      description: Kinds of lock. All, if absent.
+                      description: 'The kinds of lock to match. Default: all.'
                       items:
                         enum:
                           - Lease
@@ -238,9 +239,9 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     names:
-                      description: Names of locks; any of them. All locks, if absent.
+                      description: 'The lock names to match. Default: all.'
                       items:
-                        description: A name, in which `*` stands for any run of characters, also none.
+                        description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
                         minLength: 1
                         pattern: ^[a-z0-9*]([-.a-z0-9*]*[a-z0-9*])?$
@@ -250,7 +251,7 @@ spec:
                       type: array
                   type: object
                 message:
-                  description: What each denial says besides, such as whom to ask.
+                  description: Text that is added to each denial, such as whom to contact.
                   maxLength: 256
                   minLength: 1
                   type: string
@@ -264,18 +265,18 @@ spec:
                     - Strict
                   type: string
                 rules:
-                  description: Enforcement of single rules, over enforcement and profile.
+                  description: Enforcement per rule. Overrides `enforcement` and `profile`.
                   items:
                     properties:
                       enforcement:
-                        description: What a violation of this rule causes.
+                        description: How violations of this rule are handled.
                         enum:
                           - Deny
                           - Warn
                           - Audit
                         type: string
                       reason:
-                        description: The rule, by the reason that its denials carry.
+                        description: The rule, identified by the reason in its denials.
                         enum:
                           - PrematureTakeover
                           - PrematureRecreation
@@ -312,8 +313,8 @@ spec:
                   x-kubernetes-list-type: map
                 tolerance:
                   description:
-                    'How much before its end a lease may be taken. 1s, if nothing says otherwise; at most 10s.
-                    Numbers with units: `500ms`, `15s`, `1m30s`.'
+                    'How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the
+                    built-in default is 1s. Numbers with units: `500ms`, `15s`, `1m30s`.'
                   maxLength: 16
                   pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                   type: string
@@ -322,32 +323,32 @@ spec:
                       rule: duration(self) <= duration('10s')
               type: object
             status:
-              description: What lockwarden makes of the policy.
+              description: The state of the policy, as observed by lockwarden.
               properties:
                 conditions:
-                  description: What there is to say about the policy.
+                  description: The current conditions of this object.
                   items:
                     properties:
                       lastTransitionTime:
-                        description: Since when.
+                        description: When the status last changed.
                         format: date-time
                         type: string
                       message:
-                        description: Why, in a sentence.
+                        description: A human-readable explanation of the status.
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: The generation it was seen at.
+                        description: The generation that this condition describes.
                         format: int64
                         minimum: 0
                         type: integer
                       reason:
-                        description: Why, in one word.
+                        description: A machine-readable reason for the status.
                         maxLength: 1024
                         minLength: 1
                         type: string
                       status:
-                        description: Whether it holds.
+                        description: The status of the condition.
                         enum:
                           - 'True'
                           - 'False'
@@ -370,17 +371,17 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 locksMatched:
-                  description: How many locks there are that the policy has a say in.
+                  description: The number of locks that the policy applies to.
                   format: int64
                   minimum: 0
                   type: integer
                 observedGeneration:
-                  description: The generation that the rest is about.
+                  description: The generation that this status describes.
                   format: int64
                   minimum: 0
                   type: integer
                 rejections:
-                  description: How many writes have been refused under it, counted from when the counting replica started.
+                  description: The number of writes refused under this policy.
                   format: int64
                   minimum: 0
                   type: integer

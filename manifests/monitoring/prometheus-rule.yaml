@@ -1,4 +1,4 @@
-# Made from manifests/monitoring/rules.yaml by `npm run generate`; what is changed here is lost.
+# Generated from manifests/monitoring/rules.yaml by `npm run generate`. Do not edit.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

@@ -12,31 +12,31 @@ policies:
 lock: { name: my-operator, start: { holder: leader } }
 
 tests:
-  - name: what would be refused passes, and is recorded
+  - name: a violation is allowed and recorded
     coveredBy: [clusterlockpolicy/audit-only]
     steps:
       - { at: 5s, actor: rival, action: takeOver, expect: { audit: PrematureTakeover } }
       - { at: 6s, actor: leader, action: release, expect: { audit: ForeignRelease } }
 
-  - name: a lock that is deleted and made anew is recorded
+  - name: deleting and recreating a lock is recorded
     steps:
       - { at: 4s, actor: rival, action: delete, expect: { audit: LiveLockDeleted } }
       - { at: 5s, actor: rival, action: recreate, expect: { audit: PrematureRecreation } }
 
-  - name: a clock that is off is recorded, and warns nobody
+  - name: clock skew is recorded without a warning
     lock: { start: null }
     actors: { late: { clock: -20s } }
     steps:
       - { actor: late, action: acquire, expect: { audit: StaleRenewTime } }
 
-  - name: what is lawful is not recorded
+  - name: valid writes are not recorded
     steps:
       - { at: 5s, actor: leader, action: renew, expect: allow }
       - { at: 20s, actor: rival, action: takeOver, expect: allow }
       - { at: 21s, actor: rival, action: release, expect: allow }
       - { at: 21s, actor: leader, action: acquire, expect: allow }
 
-  - name: a namespace can have violations refused already
+  - name: a namespace can opt in to enforcement
     lock: { namespace: ahead }
     coveredBy: [clusterlockpolicy/audit-only, lockpolicy/ahead/enforced]
     steps:

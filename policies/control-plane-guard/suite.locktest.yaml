@@ -19,16 +19,16 @@ tests:
       - { at: 6s, actor: leader, action: renew, expect: allow }
       - { at: 22s, actor: rival, action: takeOver, expect: allow }
 
-  - name: a leader that ends in good order is followed at once
+  - name: a released lock can be taken at once
     steps:
       - { at: 5s, actor: leader, action: release, expect: allow }
       - { at: 5s, actor: rival, action: acquire, expect: allow }
 
-  - name: the API server may move a lock that is held
+  - name: the API server may reassign a held lock
     steps:
       - { at: 5s, actor: apiserver, action: takeOver, expect: { warn: PrematureTakeover } }
 
-  - name: other locks of the namespace are left alone
+  - name: other locks in the namespace are not checked
     lock: { name: somebody-elses-locktest }
     coveredBy: []
     steps:

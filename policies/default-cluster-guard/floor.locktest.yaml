@@ -21,19 +21,19 @@ policies:
 actors: { leader: {}, rival: {}, jane: { user: jane } }
 
 tests:
-  - name: a namespace can soften refusals to warnings, and no further
+  - name: a namespace cannot lower enforcement below Warn
     lock: { namespace: silent-team, start: { holder: leader } }
     coveredBy: [clusterlockpolicy/default-cluster-guard, lockpolicy/silent-team/silent]
     steps:
       - { at: 5s, actor: rival, action: takeOver, expect: { warn: PrematureTakeover } }
 
-  - name: a namespace can widen the tolerance to two seconds, and no further
+  - name: a namespace cannot raise the tolerance above two seconds
     lock: { namespace: lenient-team, start: { holder: leader } }
     steps:
       - { at: 11s, actor: rival, action: takeOver, expect: { deny: PrematureTakeover } }
       - { at: 14s, actor: rival, action: takeOver, expect: allow }
 
-  - name: a namespace can exempt nobody
+  - name: a namespace cannot add exemptions
     lock: { namespace: exempting-team, start: { holder: leader } }
     steps:
       - { at: 5s, actor: jane, action: takeOver, expect: { deny: PrematureTakeover } }

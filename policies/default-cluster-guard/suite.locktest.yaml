@@ -14,20 +14,20 @@ tests:
       - { at: 16s, actor: rival, action: takeOver, expect: { deny: PrematureTakeover } }
       - { at: 25s, actor: rival, action: takeOver, expect: allow }
 
-  - name: a leader hands over at once by releasing, and only it can
+  - name: only the leader can release a live lock for an immediate handover
     steps:
       - { at: 4s, actor: rival, action: release, expect: { deny: ForeignRelease } }
       - { at: 5s, actor: leader, action: release, expect: allow }
       - { at: 5s, actor: rival, action: acquire, expect: allow }
       - { at: 8s, actor: leader, action: takeOver, expect: { deny: PrematureTakeover } }
 
-  - name: deleting a live lock frees nothing
+  - name: deleting a live lock does not free it
     steps:
       - { at: 4s, actor: rival, action: delete, expect: { audit: LiveLockDeleted } }
       - { at: 5s, actor: rival, action: recreate, expect: { deny: PrematureRecreation } }
       - { at: 6s, actor: leader, action: recreate, expect: allow }
 
-  - name: a live lock is not stripped of its times, nor of their stamps
+  - name: the times and stamps of a live lock cannot be removed
     steps:
       - at: 4s
         actor: rival
@@ -45,7 +45,7 @@ tests:
         patch: { metadata: { labels: { team: orders } } }
         expect: allow
 
-  - name: a clock that is behind by more than a lease takes a lock only when nobody else does
+  - name: a candidate whose clock is more than a lease behind must let others go first
     actors: { leader: {}, slow: { clock: -30s } }
     steps:
       - { at: 16s, actor: slow, action: takeOver, expect: { deny: StaleRenewTime } }
@@ -53,7 +53,7 @@ tests:
       - { at: 31s, actor: slow, action: takeOver, expect: { warn: StaleRenewTime } }
       - { at: 35s, actor: leader, action: takeOver, expect: { deny: PrematureTakeover } }
 
-  - name: a free lock is taken by any clock, and guarded from then on
+  - name: a free lock can be taken despite clock skew, and is then protected
     lock: { start: null }
     actors: { rival: {}, slow: { clock: -30s }, fast: { clock: +30s } }
     steps:
@@ -64,7 +64,7 @@ tests:
       - { at: 12s, actor: rival, action: takeOver, expect: { deny: PrematureTakeover } }
       - { at: 23s, actor: rival, action: takeOver, expect: allow }
 
-  - name: kube-system is left alone
+  - name: kube-system is not checked
     lock: { namespace: kube-system }
     coveredBy: []
     steps:

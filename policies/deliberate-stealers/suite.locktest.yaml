@@ -18,14 +18,14 @@ tests:
       - { at: 2s, actor: istiod, action: takeOver, expect: { warn: PrematureTakeover } }
       - { at: 4s, actor: istiod, action: renew, expect: allow }
 
-  - name: nobody else takes Istio's locks before their time
+  - name: other clients cannot take Istio's locks early
     lock: { namespace: istio-system, name: istio-leader, start: { holder: istiod } }
     steps:
       - { at: 2s, actor: thief, action: takeOver, expect: { deny: PrematureTakeover } }
       - { at: 3s, actor: thief, action: release, expect: { deny: ForeignRelease } }
       - { at: 16s, actor: canary, action: takeOver, expect: allow }
 
-  - name: other locks beside Istio's are guarded from istiod too
+  - name: istiod cannot take other locks early
     lock: { namespace: istio-system, name: gateway-operator, start: { holder: thief } }
     coveredBy: []
     steps:
@@ -37,7 +37,7 @@ tests:
     steps:
       - { at: 2s, actor: ready, action: takeOver, expect: { warn: PrematureTakeover } }
 
-  - name: nobody else takes Camel's locks before their time
+  - name: other clients cannot take Camel's locks early
     lock: { namespace: integrations, name: leaders-orders, start: { holder: camel } }
     steps:
       - { at: 2s, actor: thief, action: takeOver, expect: { deny: PrematureTakeover } }

@@ -21,12 +21,12 @@ tests:
       - { at: 6s, actor: leader, action: release, expect: allow }
       - { at: 8s, actor: rival, action: acquire, expect: allow }
 
-  - name: the last two seconds of a lease are open, because its times are whole seconds
+  - name: a takeover is allowed in the last two seconds, because times are whole seconds
     steps:
       - { at: 8s, actor: rival, action: takeOver, expect: { deny: PrematureTakeover } }
       - { at: 14s, actor: rival, action: takeOver, expect: allow }
 
-  - name: the record of a live lock is not removed, nor made one that clients read differently
+  - name: the record of a live lock cannot be removed or made ambiguous
     steps:
       - at: 4s
         actor: rival
@@ -43,12 +43,12 @@ tests:
         expect: { deny: StrippedRecord }
       - { at: 6s, actor: rival, action: patch, patch: { data: { colour: red } }, expect: allow }
 
-  - name: a new lock of this kind is warned about
+  - name: creating a legacy lock causes a warning
     lock: { start: null }
     steps:
       - { actor: leader, action: acquire, expect: { warn: ConditionNotMet } }
 
-  - name: a new Lease is not
+  - name: creating a Lease causes no warning
     lock: { kind: Lease, start: null }
     coveredBy: []
     steps:

@@ -17,7 +17,7 @@ actors:
   jane: { user: jane, groups: [developers] }
 
 tests:
-  - name: the controller's pods elect among themselves
+  - name: the controller's pods can elect a leader
     coveredBy: [lockpolicy/orders/orders-controller]
     steps:
       - { actor: controller, action: acquire, expect: allow }
@@ -26,7 +26,7 @@ tests:
       - { at: 5s, actor: controller, action: release, expect: allow }
       - { at: 5s, actor: successor, action: acquire, expect: allow }
 
-  - name: nobody else takes the lock, not even when it is free
+  - name: other clients cannot take the lock, even when it is free
     steps:
       - { actor: job, action: acquire, expect: { deny: CandidateNotAllowed } }
       - { at: 1s, actor: jane, action: acquire, expect: { deny: CandidateNotAllowed } }
@@ -34,12 +34,12 @@ tests:
       - { at: 18s, actor: job, action: takeOver, expect: { deny: CandidateNotAllowed } }
       - { at: 19s, actor: successor, action: takeOver, expect: allow }
 
-  - name: a pod goes by its own name only
+  - name: a pod must use its own name in the holder identity
     steps:
       - { actor: impostor, action: acquire, expect: { deny: HolderMismatch } }
       - { at: 1s, actor: unbound, action: acquire, expect: { deny: HolderMismatch } }
 
-  - name: other locks of the namespace are open to all
+  - name: other locks in the namespace are not restricted
     lock: { name: something-else }
     coveredBy: []
     steps:

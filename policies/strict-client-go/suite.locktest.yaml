@@ -9,7 +9,7 @@ namespaces:
 lock: { namespace: operators, name: my-operator, start: { holder: leader } }
 
 tests:
-  - name: an election as client-go holds it passes
+  - name: a normal client-go election is allowed
     coveredBy: [clusterlockpolicy/strict-client-go]
     lock: { start: null }
     steps:
@@ -20,7 +20,7 @@ tests:
       - { at: 6s, actor: rival, action: renew, expect: allow }
       - { at: 22s, actor: leader, action: takeOver, expect: allow }
 
-  - name: a takeover that does not count as one is refused
+  - name: a takeover that does not increment the transition count is refused
     steps:
       - at: 16s
         actor: rival
@@ -44,7 +44,7 @@ tests:
       - { actor: ahead, action: acquire, expect: { deny: RenewTimeSkewed } }
       - { at: 1s, actor: leader, action: acquire, expect: allow }
 
-  - name: a lease that nobody could keep, or that never ends, is refused
+  - name: a lease that is too short or too long is refused
     lock: { start: null }
     steps:
       - { actor: leader, action: acquire, leaseDuration: 2s, expect: { deny: LeaseDurationOutOfBounds } }
@@ -57,7 +57,7 @@ tests:
         }
       - { at: 2s, actor: leader, action: acquire, leaseDuration: 15s, expect: allow }
 
-  - name: a lock without a renew time is nobody's to take
+  - name: a held lock without a renew time cannot be taken over
     lock: { start: {} }
     steps:
       - actor: leader
@@ -66,7 +66,7 @@ tests:
         expect: allow
       - { at: 1s, actor: rival, action: takeOver, expect: { deny: UntimedRecord } }
 
-  - name: namespaces without the label keep to the defaults
+  - name: namespaces without the label use the defaults
     lock: { namespace: elsewhere }
     coveredBy: []
     steps:

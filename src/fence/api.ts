@@ -26,43 +26,43 @@ const listOf = (text: RegExp): z.ZodArray<z.ZodString> =>
 const entry = z.object({
   apiGroups: listOf(/^([a-z0-9]([-.a-z0-9]*[a-z0-9])?)?$/)
     .optional()
-    .describe('API groups, such as `apps`. The core group, if absent, as with an empty text.'),
+    .describe('API groups, such as `apps`. An empty string is the core group, which is the default.'),
   resources: listOf(/^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$/).describe(
-    'Resources in the plural, such as `deployments`, or `*` for all of these groups. Their subresources are included. Leases and Events are never protected.',
+    'Plural resource names, such as `deployments`, or `*` for all resources of these groups. Subresources are included. Leases and Events are never protected.',
   ),
   namespaces: listOf(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/)
     .optional()
-    .describe('Only objects in these namespaces. Everywhere, if absent.'),
+    .describe('Protects only objects in these namespaces. Default: no restriction.'),
   objects: z
     .record(z.string().regex(labelKey), z.string().regex(labelValue))
     .optional()
-    .describe('Only objects with all of these labels.'),
+    .describe('Protects only objects that have all of these labels.'),
 });
 
 const spec = z
   .object({
-    lock: name('The Lease that the candidates elect by, in the namespace of the fence.'),
+    lock: name('The name of the election’s Lease, in the namespace of the fence.'),
     candidates: z
       .object({
         serviceAccount: name('The ServiceAccount of the candidates, in the namespace of the fence.'),
         workload: name(
-          'The Deployment, StatefulSet or DaemonSet that the candidates are pods of. The name of the ServiceAccount, if absent.',
+          'The Deployment, StatefulSet or DaemonSet that runs the candidates. Default: the name of the ServiceAccount.',
         ).optional(),
       })
-      .describe('The pods that elect a leader. Nobody else is ever refused.'),
+      .describe('The pods that take part in the election. The fence never refuses other clients.'),
     writes: z
       .array(entry)
       .min(1)
       .max(listMaxItems)
-      .describe('What only the leader among the candidates may write.'),
+      .describe('The resources that a candidate may not write while another one leads.'),
     enforcement: z
       .enum(enforcements)
       .optional()
       .describe(
-        'What happens to a write of a candidate while another one leads: Deny refuses it, Warn lets it pass with a warning to the client, Audit only records it in the audit log. Deny, if absent.',
+        'How a candidate’s write is handled while another one leads: Deny refuses it, Warn allows it with a warning to the client, and Audit only records it in the audit log. Default: Deny.',
       ),
   })
-  .describe('The lock, its candidates, and what they write.');
+  .describe('The lock, its candidates, and the protected resources.');
 
 export type FenceEntry = z.infer<typeof entry>;
 
@@ -72,7 +72,7 @@ export const lockFence = {
   shortName: 'fence',
   scope: 'Namespaced',
   description:
-    'LockFence says which resources only the holder of a lock may write: the API server then refuses the late writes of an old leader.',
+    'LockFence lists the resources that only the holder of a lock may write, so that the API server refuses late writes of an old leader.',
   spec,
   status: lockPolicy.status.pick({ observedGeneration: true, conditions: true }),
 } as const satisfies ApiKind;
@@ -80,8 +80,8 @@ export const lockFence = {
 /** What `kubectl get lockfences` prints. */
 export const fenceColumns: readonly object[] = [
   column('Lock', '.spec.lock', 'The Lease.'),
-  column('Enforcement', '.spec.enforcement', 'What happens to late writes. Deny, if empty.'),
-  column('Ready', '.status.conditions[?(@.type=="Ready")].status', 'Whether it is enforced.'),
+  column('Enforcement', '.spec.enforcement', 'How late writes are handled. Empty means Deny.'),
+  column('Ready', '.status.conditions[?(@.type=="Ready")].status', 'Whether the fence is enforced.'),
 ];
 
 /** A parsed, valid fence. */

@@ -34,7 +34,7 @@ const namePattern = z
   .min(1)
   .max(nameMaxLength)
   .regex(/^[a-z0-9*]([-.a-z0-9*]*[a-z0-9*])?$/)
-  .describe('A name, in which `*` stands for any run of characters, also none.');
+  .describe('A name, in which `*` matches zero or more characters.');
 
 const namePatterns = (description: string): z.ZodOptional<z.ZodArray<typeof namePattern>> =>
   z.array(namePattern).min(1).max(listMaxItems).optional().describe(description);
@@ -71,7 +71,7 @@ const requirement = z
       .array(z.string().max(63))
       .max(listMaxItems)
       .optional()
-      .describe('For In and NotIn, the values.'),
+      .describe('The label values. Required for In and NotIn, and not allowed otherwise.'),
   })
   .refine(
     ({ operator, values = [] }) => ['In', 'NotIn'].includes(operator) === values.length > 0,
@@ -84,14 +84,14 @@ const labelSelector = z
     matchLabels: z
       .record(z.string().max(317), z.string().max(63))
       .optional()
-      .describe('Labels that must all be there with these values.'),
+      .describe('Labels that the namespace must have, with these values.'),
     matchExpressions: z
       .array(requirement)
       .max(listMaxItems)
       .optional()
       .describe('Requirements that must all be met.'),
   })
-  .describe('A selector over the labels of namespaces.');
+  .describe('A label selector for namespaces.');
 
 const kinds = z
   .array(z.enum(lockKinds))
@@ -99,38 +99,38 @@ const kinds = z
   .max(3)
   .optional()
   .meta({ 'x-kubernetes-list-type': 'set' })
-  .describe('Kinds of lock. All, if absent.');
+  .describe('The kinds of lock to match. Default: all.');
 
 const match = {
   kinds,
-  names: namePatterns('Names of locks; any of them. All locks, if absent.'),
-  excludeNames: namePatterns('Names of locks that are left out again.'),
+  names: namePatterns('The lock names to match. Default: all.'),
+  excludeNames: namePatterns('The lock names to exclude.'),
 };
 
-const localMatch = z.object(match).describe('Which locks of this namespace. All, if absent.');
+const localMatch = z.object(match).describe('Selects locks in this namespace. Default: all.');
 
 const clusterMatch = z
   .object({
     ...match,
     namespaces: namePatterns(
-      'Names of namespaces; any of them. All, if absent; but kube-system, kube-public and what lockwarden leaves alone by itself only where their full name is given.',
+      'The namespaces to match. Default: all. Namespaces that lockwarden skips by default, such as kube-system and kube-public, match only by their full name.',
     ),
-    excludeNamespaces: namePatterns('Names of namespaces that are left out again.'),
-    namespaceSelector: labelSelector.optional().describe('Namespaces by their labels, among those named.'),
+    excludeNamespaces: namePatterns('The namespaces to exclude.'),
+    namespaceSelector: labelSelector.optional().describe('Restricts the matched namespaces by label.'),
   })
-  .describe('Which locks of the cluster. All, if absent.');
+  .describe('Selects locks in the cluster. Default: all.');
 
 const rule = z.object({
-  reason: z.enum(reasonNames).describe('The rule, by the reason that its denials carry.'),
-  enforcement: enforcement.describe('What a violation of this rule causes.'),
+  reason: z.enum(reasonNames).describe('The rule, identified by the reason in its denials.'),
+  enforcement: enforcement.describe('How violations of this rule are handled.'),
 });
 
 const ruleEnforcements = z.array(rule).min(1).max(listMaxItems).optional().meta(keyedBy('reason'));
 
 const leaseDuration = z
   .object({
-    min: duration('The shortest lease that may be taken.'),
-    max: duration('The longest lease that may be taken.'),
+    min: duration('The shortest allowed lease duration.'),
+    max: duration('The longest allowed lease duration.'),
   })
   .meta(
     validation(
@@ -138,7 +138,9 @@ const leaseDuration = z
       'min must not be longer than max',
     ),
   )
-  .describe('Bounds on the lease duration of whoever takes a lock (LeaseDurationOutOfBounds).');
+  .describe(
+    'Limits the duration when a lock is taken or its lease is lengthened (LeaseDurationOutOfBounds).',
+  );
 
 const candidates = z
   .object({
@@ -153,31 +155,31 @@ const candidates = z
       .max(listMaxItems)
       .optional()
       .describe(
-        'ServiceAccounts that may take the lock, `name` for one of the lock’s namespace or `namespace/name` (CandidateNotAllowed).',
+        'ServiceAccounts that may take the lock (CandidateNotAllowed), as `namespace/name`. A LockPolicy also accepts `name` for one in its own namespace.',
       ),
     holder: z
       .enum(['Any', 'PodName', 'PodNamePrefix'])
       .optional()
       .meta({ default: 'Any' })
       .describe(
-        'How the holder must agree with the pod of the token that takes the lock: not at all, be its name, or begin with it (HolderMismatch).',
+        'How the holder identity must match the pod that the requester’s token is bound to (HolderMismatch). Any: no check. PodName: it equals the pod name. PodNamePrefix: it starts with the pod name.',
       ),
     holderExpression: expression(
-      'A CEL expression that must be true of whoever takes the lock (HolderMismatch). The variables are those of conditions.',
+      'A CEL expression that must be true when the lock is taken (HolderMismatch). It has the same variables as `conditions`.',
     ).optional(),
   })
-  .describe('Who may take the lock. Renewals by who holds it already are not asked.');
+  .describe('Who may take the lock. Renewals by the current holder are not checked.');
 
 const condition = z.object({
   name: z
     .string()
     .max(63)
     .regex(/^[A-Za-z]([-_A-Za-z0-9]*[A-Za-z0-9])?$/)
-    .describe('A name for messages.'),
+    .describe('The name of the condition, shown in messages.'),
   expression: expression(
-    'A CEL expression that must be true. Variables: `operation`, `transition`, `lock` (kind, namespace, name), `before` and `after` (held, holder, leaseDurationSeconds, transitions), `lease` (state, elapsedSeconds, remainingSeconds), `requester` (username, groups, serviceAccount, pod). The function `like(text, pattern)` compares with `*` for any run of characters.',
+    'A CEL expression that must be true. Variables: `operation`, `transition`, `lock` (kind, namespace, name), `before` and `after` (held, holder, leaseDurationSeconds, transitions), `lease` (state, elapsedSeconds, remainingSeconds), `requester` (username, groups, serviceAccount, pod). The function `like(text, pattern)` matches a pattern, in which `*` stands for zero or more characters.',
   ),
-  message: z.string().max(256).optional().describe('What the denial says. The expression, if absent.'),
+  message: z.string().max(256).optional().describe('The denial message. Default: the expression.'),
 });
 
 const deadHolder = z
@@ -187,22 +189,22 @@ const deadHolder = z
       .optional()
       .meta({ default: 'Wait' })
       .describe(
-        'Wait lets the lease run out. Record also reports when the lock could have been released. Release releases it once the kubelet has reported that the holder’s process has ended. ReleaseSilent does so after two missed renewals, without proof, where a LockFence refuses late writes of the old leader.',
+        'Wait lets the lease expire. Record also reports when the lock could have been released. Release releases it once the kubelet reports that the holder’s process has ended. ReleaseSilent also releases it without proof after two missed renewals, if a LockFence refuses late writes of the old leader.',
       ),
     container: z
       .string()
       .max(63)
       .regex(/^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/)
       .optional()
-      .describe('The container that elects. If absent, every container of the pod must have ended.'),
+      .describe('The container that runs the election. If unset, all containers of the pod must have ended.'),
   })
-  .describe('What happens to a Lease whose holder dies before its lease has run out.');
+  .describe('How to handle a Lease whose holder dies before it expires.');
 
 const settings = {
   enforcement: enforcement
     .optional()
     .describe(
-      'What violations cause: Deny refuses them, Warn lets them pass with a warning to the client, Audit only records them. A ceiling: rules that only warn by their profile go on warning under Deny. Deny, if nothing says otherwise.',
+      'How violations are handled: Deny refuses them, Warn allows them with a warning to the client, and Audit only records them. This is an upper limit: rules that only warn in the profile still only warn under Deny. Inherited if unset; the built-in default is Deny.',
     ),
   profile: z
     .enum(['Compatible', 'Strict'])
@@ -210,9 +212,9 @@ const settings = {
     .describe(
       'Compatible suits clients of every language. Strict also refuses what client-go never writes: odd transition counts, acquire times that change on a renewal, renew times that go backwards or are far from the API server’s time.',
     ),
-  rules: ruleEnforcements.describe('Enforcement of single rules, over enforcement and profile.'),
+  rules: ruleEnforcements.describe('Enforcement per rule. Overrides `enforcement` and `profile`.'),
   tolerance: duration(
-    'How much before its end a lease may be taken. 1s, if nothing says otherwise; at most 10s.',
+    'How long before it expires a lease may be taken over, at most 10s. Inherited if unset; the built-in default is 1s.',
   ).meta(validation("duration(self) <= duration('10s')", 'at most 10s')),
   leaseDuration: leaseDuration.optional(),
   candidates: candidates.optional(),
@@ -220,7 +222,7 @@ const settings = {
     .enum(['Tombstone', 'Deny'])
     .optional()
     .describe(
-      'What deleting a live lock does: it passes, and the name stays guarded until the lease would have run out, or it is refused.',
+      'How the deletion of a live lock is handled. Tombstone allows it, and protects the name until the lease would have expired. Deny refuses it.',
     ),
   exempt: z
     .object({
@@ -228,34 +230,34 @@ const settings = {
       groups: z.array(z.string().min(1).max(256)).max(listMaxItems).optional().describe('Groups.'),
     })
     .optional()
-    .describe('Who may break the rules with a warning: break-glass.'),
+    .describe('Users and groups that get a warning instead of a refusal, for emergency access.'),
   conditions: z
     .array(condition)
     .max(16)
     .optional()
     .meta(keyedBy('name'))
     .describe(
-      'What must also be true of a write that changes a promise (ConditionNotMet). Those of all policies of a lock add up.',
+      'Additional conditions for writes that change the state of the lock, except renewals (ConditionNotMet). The conditions of all matching policies apply.',
     ),
   inspectRenewals: z
     .boolean()
     .optional()
     .describe(
-      'Have plain renewals reviewed too, which costs each of them a call. false, if nothing says otherwise.',
+      'Whether plain renewals are also reviewed, at the cost of one webhook call each. Inherited if unset; the built-in default is false.',
     ),
   deadHolder: deadHolder.optional(),
   failurePolicy: z
     .enum(['Ignore', 'Fail'])
     .optional()
     .describe(
-      'What the API server does with writes to these locks, renewals excepted, while lockwarden does not answer. Ignore, if nothing says otherwise.',
+      'How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Inherited if unset; the built-in default is Ignore.',
     ),
   message: z
     .string()
     .min(1)
     .max(256)
     .optional()
-    .describe('What each denial says besides, such as whom to ask.'),
+    .describe('Text that is added to each denial, such as whom to contact.'),
 };
 
 const floor = z
@@ -263,20 +265,20 @@ const floor = z
     enforcement: enforcement
       .optional()
       .meta({ default: 'Audit' })
-      .describe('No policy of a namespace goes below this.'),
-    rules: ruleEnforcements.describe('The same for single rules.'),
-    toleranceMax: duration('The longest tolerance that a policy of a namespace may set.'),
+      .describe('The weakest enforcement that a LockPolicy may set.'),
+    rules: ruleEnforcements.describe('The weakest enforcement that a LockPolicy may set, per rule.'),
+    toleranceMax: duration('The longest tolerance that a LockPolicy may set.'),
     exemptions: z
       .enum(['Allowed', 'Forbidden'])
       .optional()
       .meta({ default: 'Forbidden' })
-      .describe('Whether policies of a namespace may exempt anybody. Forbidden, if absent.'),
+      .describe('Whether a LockPolicy may exempt users and groups. Default: Forbidden.'),
   })
-  .describe('What policies of a namespace cannot go below.');
+  .describe('Minimum requirements that a LockPolicy cannot weaken.');
 
 const localSpec = z
   .object({ match: localMatch.optional(), ...settings })
-  .describe('How which locks of the namespace are guarded.');
+  .describe('Selects locks in the namespace, and configures their protection.');
 
 const clusterSpec = z
   .object({ match: clusterMatch.optional(), ...settings, floor: floor.optional() })
@@ -293,35 +295,36 @@ const clusterSpec = z
       },
     ],
   })
-  .describe('How which locks of the cluster are guarded.');
+  .describe('Selects locks in the cluster, and configures their protection.');
 
 const count = (description: string): z.ZodOptional<z.ZodInt> =>
   z.int().min(0).optional().describe(description);
 
 const status = z
   .object({
-    observedGeneration: count('The generation that the rest is about.'),
-    locksMatched: count('How many locks there are that the policy has a say in.'),
-    rejections: count(
-      'How many writes have been refused under it, counted from when the counting replica started.',
-    ),
+    observedGeneration: count('The generation that this status describes.'),
+    locksMatched: count('The number of locks that the policy applies to.'),
+    rejections: count('The number of writes refused under this policy.'),
     conditions: z
       .array(
         z.object({
           type: z.string().max(316).describe('Ready, Conflicted, Invalid, StandIn or EarlyRelease.'),
-          status: z.enum(['True', 'False', 'Unknown']).describe('Whether it holds.'),
-          observedGeneration: count('The generation it was seen at.'),
-          lastTransitionTime: z.string().meta({ format: 'date-time' }).describe('Since when.'),
-          reason: z.string().min(1).max(1024).describe('Why, in one word.'),
-          message: z.string().max(32_768).describe('Why, in a sentence.'),
+          status: z.enum(['True', 'False', 'Unknown']).describe('The status of the condition.'),
+          observedGeneration: count('The generation that this condition describes.'),
+          lastTransitionTime: z
+            .string()
+            .meta({ format: 'date-time' })
+            .describe('When the status last changed.'),
+          reason: z.string().min(1).max(1024).describe('A machine-readable reason for the status.'),
+          message: z.string().max(32_768).describe('A human-readable explanation of the status.'),
         }),
       )
       .max(16)
       .optional()
       .meta(keyedBy('type'))
-      .describe('What there is to say about the policy.'),
+      .describe('The current conditions of this object.'),
   })
-  .describe('What lockwarden makes of the policy.');
+  .describe('The state of the policy, as observed by lockwarden.');
 
 /** The names and schemas of a custom resource kind. */
 export interface ApiKind {
@@ -339,7 +342,7 @@ export const lockPolicy = {
   plural: 'lockpolicies',
   shortName: 'lockpol',
   scope: 'Namespaced',
-  description: 'LockPolicy says how the election locks of its namespace are guarded.',
+  description: 'LockPolicy configures the protection of leader-election locks in its namespace.',
   spec: localSpec,
   status,
 } as const satisfies ApiKind;
@@ -350,7 +353,7 @@ export const clusterLockPolicy = {
   shortName: 'clockpol',
   scope: 'Cluster',
   description:
-    'ClusterLockPolicy says how election locks of the whole cluster are guarded, and what the policies of namespaces cannot go below.',
+    'ClusterLockPolicy configures the protection of leader-election locks across the cluster, and sets minimum requirements for LockPolicies.',
   spec: clusterSpec,
   status,
 } as const satisfies ApiKind;

@@ -18,15 +18,10 @@ const policyColumns: readonly object[] = [
   column(
     'Enforcement',
     '.spec.enforcement',
-    'What violations cause. Empty where less specific policies decide.',
+    'How violations are handled. Empty if inherited from less specific policies.',
   ),
-  column(
-    'Locks',
-    '.status.locksMatched',
-    'How many locks there are that the policy has a say in.',
-    'integer',
-  ),
-  column('Rejections', '.status.rejections', 'How many writes have been refused under it.', 'integer'),
+  column('Locks', '.status.locksMatched', 'The number of locks that the policy applies to.', 'integer'),
+  column('Rejections', '.status.rejections', 'The number of writes refused under this policy.', 'integer'),
   column('Ready', '.status.conditions[?(@.type=="Ready")].status', 'Whether the policy is in force.'),
   column('Age', '.metadata.creationTimestamp', 'How long the policy has existed.', 'date'),
 ];

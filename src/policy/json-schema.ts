@@ -44,23 +44,23 @@ export function objectSchemaOf({ kind, description, spec, status }: ApiKind): Js
 
 /** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/object-meta/ */
 const metadataSchema: JsonSchema = {
-  description: 'What every object of Kubernetes has.',
+  description: 'Standard Kubernetes object metadata.',
   type: 'object',
   properties: {
     name: { description: 'The name, unique among policies of this kind and namespace.', type: 'string' },
-    namespace: { description: 'The namespace, of a kind that is namespaced.', type: 'string' },
+    namespace: { description: 'The namespace, if the kind is namespaced.', type: 'string' },
     labels: { description: 'Labels.', type: 'object', additionalProperties: { type: 'string' } },
     annotations: { description: 'Annotations.', type: 'object', additionalProperties: { type: 'string' } },
     ...Object.fromEntries(
       ['generateName', 'uid', 'resourceVersion', 'creationTimestamp', 'deletionTimestamp', 'selfLink'].map(
-        (name) => [name, { description: 'Of the API server.', type: 'string' }],
+        (name) => [name, { description: 'Set by the API server.', type: 'string' }],
       ),
     ),
-    generation: { description: 'Of the API server.', type: 'integer' },
-    deletionGracePeriodSeconds: { description: 'Of the API server.', type: 'integer' },
-    finalizers: { description: 'Who must agree to a deletion.', type: 'array', items: { type: 'string' } },
+    generation: { description: 'Set by the API server.', type: 'integer' },
+    deletionGracePeriodSeconds: { description: 'Set by the API server.', type: 'integer' },
+    finalizers: { description: 'Keys that block deletion.', type: 'array', items: { type: 'string' } },
     ownerReferences: { description: 'Owners.', type: 'array', items: { type: 'object' } },
-    managedFields: { description: 'Of the API server.', type: 'array', items: { type: 'object' } },
+    managedFields: { description: 'Set by the API server.', type: 'array', items: { type: 'object' } },
   },
 };
 

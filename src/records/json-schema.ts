@@ -6,6 +6,5 @@ import { rejectionRecordSchema } from './record-schema.ts';
 export const recordJsonSchema: object = {
   ...z.toJSONSchema(rejectionRecordSchema, { target: 'draft-7', reused: 'inline' }),
   title: 'RejectionRecord',
-  description:
-    'A judged violation, as lockwarden tells of it in logs, in its read API and in `lockwarden replay`.',
+  description: 'A violation, as reported in the log, by the read API and by `lockwarden replay`.',
 };

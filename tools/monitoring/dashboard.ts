@@ -64,29 +64,29 @@ function quantiles(metric: string, ...by: readonly string[]): readonly Query[] {
 
 const rows: readonly Row[] = [
   {
-    title: 'Is it well?',
+    title: 'Health',
     panels: [
-      stat('Ready replicas', 'Replicas that may be asked.', 'short', `sum(lockwarden_ready{${selector}})`, {
+      stat('Ready replicas', 'Replicas that accept reviews.', 'short', `sum(lockwarden_ready{${selector}})`, {
         at: 1,
         below: true,
       }),
       stat(
-        'Asked by the API server',
-        '1: each replica has its canary refused. 0: locks change hands unjudged.',
+        'Called by the API server',
+        '1: the canary test succeeds on every replica. 0: it fails on at least one, so locks may change hands without a review.',
         'short',
         `min(lockwarden_canary_proven{${selector}})`,
         { at: 1, below: true },
       ),
       stat(
         'Leaders',
-        'Exactly one.',
+        'Exactly one replica should lead.',
         'short',
         `sum(leader_election_master_status{name="lockwarden", ${selector}})`,
         { at: 2 },
       ),
       stat(
-        'Leaf ends in',
-        'Renewed when a third of its life is left.',
+        'Certificate expires in',
+        'The serving certificate is renewed when a third of its lifetime is left.',
         'dtdurations',
         `min(lockwarden_certificate_expiration_timestamp_seconds{certificate="leaf", ${selector}}) - time()`,
         { at: 604_800, below: true },
@@ -107,7 +107,7 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: 'What is decided',
+    title: 'Admission decisions',
     panels: [
       graph(
         'Refusals by reason',
@@ -119,8 +119,8 @@ const rows: readonly Row[] = [
         ),
       ),
       graph(
-        'Warned of and recorded',
-        'What would be refused under a stricter policy.',
+        'Warnings and audited writes',
+        'Writes that a stricter policy would refuse.',
         'cps',
         query(
           `sum by (reason, enforcement) (rate(lockwarden_admission_decisions_total{enforcement=~"Warn|Audit", ${selector}}[$__rate_interval])) > 0`,
@@ -138,19 +138,19 @@ const rows: readonly Row[] = [
       ),
       graph(
         'Evidence',
-        'What decisions rest on. Much of `recorded`, or of `doubt`, means that little is known of the locks.',
+        'The evidence behind decisions. A high rate of `recorded` or `doubt` means that renewal times are uncertain.',
         'cps',
         sumOf('rate', 'lockwarden_admission_evidence_total', 'source, verdict', '{{source}}: {{verdict}}'),
       ),
       graph(
-        'Takeovers let pass',
+        'Allowed takeovers',
         'Changes from one holder to another.',
         'cps',
         sumOf('rate', 'lockwarden_takeovers_allowed_total', 'kind, source', '{{kind}} ({{source}})'),
       ),
       graph(
-        'Not judged',
-        'Let pass because judging failed or took too long, and requests that were no review.',
+        'Unjudged and malformed requests',
+        'Reviews whose evaluation failed or took too long, and requests that were not valid reviews.',
         'cps',
         sumOf('rate', 'lockwarden_admission_unjudged_total', 'cause', 'unjudged: {{cause}}'),
         sumOf('rate', 'lockwarden_admission_malformed_total', 'cause', 'malformed: {{cause}}'),
@@ -158,12 +158,17 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: 'How fast',
+    title: 'Latency',
     panels: [
-      graph('Decisions', 'The decision alone.', 's', ...quantiles('lockwarden_decision_duration_seconds')),
+      graph(
+        'Decisions',
+        'Time to decide, without HTTP handling.',
+        's',
+        ...quantiles('lockwarden_decision_duration_seconds'),
+      ),
       graph(
         'Requests',
-        'From the headers of a request to its answer.',
+        'Time from the request headers to the response.',
         's',
         ...quantiles('lockwarden_admission_duration_seconds'),
       ),
@@ -176,11 +181,11 @@ const rows: readonly Row[] = [
     ],
   },
   {
-    title: 'What it sees',
+    title: 'Locks and watches',
     panels: [
       graph(
         'Locks',
-        'Seen, held, and by how many.',
+        'Tracked locks, held locks and distinct holders.',
         'short',
         query(`max by (kind) (lockwarden_tracked_locks{${selector}})`, '{{kind}}: seen'),
         query(`max by (kind) (lockwarden_held_locks{${selector}})`, '{{kind}}: held'),
@@ -188,13 +193,13 @@ const rows: readonly Row[] = [
       ),
       graph(
         'Watch lag',
-        'How late writes are seen, at least.',
+        'Lower bound of the delay between a write and its watch event.',
         's',
         ...quantiles('lockwarden_watch_lag_seconds', 'kind'),
       ),
       graph(
         'Watches',
-        'Silence of the watches (a bookmark comes about every minute), and how often they began anew.',
+        'Time since the last watch event (a bookmark arrives about every minute), and watch restarts.',
         's',
         query(`max by (kind) (lockwarden_watch_last_event_age_seconds{${selector}})`, '{{kind}}: silent for'),
         sumOf('increase', 'lockwarden_watch_restarts_total', 'kind', '{{kind}}: restarts'),
@@ -206,44 +211,44 @@ const rows: readonly Row[] = [
         query(`max by (kind) (lockwarden_flapping_locks{${selector}})`, '{{kind}}'),
       ),
       graph(
-        'Facts among replicas',
-        'How long others take to learn who wrote what, and what they were not told.',
+        'Shared facts',
+        'Time until other replicas know who wrote a lock, and facts that were dropped.',
         's',
         ...quantiles('lockwarden_shared_facts_window_seconds'),
         sumOf('increase', 'lockwarden_shared_facts_dropped_total', 'cause', 'dropped: {{cause}}'),
       ),
       graph(
-        "The API server's clock",
-        'Width of the interval in which its time is known to lie.',
+        'API server clock uncertainty',
+        'Width of the interval that contains the API server’s current time.',
         's',
         query(`max by (instance) (lockwarden_server_clock_width_seconds{${selector}})`, '{{instance}}'),
       ),
     ],
   },
   {
-    title: 'The process',
+    title: 'Process',
     panels: [
       graph(
-        'Processor',
+        'CPU',
         'Cores used.',
         'short',
         sumOf('rate', 'process_cpu_seconds_total', 'instance', '{{instance}}'),
       ),
       graph(
         'Memory',
-        'Resident, and the heap in use.',
+        'Resident memory and used heap.',
         'bytes',
         query(`sum by (instance) (process_resident_memory_bytes{${selector}})`, '{{instance}}'),
         query(`sum by (instance) (nodejs_heap_size_used_bytes{${selector}})`, '{{instance}}: heap'),
       ),
       graph(
         'Event loop',
-        'How long the process is kept from doing anything, at the 99th percentile.',
+        'Event loop lag, 99th percentile.',
         's',
         query(`max by (instance) (nodejs_eventloop_lag_p99_seconds{${selector}})`, '{{instance}}'),
       ),
       graph(
-        'Lost',
+        'Dropped output',
         'Log lines, Events and records that were not written.',
         'short',
         sumOf('increase', 'lockwarden_log_lines_dropped_total', 'instance', '{{instance}}: log lines'),
@@ -262,14 +267,14 @@ const rows: readonly Row[] = [
       ),
       graph(
         'Connections',
-        'Handshakes that failed, and connections refused.',
+        'Failed TLS handshakes and refused connections.',
         'cps',
         sumOf('rate', 'lockwarden_tls_handshake_failures_total', 'instance', '{{instance}}: handshakes'),
         sumOf('rate', 'lockwarden_connections_refused_total', 'instance', '{{instance}}: refused'),
       ),
       graph(
         'Certificates',
-        'Steps of rotations, and those that failed.',
+        'Rotation steps and failures.',
         'short',
         sumOf('increase', 'lockwarden_certificate_steps_total', 'step', '{{step}}'),
         query(
@@ -286,7 +291,7 @@ export function dashboard(): object {
     uid: 'lockwarden',
     title: 'lockwarden',
     description:
-      'Leader-election locks under guard: what is refused and why, whether the guard is well, and what it costs.',
+      'Refused writes to leader-election locks, and the health, latency and resource use of lockwarden.',
     tags: ['kubernetes', 'leader-election'],
     schemaVersion: 39,
     editable: true,

@@ -1,4 +1,4 @@
-{{- /* Made from manifests/ by `npm run render`; what is changed here is lost. */ -}}
+{{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 ---
 apiVersion: v1
 kind: Service

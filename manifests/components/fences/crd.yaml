@@ -1,4 +1,4 @@
-# Made from src/policy/api.ts by `npm run generate`; what is changed here is lost.
+# Generated from src/policy/api.ts or src/fence/api.ts by `npm run generate`. Do not edit.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -23,11 +23,11 @@ spec:
           jsonPath: .spec.lock
           name: Lock
           type: string
-        - description: What happens to late writes. Deny, if empty.
+        - description: How late writes are handled. Empty means Deny.
           jsonPath: .spec.enforcement
           name: Enforcement
           type: string
-        - description: Whether it is enforced.
+        - description: Whether the fence is enforced.
           jsonPath: .status.conditions[?(@.type=="Ready")].status
           name: Ready
           type: string
@@ -35,8 +35,8 @@ spec:
       schema:
         openAPIV3Schema:
           description:
-            'LockFence says which resources only the holder of a lock may write: the API server then refuses
-            the late writes of an old leader.'
+            LockFence lists the resources that only the holder of a lock may write, so that the API server
+            refuses late writes of an old leader.
           properties:
             apiVersion:
               description: '`lockwarden.dev/v1alpha1`.'
@@ -47,10 +47,10 @@ spec:
             metadata:
               type: object
             spec:
-              description: The lock, its candidates, and what they write.
+              description: The lock, its candidates, and the protected resources.
               properties:
                 candidates:
-                  description: The pods that elect a leader. Nobody else is ever refused.
+                  description: The pods that take part in the election. The fence never refuses other clients.
                   properties:
                     serviceAccount:
                       description: The ServiceAccount of the candidates, in the namespace of the fence.
@@ -59,8 +59,8 @@ spec:
                       type: string
                     workload:
                       description:
-                        The Deployment, StatefulSet or DaemonSet that the candidates are pods of. The name of the
-                        ServiceAccount, if absent.
+                        'The Deployment, StatefulSet or DaemonSet that runs the candidates. Default: the name of the
+                        ServiceAccount.'
                       maxLength: 253
                       pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                       type: string
@@ -69,25 +69,24 @@ spec:
                   type: object
                 enforcement:
                   description:
-                    'What happens to a write of a candidate while another one leads: Deny refuses it, Warn lets it
-                    pass with a warning to the client, Audit only records it in the audit log. Deny, if
-                    absent.'
+                    'How a candidate’s write is handled while another one leads: Deny refuses it, Warn allows it with
+                    a warning to the client, and Audit only records it in the audit log. Default: Deny.'
                   enum:
                     - Deny
                     - Warn
                     - Audit
                   type: string
                 lock:
-                  description: The Lease that the candidates elect by, in the namespace of the fence.
+                  description: The name of the election’s Lease, in the namespace of the fence.
                   maxLength: 253
                   pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                   type: string
                 writes:
-                  description: What only the leader among the candidates may write.
+                  description: The resources that a candidate may not write while another one leads.
                   items:
                     properties:
                       apiGroups:
-                        description: API groups, such as `apps`. The core group, if absent, as with an empty text.
+                        description: API groups, such as `apps`. An empty string is the core group, which is the default.
                         items:
                           maxLength: 253
                           pattern: ^([a-z0-9]([-.a-z0-9]*[a-z0-9])?)?$
@@ -96,7 +95,7 @@ spec:
                         minItems: 1
                         type: array
                       namespaces:
-                        description: Only objects in these namespaces. Everywhere, if absent.
+                        description: 'Protects only objects in these namespaces. Default: no restriction.'
                         items:
                           maxLength: 253
                           pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
@@ -108,12 +107,12 @@ spec:
                         additionalProperties:
                           pattern: ^([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?$
                           type: string
-                        description: Only objects with all of these labels.
+                        description: Protects only objects that have all of these labels.
                         type: object
                       resources:
                         description:
-                          Resources in the plural, such as `deployments`, or `*` for all of these groups. Their
-                          subresources are included. Leases and Events are never protected.
+                          Plural resource names, such as `deployments`, or `*` for all resources of these groups.
+                          Subresources are included. Leases and Events are never protected.
                         items:
                           maxLength: 253
                           pattern: ^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$
@@ -135,29 +134,29 @@ spec:
             status:
               properties:
                 conditions:
-                  description: What there is to say about the policy.
+                  description: The current conditions of this object.
                   items:
                     properties:
                       lastTransitionTime:
-                        description: Since when.
+                        description: When the status last changed.
                         format: date-time
                         type: string
                       message:
-                        description: Why, in a sentence.
+                        description: A human-readable explanation of the status.
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: The generation it was seen at.
+                        description: The generation that this condition describes.
                         format: int64
                         minimum: 0
                         type: integer
                       reason:
-                        description: Why, in one word.
+                        description: A machine-readable reason for the status.
                         maxLength: 1024
                         minLength: 1
                         type: string
                       status:
-                        description: Whether it holds.
+                        description: The status of the condition.
                         enum:
                           - 'True'
                           - 'False'
@@ -180,7 +179,7 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 observedGeneration:
-                  description: The generation that the rest is about.
+                  description: The generation that this status describes.
                   format: int64
                   minimum: 0
                   type: integer

@@ -1,5 +1,5 @@
-# Matches nothing. While it exists, API servers go on following Leases, whoever deletes other policies: src/cel/anchors.ts.
-# Made from there by `npm run generate`; what is changed here is lost.
+# This policy matches nothing. It keeps API servers watching Leases when other policies are deleted.
+# Generated from src/cel/anchors.ts by `npm run generate`. Do not edit.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding
 metadata:
