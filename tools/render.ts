@@ -25,7 +25,7 @@ const header =
 /** LIMIT: more than ten times the size of the CRDs, which are about 50 KB. */
 const outputBytesMax = 2 ** 20;
 
-/** What `kubectl apply -k FOLDER` would apply, as YAML. The first time, kustomize is built; that takes a minute. */
+/** The objects that `kubectl apply -k FOLDER` would apply, as YAML. The first time, kustomize is built; that takes a minute. */
 export async function rendered(folder: string): Promise<string> {
   const program = await ensureGoProgram(kustomize);
   const { stdout } = await promisify(execFile)(program, ['build', folder], { maxBuffer: outputBytesMax });

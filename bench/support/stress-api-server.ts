@@ -25,7 +25,7 @@ export interface ApiStress {
   readonly rate: number;
 }
 
-/** Who refuses the attacker's writes, and the expected answer. */
+/** The component that refuses the attacker's writes, and the expected answer. */
 const refusals = {
   lockwarden: { thief: 'thief', expected: { status: 403, text: 'lockwarden' } },
   'a policy': { thief: 'refused-by-policy', expected: { status: 422, text: 'ValidatingAdmissionPolicy' } },

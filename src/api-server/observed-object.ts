@@ -16,7 +16,7 @@ export interface ObservedObjectOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly logger: Logger;
-  /** What the object is, for the log: `webhook configuration`. */
+  /** The object's description for the log: `webhook configuration`. */
   readonly what: string;
   /** Called after each change, and once when it is known whether the object exists. */
   readonly onChange: () => void;

@@ -1,5 +1,5 @@
 /**
- * Which writes the API server sends to lockwarden at all: `matchConditions`, in CEL.
+ * The writes that the API server sends to lockwarden at all: `matchConditions`, in CEL.
  *
  * A webhook in front of every renewal can cost a healthy leader its lock when the webhook is slow or down. So a plain
  * renewal is recognised inside the API server and passes without a call, as does every object that is not a lock. A webhook entry for locks
@@ -29,7 +29,7 @@ export interface NotALock {
   readonly name: string;
 }
 
-/** Which writes to locks an entry is for. If a policy fails closed, two entries split the writes. */
+/** The writes that an entry covers. If a policy fails closed, two entries split the writes. */
 export type ConditionName =
   'a-lock' | 'not-a-plain-renewal' | 'fails-closed' | 'fails-open' | 'fails-open-or-a-plain-renewal';
 

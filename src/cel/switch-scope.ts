@@ -3,7 +3,7 @@ import type { LockRef } from '../core/lock.ts';
 import type { Settings } from '../core/settings.ts';
 import { matchesPattern } from '../policy/pattern.ts';
 
-/** What the switch does for the locks of some namespaces. */
+/** The switch's settings for the locks of some namespaces. */
 export interface Terms {
   /** How early a takeover may be, in milliseconds. */
   readonly toleranceMs: number;

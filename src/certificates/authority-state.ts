@@ -1,5 +1,5 @@
 /**
- * What the Secret stores: every key and certificate of a rotation. So each step is one write, and a leader that dies between two steps
+ * The Secret's content: every key and certificate of a rotation. So each step is one write, and a leader that dies between two steps
  * leaves nothing half done.
  */
 import { distinct } from './bundle.ts';
@@ -30,7 +30,7 @@ export interface AuthorityState {
   readonly rotatedFor: string | null;
 }
 
-/** What was read from a Secret. An expired CA is a `state` like any other. */
+/** The result of reading a Secret. An expired CA is a `state` like any other. */
 export type AuthorityReading =
   | { readonly kind: 'missing' }
   | { readonly kind: 'broken'; readonly why: string }

@@ -1,5 +1,5 @@
 /**
- * Which certificate a replica serves: the one that its source offers, as soon as every webhook entry verifies it.
+ * Chooses the certificate that a replica serves: the one that its source offers, as soon as every webhook entry verifies it.
  *
  * INVARIANT: a replica never switches to a leaf that has expired or that no entry verifies. It uses one that only some entries verify only
  * if there is nothing better. A leaf is withdrawn shortly before it expires.

@@ -1,5 +1,5 @@
 /**
- * What a replica knows of the cluster, above all the published CA bundles and their age. No API server reports which webhook configuration
+ * A replica's view of the cluster, above all the published CA bundles and their age. No API server reports which webhook configuration
  * it uses, so a rotation waits for some time after each change.
  */
 import { isDeepStrictEqual } from 'node:util';

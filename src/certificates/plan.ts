@@ -73,7 +73,7 @@ export interface Next {
 
 export interface Plan {
   readonly phase: Phase;
-  /** What is due now: at most one write of each object. Neither has to wait for the other. */
+  /** The steps that are due now: at most one write of each object. Neither has to wait for the other. */
   readonly actions: readonly Action[];
   readonly next: Next;
 }

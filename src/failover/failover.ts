@@ -29,7 +29,7 @@ import { releaseLease } from './release.ts';
 import { isRefuted, type DeathDeclaration } from './self-check.ts';
 import { stopName } from './stop.ts';
 
-/** What became of a holder that did not renew in time. */
+/** The outcome for a holder that did not renew in time. */
 export type DeadHolderOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
 
 export interface FailoverOptions extends ObstaclesOptions {

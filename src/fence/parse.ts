@@ -8,7 +8,7 @@ import { apiVersion } from '../policy/api.ts';
 import { objectSchemaOf } from '../policy/json-schema.ts';
 import { lockFence, type LockFence } from './api.ts';
 
-/** What is wrong with a fence: the path of the field, and a clause in lower case. */
+/** A mistake in a fence: the path of the field, and a clause in lower case. */
 export interface FenceFault {
   readonly path: Path;
   readonly message: string;

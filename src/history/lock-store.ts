@@ -48,7 +48,7 @@ export class LockStore {
     return serverTimeAt(this.clock, at);
   }
 
-  /** What a replica would know about a write that arrives at `at`. */
+  /** The facts that a replica would have about a write that arrives at `at`. */
   factsFor(write: LockWrite, at: MonotonicMs): Facts {
     const { memory } = this.open(write.lock);
     return factsFor(memory, write, at, this.serverTimeAt(at), this.clock.steppedAt);

@@ -29,7 +29,7 @@ export interface PoliciesOfFiles {
   readonly errors: readonly Finding[];
 }
 
-/** What has been read from the files so far. */
+/** The contents of the files read so far. */
 interface Contents {
   readonly findings: Finding[];
   /** The valid policies, by name. */

@@ -10,7 +10,7 @@ export const defaultNamespace = 'locktest';
 /** LIMIT: client-go's own default. */
 const defaultLeaseMs = 15_000;
 
-/** Who an actor authenticates as. `pod` is the pod that the ServiceAccount's token is bound to. */
+/** An actor's identity. `pod` is the pod that the ServiceAccount's token is bound to. */
 export type Principal =
   | { kind: 'account'; namespace: string; name: string; pod: string | null }
   | { kind: 'user'; name: string; groups: readonly string[] };

@@ -32,7 +32,7 @@ export interface Values extends Record<`rules[${Reason}]`, Enforcement> {
   deadHolder: DeadHolder;
 }
 
-/** What one policy sets. The other fields are left to less specific policies. */
+/** The fields that one policy sets. The other fields are left to less specific policies. */
 export type Layer = { [Field in keyof Values]?: Values[Field] | undefined };
 
 /** An unvalidated policy from the API server or a file. */
@@ -49,7 +49,7 @@ export interface Policy extends PolicyObject {
   readonly conditions: readonly Condition[];
 }
 
-/** What is wrong with a policy: the field (`spec.conditions[0].expression`) and a clause in lower case. */
+/** A mistake in a policy: the field (`spec.conditions[0].expression`) and a clause in lower case. */
 export interface Fault {
   readonly path: readonly PropertyKey[];
   readonly field: string;

@@ -7,7 +7,7 @@ import type { Log } from '../records/logger.ts';
 import type { RecentRejections } from '../records/recent-rejections.ts';
 import type { ReadLimits } from './limits.ts';
 
-/** What all parts of the read API share. */
+/** The shared dependencies of the read API. */
 export interface ReadContext {
   readonly client: Pick<KubeClient, 'request'>;
   readonly recent: RecentRejections;

@@ -18,7 +18,7 @@ export type TokenFault =
   'malformed' | 'issuer' | 'audience' | 'expired' | 'notYetValid' | 'unknownKey' | 'signature';
 
 /**
- * What API servers sign tokens with. INVARIANT: asymmetric only; `none`, or an HMAC with a public key for its secret, is no signature.
+ * The algorithms that sign tokens. INVARIANT: asymmetric only; `none`, or an HMAC with a public key for its secret, is no signature.
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/serviceaccount/jwt.go (signerFromRSAPrivateKey, signerFromECDSAPrivateKey)
  */
 const algorithms: readonly string[] = ['RS256', 'ES256', 'ES384', 'ES512'];

@@ -20,7 +20,7 @@ export interface PemPair {
   readonly key: string;
 }
 
-/** What the administrator needs to connect, as PEM text. */
+/** The administrator's credentials, as PEM text. */
 export interface Credentials {
   readonly authority: string;
   readonly admin: PemPair;

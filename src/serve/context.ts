@@ -1,4 +1,4 @@
-/** What all components of a running replica share. Nothing in here depends on a component. */
+/** The shared dependencies of a replica's components. Nothing in here depends on a component. */
 import type { KubeClient } from '../api-server/client.ts';
 import { timerSleep, type Sleep } from '../api-server/ports.ts';
 import type { Clock } from '../clock.ts';
@@ -22,7 +22,7 @@ export interface Context extends Environment {
   readonly config: ServeConfig;
   /** Whether this process runs without an election. It then always leads, and unregisters when it stops. */
   readonly isStandalone: boolean;
-  /** Which cluster this is, and this process's user name in it. Set by `connect`; null: not known. */
+  /** The cluster's identity, and this process's user name in it. Set by `connect`; null: not known. */
   readonly identity: { cluster: string | null; username: string | null };
   readonly readiness: Readiness;
   readonly sync: InitialSync;

@@ -1,5 +1,5 @@
 /**
- * What replicas report to each other, in one ConfigMap with a line for each.
+ * The replicas' reports to each other, in one ConfigMap with a line for each.
  *
  * The leader removes an old authority only when every living replica has reported the new certificate. This needs no connection from pod to
  * pod, and no rights on pods.

@@ -58,7 +58,7 @@ function createComponents(config: ServeConfig, { log, clock, metrics = new Metri
   const events = createEventRecorder(context);
   const lockEvents = createEventRecorder(context);
 
-  // What is known about locks and policies.
+  // The state of locks and policies.
   const locks = new LockWatches(context);
   const facts = new SharedFacts(context);
   const policies = new Policies(context, locks);

@@ -21,7 +21,7 @@ import type { WebhookMetrics } from '../metrics/metrics.ts';
 import type { Readiness } from './readiness.ts';
 import { errored } from './response.ts';
 
-/** What is served: the chain (leaf first) and the leaf's private key, both PEM. */
+/** The served certificate: the chain (leaf first) and the leaf's private key, both PEM. */
 export interface ServedCertificate {
   readonly certPem: string;
   readonly keyPem: string;

@@ -120,7 +120,7 @@ export class LockMemories {
     });
   }
 
-  /** What is known about a write that has arrived at `at`. */
+  /** The facts about a write that has arrived at `at`. */
   factsFor(write: LockWrite, at: MonotonicMs): Facts {
     const known = this.#memories.get(describeLock(write.lock)) ?? emptyMemory;
     const memory = this.#stale.has(this.#groupOf(write.lock))

@@ -1,4 +1,4 @@
-/** What must hold before lockwarden may be called. */
+/** The conditions that must hold before lockwarden may be called. */
 export type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving';
 
 /**

@@ -1,4 +1,4 @@
-/** What `lockwarden/election` exports, with the members of each class and type. Their types are checked by test/packed. */
+/** The exports of `lockwarden/election`, with the members of each class and type. Their types are checked by test/packed. */
 import ts from 'typescript';
 
 /** `Elector`, `Elector.run`, `ElectorOptions.metrics?`. */

@@ -1,4 +1,4 @@
-/** What the text and HTML drawings of a timeline share: lanes for holders, ticks at round times, and captions. */
+/** The layout of both the text and the HTML timeline: lanes for holders, ticks at round times, and captions. */
 import { span as duration } from '../../../core/span.ts';
 import { counted, instant } from '../../../print/words.ts';
 import type { Rejection } from '../records/entry.ts';

@@ -18,7 +18,7 @@ export interface Span extends Period {
   /** Whether the start and end are exact. If not, the span may have begun earlier or ended later. */
   readonly isFromKnown: boolean;
   readonly isToKnown: boolean;
-  /** Who acquired or released the lock, if that was logged. */
+  /** The user who acquired or released the lock, if that was logged. */
   readonly pod: string | null;
   readonly requester: string | null;
 }
