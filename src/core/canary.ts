@@ -8,7 +8,12 @@ import { builtInDefaults, type Settings } from './settings.ts';
 /** Name of the Lease. */
 export const canaryName = 'lockwarden-canary';
 
-export const canarySettings: Settings = { ...builtInDefaults, policy: 'built-in canary' };
+/** The same pod may have stored the canary's holder, or may have ended since. The attempt must be refused all the same. */
+export const canarySettings: Settings = {
+  ...builtInDefaults,
+  policy: 'built-in canary',
+  enforcement: { ...builtInDefaults.enforcement, HandedOn: 'Deny', DeadHolderTakeover: 'Deny' },
+};
 
 /** Only dry runs count. Other writes in `ownNamespace` are not reviewed, so that lockwarden's objects can be changed while it is down. */
 export function isCanaryAttempt({ operation, dryRun, lock }: LockWrite, ownNamespace: string): boolean {

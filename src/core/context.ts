@@ -94,5 +94,6 @@ export function awaitsProcess(context: Context): boolean {
 
 function predecessorRelationOf(write: LockWrite, { tombstone, bindings }: Facts): HolderRelation {
   const holder = tombstone === null ? null : (recordOf(tombstone.state)?.holder ?? null);
-  return relationTo(holder, write.requester, { ...bindings, holderPod: tombstone?.holderPod ?? null });
+  const holderPod = tombstone?.holderPod ?? null;
+  return relationTo(holder, write.requester, { ...bindings, holderPod, takenBy: null });
 }

@@ -10,14 +10,15 @@ import type { Attribution, Decision, Effect, Suspicion, Violation } from './deci
 import { mayBeLive } from './expiry.ts';
 import type { Facts, PodRef, ProcessQuestion } from './facts.ts';
 import type { Finding } from './finding.ts';
-import { isSystemDeleter, isExempt, podOf } from './identity.ts';
+import { isSystemDeleter, isExempt, isNamedBy, isShared, mayNameResource, podOf } from './identity.ts';
 import type { LockState, LockWrite } from './lock.ts';
 import { messageFor } from './message.ts';
-import type { Tenancy } from './process.ts';
+import { tenancyOf } from './process.ts';
 import { milder, severity } from './reasons.ts';
 import { findings } from './rules.ts';
 import type { Settings } from './settings.ts';
-import { recordOf } from './stamps.ts';
+import { endsWithRenewal } from './stamps.ts';
+import { passesOnceEnded } from './succession.ts';
 
 /** Judges a write to a lock. */
 export function decide(write: LockWrite, facts: Facts, settings: Settings): Decision {
@@ -57,13 +58,28 @@ function effectOf(context: Context): Effect | null {
   const { write, after, before, transition } = context;
   if (transition === 'delete') {
     if (write.before === null || before?.holder == null || write.before.terminating) return null;
-    return { kind: 'deleted', state: write.before, attribution: attributionOf(context) };
+    return { kind: 'ended', state: write.before, attribution: attributionOf(context) };
   }
   if (isSuspected(context) && write.before !== null)
-    return { kind: 'deleted', state: write.before, attribution: 'suspected' };
+    return { kind: 'ended', state: write.before, attribution: 'suspected' };
   if (after?.holder == null || !asserts(context)) return null;
   const renewTime = after.renewTime?.raw ?? null;
-  return { kind: 'asserted', holder: after.holder, renewTime, pod: podOf(write.requester) };
+  const pod = podOf(write.requester);
+  const asserted = { kind: 'asserted', holder: after.holder, renewTime } as const;
+  if (transition !== 'renew') return { ...asserted, pod };
+  return {
+    ...asserted,
+    pod: pod !== null && carriesOn(after.holder, pod, context) ? pod : null,
+    renews: true,
+  };
+}
+
+/** Whether a renewal makes `pod` the holder's pod. Otherwise a thief could become the holder with one harmless renewal. */
+function carriesOn(holder: string, pod: PodRef, { facts: { bindings }, expiry }: Context): boolean {
+  const { holderPod, holderProcess } = bindings;
+  if (holderPod === null || holderPod.uid === pod.uid) return true;
+  if (isNamedBy(holder, pod, holderPod) || isShared(holder, bindings)) return true;
+  return mayNameResource(holder, holderPod) && (holderProcess === 'ended' || !mayBeLive(expiry));
 }
 
 /** A write asserts its holder if it takes or renews the lock. Shortening does not count: some clients release the lock that way. */
@@ -90,6 +106,8 @@ function attributionOf(context: Context): Suspicion {
   if (facts.bindings.holderProcess === 'ended') return 'system';
   if (relation === 'own') return 'holder';
   if (relation === 'foreign') return 'other';
+  // The identity names a resource, and another pod has taken over its care.
+  if (facts.bindings.holderProcess === 'outlived') return 'holder';
   return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'unknown';
 }
 
@@ -128,18 +146,27 @@ function questionOf(context: Context): ProcessQuestion | null {
   }
 }
 
+/**
+ * The lookup that could turn an early takeover (U15) into the takeover of a dead holder (U21). Unlike `Decision.question` it is optional:
+ * the decision stands without it.
+ */
+export function questionAfterTakeover(
+  write: LockWrite,
+  facts: Facts,
+  settings: Settings,
+): ProcessQuestion | null {
+  const isOpen =
+    facts.bindings.holderProcess === 'unasked' && passesOnceEnded(contextOf(write, facts, settings));
+  return isOpen ? questionAbout(facts.bindings.holderPod, write.before) : null;
+}
+
 /** Builds the lookup for the holder's process in `pod`. Null if the lock is free or the pod is unknown. */
 export function questionAbout(pod: PodRef | null, state: LockState | null): ProcessQuestion | null {
   const tenancy = state === null ? null : tenancyOf(state);
-  return pod === null || state === null || tenancy === null ? null : { pod, tenancy, version: state.version };
-}
-
-/** The holder and the times that it recorded. Null if the lock is free. */
-export function tenancyOf(state: LockState): Tenancy | null {
-  const record = recordOf(state);
-  if (record?.holder == null) return null;
-  const { holder, acquireTime, renewTime } = record;
-  return { holder, acquiredAt: acquireTime?.at ?? null, renewedAt: renewTime?.at ?? null };
+  if (pod === null || state === null || tenancy === null) return null;
+  const question = { pod, tenancy, version: state.version };
+  const mayBeCarriedOn = mayNameResource(tenancy.holder, pod) && endsWithRenewal(state);
+  return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
 }
 
 /** Whether it matters who deletes the lock: for a refusal, or for the tombstone. */

@@ -9,8 +9,8 @@ import type { Transition } from './transition.ts';
 
 /** Clauses of docs/semantics.md, one or more to a rule. */
 export type Clause =
-  | 'C3' | 'U3' | 'U6' | 'U7' | 'U8' | 'U11' | 'U12' | 'U13' | 'U14' | 'U15' | 'U16' | 'U17' | 'U18' | 'U19'
-  | 'D4' | 'S1' | 'S2' | 'W1' | 'W2' | 'W3' | 'W4' | 'P1' | 'P2' | 'P3' | 'P4'; // prettier-ignore
+  | 'C3' | 'C4' | 'U3' | 'U6' | 'U7' | 'U8' | 'U11' | 'U12' | 'U13' | 'U14' | 'U15' | 'U16' | 'U17' | 'U18' | 'U19'
+  | 'U20' | 'U21' | 'D4' | 'S1' | 'S2' | 'W1' | 'W2' | 'W3' | 'W4' | 'P1' | 'P2' | 'P3' | 'P4'; // prettier-ignore
 
 /** A rule's finding, with its enforcement under the effective settings. `message` is one human-readable sentence. */
 export interface Violation {
@@ -35,10 +35,13 @@ export type Effect =
       readonly kind: 'asserted';
       readonly holder: string;
       readonly renewTime: string | null;
+      /** Null if the token is bound to no pod, or if the pod renews an identity that is another's. */
       readonly pod: PodRef | null;
+      /** The holder was stored before. */
+      readonly renews?: true;
     }
-  /** The lock is deleted, or a `suspected` requester releases it or shortens its lease. */
-  | { readonly kind: 'deleted'; readonly state: LockState; readonly attribution: Suspicion };
+  /** The holder's term ends: the lock is deleted, or a `suspected` requester releases it or shortens its lease. */
+  | { readonly kind: 'ended'; readonly state: LockState; readonly attribution: Suspicion };
 
 export interface Decision {
   readonly outcome: 'Allow' | 'Deny';

@@ -49,7 +49,7 @@ export function attributed(deletedLock: DeletedLock, fact: Deletion | null): Del
 /** Builds a deleted lock from a shared fact alone. This replica only knows that its last renewal was stored before `at`. */
 export function restored(fact: Deletion, at: MonotonicMs): DeletedLock {
   const { version, holder, renewTime, attribution, holderPod, spentBy } = fact;
-  const tenure = { after: 0, seenFrom: 0, acquireTime: null, transitions: null };
+  const tenure = { after: 0, heldFrom: 0, seenFrom: 0, acquireTime: null, transitions: null };
   const since = { min: -Infinity, max: at };
   const state = deletedState(fact);
   const stored = { state, version, holder, renewTime: renewTime.raw, since, stampedAt: null, tenure };

@@ -2,8 +2,9 @@
  * The inputs of a decision besides the write itself. They are a replica's observations, and any of them may be missing. Every field has a
  * value for "unknown", which never causes a refusal.
  */
-import type { LockState } from './lock.ts';
+import type { LockKind, LockState } from './lock.ts';
 import type { ProcessState, Tenancy } from './process.ts';
+import type { ResourceVersion } from './resource-version.ts';
 import type { Interval, ServerMs } from './time.ts';
 
 /**
@@ -39,19 +40,30 @@ export interface ProcessQuestion {
   readonly pod: PodRef;
   readonly tenancy: Tenancy;
   /** The version at which the lock was renewed last; null: not known. */
-  readonly version: number | null;
+  readonly version: ResourceVersion | null;
+  /** The identity may be the UID of a resource, and `version` is that of a renewal. If the pod was gone by then, another pod has renewed. */
+  readonly mayBeCarriedOn?: true;
 }
 
 /** Which pods have asserted which identities on this lock. */
 export interface Bindings {
   /** The pod that last asserted the present holder, if that write was seen. */
   readonly holderPod: PodRef | null;
+  /** The pod whose write made the present holder the holder, if that write was seen. A renewal never changes it. */
+  readonly takenBy: PodRef | null;
   /** Whether the holder's process still runs, in that pod: `unasked` until a decision asks for it. */
   readonly holderProcess: ProcessState | 'unasked';
   /** The identity that the requester's pod last asserted on this lock. */
   readonly requesterAsserted: string | null;
   /** The requester's pod once asserted the present holder, and another pod has asserted it since. */
   readonly requesterSuperseded: boolean;
+}
+
+/** A lock of another kind, with the namespace and the name of the one that is written. */
+export interface Namesake {
+  readonly kind: LockKind;
+  readonly state: LockState;
+  readonly observation: Observation | null;
 }
 
 export interface Facts {
@@ -63,6 +75,8 @@ export interface Facts {
   readonly bindings: Bindings;
   /** Renew times (raw text) that `write.after`'s holder has stored on this lock before. */
   readonly storedRenewTimes: readonly string[];
+  /** Only given for a Lease that nobody has held yet. */
+  readonly namesakes?: readonly Namesake[];
 }
 
 /** The facts of a replica that has seen nothing. */
@@ -72,6 +86,7 @@ export const nothingKnown: Facts = {
   tombstone: null,
   bindings: {
     holderPod: null,
+    takenBy: null,
     holderProcess: 'unasked',
     requesterAsserted: null,
     requesterSuperseded: false,

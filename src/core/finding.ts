@@ -9,6 +9,8 @@ import type { Enforcement, Reason } from './reasons.ts';
 export interface Finding {
   readonly clause: Clause;
   readonly reason: Reason;
+  /** Replaces the reason's own text, if that would be wrong for this write. */
+  readonly summary?: string;
   /** Details to add to the reason, as a lower-case phrase. May be empty. */
   readonly detail: string;
   readonly atMost?: Enforcement;

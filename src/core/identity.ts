@@ -7,7 +7,7 @@
  */
 import type { Bindings, PodRef } from './facts.ts';
 import type { Requester } from './lock.ts';
-import { uuidsIn } from './process.ts';
+import { hasPodName, hostNameOf, hostOf, uuidsIn } from './pod-names.ts';
 
 /**
  * How a requester relates to a holder.
@@ -21,13 +21,13 @@ export function relationTo(holder: string | null, requester: Requester, bindings
   const { holderPod, holderProcess, requesterSuperseded } = bindings;
   if (holder === null || holderPod === null) return 'unknown';
   const pod = podOf(requester);
-  if (pod !== null && pod.uid === holderPod.uid) return 'own';
-  const isNamed = pod !== null && pod.namespace === holderPod.namespace && hasPodName(holder, pod.name);
+  if (pod !== null && (pod.uid === holderPod.uid || hasAppointed(holder, pod, bindings))) return 'own';
   // If two pods had the same name, the superseded one is the older.
-  if (isNamed && !requesterSuperseded) return 'own';
-  if (!isOfOnePod(holder, holderPod)) return 'unknown';
+  if (pod !== null && isNamedBy(holder, pod, holderPod) && !requesterSuperseded) return 'own';
+  if (isShared(holder, bindings)) return 'unknown';
   switch (holderProcess) {
     case 'running':
+    case 'outlived':
       return 'foreign';
     case 'abandoned':
       // People are allowed: whoever force-deletes a pod is expected to make sure that its process has stopped.
@@ -55,18 +55,36 @@ export function isOfOnePod(holder: string, pod: PodRef): boolean {
   return hasPodName(holder, pod.name) || uuidsIn(holder).length > 0;
 }
 
-/** LIMIT: a host name has at most 63 characters, so a process sees a longer pod name truncated. */
-const hostNameMax = 63;
+/** Whether an identity of one pod may turn out to be the UID of a resource. One with a pod's or a host's name cannot. */
+export function mayNameResource(holder: string, holderPod: PodRef): boolean {
+  return !hasPodName(holder, holderPod.name) && hostOf(holder) === null;
+}
 
-/** Whether an identity contains a pod's name as a whole word: `web-1` does not match `web-10_uuid`, nor `web` `web-1`. */
-export function hasPodName(holder: string, podName: string): boolean {
-  // `indexOf` always finds an empty string, so the loop below would never end.
-  if (podName === '') return false;
-  const name = podName.slice(0, hostNameMax);
-  const isInWord = (character: string | undefined): boolean => /^[a-z0-9.-]$/i.test(character ?? '');
-  for (let at = holder.indexOf(name); at !== -1; at = holder.indexOf(name, at + 1))
-    if (!isInWord(holder[at - 1]) && !isInWord(holder[at + name.length])) return true;
-  return false;
+/**
+ * Whether an identity belongs to every pod that uses it: it names a component, a node or a job, or it is a UUID that another pod has
+ * rightly renewed. A process takes its own UUID to the grave, so that one names a resource.
+ */
+export function isShared(holder: string, { holderPod, holderProcess, takenBy }: Bindings): boolean {
+  if (holderPod === null) return false;
+  if (!isOfOnePod(holder, holderPod)) return true;
+  const isCarriedOn = holderProcess === 'outlived' || (takenBy !== null && takenBy.name !== holderPod.name);
+  return isCarriedOn && mayNameResource(holder, holderPod);
+}
+
+/**
+ * Whether an identity means `pod`, although `holderPod` stored it. `pod` then has the same name, or was appointed. If both names occur in
+ * the identity, it means the longer one: `db-1.db.svc` is not the pod `db`.
+ */
+export function isNamedBy(holder: string, pod: PodRef, holderPod: PodRef): boolean {
+  if (!hasPodName(holder, pod.name)) return false;
+  if (!hasPodName(holder, holderPod.name)) return true;
+  return pod.namespace === holderPod.namespace && pod.name.includes(hostNameOf(holderPod.name));
+}
+
+/** Whether `pod` stored the holder for another pod, which has written since. */
+function hasAppointed(holder: string, pod: PodRef, { holderPod, takenBy }: Bindings): boolean {
+  if (takenBy?.uid !== pod.uid || holderPod === null) return false;
+  return hasPodName(holder, holderPod.name) && !hasPodName(holder, pod.name);
 }
 
 /** The requester's ServiceAccount, or null for other users. */

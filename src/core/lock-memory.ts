@@ -14,6 +14,7 @@ import type { Bindings, Facts, Observation, PodRef } from './facts.ts';
 import { attributed, neverHeld, restored, tombstoneOf, type DeletedLock } from './deleted-lock.ts';
 import { podOf } from './identity.ts';
 import type { LockState, LockWrite } from './lock.ts';
+import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
 import {
   assertionsMax,
   deletedState,
@@ -29,6 +30,7 @@ import {
   type Assertion,
   type Deletion,
   type LockFacts,
+  type TenureMarks,
 } from './shared-facts.ts';
 import { recordOf, writtenEntry } from './stamps.ts';
 import {
@@ -38,6 +40,7 @@ import {
   observationOf,
   pairOf,
   samePair,
+  takerOf,
   type Pair,
   type Stored,
   type Tenure,
@@ -52,6 +55,7 @@ const ownAssertionsMax = 4;
 interface Pending extends Pair {
   readonly holder: string;
   readonly pod: PodRef | null;
+  readonly renews: boolean;
   readonly at: MonotonicMs;
 }
 
@@ -69,7 +73,7 @@ export interface LockMemory {
   /** A deletion that took place. */
   readonly deletedLock: DeletedLock | null;
   /** The latest version at which somebody was seen to hold the lock; 0: never. */
-  readonly heldAt: number;
+  readonly heldAt: ResourceVersion;
   /** Facts that this replica judged and then saw stored. */
   readonly own: LockFacts;
   /** `own` merged with the facts of other replicas. */
@@ -93,13 +97,14 @@ export const emptyMemory: LockMemory = {
 
 /** Records the effect of an allowed write. It is pending until the write is seen stored. */
 export function afterAdmission(memory: LockMemory, effect: Effect, at: MonotonicMs): LockMemory {
-  if (effect.kind === 'deleted') {
+  if (effect.kind === 'ended') {
     // Anyone who can reach the port can fake a deletion review, so accept it only for an object that the watch has shown.
     if (memory.stored?.state.uid !== effect.state.uid) return memory;
     return { ...memory, allowedDeletion: attempted(memory, effect, at) };
   }
   const { holder, renewTime, pod } = effect;
-  return { ...memory, pending: [...memory.pending, { holder, renewTime, pod, at }].slice(-pendingMax) };
+  const write = { holder, renewTime, pod, renews: effect.renews === true, at };
+  return { ...memory, pending: [...memory.pending, write].slice(-pendingMax) };
 }
 
 /**
@@ -148,7 +153,7 @@ export function afterDeleted(
  * After etcd was restored from a backup, resource versions continue from `version`. Later facts are dropped, because they would seem to
  * lie in the future. Admitted writes are kept: they may have been stored just now.
  */
-export function afterRestore({ pending, known, learntAt }: LockMemory, version: number): LockMemory {
+export function afterRestore({ pending, known, learntAt }: LockMemory, version: ResourceVersion): LockMemory {
   return { ...emptyMemory, pending, known: upTo(known, version), learntAt };
 }
 
@@ -228,7 +233,7 @@ export function factsFor(
 function hasGoneBack(
   state: LockState,
   known: LockState | undefined,
-): state is LockState & { version: number } {
+): state is LockState & { version: ResourceVersion } {
   return known?.uid === state.uid && (state.version ?? Infinity) < (known.version ?? 0);
 }
 
@@ -289,16 +294,18 @@ function assertionOf(memory: LockMemory, stored: Stored, write: Pending | undefi
 
 function promisedWith(promised: readonly Promised[], { holder, renewTime }: Stored): readonly Promised[] {
   if (holder === null || renewTime === null) return promised;
+  // Each event brings its own copy of the holder's name. Sixteen of them would be a quarter of a lock's memory.
+  const known = promised.findLast((each) => each.holder === holder);
   return [
     ...promised.filter((each) => each.holder !== holder || each.renewTime !== renewTime),
-    { holder, renewTime },
+    { holder: known?.holder ?? holder, renewTime },
   ].slice(-assertionsMax);
 }
 
 /** Records a deletion that was just allowed, merged with any earlier attempt on the same object. */
 function attempted(
   memory: LockMemory,
-  effect: Extract<Effect, { kind: 'deleted' }>,
+  effect: Extract<Effect, { kind: 'ended' }>,
   at: MonotonicMs,
 ): DeletedLock {
   const { allowedDeletion } = memory;
@@ -378,6 +385,7 @@ function bindingsFor(
   const isAuthorKnown = pair.holder === null ? isAttributable(deletedLock, asserted) : authors.length > 0;
   return {
     holderPod,
+    takenBy: write.before === null ? null : takerFor(memory, write.before, pair),
     holderProcess: 'unasked',
     requesterAsserted: isAuthorKnown ? lastAsserted(asserted, uid) : null,
     requesterSuperseded: uid !== null && uid !== holderPod?.uid && authors.some((each) => each?.uid === uid),
@@ -404,20 +412,39 @@ function authorsFor(memory: LockMemory, before: LockState, pair: Pair): readonly
   const isSameHolder = stored?.holder === pair.holder && stored.state.uid === before.uid;
   const authors = isSameHolder
     ? authorsOf(stored, known.asserted, upTo)
-    : tenureOf(known.asserted, {
-        uid: before.uid,
-        holder: pair.holder,
-        after: stored?.state.uid === before.uid ? stored.version : 0,
-        upTo,
-        seenFrom: Infinity,
-        ...marksOf(recordOf(before)),
-      }).map(({ pod }) => pod);
+    : unwatchedTenure(memory, before, pair.holder).map(({ pod }) => pod);
   // A holder that the watch has yet to show may have renewed since it took the lock.
+  const mayBind = pending.filter((each) => each.pod !== null || !each.renews);
   const write =
-    pending.findLast((each) => samePair(each, pair)) ??
-    (isSameHolder ? undefined : pending.findLast((each) => each.holder === pair.holder));
+    mayBind.findLast((each) => samePair(each, pair)) ??
+    (isSameHolder ? undefined : mayBind.findLast((each) => each.holder === pair.holder));
   if (write === undefined || (write.pod === null && isSameHolder)) return authors;
   return [...authors, write.pod];
+}
+
+/** The shared facts about a holder that the watch has yet to show. */
+function unwatchedTenure(
+  { stored, known }: LockMemory,
+  before: LockState,
+  holder: string,
+): readonly Assertion[] {
+  return tenureOf(known.asserted, {
+    uid: before.uid,
+    holder,
+    after: stored?.state.uid === before.uid ? stored.version : 0,
+    upTo: before.version ?? Infinity,
+    seenFrom: Infinity,
+    ...marksOf(recordOf(before)),
+  });
+}
+
+/** The pod whose write made a pair's holder the holder. */
+function takerFor(memory: LockMemory, before: LockState, { holder }: Pair): PodRef | null {
+  const { stored, pending, known } = memory;
+  if (holder === null) return null;
+  if (stored?.holder === holder && stored.state.uid === before.uid) return takerOf(stored, known.asserted);
+  const taking = pending.findLast((each) => each.holder === holder && !each.renews);
+  return (unwatchedTenure(memory, before, holder)[0] ?? taking)?.pod ?? null;
 }
 
 /** Wraps a state as `Stored`. A known pair keeps its times. A new pair was stored between its admission and `at`. */
@@ -425,7 +452,8 @@ function storedAs(memory: LockMemory, state: LockState, at: MonotonicMs, live: b
   const pair = pairOf(state);
   const before = memory.stored;
   const same = before !== null && samePair(before, pair);
-  const version = Math.max(before?.version ?? 0, state.version ?? (before?.version ?? 0) + (same ? 0 : 1));
+  const known = before?.version ?? 0;
+  const version = laterVersion(known, state.version ?? versionPlus(known, same ? 0 : 1));
   if (same) return { ...before, state, version };
   return {
     state,
@@ -437,15 +465,26 @@ function storedAs(memory: LockMemory, state: LockState, at: MonotonicMs, live: b
   };
 }
 
-function tenureFrom(before: Stored | null, state: LockState, version: number, live: boolean): Tenure {
+function tenureFrom(
+  before: Stored | null,
+  state: LockState,
+  version: ResourceVersion,
+  live: boolean,
+): Tenure {
   const record = recordOf(state);
   const marks = marksOf(record);
   const isSame = before !== null && before.state.uid === state.uid;
   if (isSame && before.holder === (record?.holder ?? null)) {
-    return live ? before.tenure : { after: before.tenure.after, seenFrom: version, ...marks };
+    return live ? before.tenure : relisted(before.tenure, version, marks);
   }
-  const after = live ? version - 1 : isSame ? before.version : 0;
-  return { after, seenFrom: version, ...marks };
+  const after = live ? versionPlus(version, -1) : isSame ? before.version : 0;
+  return { after, heldFrom: version, seenFrom: version, ...marks };
+}
+
+/** A list shows the same holder. If its marks differ, it may have lost the lock and got it again. */
+function relisted(tenure: Tenure, version: ResourceVersion, marks: TenureMarks): Tenure {
+  const isSame = tenure.acquireTime === marks.acquireTime && tenure.transitions === marks.transitions;
+  return { after: tenure.after, heldFrom: isSame ? tenure.heldFrom : version, seenFrom: version, ...marks };
 }
 
 /** A pair in a write's `oldObject` has been stored, even if the watch has not shown it yet. */

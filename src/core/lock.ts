@@ -2,10 +2,14 @@
  * The model of a lock, independent of its Kubernetes object: the record that clients write, the API server's stamps, and a write that would
  * change them. `src/locks` translates objects into these types.
  */
+import type { ResourceVersion } from './resource-version.ts';
 import type { ServerMs } from './time.ts';
 
 /** The kinds of object that clients elect on. */
 export const lockKinds = ['Lease', 'ConfigMap', 'Endpoints'] as const;
+
+/** The kinds that older clients use. They keep the record in an annotation. */
+export const recordKinds = ['ConfigMap', 'Endpoints'] as const;
 
 export type LockKind = (typeof lockKinds)[number];
 
@@ -78,7 +82,7 @@ export interface StampEntry {
   readonly ownsHolder: boolean;
 }
 
-/** `metadata.managedFields`: `entries` holds at most the first `stampEntriesMax`; `count` is the true length. */
+/** `metadata.managedFields`: `entries` holds at most `stampEntriesMax`, and then the owners of renew time and holder first. `count` is the true length. */
 export interface Stamps {
   readonly entries: readonly StampEntry[];
   readonly count: number;
@@ -86,7 +90,7 @@ export interface Stamps {
 
 /**
  * LIMIT: the API server merges the entries of old updaters once more than ten managers have updated an object, so an
- * honest list stays short; the cost of a renewal grows with the list (measured: 1.0 s at 400 entries, 5.8 s at 1,000).
+ * honest list stays short, unless each leader applies under a manager of its own; the cost of a renewal grows with the list (measured: 1.0 s at 400 entries, 5.8 s at 1,000).
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/fieldmanager.go (DefaultMaxUpdateManagers)
  */
 export const stampEntriesMax = 64;
@@ -102,7 +106,7 @@ export interface LockState {
   /** `metadata.uid`; empty on an object that is only about to be created. */
   readonly uid: string;
   /** `metadata.resourceVersion`, which grows with every write to any object. Null if it is absent or not a number. */
-  readonly version: number | null;
+  readonly version: ResourceVersion | null;
   readonly reading: RecordReading;
   readonly stamps: Stamps;
   /** `metadata.creationTimestamp`, in whole seconds. Only the API server can write it. Null if it is absent. */
@@ -115,8 +119,8 @@ export interface LockState {
 export interface Requester {
   readonly username: string;
   readonly groups: readonly string[];
-  /** The pod its token is bound to (`authentication.kubernetes.io/pod-name`, `/pod-uid`), or null. */
-  readonly pod: { readonly name: string; readonly uid: string } | null;
+  /** The pod its token is bound to (`authentication.kubernetes.io/pod-name`, `/pod-uid`), or null. Tokens name the node since Kubernetes 1.30. */
+  readonly pod: { readonly name: string; readonly uid: string; readonly node?: string } | null;
 }
 
 /** A write to a lock as admission sees it. CREATE has no `before`, DELETE no `after`. */

@@ -15,11 +15,11 @@ const quotedMaxLength = 300;
 
 /**
  * One sentence for one finding, ending with the rule and the policy. It is ASCII except for text from users: terminals have any locale, and
- * one character beyond Latin-1 doubles the size at which V8 stores and copies the response (docs/performance.md).
+ * one character beyond Latin-1 doubles the size at which V8 stores and copies the response.
  */
 export function messageFor(finding: Finding, context: Context): string {
-  const what =
-    finding.detail === '' ? reasons[finding.reason] : `${reasons[finding.reason]} (${finding.detail})`;
+  const { summary = reasons[finding.reason], detail } = finding;
+  const what = detail === '' ? summary : `${summary} (${detail})`;
   const promise = promiseOf(finding, context);
   const rule = `[lockwarden ${finding.clause} ${finding.reason}, ${context.settings.policy}]`;
   const note = context.settings.note === '' ? [] : [context.settings.note];

@@ -1,9 +1,12 @@
 /**
  * Decides whether the process that holds a lock has ended. Only the container runtime knows, and the kubelet reports it in the pod's
  * status. Anything else is a guess. A pod may keep running after a forced deletion, after the garbage collector marks it failed, or while
- * its node is unreachable. A restarted container may be the holder again.
+ * its node is unreachable. A restarted container may be the holder again, and another pod may renew under a shared name.
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet_pods.go (convertToAPIContainerStatuses)
  */
+import type { LockState, RecordedTime } from './lock.ts';
+import { hasPodName, hostOf, uuidsIn } from './pod-names.ts';
+import { promisedAt, recordOf } from './stamps.ts';
 
 /** The status of one container. Times are Unix milliseconds on the node's clock. */
 export interface ContainerReport {
@@ -18,23 +21,36 @@ export interface ContainerReport {
 
 /** The state of a pod's processes, read from the Pod object. */
 export interface PodReport {
+  readonly name: string;
   readonly uid: string;
+  /** By the API server's clock. */
+  readonly createdAt: number | null;
+  /** When the API server last stored a change of the containers' statuses, by its clock. Null if the pod has no such stamp. */
+  readonly reportedAt?: number | null;
   /** The object is gone, and this is its last state. */
   readonly isDeleted: boolean;
   /** No container will be restarted: the pod is being deleted, or is in a final phase. */
   readonly isLast: boolean;
   readonly isScheduled: boolean;
-  /** The containers that may run an elector. Excludes those that end by design, such as finished init containers. */
+  /** The containers that may run an elector. Excludes those that end by design, such as finished init and debug containers. */
   readonly containers: readonly ContainerReport[];
   /** UUIDs in the pod's metadata and spec. An identity built from them stays the same after a container restart. */
   readonly uuids: readonly string[];
+  /** The pod has a `RestartAllContainers` rule. The kubelet then removes the containers, and with them the runtime's report. */
+  readonly restartsAll: boolean;
+  /** Names by which the pod's processes may know their host, besides the pod's name. Null: the node's host name, whatever that is. */
+  readonly hostNames: readonly string[] | null;
 }
 
-/** The holder and the times that it recorded. These also come from the node's clock. */
+/** The holder, and when it acquired and renewed the lock at the latest, in Unix milliseconds. Null means unknown. */
 export interface Tenancy {
   readonly holder: string;
   readonly acquiredAt: number | null;
   readonly renewedAt: number | null;
+  /** How far the holder's clock was ahead of the API server's at the last renewal. */
+  readonly aheadMs?: number;
+  /** One program stored the holder, and another one renews. */
+  readonly isAppointed?: boolean;
   /** The container that runs the elector. Null if it could be any of them. */
   readonly container?: string | null;
 }
@@ -55,56 +71,167 @@ export type ProcessEnd = { readonly proof: EndProof } | { readonly proof: null; 
 const marginMs = 5_000;
 const resolutionMs = 1_000;
 
-const uuidPattern = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/gi;
+/**
+ * The holder of a lock and its times. Null if the lock is free.
+ *
+ * A time that is too early makes an earlier run of a container look like the holder, and some clients write local time with a `Z`. So both
+ * times are moved forward by as much as the renew time is behind the API server's stamp. Without a stamp they are unknown.
+ */
+export function tenancyOf(state: LockState): Tenancy | null {
+  const record = recordOf(state);
+  if (record?.holder == null) return null;
+  const behindMs = clockBehindMs(state);
+  const atLatest = (time: RecordedTime | null): number | null =>
+    time?.at == null || behindMs === null ? null : time.at + Math.max(0, behindMs);
+  const { entries } = state.stamps;
+  return {
+    holder: record.holder,
+    acquiredAt: atLatest(record.acquireTime),
+    renewedAt: atLatest(record.renewTime),
+    aheadMs: Math.max(0, -(behindMs ?? 0)),
+    isAppointed:
+      entries.some((each) => each.ownsRenewTime) &&
+      !entries.some((each) => each.ownsRenewTime && each.ownsHolder),
+  };
+}
 
-/** The UUIDs in a text, in lower case. */
-export function uuidsIn(text: string): readonly string[] {
-  return (text.match(uuidPattern) ?? []).map((each) => each.toLowerCase());
+/** How far the renew time is behind the API server's stamp of it; negative if it is ahead. Null if either is missing. */
+export function clockBehindMs(state: LockState): number | null {
+  const [stampedAt, writtenAt] = [promisedAt(state), recordOf(state)?.renewTime?.at ?? null];
+  return stampedAt === null || writtenAt === null ? null : stampedAt - writtenAt;
+}
+
+/**
+ * Whether a report is about the holder's pod: the one that took the lock, or the next pod of a StatefulSet, which has the same name and
+ * goes on with plain renewals.
+ */
+export function isHolderPod(report: PodReport, taker: KnownPod, { holder, renewedAt }: Tenancy): boolean {
+  if (report.uid === taker.uid) return true;
+  const hasRenewed = report.createdAt !== null && renewedAt !== null && report.createdAt <= renewedAt;
+  return hasRenewed && report.name === taker.name && outlastsPod(holder, taker.name);
+}
+
+/** Whether the next pod of the same name has this identity too. */
+export function outlastsPod(holder: string, podName: string): boolean {
+  return hasPodName(holder, podName) && uuidsIn(holder).length === 0;
 }
 
 /** Whether the process of `pod` that holds the lock is proven to have ended. */
 export function processEnd(pod: PodReport, tenancy: Tenancy): ProcessEnd {
-  if (pod.isDeleted && !pod.isScheduled) return { proof: 'NeverStarted' };
-  const { container = null, renewedAt } = tenancy;
-  const electors = pod.containers.filter(({ name }) => container === null || name === container);
-  if (electors.length === 0) return unproven('the pod tells of no container');
-  const isRenewedSince = electors.some(
-    ({ endedAt }) => endedAt !== null && renewedAt !== null && endedAt + resolutionMs < renewedAt,
-  );
-  if (isRenewedSince) return unproven('the lock was renewed after a container had ended');
-  if (pod.isLast && electors.every(({ isOver }) => isOver)) return { proof: 'PodEnded' };
-  return containerEnd(pod, electors, tenancy);
+  return mayBeShared(pod, tenancy) ? unproven(sharedName) : endInPod(pod, tenancy);
 }
 
-function containerEnd(
-  { uuids }: PodReport,
-  electors: readonly ContainerReport[],
-  { holder, acquiredAt }: Tenancy,
-): ProcessEnd {
+/** Whether the holder has ended, given that it ran in this pod. */
+function endInPod(pod: PodReport, tenancy: Tenancy): ProcessEnd {
+  if (pod.isDeleted && !pod.isScheduled) return { proof: 'NeverStarted' };
+  const electors = electorsOf(pod, tenancy);
+  if (electors.length === 0) return unproven('the pod tells of no container');
+  const isRenewedSince = (each: ContainerReport): boolean => hasEndedBefore(each, tenancy);
+  const isOver = pod.isLast && electors.every((each) => each.isOver);
+  // In a pod that is over, a container that ended before the last renewal was not the elector. Elsewhere it may have been started again.
+  if (isOver ? electors.every(isRenewedSince) : electors.some(isRenewedSince))
+    return unproven('the lock was renewed after a container had ended');
+  return isOver ? { proof: 'PodEnded' } : containerEnd(pod, electors, tenancy);
+}
+
+function hasEndedBefore({ endedAt }: ContainerReport, { renewedAt }: Tenancy): boolean {
+  return endedAt !== null && renewedAt !== null && endedAt + resolutionMs < renewedAt;
+}
+
+const sharedName = 'its identity does not belong to one pod, so another pod may renew under it';
+
+/** Facts about a pod that need no read of it. */
+type KnownPod = Pick<PodReport, 'name' | 'uid'> & Partial<Pick<PodReport, 'uuids' | 'hostNames'>>;
+
+/**
+ * Whether other pods may hold the lock under this identity, such as the name of a component or a node. lockwarden does not see who renews.
+ * A UUID in the pod's spec was given to the pod, and may have been given to others. `HOST_UUID` with another host was
+ * made up elsewhere, and this pod only appointed its owner.
+ */
+export function mayBeShared(
+  { name, uid, uuids = [], hostNames = null }: KnownPod,
+  { holder, isAppointed = false }: Pick<Tenancy, 'holder' | 'isAppointed'>,
+): boolean {
+  if (hasPodName(holder, name)) return false;
+  const host = hostOf(holder);
+  const isElsewhere = host !== null && hostNames?.some((each) => hasPodName(host, each)) === false;
+  return isAppointed || isElsewhere || !uuidsIn(holder).some((each) => each === uid || !uuids.includes(each));
+}
+
+/** Whether the identity has a UUID that the process generated, so that the next run of its container has another one. */
+export function isOfOneProcess({ uid, uuids = [] }: KnownPod, holder: string): boolean {
+  return uuidsIn(holder).some((each) => each !== uid && !uuids.includes(each));
+}
+
+function electorsOf({ containers }: PodReport, { container = null }: Tenancy): readonly ContainerReport[] {
+  return containers.filter(({ name }) => container === null || name === container);
+}
+
+function containerEnd(pod: PodReport, electors: readonly ContainerReport[], tenancy: Tenancy): ProcessEnd {
+  const { holder, acquiredAt, renewedAt } = tenancy;
   const running = electors.find(({ endedAt }) => endedAt === null);
   if (running !== undefined) return unproven(`container ${running.name} has not ended`);
-  if (!uuidsIn(holder).some((each) => !uuids.includes(each)))
-    return unproven('a container may come back under the same identity');
+  if (!isOfOneProcess(pod, holder)) return unproven('a container may come back under the same identity');
+  if (electors.some((each) => isPostdated(each, pod, tenancy)))
+    return unproven('the clock of its node was set back after a container had ended');
   const isOfThisTenure = (at: number | null): boolean =>
     at === null || (acquiredAt !== null && at >= acquiredAt + marginMs);
   const other = electors.find((each) => !isOfThisTenure(each.endedAt) || !isOfThisTenure(each.runningSince));
-  return other === undefined
-    ? { proof: 'ContainerEnded' }
-    : unproven(`container ${other.name} may have taken the lock after it was started again`);
+  if (other !== undefined)
+    return unproven(`container ${other.name} may have taken the lock after it was started again`);
+  // Some clients do not update the acquire time.
+  const mayHaveRenewed = ({ runningSince }: ContainerReport): boolean =>
+    runningSince !== null && runningSince <= (renewedAt ?? Infinity);
+  return electors.some(mayHaveRenewed)
+    ? unproven('a container that runs may have renewed the lock')
+    : { proof: 'ContainerEnded' };
+}
+
+/**
+ * Whether an end was reported before it happened, by the holder's clock. The node's clock was ahead then, as it can be after a boot. So an
+ * earlier run of the container seems to have ended after the present one took the lock.
+ */
+function isPostdated(
+  { endedAt }: ContainerReport,
+  { reportedAt = null }: PodReport,
+  { aheadMs = 0 }: Tenancy,
+): boolean {
+  return endedAt !== null && reportedAt !== null && endedAt > reportedAt + aheadMs + resolutionMs;
 }
 
 function unproven(why: string): ProcessEnd {
   return { proof: null, why };
 }
 
+/** Why `processEnd` would find no proof if the holder crashed now. Null if nothing that is known speaks against one. */
+export function whyNoProof(pod: KnownPod | PodReport, tenancy: Tenancy): string | null {
+  const { holder, acquiredAt, container = null } = tenancy;
+  if (mayBeShared(pod, tenancy)) return sharedName;
+  if ('containers' in pod) {
+    // A pod has no container statuses until its kubelet has reported.
+    const isMissing = pod.containers.length > 0 && electorsOf(pod, tenancy).length === 0;
+    if (container !== null && isMissing) return `its pod has no container ${container}`;
+    if (pod.restartsAll) return 'its pod has a RestartAllContainers rule, which hides the end of a container';
+  }
+  if (isOfOneProcess(pod, holder) && acquiredAt === null)
+    return 'the lock has no usable acquire time, so a crash cannot be told from an earlier one';
+  return null;
+}
+
 /**
  * `ended`: proven. `running`: the pod exists, and nothing proves an end. `abandoned`: the pod was deleted before its processes were
  * reported as ended, as in a forced deletion. Its token is rejected, but it may keep working for a while.
+ * `outlived`: the process that took the lock has ended, but somebody has renewed the lock since.
  */
-export type ProcessState = 'running' | 'ended' | 'abandoned' | 'unknown';
+export type ProcessState = 'running' | 'ended' | 'abandoned' | 'outlived' | 'unknown';
 
 export function processState(report: PodReport | null, tenancy: Tenancy): ProcessState {
   if (report === null) return 'unknown';
   if (processEnd(report, tenancy).proof !== null) return 'ended';
+  // The process in this pod has ended, but one in another pod may hold the lock under the same name.
+  if (endInPod(report, tenancy).proof !== null) return 'unknown';
+  const hasTakerEnded = endInPod(report, { ...tenancy, renewedAt: tenancy.acquiredAt }).proof !== null;
+  if (hasTakerEnded && electorsOf(report, tenancy).every((each) => hasEndedBefore(each, tenancy)))
+    return 'outlived';
   return report.isDeleted ? 'abandoned' : 'running';
 }

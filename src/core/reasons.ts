@@ -20,6 +20,9 @@ export function milder(a: Enforcement, b: Enforcement): Enforcement {
 export const reasons = {
   PrematureTakeover: "another identity takes the lock before the holder's lease has run out",
   PrematureRecreation: 'a live lock was deleted, and another identity takes it before its lease has run out',
+  HandedOn: 'a pod that keeps the lock for others gives it to the next before the lease has run out',
+  DeadHolderTakeover: "another identity takes the lock early, after the holder's process has ended",
+  LockOfAnotherKind: 'a Lease begins beside a live lock of the same name, so there may be two leaders',
   StaleRenewTime: "the new holder's own promise has already expired, or repeats one it made before",
   StrippedTiming: 'renew time or duration of a live lock is removed while its holder stays',
   StrippedRecord: 'the record of a live lock is removed or made unreadable',
@@ -54,6 +57,9 @@ export const compatible: Readonly<Record<Reason, Enforcement>> = {
   DuplicateIdentity: 'Deny',
   EvidenceTampered: 'Deny',
   LiveLockDeleted: 'Deny',
+  HandedOn: 'Warn',
+  DeadHolderTakeover: 'Warn',
+  LockOfAnotherKind: 'Warn',
   UncertainExpiry: 'Warn',
   UntimedRecord: 'Warn',
   UnreadableRecord: 'Warn',
@@ -74,6 +80,7 @@ export const compatible: Readonly<Record<Reason, Enforcement>> = {
  */
 export const strict: Readonly<Record<Reason, Enforcement>> = {
   ...compatible,
+  DeadHolderTakeover: 'Deny',
   RenewTimeSkewed: 'Deny',
   RenewTimeBackward: 'Deny',
   TransitionsOdd: 'Deny',

@@ -4,18 +4,24 @@
  */
 import { skewed, staleRenewTime } from './clock-rules.ts';
 import { awaitsProcess, isPermitted, lengthens, reusesDeletedHolder, type Context } from './context.ts';
-import { mayBeLive } from './expiry.ts';
+import type { Clause } from './decision.ts';
+import { expiryOf, mayBeLive } from './expiry.ts';
 import type { Finding, Rule } from './finding.ts';
-import { isSystemDeleter, hasAnotherIdentity, isOfOnePod } from './identity.ts';
-import { seconds } from './message.ts';
+import { isSystemDeleter, hasAnotherIdentity, isShared } from './identity.ts';
+import { describeLock } from './lock.ts';
+import { quote, seconds } from './message.ts';
+import { hasPodName } from './pod-names.ts';
 import { conditionsNotMet, forbiddenCandidate, holderMismatch, outOfBounds } from './policy-rules.ts';
+import { reasons } from './reasons.ts';
+import { handsOn, isLonghornShare, passesOnceEnded } from './succession.ts';
 import { findFalsifiedStamps, findPlantedEntries, restoresEntries } from './tampering.ts';
 import type { Transition } from './transition.ts';
 
-const prematureTakeover: Rule = ({ expiry, before }) => {
+const prematureTakeover: Rule = (context) => {
+  const { expiry, before } = context;
   switch (expiry.verdict) {
     case 'live':
-      return { clause: 'U15', reason: 'PrematureTakeover', detail: '' };
+      return takeoverOfLiveLock(context);
     case 'doubt':
       return { clause: 'U13', reason: 'UncertainExpiry', detail: '' };
     case 'untimed':
@@ -28,35 +34,74 @@ const prematureTakeover: Rule = ({ expiry, before }) => {
   }
 };
 
-const prematureRecreation: Rule = (context) => {
-  const { predecessor, predecessorRelation, facts, transition } = context;
-  if (!mayBeLive(predecessor)) return null;
-  const clause = transition === 'create-held' ? 'C3' : 'U3';
-  if (facts.bindings.holderProcess === 'ended' || awaitsProcess(context)) return null;
-  if (reusesDeletedHolder(context)) {
-    if (predecessor.verdict === 'doubt' || predecessorRelation !== 'foreign') return null;
-    return {
-      clause,
-      reason: 'PrematureRecreation',
-      detail: "in its holder's name, by another pod than its holder's",
-    };
-  }
-  if (predecessor.verdict === 'doubt')
-    return { clause, reason: 'UncertainExpiry', detail: 'it was deleted while held' };
-  const { attribution = 'unknown' } = facts.tombstone ?? {};
-  if (
-    attribution === 'other' ||
-    (attribution === 'suspected' && facts.bindings.holderProcess === 'running')
-  ) {
-    const isEmptied = facts.tombstone?.state.uid === context.write.before?.uid;
-    const detail = isEmptied ? 'another pod had released it, or cut its lease short' : '';
-    return { clause, reason: 'PrematureRecreation', detail };
-  }
-  return { clause, reason: 'PrematureRecreation', detail: 'who deleted it is not known', atMost: 'Warn' };
+function takeoverOfLiveLock(context: Context): Finding {
+  const atMost = context.settings.enforcement.PrematureTakeover;
+  if (handsOn(context)) return { clause: 'U20', reason: 'HandedOn', detail: '', atMost };
+  if (context.facts.bindings.holderProcess === 'ended' && passesOnceEnded(context))
+    return { clause: 'U21', reason: 'DeadHolderTakeover', detail: '', atMost };
+  return { clause: 'U15', reason: 'PrematureTakeover', detail: '' };
+}
+
+/** The words for a promise that ended early. A lock that is still the same object was not deleted. */
+const endings = {
+  deleted: {
+    summary: reasons.PrematureRecreation,
+    inDoubt: 'it was deleted while held',
+    byOther: '',
+    byUnknown: 'who deleted it is not known',
+  },
+  released: {
+    summary:
+      'a live lock was released or cut short, and another identity takes it before its lease has run out',
+    inDoubt: 'it was released or cut short while held',
+    byOther: 'another pod had released it, or cut its lease short',
+    byUnknown: 'who did that is not known',
+  },
 };
 
-const strippedTiming: Rule = ({ expiry: { verdict } }) => {
-  if (verdict === 'live') return { clause: 'U7', reason: 'StrippedTiming', detail: '' };
+const prematureRecreation: Rule = (context) => {
+  const { predecessor, predecessorRelation, facts, transition, write } = context;
+  if (!mayBeLive(predecessor)) return null;
+  if (facts.bindings.holderProcess === 'ended' || awaitsProcess(context)) return null;
+  const clause = transition === 'create-held' ? 'C3' : 'U3';
+  const words = facts.tombstone?.state.uid === write.before?.uid ? endings.released : endings.deleted;
+  const early = { clause, reason: 'PrematureRecreation', summary: words.summary } as const;
+  if (reusesDeletedHolder(context)) {
+    if (predecessor.verdict === 'doubt' || predecessorRelation !== 'foreign') return null;
+    return { ...early, detail: "in its holder's name, by another pod than its holder's" };
+  }
+  if (predecessor.verdict === 'doubt') return { clause, reason: 'UncertainExpiry', detail: words.inDoubt };
+  if (wasEndedByOther(context)) return { ...early, detail: words.byOther };
+  return { ...early, detail: words.byUnknown, atMost: 'Warn' };
+};
+
+function wasEndedByOther({ facts: { tombstone, bindings }, predecessorRelation }: Context): boolean {
+  if (tombstone?.attribution !== 'suspected') return tombstone?.attribution === 'other';
+  const { holderProcess } = bindings;
+  return holderProcess === 'running' || (holderProcess === 'outlived' && predecessorRelation === 'foreign');
+}
+
+/** Clients that move from one kind of lock to another write both, under one identity. */
+const besideAnotherKind: Rule = ({ facts, write, after, now, settings }) => {
+  for (const { kind, state, observation } of facts.namesakes ?? []) {
+    const other = expiryOf(state, observation, now, settings.toleranceMs);
+    if (other.verdict !== 'live' || other.holder === after?.holder) continue;
+    const held = `${describeLock({ ...write.lock, kind })} is held by ${quote(other.holder)}`;
+    const advice = 'stop the old version first, or upgrade through one that takes both locks';
+    return { clause: 'C4', reason: 'LockOfAnotherKind', detail: `${held}: ${advice}` };
+  }
+  return null;
+};
+
+const strippedTiming: Rule = (context) => {
+  const { verdict } = context.expiry;
+  if (verdict === 'live')
+    return {
+      clause: 'U7',
+      reason: 'StrippedTiming',
+      detail: '',
+      atMost: isLonghornShare(context) ? 'Warn' : 'Deny',
+    };
   if (verdict === 'doubt')
     return { clause: 'U7', reason: 'UncertainExpiry', detail: 'its timing is removed' };
   return null;
@@ -93,6 +138,10 @@ const foreignRelease: Rule = (context) => {
   const isPerson = pod === null && (holderPod !== null || !username.startsWith('system:'));
   if (isPermitted(context) && isPerson && holderProcess !== 'ended')
     return { clause, reason: 'ForeignRelease', detail: '' };
+  if (wentByItsNode(context)) {
+    const detail = 'the requester held this lock before, under the name of its own node';
+    return { clause, reason: 'ForeignRelease', detail, atMost: 'Warn' };
+  }
   if (holderProcess !== 'unknown') return null;
   return {
     clause,
@@ -101,6 +150,15 @@ const foreignRelease: Rule = (context) => {
     atMost: 'Warn',
   };
 };
+
+/** Whether a former holder that went by its node's name meets another holder. Pods of one node share that name, so this proves nothing. */
+function wentByItsNode({ write, before, facts: { bindings } }: Context): boolean {
+  const node = write.requester.pod?.node ?? '';
+  const isAlive = bindings.holderProcess !== 'ended';
+  return (
+    isAlive && hasPodName(bindings.requesterAsserted ?? '', node) && !hasPodName(before?.holder ?? '', node)
+  );
+}
 
 const foreignRenewal: Rule = (context) => {
   const { expiry, relation, facts, before, write } = context;
@@ -117,9 +175,9 @@ const foreignRenewal: Rule = (context) => {
   const detail = `pod ${holderPod.name} goes by the same identity`;
   if (relation === 'foreign') return { clause: 'U8', reason: 'DuplicateIdentity', detail };
   // An identity not tied to one pod only warns: it may name a component, node or job, or two indistinguishable candidates.
-  return isOfOnePod(holder, holderPod)
-    ? null
-    : { clause: 'U8', reason: 'DuplicateIdentity', detail, atMost: 'Warn' };
+  return isShared(holder, facts.bindings)
+    ? { clause: 'U8', reason: 'DuplicateIdentity', detail, atMost: 'Warn' }
+    : null;
 };
 
 const liveLockDeleted: Rule = ({ expiry, relation, write, settings }) => {
@@ -130,7 +188,14 @@ const liveLockDeleted: Rule = ({ expiry, relation, write, settings }) => {
   return { clause: 'D4', reason: 'LiveLockDeleted', detail, atMost: 'Audit' };
 };
 
-const planted: Rule = (context) => (restoresEntries(context) ? null : findPlantedEntries(context.write));
+const planted: Rule = (context) =>
+  restoresEntries(context) ? null : findPlantedEntries(context.write, mayAddEntry(context));
+
+/** Whether the requester's own entry may join a full list. Holders and their successors need one, or the lock would be stuck for ever. */
+function mayAddEntry({ transition, relation }: Context): boolean {
+  if (relation === 'own' || (transition === 'renew' && relation === 'unknown')) return true;
+  return ['acquire', 'takeover', 'release', 'shorten'].includes(transition);
+}
 
 const falsified: Rule = (context) => {
   const { write, expiry, settings } = context;
@@ -168,11 +233,19 @@ const anyUpdate: readonly Rule[] = [planted, falsified];
 const taking: readonly Rule[] = [outOfBounds, forbiddenCandidate, holderMismatch, conditionsNotMet];
 
 const rulesOf: Readonly<Record<Transition, readonly Rule[]>> = {
-  'create-free': [planted, unreadableRecord, conditionsNotMet],
-  'create-held': [planted, prematureRecreation, staleRenewTime, skewed, ...taking],
+  'create-free': [planted, unreadableRecord, besideAnotherKind, conditionsNotMet],
+  'create-held': [planted, prematureRecreation, besideAnotherKind, staleRenewTime, skewed, ...taking],
   unchanged: anyUpdate,
   unheld: anyUpdate,
-  acquire: [...anyUpdate, prematureRecreation, staleRenewTime, skewed, oddTransitions, ...taking],
+  acquire: [
+    ...anyUpdate,
+    prematureRecreation,
+    besideAnotherKind,
+    staleRenewTime,
+    skewed,
+    oddTransitions,
+    ...taking,
+  ],
   renew: [
     ...anyUpdate,
     foreignRenewal,
@@ -198,13 +271,21 @@ const rulesOf: Readonly<Record<Transition, readonly Rule[]>> = {
   delete: [liveLockDeleted, conditionsNotMet],
 };
 
+/** The clauses about the times and the count of an election. */
+const aboutElections: readonly Clause[] = ['U12', 'S2', 'W1', 'W2', 'W3', 'W4'];
+
+/** A record without a duration is a register or a marker, and its fields mean whatever its program wants. */
+function isMoot({ clause }: Finding, { before, after }: Context): boolean {
+  return before?.leaseDurationMs == null && after?.leaseDurationMs == null && aboutElections.includes(clause);
+}
+
 /** Runs the rules of the write's transition in order. System deletions skip them, or deleting a namespace could hang forever. */
 export function findings(context: Context): readonly Finding[] {
   if (context.transition === 'delete' && isSystemDeleter(context.write.requester)) return [];
   const found: Finding[] = [];
   for (const rule of rulesOf[context.transition]) {
     const finding = rule(context);
-    if (finding !== null) found.push(finding);
+    if (finding !== null && !isMoot(finding, context)) found.push(finding);
   }
   return found;
 }

@@ -9,6 +9,7 @@
 import type { Attribution, Suspicion } from './decision.ts';
 import type { PodRef } from './facts.ts';
 import { guardedMsMax, stampsAt, type LockRecord, type LockState, type RecordedTime } from './lock.ts';
+import { compareVersions, type ResourceVersion } from './resource-version.ts';
 import { promisedAt, recordOf } from './stamps.ts';
 import { serverMs, type Interval, type ServerMs } from './time.ts';
 
@@ -27,7 +28,7 @@ export interface Assertion extends TenureMarks {
   /** The uid of the lock's object. */
   readonly uid: string;
   /** The resource version at which it was seen stored. */
-  readonly version: number;
+  readonly version: ResourceVersion;
   readonly holder: string;
   /** The requester's pod. Null means that the token is bound to no pod, not that the pod is unknown. */
   readonly pod: PodRef | null;
@@ -37,7 +38,7 @@ export interface Assertion extends TenureMarks {
 export interface Deletion {
   readonly uid: string;
   /** The resource version of the deletion itself. */
-  readonly version: number;
+  readonly version: ResourceVersion;
   readonly attribution: Attribution;
   readonly holderPod: PodRef | null;
   /** This field and the next three are the lock's last promise and the API server's stamp of it. */
@@ -83,8 +84,8 @@ export function mergeFacts(a: LockFacts, b: LockFacts, max = assertionsMax): Loc
 }
 
 /** The facts that remain valid after etcd was restored from a backup with the latest version `version`. */
-export function upTo({ asserted, deleted }: LockFacts, version: number): LockFacts {
-  const isLeft = (fact: { readonly version: number }): boolean => fact.version <= version;
+export function upTo({ asserted, deleted }: LockFacts, version: ResourceVersion): LockFacts {
+  const isLeft = (fact: { readonly version: ResourceVersion }): boolean => fact.version <= version;
   return { asserted: asserted.filter(isLeft), deleted: deleted !== null && isLeft(deleted) ? deleted : null };
 }
 
@@ -93,10 +94,10 @@ export interface Span extends TenureMarks {
   readonly uid: string;
   readonly holder: string;
   /** The holder began to hold after this version. */
-  readonly after: number;
-  readonly upTo: number;
+  readonly after: ResourceVersion;
+  readonly upTo: ResourceVersion;
   /** From this version on, a change of holder would have been seen. Before it, only the `TenureMarks` can reveal one. */
-  readonly seenFrom: number;
+  readonly seenFrom: ResourceVersion;
 }
 
 /**
@@ -203,6 +204,6 @@ function identityOf({ version, uid, holder, pod }: Assertion): string {
 }
 
 function byVersion(a: Assertion, b: Assertion): number {
-  if (a.version !== b.version) return a.version - b.version;
+  if (a.version !== b.version) return compareVersions(a.version, b.version);
   return identityOf(a) < identityOf(b) ? -1 : 1;
 }

@@ -49,6 +49,15 @@ export function writtenEntry(before: LockState | null, after: LockState): StampE
   return null;
 }
 
+/** Whether the stamps show a renewal as the last write: no other manager has written in that second or later. */
+export function endsWithRenewal({ stamps }: LockState): boolean {
+  const renewedAt = renewStamp(stamps);
+  return (
+    renewedAt !== null &&
+    stamps.entries.every(({ ownsRenewTime, at }) => ownsRenewTime || (at ?? 0) < renewedAt)
+  );
+}
+
 /** The record of a state, or null if it is missing or unreadable. */
 export function recordOf(state: LockState | null): LockRecord | null {
   return state?.reading.kind === 'record' ? state.reading.record : null;

@@ -3,6 +3,7 @@
  */
 import type { Observation, PodRef } from './facts.ts';
 import type { LockState } from './lock.ts';
+import type { ResourceVersion } from './resource-version.ts';
 import { tenureOf, type Assertion, type TenureMarks } from './shared-facts.ts';
 import { recordOf } from './stamps.ts';
 import type { Interval, MonotonicMs, ServerMs } from './time.ts';
@@ -16,15 +17,17 @@ export interface Pair {
 /** When the holder's tenure began. If the state came from a list, a change of holder may have been missed. */
 export interface Tenure extends TenureMarks {
   /** It began after this version. */
-  readonly after: number;
+  readonly after: ResourceVersion;
+  /** The first version at which the holder was seen. */
+  readonly heldFrom: ResourceVersion;
   /** From this version on, no change of holder was missed. */
-  readonly seenFrom: number;
+  readonly seenFrom: ResourceVersion;
 }
 
 export interface Stored extends Pair {
   readonly state: LockState;
   /** The resource version. If the state has none, a local counter that preserves the order. */
-  readonly version: number;
+  readonly version: ResourceVersion;
   /** When the pair was stored: not before `since.min` (-Infinity: unknown), not after `since.max`. */
   readonly since: Interval;
   readonly stampedAt: ServerMs | null;
@@ -48,6 +51,16 @@ export function authorsOf(
 ): readonly (PodRef | null)[] {
   if (holder === null) return [];
   return tenureOf(asserted, { ...tenure, uid: state.uid, holder, upTo }).map(({ pod }) => pod);
+}
+
+/** The pod that took the lock for its holder. An assertion is only a renewal if the holder was seen stored before it. */
+export function takerOf(
+  { state, holder, version, tenure }: Stored,
+  asserted: readonly Assertion[],
+): PodRef | null {
+  if (holder === null) return null;
+  const [first] = tenureOf(asserted, { ...tenure, uid: state.uid, holder, upTo: version });
+  return first !== undefined && first.version <= tenure.heldFrom ? first.pod : null;
 }
 
 export function lastPod(authors: readonly (PodRef | null)[]): PodRef | null {

@@ -59,15 +59,21 @@ function wasStaleWhenCreated(state: LockState): boolean {
   return renewedAt + leaseDurationMs <= state.createdAt;
 }
 
-/** Detects planted entries, whatever the state of the lock (clause U19). Null if there are none. */
-export function findPlantedEntries(write: LockWrite): Finding | null {
-  const { before, after } = write;
+/**
+ * Detects planted entries, whatever the state of the lock (clause U19). Null if there are none.
+ *
+ * @param mayAddOne whether a list that is too long may still grow by the requester's own entry
+ */
+export function findPlantedEntries({ before, after }: LockWrite, mayAddOne = false): Finding | null {
   if (after === null) return null;
-  if (after.stamps.count > stampEntriesMax && after.stamps.count > (before?.stamps.count ?? 0)) {
-    return tampered('U19', `managedFields grows to ${after.stamps.count} entries`);
-  }
-  if (surplusEntries(before, after).every(({ key }) => entryOf(before, key) !== undefined)) return null;
-  return tampered('U19', 'managedFields gains entries that the API server did not write for this request');
+  const { count } = after.stamps;
+  const growth = count > stampEntriesMax ? count - (before?.stamps.count ?? 0) : 0;
+  if (growth > (mayAddOne ? 1 : 0)) return tampered('U19', `managedFields grows to ${count} entries`);
+  if (surplusEntries(before, after).some(({ key }) => entryOf(before, key) === undefined))
+    return tampered('U19', 'managedFields gains entries that the API server did not write for this request');
+  if (growth <= 0) return null;
+  const summary = `managedFields grows to ${count} entries, and each one slows down the renewals`;
+  return { ...tampered('U19', 'let all candidates use the same field manager'), summary, atMost: 'Warn' };
 }
 
 /**
@@ -101,7 +107,10 @@ function tampered(clause: 'U18' | 'U19', detail: string): Finding {
 
 /** Changed entries that the request does not explain. The API server stamps only one entry per request: the requester's. */
 function surplusEntries(before: LockState | null, after: LockState): readonly StampEntry[] {
-  const touched = after.stamps.entries.filter(
+  // Of a long list, only the owners are certain to have been read.
+  const isCut = before !== null && before.stamps.count > before.stamps.entries.length;
+  const compared = after.stamps.entries.filter((entry) => !isCut || entry.ownsRenewTime || entry.ownsHolder);
+  const touched = compared.filter(
     ({ manager, key, at }) =>
       manager !== mergedManager && manager !== adoptedManager && entryOf(before, key)?.at !== at,
   );

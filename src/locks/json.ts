@@ -28,3 +28,18 @@ export function listAt(value: unknown, ...path: readonly string[]): readonly unk
   const found: unknown = at(value, ...path);
   return Array.isArray(found) ? found : [];
 }
+
+/** The object at `path`, or an empty one. */
+export function objectAt(value: unknown, ...path: readonly string[]): JsonObject {
+  const found = at(value, ...path);
+  return isObject(found) ? found : {};
+}
+
+/** Undefined if `text` is not JSON. */
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

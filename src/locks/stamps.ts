@@ -3,7 +3,7 @@
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/apis/meta/v1/types.go (ManagedFieldsEntry)
  */
 import { stampEntriesMax, type StampEntry, type Stamps } from '../core/lock.ts';
-import { isObject, at, listAt, textAt } from './json.ts';
+import { at, isObject, listAt, textAt } from './json.ts';
 import { instantOf } from './recorded-time.ts';
 
 /** The paths of the renew time and the holder in an entry's `fieldsV1`. */
@@ -15,8 +15,15 @@ export interface OwnedFields {
 /** Never throws. An entry that is not an object is counted, but has no time and owns nothing. */
 export function readStamps(object: unknown, fields: OwnedFields): Stamps {
   const list = listAt(object, 'metadata', 'managedFields');
-  const entries = list.slice(0, stampEntriesMax).map((entry) => readEntry(entry, fields));
-  return { entries, count: list.length };
+  const kept = list.length <= stampEntriesMax ? list : ownersFirst(list, fields).slice(0, stampEntriesMax);
+  return { entries: kept.map((entry) => readEntry(entry, fields)), count: list.length };
+}
+
+/** The API server sorts entries from old to new, so the evidence is at the end of a long list. */
+function ownersFirst(list: readonly unknown[], fields: OwnedFields): readonly unknown[] {
+  const owns = (entry: unknown, path: readonly string[]): boolean => isObject(at(entry, 'fieldsV1', ...path));
+  const isOwner = (entry: unknown): boolean => owns(entry, fields.renewTime) || owns(entry, fields.holder);
+  return [...list.filter(isOwner), ...list.filter((entry) => !isOwner(entry))];
 }
 
 function readEntry(entry: unknown, fields: OwnedFields): StampEntry {

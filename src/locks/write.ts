@@ -8,6 +8,7 @@ export interface LockRequest {
   readonly kind: { readonly group: string; readonly kind: string };
   readonly subResource: string;
   readonly namespace: string;
+  /** Empty for a create with `generateName` and for each object of a deletecollection. */
   readonly name: string;
   readonly operation: 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT';
   readonly userInfo: {
@@ -15,7 +16,9 @@ export interface LockRequest {
     readonly groups: readonly string[];
     readonly extra: Readonly<Record<string, readonly string[]>>;
   };
+  /** A JSON object for CREATE and UPDATE. */
   readonly object: unknown;
+  /** A JSON object for UPDATE and DELETE. */
   readonly oldObject: unknown;
   readonly dryRun: boolean;
   readonly fieldManager?: string | null;
@@ -25,9 +28,10 @@ export interface LockRequest {
 export const releaseManager = 'lockwarden-release';
 export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 
-/** SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/authentication/serviceaccount/util.go (PodNameKey, PodUIDKey) */
+/** SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/authentication/serviceaccount/util.go (PodNameKey, PodUIDKey, NodeNameKey) */
 const podNameKey = 'authentication.kubernetes.io/pod-name';
 const podUidKey = 'authentication.kubernetes.io/pod-uid';
+const nodeNameKey = 'authentication.kubernetes.io/node-name';
 
 /** Returns the write, or the reason why the request is not a write to a lock. */
 export function toLockWrite(request: LockRequest): LockWrite | { readonly notALock: string } {
@@ -61,6 +65,7 @@ function stateOf(kind: LockKind, object: unknown): LockState | null {
 export function requesterOf({ username, groups, extra }: LockRequest['userInfo']): Requester {
   const name = extra[podNameKey]?.[0];
   const uid = extra[podUidKey]?.[0];
-  const pod = name === undefined || uid === undefined ? null : { name, uid };
-  return { username, groups, pod };
+  if (name === undefined || uid === undefined) return { username, groups, pod: null };
+  const node = extra[nodeNameKey]?.[0];
+  return { username, groups, pod: node === undefined ? { name, uid } : { name, uid, node } };
 }

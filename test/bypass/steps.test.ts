@@ -96,6 +96,7 @@ describe.each([
 
   it('races the winner of a legal takeover: refused', async () => {
     world.advance(15_000);
+    world.livingPods.add('c');
     expect((await world.write(pod('c'), { holder: 'c', transitions: 1 })).allowed).toBe(true);
     world.advance(10);
     expect((await world.write(thief, { holder: 'b', transitions: 2 })).allowed).toBe(false);

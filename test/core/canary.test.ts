@@ -25,5 +25,6 @@ it.each<[string, Partial<LockWrite>]>([
 
 it('a dry-run update is a canary request, and is judged by the defaults under its own policy name', () => {
   expect(isCanaryAttempt(attempt, 'own')).toBe(true);
-  expect(canarySettings).toEqual({ ...builtInDefaults, policy: 'built-in canary' });
+  const enforcement = { ...builtInDefaults.enforcement, HandedOn: 'Deny', DeadHolderTakeover: 'Deny' };
+  expect(canarySettings).toEqual({ ...builtInDefaults, policy: 'built-in canary', enforcement });
 });

@@ -153,10 +153,10 @@ describe('the question whether the holder’s process still runs', () => {
     expect(decide(createdFor('b'), predecessor(2000), builtInDefaults).violations).toEqual([]);
   });
 
-  it('includes the holder and the time of the last renewal', () =>
+  it('includes the holder, and no times if the lock has no stamp to check them by', () =>
     expect(decide(releasedBy(), live, builtInDefaults).question).toEqual({
       pod: holderPod,
-      tenancy: { holder: 'a', acquiredAt: t0, renewedAt: t0 },
+      tenancy: { holder: 'a', acquiredAt: null, renewedAt: null, aheadMs: 0, isAppointed: false },
       version: untracked.version,
     }));
 
@@ -215,7 +215,13 @@ describe('the effect of an allowed write', () => {
     [
       'a first renew time is a renewal',
       then({}, heldWithout({ renewed: null, acquired: t0 }), pod('a')),
-      { kind: 'asserted', holder: 'a', renewTime: new Date(t0 + 2000).toISOString(), pod: holderPod },
+      {
+        kind: 'asserted',
+        holder: 'a',
+        renewTime: new Date(t0 + 2000).toISOString(),
+        pod: holderPod,
+        renews: true,
+      },
     ],
     [
       'a lengthening that renews nothing asserts nothing',

@@ -68,7 +68,8 @@ describe('a holder identity', () => {
     'backup-2026-12-18',
     'operator',
     'operator-7d4b',
-    'my-operator-7d4b9',
+    'operator-7d4b90',
+    'myoperator-7d4b9',
   ])('that is not specific to one pod makes no requester foreign: %s', (holder) =>
     expect(relationTo(holder, pod('operator-x'), whileIt('running'))).toBe('unknown'),
   );
@@ -77,6 +78,9 @@ describe('a holder identity', () => {
     'operator-7d4b9',
     `operator-7d4b9_${uuid}`,
     'team/operator-7d4b9',
+    'my-operator-7d4b9',
+    'operator-7d4b9-external-controller',
+    'operator-7d4b9.operator.team.svc',
     'operator-7d4b9:8080',
     `node-1_${uuid}`,
     uuid.toUpperCase(),

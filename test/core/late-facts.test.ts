@@ -47,7 +47,7 @@ function admitted(state: LockState, by: PodRef | null): Step {
     memories.afterAdmission(memory, { kind: 'asserted', holder: holder!, renewTime, pod: by }, now);
 }
 function admittedDeletion(attribution: Suspicion): Step {
-  return (memory) => memories.afterAdmission(memory, { kind: 'deleted', state: held, attribution }, now);
+  return (memory) => memories.afterAdmission(memory, { kind: 'ended', state: held, attribution }, now);
 }
 function lookedUp(attribution: Attribution): Step {
   return (memory) => memories.afterAttribution(memory, held, attribution, at(t0));

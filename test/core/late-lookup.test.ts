@@ -33,7 +33,7 @@ describe('a write that passes before the lookup has finished', () => {
     ['a deletion', remove(untracked)],
   ])('is suspected, and attributed later: %s', (_, write) => {
     expect(decide(write, known('unknown'), builtInDefaults).effect).toEqual({
-      kind: 'deleted',
+      kind: 'ended',
       state: untracked,
       attribution: 'suspected',
     });

@@ -36,7 +36,7 @@ const asserted = (state: LockState, podUid: string | null = null): Effect => {
   return { kind: 'asserted', holder, renewTime: renewTime?.raw ?? null, pod };
 };
 const deleted = (state: LockState, attribution: 'holder' | 'system' | 'other' | 'unknown'): Effect => ({
-  kind: 'deleted',
+  kind: 'ended',
   state,
   attribution,
 });

@@ -1,6 +1,13 @@
 /** Which pod states prove that the holder's process has ended. */
 import { describe, expect, it } from 'vitest';
-import { processEnd, processState, type ContainerReport, type PodReport } from '../../src/core/process.ts';
+import {
+  processEnd,
+  processState,
+  tenancyOf,
+  type ContainerReport,
+  type PodReport,
+} from '../../src/core/process.ts';
+import { record, stored, t0 } from '../support/locks.ts';
 
 const uid = 'aaaaaaaa-0000-4000-8000-000000000001';
 const ownUuid = 'bbbbbbbb-0000-4000-8000-000000000002';
@@ -25,7 +32,11 @@ const crashed = (at: number): ContainerReport => ({ ...ended(at), isOver: false 
 const noStatus: ContainerReport = { name: 'main', endedAt: null, isOver: false, runningSince: null };
 
 const pod = (containers: readonly ContainerReport[], more: Partial<PodReport> = {}): PodReport => ({
+  name: 'op-0',
+  createdAt: 0,
   uid,
+  restartsAll: false,
+  hostNames: ['node-1'],
   isDeleted: false,
   isLast: false,
   isScheduled: true,
@@ -39,6 +50,18 @@ describe('the end of a process is proven', () =>
   it.each([
     ['a crashed container waits', pod([crashed(30_000)]), tenancy, 'ContainerEnded'],
     ['a crashed container runs again', pod([running(31_000, 30_000)]), tenancy, 'ContainerEnded'],
+    [
+      'the end was reported within the second before',
+      pod([crashed(30_000)], { reportedAt: 29_000 }),
+      tenancy,
+      'ContainerEnded',
+    ],
+    [
+      'the clocks of the node and of the holder are ahead alike',
+      pod([crashed(30_000)], { reportedAt: 20_000 }),
+      { ...tenancy, aheadMs: 9_000 },
+      'ContainerEnded',
+    ],
     ['a pod terminates gracefully', pod([ended(42_000)], last), byPodName, 'PodEnded'],
     [
       'the pod is gone, its containers had ended',
@@ -51,6 +74,25 @@ describe('the end of a process is proven', () =>
       pod([crashed(30_000), running(0, null, 'proxy')]),
       { ...tenancy, container: 'main' },
       'ContainerEnded',
+    ],
+    [
+      'the identity is only a UUID',
+      pod([crashed(30_000)]),
+      { ...tenancy, holder: ownUuid },
+      'ContainerEnded',
+    ],
+    ['the identity is the pod’s uid', pod([ended(30_000)], last), { ...tenancy, holder: uid }, 'PodEnded'],
+    [
+      'the identity has the host name of the pod’s node',
+      pod([crashed(30_000)], { hostNames: null }),
+      { ...tenancy, holder: `ip-10-0-0-1_${ownUuid}` },
+      'ContainerEnded',
+    ],
+    [
+      'a helper had finished long before the pod',
+      pod([ended(42_000), ended(1_000, 'setup')], last),
+      byPodName,
+      'PodEnded',
     ],
     [
       'the pod was deleted before it was scheduled',
@@ -92,10 +134,16 @@ describe('the end of a process is not proven', () => {
       'the lock was renewed after a container had ended',
     ],
     [
-      'the identity of a terminated pod is still in use',
-      pod([ended(42_000)], last),
-      { ...byPodName, renewedAt: 44_000 },
-      'the lock was renewed after a container had ended',
+      'a run that was started before the last renewal has not updated the acquire time',
+      pod([running(29_000, 28_000)]),
+      tenancy,
+      'a container that runs may have renewed the lock',
+    ],
+    [
+      'an earlier run ended while the clock of the node was ahead',
+      pod([running(91_000, 90_000)], { reportedAt: 6_000 }),
+      tenancy,
+      'the clock of its node was set back after a container had ended',
     ],
     ['it is being deleted and still runs', pod([running(0)], last), tenancy, 'container main has not ended'],
     ['the container has no status', pod([noStatus], last), tenancy, 'container main has not ended'],
@@ -116,10 +164,62 @@ describe('the end of a process is not proven', () => {
     expect(processState(report, known)).toBe('running');
   });
 
+  it.each([
+    ['a terminated pod', pod([ended(42_000)], last), byPodName],
+    ['a crashed container', pod([running(43_000, 42_000)]), tenancy],
+  ])('when the identity of %s is still in use', (_, report, known) => {
+    const renewed = { ...known, renewedAt: 44_000 };
+    expect(processEnd(report, renewed)).toEqual({
+      proof: null,
+      why: 'the lock was renewed after a container had ended',
+    });
+    expect(processState(report, renewed)).toBe('outlived');
+  });
+
+  it.each([
+    ['a component', { holder: 'storage-plugin' }, {}],
+    ['a node', { holder: 'node-1' }, {}],
+    ['a resource whose UUID the pod was given', { holder: ownUuid }, { uuids: [uid, ownUuid] }],
+    ['a process on another host', { holder: `db-0_${ownUuid}` }, {}],
+    ['a process that another program renews for', { holder: ownUuid, isAppointed: true }, {}],
+  ])('when a pod has ended that took the lock for %s', (_, known, more) => {
+    const report = pod([ended(30_000)], { ...last, ...more });
+    expect(processEnd(report, { ...tenancy, ...known }).proof).toBeNull();
+    expect(processState(report, { ...tenancy, ...known })).toBe('unknown');
+  });
+
   it('when the pod was force-deleted while it was running', () => {
     const report = pod([running(0)], { ...last, isDeleted: true });
     expect(processState(report, tenancy)).toBe('abandoned');
   });
 
   it('when there is no pod report', () => expect(processState(null, tenancy)).toBe('unknown'));
+});
+
+describe('the times of a tenancy', () => {
+  const hourMs = 3_600_000;
+  const writtenWith = (offsetMs: number) =>
+    record({ acquired: t0 - 60_000 + offsetMs, renewed: t0 + offsetMs });
+
+  it.each([
+    ['are the holder’s own if the API server agrees', 400, t0 + 400, 400],
+    ['are moved forward if the holder writes local time west of UTC', -5 * hourMs, t0, 0],
+    ['are never moved back, because the node’s clock may be ahead too', hourMs, t0 + hourMs, hourMs],
+  ])('%s', (_, offsetMs, renewedAt, aheadMs) =>
+    expect(tenancyOf(stored(writtenWith(offsetMs), t0 + 500))).toEqual({
+      holder: 'a',
+      acquiredAt: renewedAt - 60_000,
+      renewedAt,
+      aheadMs,
+      isAppointed: false,
+    }),
+  );
+
+  it('are unknown without a stamp', () =>
+    expect(tenancyOf(stored(writtenWith(0), t0, null))).toMatchObject({ acquiredAt: null, renewedAt: null }));
+
+  it('come from an appointed holder if another field manager renews', () => {
+    const appointed = stored(writtenWith(0), t0, 'picker');
+    expect(tenancyOf(stored(writtenWith(2_000), t0 + 2_000, 'op', appointed))?.isAppointed).toBe(true);
+  });
 });

@@ -175,7 +175,8 @@ const anyFacts: fc.Arbitrary<Facts> = fc.record({
   ),
   bindings: fc.record({
     holderPod: podRef,
-    holderProcess: fc.constantFrom('running', 'ended', 'abandoned', 'unknown', 'unasked'),
+    takenBy: podRef,
+    holderProcess: fc.constantFrom('running', 'outlived', 'ended', 'abandoned', 'unknown', 'unasked'),
     requesterAsserted: fc.option(fc.constantFrom('a', 'b')),
     requesterSuperseded: fc.boolean(),
   }),

@@ -18,6 +18,9 @@ const refused: readonly Reason[] = [
 ];
 
 const warnedAbout: readonly Reason[] = [
+  'HandedOn',
+  'DeadHolderTakeover',
+  'LockOfAnotherKind',
   'UncertainExpiry',
   'UntimedRecord',
   'UnreadableRecord',

@@ -146,7 +146,9 @@ describe('replicas that share facts', () => {
             for (const name of ['A', 'B', 'C']) {
               const decision = await history.end(name, end);
               if (decision?.outcome === 'Deny') denied += 1;
-              if (all?.outcome === 'Allow')
+              // An early takeover passes only on evidence about the holder's pod, which a replica may lack.
+              const isEarly = all?.violations.some(({ clause }) => clause === 'U20' || clause === 'U21');
+              if (all?.outcome === 'Allow' && isEarly === false)
                 expect(decision?.violations.filter((v) => v.enforcement === 'Deny')).toEqual([]);
             }
           }

@@ -220,7 +220,7 @@ const foreignWrites: readonly Case[] = [
   },
   {
     code: 'U3 PrematureRecreation Deny',
-    summary: `${recreated} (another pod had released it, or cut its lease short)`,
+    summary: `${recreated.replace('deleted', 'released or cut short')} (another pod had released it, or cut its lease short)`,
     write: taken({}, { ...free, uid: heldByA.uid }),
     known: predecessor(),
   },

@@ -73,6 +73,13 @@ function stampsAfter(c: Case, after: LockState, before: LockState | null): LockS
   }
 }
 
+const podZ = { namespace: 'team', name: 'z', uid: 'z' };
+const uuid = '0f3b1c9e-5a77-4a0e-9b6a-0d1f2e3c4b5a';
+const holders: Partial<Record<Case['requester'], string>> = {
+  resourceOutlived: uuid,
+  appointed: `a_${uuid}`,
+};
+
 function requesterOf(c: Case): { requester: Requester; bindings: Partial<Facts['bindings']> } {
   const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
   switch (c.requester) {
@@ -91,6 +98,25 @@ function requesterOf(c: Case): { requester: Requester; bindings: Partial<Facts['
       return { requester: pod('z'), bindings: { holderPod, holderProcess: 'ended' } };
     case 'boundPodUnknown':
       return { requester: pod('z'), bindings: { holderPod, holderProcess: 'unknown' } };
+    case 'boundPodOutlived':
+    case 'resourceOutlived':
+      return { requester: pod('z'), bindings: { holderPod, takenBy: holderPod, holderProcess: 'outlived' } };
+    case 'keeper':
+      return { requester: pod('z'), bindings: { holderPod: podZ, takenBy: podZ, holderProcess: 'running' } };
+    case 'renewer':
+      return {
+        requester: pod('z'),
+        bindings: { holderPod: podZ, takenBy: { ...podZ, name: 'y', uid: 'y' } },
+      };
+    case 'appointed':
+      return { requester: pod('a'), bindings: { holderPod: podZ, takenBy: podZ, holderProcess: 'running' } };
+    case 'longhorn':
+      return { requester: user('system:serviceaccount:team:longhorn-service-account'), bindings: {} };
+    case 'formerNode':
+      return {
+        requester: { ...pod('y'), pod: { name: 'y', uid: 'y', node: 'node-1' } },
+        bindings: { holderPod: podZ, holderProcess: 'running', requesterAsserted: 'node-1' },
+      };
     case 'noBinding':
       return { requester: user(), bindings: {} };
     case 'apiServer':
@@ -99,12 +125,13 @@ function requesterOf(c: Case): { requester: Requester; bindings: Partial<Facts['
 }
 
 function inputOf(c: Case): { write: LockWrite; known: Facts } {
-  const before = carry(c.before, 'a', recordedAt);
+  const holder = holders[c.requester] ?? 'a';
+  const before = carry(c.before, holder, recordedAt);
   const newlyRenewedAt = c.clock === 'right' ? renewedAt : renewedAt - behindMs;
-  const carried = carry(c.after, c.sameHolder ? 'a' : 'b', c.renewed ? newlyRenewedAt : recordedAt);
+  const carried = carry(c.after, c.sameHolder ? holder : 'b', c.renewed ? newlyRenewedAt : recordedAt);
   const after = carried === null ? null : stampsAfter(c, { ...carried, uid: before?.uid ?? '' }, before);
   const { requester, bindings } = requesterOf(c);
-  const deletedState = stored(record({ holder: 'a' }), t0, null);
+  const deletedState = stored(record({ holder }), t0, null);
   const known = facts({
     bindings,
     observation: observed(c.age, before),
@@ -152,6 +179,13 @@ function* cases(): Generator<Case> {
                 'boundPodGone',
                 'boundPodUnknown',
                 'noBinding',
+                'boundPodOutlived',
+                'resourceOutlived',
+                'keeper',
+                'renewer',
+                'appointed',
+                'longhorn',
+                'formerNode',
                 'apiServer',
               ] as const)
                 for (const stamps of operation === 'DELETE'

@@ -27,6 +27,17 @@ export interface Case {
     | 'boundPodGone'
     | 'boundPodUnknown'
     | 'noBinding'
+    /** The holder's pod has ended, and somebody has renewed since. The holder names that pod, or is a bare UUID. */
+    | 'boundPodOutlived'
+    | 'resourceOutlived'
+    /** The holder is no pod. The requester's pod took the lock for it, or has only renewed it. */
+    | 'keeper'
+    | 'renewer'
+    /** The holder names the requester's pod, and another pod stored it. */
+    | 'appointed'
+    /** The holder is no pod, and the requester is Longhorn, or a former holder that went by its node's name. */
+    | 'longhorn'
+    | 'formerNode'
     | 'apiServer';
   readonly stamps: 'intact' | 'reset' | 'planted';
   readonly tombstone: 'none' | 'byOther' | 'byUnknown';
@@ -51,13 +62,17 @@ function violations(c: Case): string[] {
   const found: string[] = [];
   const live = timed(c.before) && c.age === 'live';
   const doubt = timed(c.before) && c.age === 'doubt';
-  const foreign = ['otherIdentity', 'boundPodRuns', 'boundPodDeleted'].includes(c.requester);
+  const foreign = ['otherIdentity', 'boundPodRuns', 'boundPodDeleted', 'boundPodOutlived'].includes(
+    c.requester,
+  );
+  const isSuspected = c.requester === 'boundPodUnknown' || c.requester === 'formerNode';
 
   if (c.operation === 'DELETE') {
-    if (live && c.requester !== 'own' && c.requester !== 'apiServer') found.push('D4 Audit');
+    if (live && !['own', 'keeper', 'renewer', 'appointed', 'apiServer'].includes(c.requester))
+      found.push('D4 Audit');
     return found;
   }
-  if (c.clock === 'behind') found.push(...byAWrongClock(c));
+  if (c.clock === 'behind' && isElection(c)) found.push(...byAWrongClock(c));
   if (c.stamps === 'planted' && (live || doubt || !changesStampsOnly(c))) found.push('U19 Deny');
   if (c.stamps !== 'intact' && (live || doubt) && carriesRenewTime(c.after)) {
     found.push('U18 Deny');
@@ -80,24 +95,24 @@ function violations(c: Case): string[] {
   }
   if (!held(c.after)) {
     if (live && foreign) found.push('U11 Deny');
-    if (live && c.requester === 'boundPodUnknown') found.push('U11 Warn');
+    if (live && isSuspected) found.push('U11 Warn');
     return found;
   }
   if (!c.sameHolder) {
-    if (!timed(c.before)) found.push('U12 Warn');
-    if (live) found.push('U15 Deny');
+    if (!timed(c.before) && isElection(c)) found.push('U12 Warn');
+    if (live) found.push(earlyTakeover(c));
     if (doubt) found.push('U13 Warn');
     found.push(...afterDeletion(c, 'U3', foreign));
     return found;
   }
   if (strips(c)) {
-    if (live) found.push('U7 Deny');
+    if (live) found.push(c.requester === 'longhorn' ? 'U7 Warn' : 'U7 Deny');
     if (doubt) found.push('U7 Warn');
     return found;
   }
   if (shortens(c)) {
     if (live && foreign) found.push('U6 Deny');
-    if (live && c.requester === 'boundPodUnknown') found.push('U6 Warn');
+    if (live && isSuspected) found.push('U6 Warn');
     return found;
   }
   const [then, now] = [seconds[c.before], seconds[c.after]];
@@ -105,6 +120,15 @@ function violations(c: Case): string[] {
   if (!longer && !c.renewed && c.before === c.after) return found;
   if (live && (c.requester === 'otherIdentity' || (longer && foreign))) found.push('U8 Deny');
   return found;
+}
+
+function earlyTakeover({ requester }: Case): string {
+  if (requester === 'keeper' || requester === 'longhorn') return 'U20 Warn';
+  return requester === 'boundPodGone' ? 'U21 Warn' : 'U15 Deny';
+}
+
+function isElection({ before, after }: Case): boolean {
+  return [before, after].some((each) => each === 'free' || seconds[each] !== undefined);
 }
 
 /** Backup tools write like this. A creation always counts, because it brings its own stamps. */

@@ -43,7 +43,7 @@ describe('D2: cleanup by the control plane', () => {
   for (const username of system) {
     it(`D2: ${username} deletes a live lock, and no tombstone stays`, () => {
       const decision = judge(remove(heldByA, user(username)), facts({ observation: live, bindings }));
-      expect(decision.effect).toMatchObject({ kind: 'deleted', attribution: 'system' });
+      expect(decision.effect).toMatchObject({ kind: 'ended', attribution: 'system' });
       expect(decision).toMatchObject({ outcome: 'Allow', violations: [], question: null });
     });
   }
@@ -87,7 +87,7 @@ describe('D3: the holder deletes its own lock', () =>
     const decision = judge(remove(heldByA, pod('a')), facts({ observation: live, bindings }));
     expect(decision).toMatchObject({ outcome: 'Allow', violations: [], question: null });
     expect(decision.effect).toEqual({
-      kind: 'deleted',
+      kind: 'ended',
       state: heldByA,
       attribution: 'holder',
     });
@@ -102,7 +102,7 @@ describe('D4: another deletes a live lock', () => {
       { clause: 'D4', reason: 'LiveLockDeleted', enforcement: 'Audit' },
     ]);
     expect(decision.effect).toEqual({
-      kind: 'deleted',
+      kind: 'ended',
       state: heldByA,
       attribution: 'other',
     });

@@ -1,0 +1,13 @@
+/** Locks of other programs in lockwarden's namespace. No lock there is judged, so their owners must be told. */
+import { canaryName } from './canary.ts';
+import type { LockRef } from './lock.ts';
+
+/** The election, the canary and the heartbeat. */
+const ownLeases: readonly string[] = ['lockwarden', canaryName, 'lockwarden-guard'];
+
+export function isNeighbour({ kind, namespace, name }: LockRef, ownNamespace: string): boolean {
+  return namespace === ownNamespace && !(kind === 'Lease' && ownLeases.includes(name));
+}
+
+export const neighbourAdvice =
+  'no lock in lockwarden’s namespace is judged: move the program to another one, or give lockwarden a namespace of its own';
