@@ -7,7 +7,7 @@ import { LockwardenError } from '../errors.ts';
 import { whyUnreadable } from '../input/files.ts';
 import { impersonationHeaders, trimmed } from './client.ts';
 import { credentialOf, renewCredential, type ExecPlugin } from './exec-plugin.ts';
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from './json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 
 /** A context of a kubeconfig with its cluster and its user, as they are written there, but with absolute paths. */
 export interface ChosenContext {
@@ -24,7 +24,7 @@ export class KubectlConfig extends KubeConfig {
   constructor({ name, context, cluster, user }: ChosenContext) {
     super();
     // client-node omits the certificate authority if there is no user.
-    const names = { cluster: stringAt(context, 'cluster'), user: stringAt(context, 'user') || 'nobody' };
+    const names = { cluster: textAt(context, 'cluster'), user: textAt(context, 'user') || 'nobody' };
     const { exec, ...others } = user;
     this.loadFromString(
       JSON.stringify({
@@ -72,15 +72,15 @@ function forClientNode(cluster: JsonObject): JsonObject {
   return {
     ...others,
     // If both are set, client-node prefers the file and kubectl the data.
-    ...(stringAt(cluster, 'certificate-authority-data') === '' && { 'certificate-authority': file }),
+    ...(textAt(cluster, 'certificate-authority-data') === '' && { 'certificate-authority': file }),
     // Without this flag, client-node refuses http.
-    ...(stringAt(cluster, 'server').startsWith('http:') && { 'insecure-skip-tls-verify': true }),
+    ...(textAt(cluster, 'server').startsWith('http:') && { 'insecure-skip-tls-verify': true }),
   };
 }
 
 /** `tokenFile` takes precedence over `token`. client-node rereads the file every minute, but supports it only as an auth provider. */
 function tokenFile(user: JsonObject): JsonObject {
-  const file = stringAt(user, 'tokenFile');
+  const file = textAt(user, 'tokenFile');
   return file === ''
     ? {}
     : { token: null, 'auth-provider': { name: 'tokenFile', config: { tokenFile: file } } };
@@ -88,10 +88,10 @@ function tokenFile(user: JsonObject): JsonObject {
 
 /** SOURCE: https://kubernetes.io/docs/reference/config-api/client-authentication.v1/#client-authentication-k8s-io-v1-Cluster */
 function clusterInformation(cluster: JsonObject): JsonObject {
-  const file = stringAt(cluster, 'certificate-authority');
+  const file = textAt(cluster, 'certificate-authority');
   const { extensions, ...fields } = cluster;
-  const extension = arrayAt(extensions).find(
-    (each) => stringAt(each, 'name') === 'client.authentication.k8s.io/exec',
+  const extension = listAt(extensions).find(
+    (each) => textAt(each, 'name') === 'client.authentication.k8s.io/exec',
   );
   return {
     ...(file !== '' && { 'certificate-authority-data': authorityIn(file) }),
@@ -114,12 +114,12 @@ function authorityIn(file: string): string {
 }
 
 function impersonationOf(user: JsonObject): OutgoingHttpHeaders {
-  const name = stringAt(user, 'as');
+  const name = textAt(user, 'as');
   if (name === '') return {};
   return impersonationHeaders({
     user: name,
-    uid: stringAt(user, 'as-uid'),
-    groups: arrayAt(user, 'as-groups').map(String),
+    uid: textAt(user, 'as-uid'),
+    groups: listAt(user, 'as-groups').map(String),
     extra: objectAt(user, 'as-user-extra') as Readonly<Record<string, readonly string[]>>,
   });
 }

@@ -7,12 +7,16 @@
  */
 import * as http from 'node:http';
 import * as https from 'node:https';
+import { setTimeout as delay } from 'node:timers/promises';
+import { monotonicMs } from '../core/time.ts';
 import { messageOf, systemCodeOf } from '../errors.ts';
 import { Deadline } from './deadline.ts';
 import { errorOfStatus, errorOfTransport, KubeError } from './errors.ts';
+import type { MonotonicClock, Sleep } from './ports.ts';
 import { loginMs } from './exec-plugin.ts';
-import { parseJson } from './json.ts';
+import { parseJson } from '../locks/json.ts';
 import { addressOf } from './proxy.ts';
+import { retryThrottled } from './throttling.ts';
 
 /** A request. `path` starts with a slash and is percent-encoded; `body` is sent as JSON. */
 export interface KubeRequest {
@@ -29,6 +33,8 @@ export interface KubeRequest {
   readonly timeoutMs?: number;
   /** Largest answer that is read, in bytes. Default: `answerBytesMax`. */
   readonly bytesMax?: number;
+  /** Whether the request is sent again after a 429. Default: true. */
+  readonly isRepeated?: boolean;
 }
 
 /** An answer with a 2xx status. */
@@ -96,6 +102,32 @@ export interface KubeClientOptions {
 
 /** A client for the current context of `config`, with connections of its own. */
 export function createKubeClient(config: ApiConfig, options: KubeClientOptions = {}): KubeClient {
+  return withRetryAfter(createTransport(config, options), {
+    clock: { monotonicMs: () => monotonicMs(performance.now()) },
+    // Unlike `timerSleep`, this timer keeps a command alive while it waits.
+    sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
+  });
+}
+
+/** Makes a client repeat requests after a 429, as `Retry-After` says and as far as their timeout allows. */
+export function withRetryAfter(
+  client: KubeClient,
+  time: { readonly clock: MonotonicClock; readonly sleep: Sleep },
+): KubeClient {
+  const retried = <T>(request: KubeRequest, send: (attempt: KubeRequest) => Promise<T>): Promise<T> => {
+    if (request.isRepeated === false) return send(request);
+    const limits = { timeoutMs: request.timeoutMs ?? timeoutMsDefault, signal: request.signal };
+    return retryThrottled((timeoutMs) => send({ ...request, timeoutMs }), limits, time);
+  };
+  return {
+    server: client.server,
+    request: (request) => retried(request, (attempt) => client.request(attempt)),
+    stream: (request) => retried(request, (attempt) => client.stream(attempt)),
+    close: () => client.close(),
+  };
+}
+
+function createTransport(config: ApiConfig, options: KubeClientOptions): KubeClient {
   const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
   const agentOptions = { keepAlive: true, keepAliveMsecs: tcpKeepAliveMs, timeout: idleConnectionMs };
   const base = new URL(server);

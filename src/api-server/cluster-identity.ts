@@ -4,7 +4,7 @@
  */
 import type { KubeClient } from './client.ts';
 import { nullIf } from './errors.ts';
-import { arrayAt, stringAt } from './json.ts';
+import { listAt, textAt } from '../locks/json.ts';
 
 /** Null if the namespace does not exist yet, or listing it is forbidden. @throws KubeError */
 export async function clusterIdentity(client: KubeClient, signal: AbortSignal): Promise<string | null> {
@@ -13,6 +13,6 @@ export async function clusterIdentity(client: KubeClient, signal: AbortSignal): 
   const response = await client
     .request({ method: 'GET', path: '/api/v1/namespaces', query, signal })
     .catch(nullIf('forbidden'));
-  const [namespace] = arrayAt(response?.body, 'items');
-  return stringAt(namespace, 'metadata', 'uid') || null;
+  const [namespace] = listAt(response?.body, 'items');
+  return textAt(namespace, 'metadata', 'uid') || null;
 }

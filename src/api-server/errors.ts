@@ -1,6 +1,6 @@
 /** The errors of requests to the API server, each with a one-line message. */
 import { LockwardenError, messageOf, systemCodeOf } from '../errors.ts';
-import { objectAt, stringAt } from './json.ts';
+import { objectAt, textAt } from '../locks/json.ts';
 
 /**
  * How a request failed. `gone`: the resource version is too old to watch or list from. `malformed`: the answer is not
@@ -68,15 +68,25 @@ export function nullIf(kind: KubeErrorKind): (error: unknown) => null {
   };
 }
 
-/** Whether the API server does not serve the path at all. Such a 404 has no Status reason, unlike one for a missing object. */
+/** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/api/errors/errors.go (NewGenericServerResponse) */
+const noSuchResource = 'the server could not find the requested resource';
+
+/**
+ * Whether the API server does not serve the path at all, as opposed to a missing object. For an unknown group or version it answers in plain
+ * text. For an unknown resource in a known group it answers with a Status that names no object.
+ */
 export function isUnserved(error: unknown): boolean {
-  return error instanceof KubeError && error.status === 404 && error.reason === '';
+  return (
+    error instanceof KubeError &&
+    error.status === 404 &&
+    (error.reason === '' || error.message === noSuchResource)
+  );
 }
 
 /** Converts an error response to a KubeError. `body` is usually a Status, but may be anything. */
 export function errorOfStatus(status: number, body: unknown, retryAfterMs = 0): KubeError {
-  const reason = stringAt(body, 'reason');
-  const serverMessage = stringAt(body, 'message');
+  const reason = textAt(body, 'reason');
+  const serverMessage = textAt(body, 'message');
   const missing = status === 403 ? parseForbidden(serverMessage) : null;
   const kind = kindOf(status, reason);
   const message = missing === null ? sentenceOf(kind, status, serverMessage) : sentenceOfMissing(missing);

@@ -8,7 +8,7 @@ import type { KubeClient } from './client.ts';
 import { KubeError, nullIf, type KubeErrorKind } from './errors.ts';
 import { eventName, eventOf, eventsPath, keyOf, seriesOf, type EventContent, type Series } from './event.ts';
 import { Loop } from './loop.ts';
-import { timerSleep, type Logger, type MonotonicClock, type Sleep } from './ports.ts';
+import type { Logger, MonotonicClock, Sleep } from './ports.ts';
 
 export interface EventRecorderOptions {
   readonly instance: string;
@@ -18,7 +18,7 @@ export interface EventRecorderOptions {
   readonly logger: Logger;
   /** Called for each dropped event: the queue was full or closed, or the write failed. */
   readonly onDrop?: (why: 'noRoom' | 'notWritten') => void;
-  readonly sleep?: Sleep;
+  readonly sleep: Sleep;
 }
 
 /** LIMIT: an entry takes about 1 KiB. Elections and rotations come one at a time, so only an event storm needs more. */
@@ -60,7 +60,7 @@ export class EventRecorder {
   constructor(client: KubeClient, options: EventRecorderOptions) {
     this.#client = client;
     this.#options = options;
-    this.#sleep = options.sleep ?? timerSleep;
+    this.#sleep = options.sleep;
     this.#loop = new Loop({
       check: (signal) => this.#writeNext(signal),
       onError: (error) => options.logger.error({ err: error }, 'events not written'),
@@ -78,7 +78,7 @@ export class EventRecorder {
       return;
     }
     if (series === undefined || series.count === 0 || now - series.seenAt >= seriesWindowMs) {
-      const name = eventName(content, randomBytes(8).toString('hex'));
+      const name = eventName(content, content.id ?? randomBytes(8).toString('hex'));
       series = {
         content,
         name,

@@ -2,7 +2,7 @@
  * Builds Kubernetes Event objects. Pure.
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/events/v1/types.go (Event)
  */
-import type { JsonObject } from './json.ts';
+import type { JsonObject } from '../locks/json.ts';
 import { microTime } from './times.ts';
 
 /** The content of an Event. Callers must escape untrusted text first. */
@@ -22,6 +22,9 @@ export interface EventContent {
   readonly action: string;
   /** A sentence for people. */
   readonly note: string;
+  /** Sixteen characters that make its name unique; by default random ones. Of several Events with one name, only the first is stored. */
+  readonly id?: string;
+  readonly annotations?: Readonly<Record<string, string>>;
 }
 
 /** An event that occurred `count` times. `firstMs` and `lastMs` are Unix milliseconds. */
@@ -41,9 +44,9 @@ const wordLengthMax = 128;
 const nameLengthMax = 236;
 
 /** Events with the same key are merged into one series. */
-export function keyOf({ regarding, type, reason, action, note }: EventContent): string {
+export function keyOf({ regarding, type, reason, action, note, id = '' }: EventContent): string {
   const { apiVersion, kind, namespace, name, uid = '' } = regarding;
-  return JSON.stringify([apiVersion, kind, namespace, name, uid, type, reason, action, note]);
+  return JSON.stringify([apiVersion, kind, namespace, name, uid, type, reason, action, note, id]);
 }
 
 /** Path of the collection that the Event goes into: the object's namespace, or `default` for a cluster-scoped object. */
@@ -65,11 +68,11 @@ export function eventName({ regarding: { name } }: EventContent, suffix: string)
 /** The Event, to be created. `instance` is the replica. */
 export function eventOf(series: Series, instance: string): JsonObject {
   const { name, count, firstMs } = series;
-  const { regarding, type, reason, action, note } = series.content;
+  const { regarding, type, reason, action, note, annotations } = series.content;
   return {
     apiVersion: 'events.k8s.io/v1',
     kind: 'Event',
-    metadata: { name, namespace: namespaceOf(regarding.namespace) },
+    metadata: { name, namespace: namespaceOf(regarding.namespace), ...(annotations && { annotations }) },
     eventTime: microTime(firstMs),
     reportingController: 'lockwarden.dev/lockwarden',
     reportingInstance: instance.slice(0, wordLengthMax),

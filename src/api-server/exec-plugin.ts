@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { systemClock } from '../clock.ts';
 import { systemCodeOf } from '../errors.ts';
-import { arrayAt, isObject, objectAt, parseJson, stringAt, type JsonObject } from './json.ts';
+import { isObject, listAt, objectAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
 
 /** The `exec` fields of a kubeconfig, and the cluster information to pass to the command, if any. */
 export interface ExecPlugin {
@@ -63,8 +63,8 @@ export function renewCredential(plugin: ExecPlugin, sentMs: number): void {
 }
 
 async function runPlugin({ exec, cluster }: ExecPlugin): Promise<PluginCredential> {
-  const command = stringAt(exec, 'command');
-  const mode = stringAt(exec, 'interactiveMode');
+  const command = textAt(exec, 'command');
+  const mode = textAt(exec, 'interactiveMode');
   const interactive = mode !== 'Never' && process.stdin.isTTY;
   if (mode === 'Always' && !interactive)
     throw new Error(`\`${command}\` needs a terminal as its standard input`);
@@ -76,17 +76,17 @@ async function runPlugin({ exec, cluster }: ExecPlugin): Promise<PluginCredentia
   const { status } = objectAt(parseJson(await outputOf(exec, interactive, JSON.stringify(information))));
   if (!isObject(status)) throw new Error(`\`${command}\` did not print an ExecCredential as JSON`);
   return {
-    token: stringAt(status, 'token'),
-    clientCertificateData: stringAt(status, 'clientCertificateData'),
-    clientKeyData: stringAt(status, 'clientKeyData'),
-    expirationTimestamp: stringAt(status, 'expirationTimestamp'),
+    token: textAt(status, 'token'),
+    clientCertificateData: textAt(status, 'clientCertificateData'),
+    clientKeyData: textAt(status, 'clientKeyData'),
+    expirationTimestamp: textAt(status, 'expirationTimestamp'),
   };
 }
 
 async function outputOf(exec: JsonObject, interactive: boolean, information: string): Promise<string> {
-  const command = stringAt(exec, 'command');
-  const env = arrayAt(exec, 'env').map((each) => [stringAt(each, 'name'), stringAt(each, 'value')] as const);
-  const child = spawn(command, arrayAt(exec, 'args').map(String), {
+  const command = textAt(exec, 'command');
+  const env = listAt(exec, 'env').map((each) => [textAt(each, 'name'), textAt(each, 'value')] as const);
+  const child = spawn(command, listAt(exec, 'args').map(String), {
     stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'pipe'],
     timeout: interactive ? loginMs : nonInteractiveTimeoutMs,
     env: { ...process.env, ...Object.fromEntries(env), KUBERNETES_EXEC_INFO: information },
@@ -103,7 +103,7 @@ async function outputOf(exec: JsonObject, interactive: boolean, information: str
     throw new Error(last === '' ? `\`${command}\` ${how}` : last);
   } catch (error) {
     if (systemCodeOf(error) !== 'ENOENT') throw error;
-    const hint = stringAt(exec, 'installHint').trim().replaceAll(/\s+/g, ' ');
+    const hint = textAt(exec, 'installHint').trim().replaceAll(/\s+/g, ' ');
     const advice = hint === '' ? 'install it, or correct the kubeconfig' : hint;
     throw new Error(`\`${command}\` is not installed: ${advice}`, { cause: error });
   }

@@ -4,10 +4,11 @@
  * more than one write.
  */
 import type { ProcessQuestion } from '../core/facts.ts';
-import { processState, type PodReport, type ProcessState } from '../core/process.ts';
+import { isHolderPod, processState, type PodReport, type ProcessState } from '../core/process.ts';
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
 import { podReportOf, podReports } from './pod-reports.ts';
+import { abortAfter, timerSleep, type Sleep } from './ports.ts';
 
 /** `soon` is the state known by the review's deadline, and `late` the final state. Neither rejects. */
 export interface ProcessAnswer {
@@ -27,23 +28,30 @@ const inFlightMax = 64;
 export class HolderProcesses {
   readonly #client: KubeClient;
   readonly #deadlineMs: number;
+  readonly #sleep: Sleep;
   /** Keyed by pod uid. Concurrent lookups of one pod share a request, even for different locks. */
   readonly #inFlight = new Map<string, Promise<PodReport | null>>();
+  /** The uids of pods that are gone, and whose deletion the replay has not shown so far. */
+  readonly #replaying = new Set<string>();
 
-  constructor(client: KubeClient, deadlineMs = deadlineMsDefault) {
+  constructor(client: KubeClient, deadlineMs = deadlineMsDefault, sleep = timerSleep) {
+    this.#sleep = sleep;
     this.#client = client;
     this.#deadlineMs = deadlineMs;
   }
 
   lookUp(question: ProcessQuestion): ProcessAnswer {
-    const late = this.#report(question).then((report) => processState(report, question.tenancy));
-    const { promise: overdue, resolve } = Promise.withResolvers<ProcessState>();
-    const timer = setTimeout(resolve, this.#deadlineMs, 'unknown');
-    const soon = Promise.race([late, overdue]).finally(() => clearTimeout(timer));
+    const late = this.report(question).then((report) => processState(report, question.tenancy));
+    const answered = new AbortController();
+    const overdue = this.#sleep(this.#deadlineMs, answered.signal).then(() =>
+      this.#stateWhenOverdue(question),
+    );
+    const soon = Promise.race([late, overdue]).finally(() => answered.abort());
     return { soon, late };
   }
 
-  #report(question: ProcessQuestion): Promise<PodReport | null> {
+  /** The state of the holder's pod, or its last one. Null if it is not known. Never rejects. */
+  report(question: ProcessQuestion): Promise<PodReport | null> {
     const { namespace, name, uid } = question.pod;
     // An empty name would address the list of pods.
     if (namespace === '' || name === '' || uid === '') return Promise.resolve(null);
@@ -57,27 +65,34 @@ export class HolderProcesses {
     return lookup;
   }
 
+  /** A replay shows a deletion at once. If it stays empty, the pod was gone before the last renewal. */
+  #stateWhenOverdue({ pod, mayBeCarriedOn }: ProcessQuestion): ProcessState {
+    return mayBeCarriedOn === true && this.#replaying.has(pod.uid) ? 'outlived' : 'unknown';
+  }
+
   async #find(question: ProcessQuestion): Promise<PodReport | null> {
-    const { namespace, name, uid } = question.pod;
+    const { namespace, name } = question.pod;
     const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}`;
     try {
       const { body } = await this.#client.request({ method: 'GET', path, timeoutMs: lateMs });
       const found = podReportOf(body, false);
-      if (found === null || found.uid === uid) return found;
+      if (found === null || isHolderPod(found, question.pod, question.tenancy)) return found;
     } catch (error) {
       // A 404 without a reason comes from a proxy, and does not mean that the pod is gone.
       if (!(error instanceof KubeError) || error.reason !== 'NotFound') throw error;
     }
-    return this.#findDeleted(question);
+    const { uid } = question.pod;
+    this.#replaying.add(uid);
+    return this.#findDeleted(question).finally(() => this.#replaying.delete(uid));
   }
 
   /**
    * Finds the last state of a deleted pod by watching from the version of the lock's last renewal, which is early enough. The API server
    * keeps its watch history for a minute or more.
    */
-  async #findDeleted({ pod, version }: ProcessQuestion): Promise<PodReport | null> {
-    if (version === null) return null;
-    for await (const report of podReports(this.#client, { pod, version }, AbortSignal.timeout(replayMs)))
+  async #findDeleted(question: ProcessQuestion): Promise<PodReport | null> {
+    if (question.version === null) return null;
+    for await (const report of podReports(this.#client, question, abortAfter(replayMs, this.#sleep)))
       if (report.isDeleted) return report;
     return null;
   }

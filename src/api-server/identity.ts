@@ -5,7 +5,7 @@
 import { KubeConfig } from '@kubernetes/client-node';
 import type { KubeClient } from './client.ts';
 import { nullIf } from './errors.ts';
-import { objectAt, stringAt } from './json.ts';
+import { objectAt, textAt } from '../locks/json.ts';
 import { ownUser } from './own-user.ts';
 import { until } from './until.ts';
 
@@ -75,7 +75,7 @@ export async function createPod(
       ],
     },
   });
-  return { namespace, name, uid: stringAt(pod, 'metadata', 'uid') };
+  return { namespace, name, uid: textAt(pod, 'metadata', 'uid') };
 }
 
 /** Requests a token for a ServiceAccount. It is bound to `pod`, unless that is null. */
@@ -91,7 +91,7 @@ export async function requestToken(
     kind: 'TokenRequest',
     spec: { audiences: [], expirationSeconds, ...boundObjectRef },
   });
-  return stringAt(request, 'status', 'token');
+  return textAt(request, 'status', 'token');
 }
 
 /** A config for the same cluster that authenticates with `token`. */

@@ -7,7 +7,7 @@
 import { Backoff, type BackoffOptions } from './backoff.ts';
 import { timeoutMsDefault, type KubeClient } from './client.ts';
 import { isKind, isUnserved, KubeError } from './errors.ts';
-import { objectAt, stringAt, type JsonObject } from './json.ts';
+import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { retryOnConflict } from './retry-on-conflict.ts';
 import type { MonotonicClock } from './ports.ts';
 
@@ -73,7 +73,7 @@ export class KeptObject {
 
   /** Whether this process created the object, rather than somebody else with the same name. */
   isCreator(stored: JsonObject): boolean {
-    return stringAt(stored, 'metadata', 'uid') === this.#createdUid;
+    return textAt(stored, 'metadata', 'uid') === this.#createdUid;
   }
 
   /** The object may have changed in the cluster: the next `keep` reads it. */
@@ -83,7 +83,9 @@ export class KeptObject {
 
   /** Writes `desired` if the stored object differs from it. @throws KubeError, or what `writeTimeoutMs` throws */
   async keep(desired: JsonObject, conditions: WriteConditions): Promise<KeepResult> {
-    const isApplied = this.#applied !== null && JSON.stringify(desired) === JSON.stringify(this.#applied);
+    const isApplied = desired === this.#applied || JSON.stringify(desired) === JSON.stringify(this.#applied);
+    // An equal object takes the place of the applied one, so that passing it again costs no comparison.
+    if (isApplied) this.#applied = desired;
     if (isApplied && !this.#mayHaveChanged) return { kind: 'kept', changed: [], wasEdited: false };
     try {
       return await retryOnConflict(() => this.#keepOnce(desired, isApplied, conditions), isConflict);
@@ -112,7 +114,8 @@ export class KeptObject {
     // INVARIANT: reset before the read, so that a change during the read causes another one.
     this.#mayHaveChanged = false;
     const stored = await this.#read(conditions.signal);
-    const changed = stored === null ? ['the whole object'] : drift(stored, desired);
+    const wanted = stored === null ? desired : withManagerOf(stored, desired);
+    const changed = stored === null ? ['the whole object'] : drift(stored, wanted);
     if (changed.length > 0) {
       const waitMs = isApplied ? this.#nextRepairAt - this.#options.clock.monotonicMs() : 0;
       if (waitMs > 0) {
@@ -121,8 +124,10 @@ export class KeptObject {
       }
       if (stored === null) {
         const missing = await this.#create(desired, conditions);
+        // An object that is missing must not count as kept at the next call.
+        this.#mayHaveChanged ||= missing !== null;
         if (missing !== null) return missing;
-      } else await this.#replace(stored, desired, conditions);
+      } else await this.#replace(stored, wanted, conditions);
       if (isApplied) this.#delayNextRepair();
     }
     this.#refused = null;
@@ -155,7 +160,7 @@ export class KeptObject {
     const at = clock.monotonicMs();
     if (this.#refused === null || at - this.#refused.at >= createRefusedMs) {
       try {
-        this.#createdUid = stringAt(
+        this.#createdUid = textAt(
           await this.#write('POST', collection, desired, conditions),
           'metadata',
           'uid',
@@ -167,7 +172,6 @@ export class KeptObject {
         this.#refused = { refusal: error, at };
       }
     }
-    this.#mayHaveChanged = true;
     return { kind: 'missing', refusal: this.#refused.refusal };
   }
 
@@ -190,6 +194,20 @@ export class KeptObject {
     this.#lastRepairAt = now;
     this.#nextRepairAt = now + this.#repairs.nextMs();
   }
+}
+
+const managerLabel = 'app.kubernetes.io/managed-by';
+
+/**
+ * `desired`, with the label of the tool that installed the object. That tool applies the label again, and Helm 4 fails with a conflict if
+ * it was changed. Earlier releases did change it, so an object of a Helm release gets Helm's value back.
+ */
+function withManagerOf(stored: JsonObject, desired: JsonObject): JsonObject {
+  const isHelms = textAt(stored, 'metadata', 'annotations', 'meta.helm.sh/release-name') !== '';
+  const manager = isHelms ? 'Helm' : textAt(stored, 'metadata', 'labels', managerLabel);
+  if (manager === '') return desired;
+  const labels = { ...objectAt(desired, 'metadata', 'labels'), [managerLabel]: manager };
+  return { ...desired, metadata: { ...objectAt(desired, 'metadata'), labels } };
 }
 
 function isMissing(error: unknown): boolean {

@@ -12,7 +12,7 @@ import { whyUnreadable } from '../input/files.ts';
 import { readYaml } from '../input/yaml.ts';
 import { KubectlConfig, podConfig } from './client-node.ts';
 import { withoutCredentials } from './errors.ts';
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from './json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { proxyOf, type Environment } from './proxy.ts';
 
 /** Where a kubeconfig is looked for. `environment` and `home` default to those of the process. */
@@ -93,22 +93,22 @@ function chooseContext(
   source: KubeconfigSource,
   environment: Environment,
 ): KubectlConfig {
-  const current = files.map(({ content }) => stringAt(content, 'current-context'));
+  const current = files.map(({ content }) => textAt(content, 'current-context'));
   const name = source.context ?? current.find((each) => each !== '');
   const where = files.map(({ file }) => `\`${file}\``).join(', ');
   if (name === undefined) throw missing(`the kubeconfig ${where} has no current context; give --context`);
   const context = findEntry(files, 'context', name);
   if (context === null) {
-    const known = files.flatMap(({ content }) => arrayAt(content, 'contexts'));
-    const names = known.map((each) => `\`${stringAt(each, 'name')}\``).join(', ');
+    const known = files.flatMap(({ content }) => listAt(content, 'contexts'));
+    const names = known.map((each) => `\`${textAt(each, 'name')}\``).join(', ');
     throw missing(`the kubeconfig has no context \`${name}\`; it has ${names === '' ? 'none' : names}`);
   }
-  const clusterName = stringAt(context, 'cluster');
+  const clusterName = textAt(context, 'cluster');
   const cluster = findEntry(files, 'cluster', clusterName) ?? {};
   const server = source.server ?? serverOf(cluster);
   if (server === '')
     throw missing(`the context \`${name}\` names the cluster \`${clusterName}\`, which has no server`);
-  const userName = stringAt(context, 'user');
+  const userName = textAt(context, 'user');
   const user = userName === '' ? {} : findEntry(files, 'user', userName);
   if (user === null)
     throw missing(`the context \`${name}\` names the user \`${userName}\`, which the kubeconfig lacks`);
@@ -116,7 +116,7 @@ function chooseContext(
   checkUser(user, userName);
   // Credentials go over plain http only with `insecure-skip-tls-verify`. kubectl never sends them that way.
   const isSafe = url.protocol === 'https:' || cluster['insecure-skip-tls-verify'] === true;
-  const ownProxy = stringAt(cluster, 'proxy-url');
+  const ownProxy = textAt(cluster, 'proxy-url');
   const proxy = ownProxy === '' ? proxyOf(url, environment) : ownProxy;
   checkProxy(
     proxy,
@@ -137,7 +137,7 @@ function findEntry(
   name: string,
 ): JsonObject | null {
   for (const { file, content } of files) {
-    const found = arrayAt(content, `${kind}s`).find((each) => stringAt(each, 'name') === name);
+    const found = listAt(content, `${kind}s`).find((each) => textAt(each, 'name') === name);
     if (found !== undefined) return withAbsolutePaths(objectAt(found, kind), dirname(file));
   }
   return null;
@@ -148,8 +148,8 @@ const pathKeys = ['certificate-authority', 'client-certificate', 'client-key', '
 /** Paths are relative to the file that has them. A command without a slash is looked for on the PATH. */
 function withAbsolutePaths(value: JsonObject, folder: string): JsonObject {
   const absolute = Object.entries(value).map(([key, each]) => {
-    if (key === 'exec' && /[/\\]/.test(stringAt(each, 'command')))
-      return [key, { ...objectAt(value, key), command: resolve(folder, stringAt(each, 'command')) }];
+    if (key === 'exec' && /[/\\]/.test(textAt(each, 'command')))
+      return [key, { ...objectAt(value, key), command: resolve(folder, textAt(each, 'command')) }];
     const isPath = typeof each === 'string' && each !== '' && pathKeys.includes(key);
     return [key, isPath ? resolve(folder, each) : each];
   });
@@ -158,10 +158,9 @@ function withAbsolutePaths(value: JsonObject, folder: string): JsonObject {
 
 /** The cluster's URL. If it has no scheme, kubectl uses https only if the cluster has TLS settings. */
 function serverOf(cluster: JsonObject): string {
-  const server = stringAt(cluster, 'server');
+  const server = textAt(cluster, 'server');
   if (server === '' || server.includes('://')) return server;
-  const authority =
-    stringAt(cluster, 'certificate-authority') || stringAt(cluster, 'certificate-authority-data');
+  const authority = textAt(cluster, 'certificate-authority') || textAt(cluster, 'certificate-authority-data');
   const isTls = cluster['insecure-skip-tls-verify'] === true || authority !== '';
   return `${isTls ? 'https' : 'http'}://${server}`;
 }
@@ -182,13 +181,13 @@ function checkProxy(proxy: string | null, origin: string): void {
 
 /** Rejects unsupported users. With an unknown auth provider, client-node would send requests without credentials. */
 function checkUser(user: JsonObject, userName: string): void {
-  const impersonated = [arrayAt(user, 'as-groups'), Object.keys(objectAt(user, 'as-user-extra'))].flat();
+  const impersonated = [listAt(user, 'as-groups'), Object.keys(objectAt(user, 'as-user-extra'))].flat();
   // kubectl rejects this too. Otherwise the command would run with the full permissions of a user who wanted fewer.
-  if (impersonated.length > 0 && stringAt(user, 'as') === '')
+  if (impersonated.length > 0 && textAt(user, 'as') === '')
     throw unsupported(
       `the user \`${userName}\` has groups or extra fields to impersonate, but no \`as\`; name a user there`,
     );
-  const provider = stringAt(user['auth-provider'], 'name');
+  const provider = textAt(user['auth-provider'], 'name');
   // The gcp and azure providers left kubectl in 1.26; client-node runs their commands synchronously.
   if (['', 'oidc', 'exec', 'tokenFile'].includes(provider)) return;
   throw unsupported(

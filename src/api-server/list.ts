@@ -1,7 +1,7 @@
 /** Listing a collection page by page, so that no more than a page of it is ever in memory. */
 import type { KubeClient } from './client.ts';
 import { KubeError, nullIf } from './errors.ts';
-import { arrayAt, stringAt } from './json.ts';
+import { listAt, textAt } from '../locks/json.ts';
 import {
   acceptFor,
   selectorsOf,
@@ -74,8 +74,8 @@ async function getPage(
     timeoutMs: listTimeoutMs,
     signal,
   });
-  const version = stringAt(body, 'metadata', 'resourceVersion');
+  const version = textAt(body, 'metadata', 'resourceVersion');
   if (version === '') throw new KubeError('malformed', `the answer for \`${resource.path}\` is no list`);
-  const items = arrayAt(body, 'items').flatMap((item) => watchedObject(item) ?? []);
-  return { items, version, next: stringAt(body, 'metadata', 'continue') };
+  const items = listAt(body, 'items').flatMap((item) => watchedObject(item) ?? []);
+  return { items, version, next: textAt(body, 'metadata', 'continue') };
 }

@@ -4,7 +4,7 @@
  */
 import { Backoff, type BackoffOptions } from './backoff.ts';
 import { KubeError } from './errors.ts';
-import { timerSleep, type Sleep } from './ports.ts';
+import type { Sleep } from './ports.ts';
 
 export interface LoopOptions {
   /** Does the work that is due. Resolves to the delay before the next check, in milliseconds. */
@@ -16,11 +16,14 @@ export interface LoopOptions {
   readonly backoff?: BackoffOptions;
   /** A fixed delay after each error, instead of a back-off; `wake` ends it early. For cheap periodic checks. */
   readonly retryMs?: number;
-  readonly sleep?: Sleep | undefined;
+  readonly sleep: Sleep;
 }
 
 /** LIMIT: a timer of more than 24.8 days fires at once. One extra check a day is harmless. */
 const pauseMaxMs = 86_400_000;
+
+/** Without a reason, each abort would build an exception with a stack. */
+const woken = 'woken';
 
 /** A control loop. Either `start` and `stop` it, or `run` it for as long as a signal lasts. */
 export class Loop {
@@ -28,7 +31,8 @@ export class Loop {
   readonly #backoff: Backoff;
   readonly #stopping = new AbortController();
   #running: Promise<void> | null = null;
-  #changed = new AbortController();
+  /** Aborted by a change, and when the loop ends. */
+  #pause = new AbortController();
 
   constructor(options: LoopOptions) {
     this.#options = options;
@@ -47,21 +51,24 @@ export class Loop {
 
   /** Something has changed: check now, or again if a check is under way. */
   wake(): void {
-    this.#changed.abort();
+    this.#pause.abort(woken);
   }
 
   /** Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    const { sleep = timerSleep, retryMs } = this.#options;
+    const { sleep, retryMs } = this.#options;
+    const endPause = (): void => this.#pause.abort(woken);
+    signal.addEventListener('abort', endPause);
     while (!signal.aborted) {
       // INVARIANT: replaced before the check, so that a change during the check leads to another one.
-      this.#changed = new AbortController();
+      if (this.#pause.signal.aborted) this.#pause = new AbortController();
+      const changed = this.#pause.signal;
       const { pauseMs, hasFailed } = await this.#check(signal);
       // `wake` does not end a back-off. A struggling API server reports many changes, and that must not cause more requests.
-      const until =
-        hasFailed && retryMs === undefined ? signal : AbortSignal.any([signal, this.#changed.signal]);
+      const until = hasFailed && retryMs === undefined ? signal : changed;
       if (pauseMs > 0) await sleep(Math.min(pauseMs, pauseMaxMs), until);
     }
+    signal.removeEventListener('abort', endPause);
   }
 
   async #check(signal: AbortSignal): Promise<{ readonly pauseMs: number; readonly hasFailed: boolean }> {

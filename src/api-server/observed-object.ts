@@ -1,7 +1,7 @@
 /** The latest state of one object of the cluster, by a watch. */
 import type { KubeClient, KubeRequest, KubeResponse } from './client.ts';
-import { nullIf } from './errors.ts';
-import type { JsonObject } from './json.ts';
+import { nullIf, type KubeError } from './errors.ts';
+import type { JsonObject } from '../locks/json.ts';
 import type { Logger, MonotonicClock, Sleep } from './ports.ts';
 import { watchedObject, type WatchedObject } from './resource.ts';
 import { Watch, type WatchSink } from './watch.ts';
@@ -21,8 +21,8 @@ export interface ObservedObjectOptions {
   /** Called after each change, and once when it is known whether the object exists. */
   readonly onChange: () => void;
   /** Called when the watch is lost, besides a line in the log. */
-  readonly onLost?: (reason: string, retryInMs: number) => void;
-  readonly sleep?: Sleep;
+  readonly onLost?: (reason: string, retryInMs: number, kind: KubeError['kind']) => void;
+  readonly sleep: Sleep;
 }
 
 export class ObservedObject {
@@ -59,9 +59,9 @@ export class ObservedObject {
         this.#latest = null;
       },
       connected: () => undefined,
-      disconnected: ({ message: reason }, retryInMs) => {
+      disconnected: ({ message: reason, kind }, retryInMs) => {
         logger.warn({ object: what, reason, retryInMs }, 'watch of an object interrupted');
-        onLost?.(reason, retryInMs);
+        onLost?.(reason, retryInMs, kind);
       },
     };
     this.#watch = new Watch(client, resource, sink, { clock, logger, sleep });

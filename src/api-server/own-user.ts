@@ -1,7 +1,7 @@
 /** Asks the API server which user this process is authenticated as. */
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
-import { arrayAt, objectAt, stringAt } from './json.ts';
+import { listAt, objectAt, textAt } from '../locks/json.ts';
 
 export interface User {
   readonly name: string;
@@ -17,8 +17,8 @@ export async function ownUser(client: KubeClient, signal?: AbortSignal): Promise
     signal,
   });
   const info = objectAt(body, 'status', 'userInfo');
-  const groups = arrayAt(info, 'groups').filter((each) => typeof each === 'string');
-  return { name: stringAt(info, 'username'), groups };
+  const groups = listAt(info, 'groups').filter((each) => typeof each === 'string');
+  return { name: textAt(info, 'username'), groups };
 }
 
 /** The name alone, which is never empty. @throws KubeError */

@@ -1,18 +1,19 @@
 /** Reads the state of a pod's processes from Pod objects. */
-import type { PodRef } from '../core/facts.ts';
-import { uuidsIn, type ContainerReport, type PodReport } from '../core/process.ts';
+import type { PodRef, ProcessQuestion } from '../core/facts.ts';
+import { uuidsIn } from '../core/pod-names.ts';
+import { isHolderPod, type ContainerReport, type PodReport } from '../core/process.ts';
 import { answerBytesMax, type KubeClient } from './client.ts';
-import { errorOfEvent } from './errors.ts';
+import { errorOfEvent, nullIf } from './errors.ts';
 import { jsonLines } from './json-lines.ts';
-import { arrayAt, objectAt, stringAt } from './json.ts';
+import { at, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 
 /**
- * Watches a pod from `version`, even if it has been deleted since. Null starts with its current state. Ends with the watch, or when the pod
+ * Watches the holder's pod from `version`, even if it has been deleted since. Null starts with its current state. Ends with the watch, or when the pod
  * is deleted. @throws KubeError, also if `signal` aborts
  */
 export async function* podReports(
   client: KubeClient,
-  { pod, version }: { readonly pod: PodRef; readonly version: number | null },
+  { pod, tenancy, version }: ProcessQuestion,
   signal: AbortSignal,
 ): AsyncGenerator<PodReport, void, void> {
   const stream = await client.stream({
@@ -27,10 +28,10 @@ export async function* podReports(
   });
   try {
     for await (const event of jsonLines(stream.chunks, answerBytesMax)) {
-      const [type, object] = [stringAt(event, 'type'), objectAt(event, 'object')];
+      const [type, object] = [textAt(event, 'type'), objectAt(event, 'object')];
       if (type === 'ERROR') throw errorOfEvent(object);
       const report = podReportOf(object, type === 'DELETED');
-      if (report?.uid !== pod.uid) continue;
+      if (report === null || !isHolderPod(report, pod, tenancy)) continue;
       yield report;
       if (report.isDeleted) return;
     }
@@ -39,57 +40,104 @@ export async function* podReports(
   }
 }
 
+/** The present state of a pod. Null if it is gone, or another pod has its name. @throws KubeError */
+export async function readPod(
+  client: KubeClient,
+  pod: PodRef,
+  signal?: AbortSignal,
+): Promise<JsonObject | null> {
+  const path = `/api/v1/namespaces/${encodeURIComponent(pod.namespace)}/pods/${encodeURIComponent(pod.name)}`;
+  const found = await client.request({ method: 'GET', path, signal }).catch(nullIf('not-found'));
+  return textAt(found?.body, 'metadata', 'uid') === pod.uid ? objectAt(found?.body) : null;
+}
+
 /** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase */
 const finalPhases: readonly string[] = ['Succeeded', 'Failed'];
 
 /** Null if `body` is not a pod. `isDeleted` means that the object is gone, and this is its last state. */
 export function podReportOf(body: unknown, isDeleted: boolean): PodReport | null {
   const [metadata, spec, status] = ['metadata', 'spec', 'status'].map((key) => objectAt(body, key));
-  const uid = stringAt(metadata, 'uid');
+  const uid = textAt(metadata, 'uid');
   if (uid === '') return null;
-  const isBeingDeleted = stringAt(metadata, 'deletionTimestamp') !== '';
+  const isBeingDeleted = textAt(metadata, 'deletionTimestamp') !== '';
   return {
+    name: textAt(metadata, 'name'),
     uid,
+    createdAt: timeAt(metadata, 'creationTimestamp'),
+    reportedAt: reportedAt(metadata),
     isDeleted,
-    isLast: isDeleted || isBeingDeleted || finalPhases.includes(stringAt(status, 'phase')),
-    isScheduled: stringAt(spec, 'nodeName') !== '',
+    isLast: isDeleted || isBeingDeleted || finalPhases.includes(textAt(status, 'phase')),
+    isScheduled: textAt(spec, 'nodeName') !== '',
     containers: statusesOf(spec, status).map(containerReport),
     uuids: uuidsIn(JSON.stringify([metadata, spec])),
+    hostNames:
+      objectAt(spec)['hostNetwork'] === true ? null : [textAt(spec, 'hostname'), textAt(spec, 'nodeName')],
+    restartsAll: [...listAt(spec, 'containers'), ...sidecarsOf(spec)]
+      .flatMap((container) => listAt(container, 'restartPolicyRules'))
+      .some((rule) => textAt(rule, 'action') === 'RestartAllContainers'),
   };
 }
 
-/** Sidecars are the only init containers that keep running, so the others are left out. */
+/** The stamp of the kubelet, which owns the statuses of the containers. */
+function reportedAt(metadata: unknown): number | null {
+  const stamps = listAt(metadata, 'managedFields');
+  return timeAt(
+    stamps.find((each) => at(each, 'fieldsV1', 'f:status', 'f:containerStatuses') !== undefined),
+    'time',
+  );
+}
+
+/** Sidecars are the only init containers that keep running. */
+function sidecarsOf(spec: unknown): readonly unknown[] {
+  return listAt(spec, 'initContainers').filter((each) => textAt(each, 'restartPolicy') === 'Always');
+}
+
+/** An ephemeral container (`kubectl debug`) is never restarted, so one that has ended says nothing about the holder. */
 function statusesOf(spec: unknown, status: unknown): readonly unknown[] {
-  const sidecars = arrayAt(spec, 'initContainers')
-    .filter((each) => stringAt(each, 'restartPolicy') === 'Always')
-    .map((each) => stringAt(each, 'name'));
+  const sidecars = sidecarsOf(spec).map((each) => textAt(each, 'name'));
   return [
-    ...arrayAt(status, 'containerStatuses'),
-    ...arrayAt(status, 'initContainerStatuses').filter((each) => sidecars.includes(stringAt(each, 'name'))),
-    ...arrayAt(status, 'ephemeralContainerStatuses'),
+    ...listAt(status, 'containerStatuses'),
+    ...listAt(status, 'initContainerStatuses').filter((each) => sidecars.includes(textAt(each, 'name'))),
+    ...listAt(status, 'ephemeralContainerStatuses').filter((each) => !hasExited(objectAt(each, 'state'))),
   ];
+}
+
+/** Whether a state is `terminated`, with whatever exit code. A shell ends with 255 after a failed `ssh`, for example. */
+function hasExited(state: unknown): boolean {
+  return Object.keys(objectAt(state, 'terminated')).length > 0;
 }
 
 function containerReport(status: unknown): ContainerReport {
   const state = objectAt(status, 'state');
   const endedAt = endOf(state);
   return {
-    name: stringAt(status, 'name'),
+    name: textAt(status, 'name'),
     endedAt: endedAt ?? endOf(objectAt(status, 'lastState')),
     isOver: endedAt !== null,
     runningSince: timeAt(objectAt(state, 'running'), 'startedAt'),
   };
 }
 
-/** A termination that the runtime reported has a container id and a time. One that the kubelet only inferred has neither. */
+/**
+ * The time of an end that the runtime has observed. An end that the kubelet only inferred has no container id or time. A runtime that has
+ * lost track of a process makes up an end with exit code 255 or -1, while the process may still run: containerd after its own restart, with
+ * the reason `Unknown`, and CRI-O after an error of `runc state`. A program that really exits with 255 cannot be told from these.
+ * SOURCE: https://github.com/containerd/containerd/blob/main/internal/cri/server/helpers.go (unknownExitCode)
+ * SOURCE: https://github.com/cri-o/cri-o/issues/5929
+ */
 function endOf(state: unknown): number | null {
   const terminated = objectAt(state, 'terminated');
-  const isReported =
-    stringAt(terminated, 'containerID') !== '' && stringAt(terminated, 'reason') !== 'ContainerStatusUnknown';
-  return isReported ? timeAt(terminated, 'finishedAt') : null;
+  const isGuessed =
+    textAt(terminated, 'containerID') === '' ||
+    guessedReasons.includes(textAt(terminated, 'reason')) ||
+    guessedCodes.includes(terminated['exitCode']);
+  return isGuessed ? null : timeAt(terminated, 'finishedAt');
 }
 
+const guessedReasons: readonly string[] = ['Unknown', 'ContainerStatusUnknown', 'RestartingAllContainers'];
+const guessedCodes: readonly unknown[] = [255, -1];
+
 function timeAt(value: unknown, key: string): number | null {
-  const ms = Date.parse(stringAt(value, key));
+  const ms = Date.parse(textAt(value, key));
   return Number.isNaN(ms) ? null : ms;
 }

@@ -5,7 +5,7 @@ import { PortForward, type KubeConfig } from '@kubernetes/client-node';
 import { messageOf } from '../errors.ts';
 import { Deadline } from './deadline.ts';
 import { KubeError } from './errors.ts';
-import { objectAt } from './json.ts';
+import { objectAt } from '../locks/json.ts';
 
 export interface ForwardTarget {
   readonly namespace: string;

@@ -33,3 +33,23 @@ export function untilAborted(signal: AbortSignal): Promise<unknown> {
     if (signal.aborted) resolve(undefined);
   });
 }
+
+/** Like `AbortSignal.timeout`, on the injected sleep. It also aborts as soon as `signal` does. */
+export function abortAfter(
+  ms: number,
+  sleep: Sleep,
+  signal: AbortSignal = new AbortController().signal,
+): AbortSignal {
+  const timeout = new AbortController();
+  void sleep(ms, signal).then(() => timeout.abort());
+  return timeout.signal;
+}
+
+/** Like `setInterval`, on the injected sleep, until `signal` aborts. */
+export async function repeat(work: () => void, ms: number, sleep: Sleep, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    await sleep(ms, signal);
+    if (signal.aborted) return;
+    work();
+  }
+}

@@ -1,5 +1,6 @@
 /** Collections that can be listed and watched, and the fields that identify their objects. */
-import { isObject, objectAt, stringAt, type JsonObject } from './json.ts';
+import { parseVersion } from '../core/resource-version.ts';
+import { isObject, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 
 /** A collection of the API, as this layer reads it. */
 export interface WatchedResource {
@@ -53,7 +54,7 @@ export interface WatchedObject {
 
 /** Whether a resource version is lower than another one of the same collection. */
 export function isOlder(version: string, than: string): boolean {
-  return Number(version) < Number(than);
+  return (parseVersion(version) ?? 0) < (parseVersion(than) ?? 0);
 }
 
 /** A deleted object whose last state was not seen. */
@@ -63,13 +64,13 @@ export type VanishedObject = Pick<WatchedObject, 'namespace' | 'name' | 'uid'>;
 export function watchedObject(value: unknown): WatchedObject | null {
   if (!isObject(value)) return null;
   const metadata = objectAt(value, 'metadata');
-  const name = stringAt(metadata, 'name');
-  const resourceVersion = stringAt(metadata, 'resourceVersion');
+  const name = textAt(metadata, 'name');
+  const resourceVersion = textAt(metadata, 'resourceVersion');
   if (name === '' || resourceVersion === '') return null;
   return {
-    namespace: stringAt(metadata, 'namespace'),
+    namespace: textAt(metadata, 'namespace'),
     name,
-    uid: stringAt(metadata, 'uid'),
+    uid: textAt(metadata, 'uid'),
     resourceVersion,
     object: value,
   };

@@ -14,7 +14,7 @@ export interface ServerTimeSample {
 export interface ServerTimeOptions {
   readonly clock: MonotonicClock;
   readonly onSample: (sample: ServerTimeSample) => void;
-  readonly sleep?: Sleep;
+  readonly sleep: Sleep;
 }
 
 /** LIMIT: clocks that drift apart by 100 ppm move by 1 ms in ten seconds; the cost is six small requests a minute. */

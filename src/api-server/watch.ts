@@ -11,10 +11,10 @@ import type { MonotonicMs } from '../core/time.ts';
 import { Backoff, type BackoffOptions } from './backoff.ts';
 import { answerBytesMax, type KubeClient, type KubeStream } from './client.ts';
 import { errorOfEvent, KubeError } from './errors.ts';
-import { isObject, objectAt, stringAt } from './json.ts';
+import { isObject, objectAt, textAt } from '../locks/json.ts';
 import { jsonLines } from './json-lines.ts';
 import { listPages, presentVersion } from './list.ts';
-import { timerSleep, type Logger, type MonotonicClock, type Sleep } from './ports.ts';
+import type { Logger, MonotonicClock, Sleep } from './ports.ts';
 import {
   acceptFor,
   isOlder,
@@ -64,11 +64,11 @@ export function changeSink(onChange: () => void, disconnected: WatchSink['discon
   };
 }
 
-/** All options but `clock` and `logger` have defaults. */
+/** All options but `clock`, `logger` and `sleep` have defaults. */
 export interface WatchOptions {
   readonly clock: MonotonicClock;
   readonly logger: Logger;
-  readonly sleep?: Sleep | undefined;
+  readonly sleep: Sleep;
   readonly backoff?: BackoffOptions;
   /** Silence after which a connection counts as dead. */
   readonly idleMs?: number;
@@ -125,6 +125,8 @@ export class Watch {
   #mustCheck = false;
   /** The last watch hit the idle timeout, and no event has arrived since. */
   #isSilent = false;
+  /** The version was too old, and no watch has made progress since. */
+  #hasExpired = false;
   #events = 0;
   #connections = 0;
   #status: Omit<WatchStatus, 'tracked'> = {
@@ -142,7 +144,7 @@ export class Watch {
     this.#sink = sink;
     this.#clock = options.clock;
     this.#logger = options.logger;
-    this.#sleep = options.sleep ?? timerSleep;
+    this.#sleep = options.sleep;
     this.#random = options.random ?? Math.random;
     this.#idleMs = options.idleMs ?? idleMsDefault;
     this.#backoff = new Backoff({ ...options.backoff, random: this.#random });
@@ -170,6 +172,9 @@ export class Watch {
       const error = await this.#once(signal);
       if (signal.aborted) return;
       if (error === null) continue;
+      // An API server that is back has forgotten its history. Its first 410 ends the outage, and the list must not wait as if it went on.
+      if (error.kind === 'gone' && !this.#hasExpired) this.#backoff.reset();
+      this.#hasExpired ||= error.kind === 'gone';
       const retryInMs = this.#backoff.nextMs(error.retryAfterMs);
       this.#update({ phase: 'waiting' });
       this.#report(error, retryInMs);
@@ -266,7 +271,10 @@ export class Watch {
     try {
       await this.#readEvents(stream);
     } finally {
-      if (progressed()) this.#backoff.reset();
+      if (progressed()) {
+        this.#backoff.reset();
+        this.#hasExpired = false;
+      }
     }
     if (!progressed()) throw new KubeError('unreachable', 'the watch ended as soon as it had begun');
     return livedMs() >= timeoutSeconds * 1000 - timeoutSlackMs;
@@ -303,15 +311,21 @@ export class Watch {
   }
 
   #take(value: unknown): void {
-    this.#events += 1;
+    const type = textAt(value, 'type');
+    const payload = isObject(value) ? value['object'] : undefined;
+    // An error is no sign of life. It must neither reset the back-off nor end a silence.
+    if (type === 'ERROR') throw errorOfEvent(payload);
     this.#update({ lastEventAt: this.#clock.monotonicMs() });
     if (this.#isSilent) this.#sink.connected();
     this.#isSilent = false;
-    const type = stringAt(value, 'type');
-    const payload = isObject(value) ? value['object'] : undefined;
-    if (type === 'ERROR') throw errorOfEvent(payload);
+    this.#apply(type, payload);
+    // An event that could not be taken in is no progress either.
+    this.#events += 1;
+  }
+
+  #apply(type: string, payload: unknown): void {
     if (type === 'BOOKMARK') {
-      this.#version = stringAt(objectAt(payload, 'metadata'), 'resourceVersion') || this.#version;
+      this.#version = textAt(objectAt(payload, 'metadata'), 'resourceVersion') || this.#version;
       return;
     }
     const object = watchedObject(payload);

@@ -105,8 +105,16 @@ describe('a request', () => {
     expect(server.waiting).toBe(0);
   });
 
-  test('fails with the Status and Retry-After of the response', async () => {
-    const failing = failureOf(server.client.request(get));
+  test('is repeated after a 429, even if it is a write', async () => {
+    const writing = server.client.request({ ...get, method: 'POST', body: { a: 1 } });
+    (await server.next()).reply(429, failure(429, 'TooManyRequests'), { 'retry-after': '0.01' });
+    const repeated = await server.next();
+    repeated.reply(201, {});
+    expect([repeated.body, (await writing).status]).toEqual([{ a: 1 }, 201]);
+  });
+
+  test('fails with the Status and Retry-After of the response if it cannot wait that long', async () => {
+    const failing = failureOf(server.client.request({ ...get, timeoutMs: 2_000 }));
     (await server.next()).reply(429, failure(429, 'TooManyRequests', 'slow down'), { 'retry-after': '2' });
     expect(await failing).toMatchObject({ kind: 'throttled', status: 429, retryAfterMs: 2000 });
   });

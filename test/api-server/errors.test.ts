@@ -5,10 +5,24 @@ import {
   errorOfEvent,
   errorOfStatus,
   errorOfTransport,
+  isUnserved,
 } from '../../src/api-server/errors.ts';
 import { failure } from './support/fake-api-server.ts';
 
 describe('errors of the API server', () => {
+  test.for([
+    ['an unknown group', undefined, true],
+    [
+      'an unknown resource',
+      failure(404, 'NotFound', 'the server could not find the requested resource'),
+      true,
+    ],
+    ['a missing object', failure(404, 'NotFound', 'leases.coordination.k8s.io "a" not found'), false],
+    ['a missing namespace', failure(404, 'NotFound', 'namespaces "a" not found'), false],
+  ] as const)('the 404 for %s tells whether the path is served', ([, body, expected]) => {
+    expect(isUnserved(errorOfStatus(404, body))).toBe(expected);
+  });
+
   test.for([
     [400, 'BadRequest', 'invalid'],
     [401, 'Unauthorized', 'unauthorized'],

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 import { EventRecorder } from '../../src/api-server/event-recorder.ts';
 import type { EventContent } from '../../src/api-server/event.ts';
-import { stringAt } from '../../src/api-server/json.ts';
+import { textAt } from '../../src/locks/json.ts';
 import { failure, startFakeApiServer, type Asked, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
 import { RecordingLogger } from './support/recorder.ts';
@@ -42,7 +42,7 @@ function event(note = 'n', name = 'lock'): EventContent {
   return { regarding, type: 'Normal', reason: 'LeaderElected', action: 'Elect', note };
 }
 
-const nameOf = ({ body }: Asked): string => stringAt(body, 'metadata', 'name');
+const nameOf = ({ body }: Asked): string => textAt(body, 'metadata', 'name');
 
 /** Records an event, and accepts its creation. Resolves to the name of the Event. */
 async function create(): Promise<string> {

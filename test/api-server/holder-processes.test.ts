@@ -37,6 +37,14 @@ describe('the process that holds a lock', () => {
     expect(await soon).toBe('running');
   });
 
+  test('runs if the next pod of its StatefulSet has renewed under the same name', async () => {
+    const tenancy = { holder: 'a', acquiredAt: 0, renewedAt: Date.parse('2026-01-01T00:00:05Z') };
+    const { soon } = new HolderProcesses(server.client, longDeadlineMs).lookUp({ ...about(), tenancy });
+    const metadata = { name: 'a', uid: 'uid-2', creationTimestamp: '2026-01-01T00:00:00Z' };
+    (await server.next()).reply(200, { ...pod('uid-2'), metadata });
+    expect(await soon).toBe('running');
+  });
+
   test.for([
     ['has ended if its containers had', terminated, 'ended'],
     ['may still run if the pod was deleted by force', running, 'abandoned'],
@@ -59,6 +67,24 @@ describe('the process that holds a lock', () => {
       expect(await soon).toBe(found);
       stream.end();
     }
+  });
+
+  test.for([
+    ['is outlived if it stored the UID of a resource', { mayBeCarriedOn: true }, 'outlived'],
+    ['is unknown otherwise', {}, 'unknown'],
+  ] as const)('of a pod that was gone before the last renewal %s', async ([, more, state]) => {
+    const deadline = Promise.withResolvers<undefined>();
+    const sleep = (ms: number): Promise<void> =>
+      ms === longDeadlineMs ? deadline.promise : new Promise(() => undefined);
+    const { soon } = new HolderProcesses(server.client, longDeadlineMs, sleep).lookUp({
+      ...about(),
+      ...more,
+    });
+    (await server.next()).reply(404, notFound);
+    const stream = (await server.next()).stream();
+    deadline.resolve(undefined);
+    expect(await soon).toBe(state);
+    stream.end();
   });
 
   test('is unknown if the watch history has expired or is forbidden', async () => {

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api-server/json.ts';
+import type { JsonObject } from '../../src/locks/json.ts';
 import { KeptObject, type KeepResult, type WriteConditions } from '../../src/api-server/kept-object.ts';
+import { configurationsPath } from '../../src/cel/webhook-configuration.ts';
 import { specDrift } from '../../src/cel/webhook-drift.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
@@ -11,20 +12,22 @@ let store: Store;
 let time: ManualTime;
 let kept: KeptObject;
 
-const wanted = (size = 1): JsonObject => ({ metadata: { labels: { ours: 'yes' } }, spec: { size } });
+const wanted = (size = 1): JsonObject => ({
+  metadata: { name: 'lockwarden', labels: { ours: 'yes' } },
+  spec: { size },
+});
 const written = { kind: 'kept', changed: ['spec.size'], wasEdited: false };
 const repaired = { kind: 'kept', changed: ['spec.size'], wasEdited: true };
 const unchanged = { kind: 'kept', changed: [], wasEdited: false };
 
 beforeEach(async () => {
   server = await startFakeApiServer();
-  store = new Store();
-  void store.serve(server);
+  store = new Store(server);
   time = new ManualTime();
   kept = new KeptObject({
     client: server.client,
     clock: time,
-    collection: '/things',
+    collection: configurationsPath,
     name: 'lockwarden',
     drift: specDrift,
     backoff: { random: () => 0 },
@@ -66,6 +69,19 @@ describe('an object that is kept', () => {
       metadata: { labels: { theirs: 'x', ours: 'yes' }, annotations: { a: 'b' } },
       spec: { size: 1 },
     });
+  });
+
+  test.each([
+    ['keeps the label of the tool that installed it', 'flux', {}, 'flux', []],
+    ['keeps Helm’s label', 'Helm', { 'meta.helm.sh/release-name': 'a' }, 'Helm', []],
+    ['gets Helm’s label back', 'lockwarden', { 'meta.helm.sh/release-name': 'a' }, 'Helm', ['PUT 2']],
+  ])('%s', async (_name, before, annotations, after, writes) => {
+    const by = (manager: string): JsonObject => ({ 'app.kubernetes.io/managed-by': manager });
+    store.set({ metadata: { labels: by(before), annotations }, spec: { size: 1 } });
+    await keep({ metadata: { labels: by('lockwarden') }, spec: { size: 1 } });
+    expect(store.writes.lines).toEqual(writes);
+    await keep({ metadata: { labels: by('lockwarden') }, spec: { size: 2 } });
+    expect(store.object).toMatchObject({ metadata: { labels: by(after) }, spec: { size: 2 } });
   });
 
   test('is compared again after a conflict', async () => {

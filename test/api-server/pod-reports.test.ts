@@ -25,6 +25,10 @@ describe('the report of a pod', () => {
   it.each([
     ['what the kubelet infers when it finds nothing', { reason: 'ContainerStatusUnknown', exitCode: 137 }],
     ['the same with an id', { ...terminated, reason: 'ContainerStatusUnknown' }],
+    ['what containerd makes up after its restart', { ...terminated, reason: 'Unknown', exitCode: 255 }],
+    ['an end for an unknown reason', { ...terminated, reason: 'Unknown' }],
+    ['what CRI-O makes up after an error of runc', { ...terminated, exitCode: 255 }],
+    ['what CRI-O reports without an exit code', { ...terminated, exitCode: -1 }],
     ['an end without a time', { ...terminated, finishedAt: null }],
     ['an end without a container', { ...terminated, containerID: '' }],
   ])('ignores %s', (_, state) =>
@@ -56,6 +60,38 @@ describe('the report of a pod', () => {
     );
     expect(report?.containers.map(({ name }) => name)).toEqual(['main', 'mesh', 'debug']);
   });
+
+  it('is as old as the stamp of the containers’ statuses, whoever has written the pod since', () => {
+    const stamp = (second: number, field: string) => ({
+      time: at(second),
+      fieldsV1: { 'f:status': { [field]: {} } },
+    });
+    const managedFields = [stamp(40, 'f:conditions'), stamp(31, 'f:containerStatuses')];
+    expect(podReportOf(podWith({}, { metadata: { managedFields } }), false)?.reportedAt).toBe(
+      Date.parse(at(31)),
+    );
+    expect(podReportOf(podWith({}), false)?.reportedAt).toBeNull();
+  });
+
+  it('leaves out a debug container that has ended', () => {
+    const ephemeralContainerStatuses = [{ name: 'debug', state: { terminated } }];
+    expect(podReportOf(podWith({ ephemeralContainerStatuses }), false)?.containers).toEqual([]);
+  });
+
+  it.each([
+    ['RestartAllContainers', true],
+    ['Restart', false],
+  ])('says whether a rule %s restarts all containers', (action, restartsAll) => {
+    const spec = { containers: [{ name: 'main', restartPolicyRules: [{ action }] }] };
+    expect(podReportOf(podWith({}, { spec }), false)).toMatchObject({ restartsAll });
+  });
+
+  it.each([
+    [{ hostname: 'db' }, ['db', 'node-1']],
+    [{ hostNetwork: true }, null],
+  ])('with %j has the host names %j', (spec, hostNames) =>
+    expect(podReportOf(podWith({}, { spec }), false)).toMatchObject({ hostNames }),
+  );
 
   it('has every UUID in the object', () => {
     const uuid = 'bbbbbbbb-0000-4000-8000-000000000002';

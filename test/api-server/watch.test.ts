@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
-import { isObject, objectAt } from '../../src/api-server/json.ts';
+import { isObject, objectAt } from '../../src/locks/json.ts';
 import type { WatchedResource } from '../../src/api-server/resource.ts';
 import { Watch } from '../../src/api-server/watch.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
@@ -375,12 +375,38 @@ describe('interruptions', () => {
     expect(sink.lines.filter((line) => line === 'disconnected server-error')).toHaveLength(8);
   });
 
-  test('retries respect Retry-After', async () => {
+  test('the list after an outage does not wait as long as the last retry', async () => {
     start();
-    (await server.next()).reply(429, failure(429, 'TooManyRequests'), { 'retry-after': '9' });
-    expect(await time.asleep(1, 10_000)).toBe(9000);
-    time.advance(9000);
+    (await listed(10, [])).destroy();
+    for (let attempt = 0; attempt < 3; attempt += 1) {
+      await retried();
+      (await server.next()).reply(500, failure(500, 'InternalError'));
+    }
+    await retried();
+    (await resumed(20)).stream.event('ERROR', failure(410, 'Expired'));
+    await retried();
+    await listed(20, []);
+    expect(time.slept.filter((ms) => ms < 100_000)).toEqual([375, 750, 1500, 3000, 375]);
+  });
+
+  test('retries respect a Retry-After that is too long for the client to wait', async () => {
+    start();
+    (await server.next()).reply(429, failure(429, 'TooManyRequests'), { 'retry-after': '90' });
+    expect(await time.asleep(1, 100_000)).toBe(90_000);
+    time.advance(90_000);
     await listed(10, []);
+  });
+
+  test.for([
+    ['ERROR', failure(410, 'Expired')],
+    ['ADDED', {}],
+  ] as const)('retries back off if each watch delivers only a useless %s event', async ([type, payload]) => {
+    start();
+    for (let attempt = 0; attempt < 4; attempt += 1) {
+      (await listed(10, [])).stream.event(type, payload);
+      await retried();
+    }
+    expect(time.slept.filter((ms) => ms < 100_000)).toEqual([375, 750, 1500, 3000]);
   });
 
   test('a watch that ends immediately is retried after a delay', async () => {

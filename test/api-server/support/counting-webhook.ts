@@ -3,8 +3,8 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 
-import { stringAt } from '../../../src/api-server/json.ts';
-import { allowed } from '../../../src/webhook/response.ts';
+import { textAt } from '../../../src/locks/json.ts';
+import { allowed } from '../../../src/judge/response.ts';
 import { issueServingCertificate } from '../../support/serving-certificate.ts';
 
 /** What one call was about. */
@@ -34,7 +34,7 @@ export async function startCountingWebhook(): Promise<CountingWebhook> {
   const calls: Call[] = [];
   const server = createServer({ key: certificate.keyPem, cert: certificate.certPem }, (request, response) => {
     const answer = (review: unknown): void => {
-      const field = (...path: string[]): string => stringAt(review, 'request', ...path);
+      const field = (...path: string[]): string => textAt(review, 'request', ...path);
       const name = field('name') || field('oldObject', 'metadata', 'name');
       calls.push({
         path: request.url ?? '',

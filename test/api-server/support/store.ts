@@ -1,90 +1,58 @@
-/** An API server that stores one object. */
-import { isObject, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
-import { failure, type Asked, type FakeApiServer } from './fake-api-server.ts';
+/** The webhook configuration in the model of an API server, with ways to refuse and delay writes to it. */
+import { configurationName, configurationPath } from '../../../src/cel/webhook-configuration.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { ServedModel } from '../../simulation/api-server/http.ts';
+import type { Asked, FakeApiServer } from './fake-api-server.ts';
 import { Recorded } from './recorder.ts';
 
-/** A collection of one object named `lockwarden`, with list, watch and compare-and-swap. */
 export class Store {
-  object: JsonObject | null = null;
-  /** `POST`, `PUT 5` (of version 5), `DELETE`, as they were carried out. */
+  /** `POST`, `PUT 5` (of version 5), `DELETE 5`, as they reached the model. */
   readonly writes = new Recorded();
   /** Answers the next write instead of carrying it out. */
   refusal: { readonly status: number; readonly body: object } | null = null;
-  /** Leaves requests without an answer from now on; `hanging` resolves at the first. */
+  /** Leaves requests without an answer from now on. */
   hangs = false;
-  /** Carries the next write out only when it is called. */
-  held: (() => void) | null = null;
+  /** The next write is carried out only when `held` is called. */
   holdsNextWrite = false;
-  readonly hanging: Promise<void>;
-  #hung: () => void = () => undefined;
-  #version = 1;
-  #stream: ReturnType<Asked['stream']> | null = null;
+  held: (() => void) | null = null;
+  readonly #hung = Promise.withResolvers<undefined>();
+  /** Resolves at the first request that hangs or is held. */
+  readonly hanging = this.#hung.promise;
+  readonly #model: ServedModel;
 
-  constructor() {
-    this.hanging = new Promise((resolve) => {
-      this.#hung = resolve;
-    });
+  constructor(server: FakeApiServer) {
+    this.#model = new ServedModel(server);
+    this.#model.intercept = (asked) => this.#intercept(asked);
   }
 
-  async serve(server: FakeApiServer): Promise<never> {
-    for (;;) this.#answer(await server.next());
+  get object(): JsonObject | null {
+    return this.#model.objects.get(configurationPath) ?? null;
   }
 
   /** Somebody else writes or deletes. */
   set(object: JsonObject | null): void {
-    const before = this.object;
-    this.#version += 1;
-    const version = { resourceVersion: String(this.#version), uid: 'uid-1', name: 'lockwarden' };
-    this.object =
-      object === null ? null : { ...object, metadata: { ...objectAt(object, 'metadata'), ...version } };
-    if (this.object !== null) this.#stream?.event(before === null ? 'ADDED' : 'MODIFIED', this.object);
-    else
-      this.#stream?.event('DELETED', {
-        ...before,
-        metadata: { ...objectAt(before, 'metadata'), ...version },
-      });
+    const metadata = { ...objectAt(object, 'metadata'), name: configurationName };
+    if (object === null) this.#model.objects.delete(configurationPath);
+    else this.#model.api.store({ ...object, kind: 'ValidatingWebhookConfiguration', metadata });
   }
 
-  #answer(asked: Asked): void {
-    if (this.hangs) {
-      this.#hung();
-      return;
-    }
-    const isCollection = asked.url.pathname.endsWith('s');
-    if (asked.method !== 'GET') this.#write(asked);
-    else if (asked.url.searchParams.has('watch')) this.#stream = asked.stream();
-    else if (isCollection) {
-      const items = this.object === null ? [] : [this.object];
-      asked.reply(200, { metadata: { resourceVersion: String(this.#version) }, items });
-    } else if (this.object === null) asked.reply(404, failure(404, 'NotFound'));
-    else asked.reply(200, this.object);
-  }
-
-  #write(asked: Asked): void {
-    if (this.holdsNextWrite) {
+  #intercept(asked: Asked): boolean {
+    const { refusal, hangs, holdsNextWrite } = this;
+    if (!hangs && asked.method === 'GET') return false;
+    if (hangs || holdsNextWrite) {
       this.holdsNextWrite = false;
-      this.held = () => this.#write(asked);
-      this.#hung();
-      return;
+      this.held = () => void (this.#intercept(asked) || this.#model.carryOut(asked));
+      this.#hung.resolve(undefined);
+      return true;
     }
-    const { refusal } = this;
     this.refusal = null;
-    if (refusal !== null) {
-      asked.reply(refusal.status, refusal.body);
-      return;
-    }
-    const precondition =
-      asked.method === 'DELETE' ? objectAt(asked.body, 'preconditions') : objectAt(asked.body, 'metadata');
-    const version = stringAt(precondition, 'resourceVersion');
-    this.writes.add(`${asked.method} ${version}`.trim());
-    if (
-      asked.method !== 'POST' &&
-      version !== stringAt(objectAt(this.object, 'metadata'), 'resourceVersion')
-    ) {
-      asked.reply(409, failure(409, 'Conflict'));
-      return;
-    }
-    this.set(asked.method === 'DELETE' ? null : isObject(asked.body) ? asked.body : null);
-    asked.reply(200, this.object ?? {});
+    const version = textAt(
+      asked.body,
+      asked.method === 'DELETE' ? 'preconditions' : 'metadata',
+      'resourceVersion',
+    );
+    if (refusal === null) this.writes.add(`${asked.method} ${version}`.trim());
+    else asked.reply(refusal.status, refusal.body);
+    return refusal !== null;
   }
 }
