@@ -1,43 +1,122 @@
 /** Checks whether a fence refuses an old holder's late writes. If so, the lock can be released without proof of its death. */
+import type { KubeClient } from '../api-server/client.ts';
+import { listPages } from '../api-server/list.ts';
+import { readPod } from '../api-server/pod-reports.ts';
+import type { MonotonicClock } from '../api-server/ports.ts';
+import type { WatchedResource } from '../api-server/resource.ts';
+import { collectionOf } from '../cel/admission-paths.ts';
 import type { PodRef } from '../core/facts.ts';
 import type { LockRef } from '../core/lock.ts';
-import type { KubeClient } from '../api-server/client.ts';
-import { arrayAt, stringAt } from '../api-server/json.ts';
-import { collectionOf } from '../cel/admission-paths.ts';
-import { isByAnotherPod } from '../fence/expressions.ts';
-import { identityPattern, isIdentityOf, podNameMax, workloadsOf } from '../fence/pods.ts';
+import { fenceSelector, installedFences, refusesPod, type InstalledFence } from '../fence/installed.ts';
+import { readServed } from '../fence/served.ts';
+import { listAt, textAt, type JsonObject } from '../locks/json.ts';
+import type { Fencing } from './plan.ts';
 
-/** True only if an enforced fence would refuse this specific pod. @throws KubeError */
-export async function isFenced(
-  client: KubeClient,
-  lock: LockRef,
-  holder: string,
-  pod: PodRef,
-): Promise<boolean> {
-  const get = async (path: string): Promise<unknown> => (await client.request({ method: 'GET', path })).body;
-  const [stored, policies, bindings] = await Promise.all([
-    get(`/api/v1/namespaces/${encodeURIComponent(pod.namespace)}/pods/${encodeURIComponent(pod.name)}`),
-    get(collectionOf({ kind: 'ValidatingAdmissionPolicy' })),
-    get(collectionOf({ kind: 'ValidatingAdmissionPolicyBinding' })),
-  ]);
-  if (stringAt(stored, 'metadata', 'uid') !== pod.uid) return false;
-  // A fence knows the holder by an identity that begins with the name of its pod.
-  if (pod.name.length > podNameMax || !isIdentityOf(pod.name, holder)) return false;
+export interface FenceQuestion {
+  readonly lock: LockRef;
+  readonly holder: string;
+  readonly pod: PodRef;
+  /** Use nothing that was read before. */
+  readonly isFresh?: boolean;
+}
 
-  const expressions = workloadsOf(pod.name)
-    .filter((workload) => new RegExp(identityPattern(workload)).test(holder))
-    .map((workload) =>
-      isByAnotherPod(pod.namespace, stringAt(stored, 'spec', 'serviceAccountName'), workload),
+/** The bindings that deny, by `NAMESPACE/NAME` of their lock. */
+type Bindings = ReadonlyMap<string, readonly JsonObject[]>;
+
+/** LIMIT: however many locks are late, the bindings are listed once in ten seconds, and once more before each release. */
+const bindingsMs = 10_000;
+
+export class Fences {
+  readonly #client: KubeClient;
+  readonly #clock: MonotonicClock;
+  #listed: { readonly at: number; readonly bindings: Promise<Bindings> } | null = null;
+
+  constructor({ client, clock }: { readonly client: KubeClient; readonly clock: MonotonicClock }) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  /** Whether an enforced fence would refuse this very pod. @throws KubeError */
+  async of({ lock, holder, pod, isFresh = false }: FenceQuestion, signal: AbortSignal): Promise<Fencing> {
+    const bindings = (await this.#bindings(isFresh)).get(`${lock.namespace}/${lock.name}`) ?? [];
+    // A fence is for the pods of its lock's namespace.
+    if (bindings.length === 0 || pod.namespace !== lock.namespace)
+      return unfenced('no fence denies its late writes');
+    const names = new Set(bindings.map((binding) => textAt(binding, 'spec', 'policyName')));
+    const path = collectionOf({ kind: 'ValidatingAdmissionPolicy' });
+    const [object, ...policies] = await Promise.all([
+      readPod(this.#client, pod, signal),
+      ...[...names].map((name) => this.#named(path, name, signal)),
+    ]);
+    if (object === null) return unfenced('its pod is gone');
+    const fences = installedFences(policies, bindings);
+    const served = await readServed(this.#client, fences, signal);
+    const writer = {
+      name: pod.name,
+      serviceAccount: textAt(object, 'spec', 'serviceAccountName'),
+      identity: holder,
+    };
+    for (const fence of fences)
+      if (refusesPod(fence, writer, served) && (await this.#hasNamespaces(fence, signal)))
+        return { refuses: true };
+    return unfenced('its fence does not match its pod, or names a resource or namespace that does not exist');
+  }
+
+  /** Whether each entry covers a namespace that exists. */
+  async #hasNamespaces({ namespace: own, writes }: InstalledFence, signal: AbortSignal): Promise<boolean> {
+    const missing = writes.flatMap(({ namespaces = [own] }) =>
+      namespaces.includes(own) ? [] : [namespaces],
     );
-  const isForPod = (condition: unknown): boolean => expressions.includes(stringAt(condition, 'expression'));
-  const policyNames = arrayAt(policies, 'items')
-    .filter((policy) => arrayAt(policy, 'spec', 'matchConditions').some(isForPod))
-    .map((policy) => stringAt(policy, 'metadata', 'name'));
-  return arrayAt(bindings, 'items').some(
-    (binding) =>
-      stringAt(binding, 'spec', 'paramRef', 'namespace') === lock.namespace &&
-      stringAt(binding, 'spec', 'paramRef', 'name') === lock.name &&
-      policyNames.includes(stringAt(binding, 'spec', 'policyName')) &&
-      arrayAt(binding, 'spec', 'validationActions').includes('Deny'),
-  );
+    const found = new Set<string>();
+    for (const name of new Set(missing.flat())) {
+      const isNeeded = missing.some(
+        (names) => names.includes(name) && !names.some((each) => found.has(each)),
+      );
+      if (isNeeded && (await this.#named('/api/v1/namespaces', name, signal)) !== null) found.add(name);
+    }
+    return missing.every((names) => names.some((name) => found.has(name)));
+  }
+
+  #bindings(isFresh: boolean): Promise<Bindings> {
+    const at = this.#clock.monotonicMs();
+    if (isFresh || this.#listed === null || at - this.#listed.at >= bindingsMs) {
+      const listed = { at, bindings: this.#listBindings() };
+      this.#listed = listed;
+      listed.bindings.catch(() => {
+        if (this.#listed === listed) this.#listed = null;
+      });
+    }
+    return this.#listed.bindings;
+  }
+
+  async #listBindings(): Promise<Bindings> {
+    const path = collectionOf({ kind: 'ValidatingAdmissionPolicyBinding' });
+    // Several locks wait for this list, so none of them may abort it.
+    const all = await this.#list({ path, labelSelector: fenceSelector }, new AbortController().signal);
+    return Map.groupBy(
+      all.filter((binding) => listAt(binding, 'spec', 'validationActions').includes('Deny')),
+      (binding) => ['namespace', 'name'].map((key) => textAt(binding, 'spec', 'paramRef', key)).join('/'),
+    );
+  }
+
+  /** Reads one object with the permission to list, which is all that lockwarden has. */
+  async #named(path: string, name: string, signal: AbortSignal): Promise<JsonObject | null> {
+    const [found = null] = await this.#list({ path, fieldSelector: `metadata.name=${name}` }, signal);
+    return found;
+  }
+
+  async #list(resource: WatchedResource, signal: AbortSignal): Promise<readonly JsonObject[]> {
+    const found: JsonObject[] = [];
+    await listPages(
+      this.#client,
+      resource,
+      (page) => found.push(...page.map(({ object }) => object)),
+      signal,
+    );
+    return found;
+  }
+}
+
+function unfenced(why: string): Fencing {
+  return { refuses: false, why };
 }

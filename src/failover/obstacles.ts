@@ -1,4 +1,4 @@
-/** The reasons not to release a lock early: the global stop after a wrong proof, the rate limit, and missing permissions. */
+/** The reasons not to release a lock early: the stop after a wrong proof, the rate limit, and missing permissions. */
 import { describeLock, type LockRef } from '../core/lock.ts';
 import type { KubeClient } from '../api-server/client.ts';
 import { isAllowed } from '../api-server/identity.ts';
@@ -19,8 +19,8 @@ const cacheMs = 60_000;
 export class Obstacles {
   readonly #options: ObstaclesOptions;
   readonly #limit = new ReleaseLimit();
-  /** The reason for a stop that has not been written to its ConfigMap yet. */
-  #unwrittenStop: string | null = null;
+  /** The reasons for stops that have not been written to their ConfigMaps yet, by namespace. */
+  readonly #unwrittenStops = new Map<string, string>();
   /** By namespace. */
   readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
 
@@ -30,7 +30,7 @@ export class Obstacles {
 
   /** Why the lock must not be released now, or null. @throws KubeError */
   async current(lock: LockRef): Promise<string | null> {
-    return (await this.#stopReason()) ?? this.#limitReason(lock);
+    return (await this.#stopReason(lock.namespace)) ?? this.#limitReason(lock);
   }
 
   /** Like `current`, but also checks permissions. Uses a cache that is refreshed after a minute; null if nothing is known yet. */
@@ -53,20 +53,26 @@ export class Obstacles {
     this.#limit.released(describeLock(lock), this.#options.clock.monotonicMs());
   }
 
-  /** Stops all early releases at once. */
-  stop(reason: string): void {
-    this.#cache.clear();
-    this.#unwrittenStop = reason;
-    this.#stopReason().catch((err: unknown) =>
-      this.#options.logger.error({ err }, 'stop of early releases not written, and in force only here'),
+  /** Stops the early releases of a namespace at once. */
+  stop(namespace: string, reason: string): void {
+    this.#cache.delete(namespace);
+    this.#unwrittenStops.set(namespace, reason);
+    this.#stopReason(namespace).catch((err: unknown) =>
+      this.#options.logger.error(
+        { err, namespace },
+        'stop of early releases not written, and in force only here',
+      ),
     );
   }
 
-  async #stopReason(): Promise<string | null> {
-    const { client, namespace } = this.#options;
-    if (this.#unwrittenStop !== null) await stopReleases(client, namespace, this.#unwrittenStop);
-    this.#unwrittenStop = null;
-    return readStopReason(client, namespace);
+  async #stopReason(namespace: string): Promise<string | null> {
+    const { client, namespace: ownNamespace } = this.#options;
+    const unwritten = this.#unwrittenStops.get(namespace);
+    if (unwritten !== undefined) {
+      await stopReleases(client, ownNamespace, namespace, unwritten);
+      this.#unwrittenStops.delete(namespace);
+    }
+    return readStopReason(client, ownNamespace, namespace);
   }
 
   #limitReason(lock: LockRef): string | null {
@@ -75,7 +81,7 @@ export class Obstacles {
   }
 
   async #checkNamespace(namespace: string): Promise<string | null> {
-    const reason = await this.#stopReason();
+    const reason = await this.#stopReason(namespace);
     if (reason !== null) return reason;
     const access = { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace };
     if (await isAllowed(this.#options.client, access)) return null;

@@ -1,23 +1,29 @@
 /** The write that releases a Lease for a holder that has died. */
 import type { LockRef } from '../core/lock.ts';
 import type { KubeClient } from '../api-server/client.ts';
-import type { JsonObject } from '../api-server/json.ts';
+import type { ResourceVersion } from '../core/resource-version.ts';
+import type { JsonObject } from '../locks/json.ts';
 import { microTime } from '../api-server/times.ts';
+
+export function leasePath({ namespace, name }: LockRef): string {
+  return `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases/${encodeURIComponent(name)}`;
+}
 
 /** @throws KubeError; `conflict` if the Lease was written after `version` */
 export async function releaseLease(
   client: KubeClient,
   lock: LockRef,
-  version: number,
+  version: ResourceVersion,
   atMs: number,
 ): Promise<void> {
-  const { namespace, name } = lock;
   await client.request({
     method: 'PATCH',
-    path: `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases/${encodeURIComponent(name)}`,
+    path: leasePath(lock),
     query: { fieldManager: 'lockwarden' },
     contentType: 'application/merge-patch+json',
     body: releasePatch(version, atMs),
+    // The holder may be throttled too, so the release must be decided anew.
+    isRepeated: false,
   });
 }
 
@@ -25,7 +31,7 @@ export async function releaseLease(
  * The JSON merge patch that releases one version of a Lease as client-go does, at the API server's time `atMs`. The holder is set to the
  * empty string: with null, the .NET client considers the Lease missing and never acquires it again.
  */
-export function releasePatch(version: number, atMs: number): JsonObject {
+export function releasePatch(version: ResourceVersion, atMs: number): JsonObject {
   const now = microTime(atMs);
   return {
     metadata: { resourceVersion: String(version) },

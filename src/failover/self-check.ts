@@ -1,17 +1,19 @@
 /** Detects that a holder which was declared dead writes again. The proofs can then no longer be trusted. Pure. */
-import { processEnd, uuidsIn, type PodReport, type Tenancy } from '../core/process.ts';
+import { uuidsIn } from '../core/pod-names.ts';
+import { processEnd, type PodReport, type Tenancy } from '../core/process.ts';
+import type { ResourceVersion } from '../core/resource-version.ts';
 
 export interface DeathDeclaration {
   readonly tenancy: Tenancy;
   /** The lock's resource version. */
-  readonly version: number | null;
+  readonly version: ResourceVersion | null;
   /** The pod state that proved the holder dead. */
   readonly report: PodReport;
 }
 
 export interface LaterWrite {
   readonly tenancy: Tenancy;
-  readonly version: number | null;
+  readonly version: ResourceVersion | null;
   /** The pod that asserts the holder, as far as is known. */
   readonly podUid: string | null;
 }

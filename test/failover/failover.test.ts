@@ -1,305 +1,318 @@
-/** Early release on a scripted API server: which pods are watched, when, and what is written. */
-import { basename } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { PodRef } from '../../src/core/facts.ts';
-import type { LockRef } from '../../src/core/lock.ts';
-import { monotonicMs } from '../../src/core/time.ts';
-import { Failover, type DeadHolderOutcome } from '../../src/failover/failover.ts';
-import { fenceObjects } from '../../src/fence/objects.ts';
-import type { DeadHolder } from '../../src/policy/policy.ts';
-import { LockMemories } from '../../src/webhook/lock-memories.ts';
-import {
-  failure,
-  startFakeApiServer,
-  type Asked,
-  type FakeApiServer,
-} from '../api-server/support/fake-api-server.ts';
-import { record, stored } from '../support/locks.ts';
+/** Early release after a proof of death: which pods are watched, when, and what is written. */
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { errorOfStatus } from '../../src/api-server/errors.ts';
+import { Bench, holder, killed, orders, pod, running, timeAt, uuid } from './support/bench.ts';
 
-const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
-const pod: PodRef = { namespace: 'team', name: 'op-0', uid: 'uid-1' };
-const uuid = 'bbbbbbbb-0000-4000-8000-000000000002';
-const holder = `op-0_${uuid}`;
-const startMs = Date.parse('2026-03-01T12:00:00Z');
+let bench: Bench;
 
-/** A cluster with one lock, in which time passes when the test says so. */
-class TestCluster {
-  readonly failover: Failover;
-  readonly outcomes: DeadHolderOutcome[] = [];
-  readonly events: string[] = [];
-  readonly logged: { readonly message: string; readonly fields: object }[] = [];
-  readonly #memories = new LockMemories();
-  readonly #term = new AbortController();
-  readonly #running: Promise<void>;
-  #nowMs = 0;
-  #version = 100;
-  deadHolder: DeadHolder = { action: 'Release', container: null };
-  holderPod: PodRef | null = pod;
+beforeEach(() => {
+  bench = new Bench();
+});
 
-  constructor(server: FakeApiServer) {
-    const log = (fields: object, message: string): void => {
-      this.logged.push({ message, fields });
-    };
-    this.#memories.onShown((ref, before, after) => this.failover.shown(ref, before, after));
-    this.failover = new Failover({
-      client: server.client,
-      namespace: 'lockwarden-system',
-      deadHolderFor: () => this.deadHolder,
-      holderPodOf: () => this.holderPod,
-      nowMs: () => startMs + this.#nowMs,
-      recordEvent: ({ reason, note }) => this.events.push(`${reason}: ${note}`),
-      count: (outcome) => this.outcomes.push(outcome),
-      clock: { monotonicMs: () => monotonicMs(this.#nowMs) },
-      logger: { info: log, warn: log, error: log },
-    });
-    const { signal } = this.#term;
-    this.#running = this.failover.run({
-      signal,
-      fence: 0,
-      token: '0',
-      guard: () => undefined,
-      remainingMs: () => Infinity,
-    });
-  }
+afterEach(() => bench.stop());
 
-  /** The holder (null: nobody) writes the lock `atMs` after the start. */
-  write(atMs: number, by: string | null = holder, acquiredAtMs = 0): void {
-    this.#nowMs = atMs;
-    this.#version += 1;
-    const written = record({ holder: by, renewed: startMs + atMs, acquired: startMs + acquiredAtMs });
-    const state = { ...stored(written, startMs + atMs), version: this.#version };
-    this.#memories.stored(lock, state, monotonicMs(atMs), true);
-  }
+const restarted = { main: { state: running(12_000), lastState: killed(11_000) } };
+const patches = () => bench.requests.filter(({ method }) => method === 'PATCH');
+const every = (gapMs: number, count: number): number[] => Array.from({ length: count }, (_, i) => i * gapMs);
 
-  /** The holder has led for ten seconds, and renewed every two. */
-  lead(by = holder): void {
-    for (const atMs of [0, 2_000, 4_000, 6_000, 8_000, 10_000]) this.write(atMs, by);
-  }
-
-  pass(toMs: number): void {
-    this.#nowMs = toMs;
-    this.failover.wake();
-  }
-
-  async stop(): Promise<void> {
-    this.#term.abort();
-    await this.#running;
-  }
+/** The holder renews until 10 s and is killed at 11 s. Its kubelet reports that a second later. */
+async function crash(containers: Record<string, object> = restarted, spec: object = {}): Promise<void> {
+  await bench.lead(undefined, spec);
+  await bench.until(12_000);
+  bench.report(containers);
 }
 
-const timeAt = (ms: number): string => new Date(startMs + ms).toISOString();
-const running = { running: { startedAt: timeAt(-60_000) } };
-const killedAt = (ms: number): object => ({
-  terminated: { containerID: 'containerd://1', reason: 'Error', finishedAt: timeAt(ms) },
-});
-const podObject = (state: object, lastState: object = {}): object => ({
-  kind: 'Pod',
-  metadata: { name: 'op-0', uid: 'uid-1', resourceVersion: '200' },
-  spec: { nodeName: 'node-1' },
-  status: { phase: 'Running', containerStatuses: [{ name: 'main', state, lastState }] },
-});
-const restarted = podObject({ running: { startedAt: timeAt(12_000) } }, killedAt(11_000));
-
-let server: FakeApiServer;
-let cluster: TestCluster;
-
-beforeEach(async () => {
-  server = await startFakeApiServer();
-  cluster = new TestCluster(server);
-});
-
-afterEach(async () => {
-  await cluster.stop();
-  await server.close();
-});
-
-/** Answers that no stop is in force, and returns the release. */
-async function nextRelease(): Promise<Asked> {
-  const stop = await server.next();
-  expect(stop.url.pathname).toBe(
-    '/api/v1/namespaces/lockwarden-system/configmaps/lockwarden-early-release-stopped',
-  );
-  stop.reply(404, failure(404, 'NotFound'));
-  return server.next();
-}
-
-async function reportLate(object: object): Promise<Asked> {
-  cluster.lead();
-  cluster.pass(12_900);
-  const watch = await server.next();
-  watch.stream().event('MODIFIED', object);
-  return watch;
+function failOnce(method: string, status: number, body: object = {}): void {
+  bench.onRequest = (request) => {
+    if (request.method !== method) return;
+    bench.onRequest = () => undefined;
+    throw errorOfStatus(status, body);
+  };
 }
 
 describe('a leader that dies', () => {
-  it('has its lock released, from the version of its last renewal on, and only at that version', async () => {
-    const watch = await reportLate(restarted);
-    expect(watch.url.pathname).toBe('/api/v1/namespaces/team/pods');
-    expect(Object.fromEntries(watch.url.searchParams)).toEqual({
-      watch: 'true',
-      fieldSelector: 'metadata.name=op-0',
-      resourceVersion: '106',
+  it('has its lock released when a renewal is late, and only at the version of the last one', async () => {
+    await crash();
+    await bench.until(30_000);
+    expect(bench.released).toEqual([{ lock: 'orders', atMs: 12_800 }]);
+    const [watch] = bench.requests;
+    expect(watch).toMatchObject({
+      path: '/api/v1/namespaces/team/pods',
+      query: { fieldSelector: 'metadata.name=op-0' },
     });
-    const release = await nextRelease();
-    expect([release.method, release.url.pathname]).toEqual([
-      'PATCH',
-      '/apis/coordination.k8s.io/v1/namespaces/team/leases/orders',
-    ]);
-    const now = timeAt(12_900).replace('Z', '000Z');
-    expect(release.body).toEqual({
-      metadata: { resourceVersion: '106' },
-      spec: { holderIdentity: '', leaseDurationSeconds: 1, acquireTime: now, renewTime: now },
-    });
-    release.reply(200, {});
-    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['released']));
-    expect(cluster.events).toEqual([
-      `DeadHolderReleased: its holder \`${holder}\` has died; released 12.1 s before its lease would have run out`,
-    ]);
-    expect(cluster.logged.at(-1)).toMatchObject({
-      message: 'lock released for its dead holder',
-      fields: {
-        lock: 'lease/team/orders',
-        pod: 'team/op-0',
-        proof: 'ContainerEnded',
-        silentMs: 2_900,
-        savedMs: 12_100,
+    const now = timeAt(12_800).replace('Z', '000Z');
+    expect(patches().map(({ body }) => body)).toEqual([
+      {
+        metadata: { resourceVersion: watch?.query?.['resourceVersion'] },
+        spec: { holderIdentity: '', leaseDurationSeconds: 1, acquireTime: now, renewTime: now },
       },
-    });
+    ]);
+    expect(bench.outcomes).toEqual(['released']);
+    expect(bench.events).toEqual([
+      `DeadHolderReleased: its holder \`${holder}\` has died; released 12.2 s before its lease would have run out`,
+    ]);
+    const fields = { lock: 'lease/team/orders', pod: 'team/op-0', holder, silentMs: 2_800, savedMs: 12_200 };
+    expect(bench.logged).toEqual([
+      { message: 'lock released for its dead holder', proof: 'ContainerEnded', ...fields },
+    ]);
   });
 
   it('is only recorded if the policy says so', async () => {
-    cluster.deadHolder = { action: 'Record', container: null };
-    await reportLate(restarted);
-    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['recorded']));
-    expect(server.waiting).toBe(0);
+    bench.deadHolder = { action: 'Record', container: null };
+    await crash();
+    await bench.until(30_000);
+    expect([bench.outcomes, bench.requests.length]).toEqual([['recorded'], 1]);
+  });
+
+  it.each([10_500, 12_500])('is released although somebody has labelled the Lease at %i ms', async (atMs) => {
+    setTimeout(() => bench.label(), atMs);
+    await crash();
+    await bench.until(30_000);
+    expect(bench.outcomes).toEqual(['released']);
+  });
+
+  it('is released after a conflict, once the watch has shown the write that caused it', async () => {
+    bench.onRequest = ({ method }) => {
+      if (method !== 'PATCH' || bench.nowMs > 13_000) return;
+      bench.faultUntil.watch = 16_000;
+      bench.label();
+    };
+    await crash();
+    await bench.until(30_000);
+    expect([bench.outcomes, bench.released[0]?.atMs]).toEqual([['conflict', 'released'], 16_000]);
   });
 
   it('is released after a conflict with a renewal from before its death', async () => {
-    await reportLate(restarted);
-    (await nextRelease()).reply(409, failure(409, 'Conflict'));
-    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['conflict']));
-    cluster.write(11_500);
-    const again = await nextRelease();
-    expect(again.body).toMatchObject({ metadata: { resourceVersion: '107' } });
-    again.reply(200, {});
+    await bench.lead();
+    bench.faultUntil.watch = 13_500;
+    await bench.lead([11_500]);
+    bench.report(restarted);
+    await bench.until(30_000);
+    expect(bench.outcomes).toEqual(['conflict', 'released']);
   });
 
   it('is not logged as unreported if its lease expires after a conflict', async () => {
-    await reportLate(restarted);
-    (await nextRelease()).reply(409, failure(409, 'Conflict'));
-    // The test must get ahead of the next attempt, so it polls fast.
-    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['conflict']), { interval: 1 });
-    cluster.pass(25_000);
-    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['conflict', 'unproven']));
-    expect(cluster.logged).toEqual([]);
+    await crash();
+    failOnce('PATCH', 409);
+    await bench.until(30_000);
+    expect([bench.outcomes, bench.logged]).toEqual([['conflict', 'unproven'], []]);
+  });
+
+  it.each([
+    ['the release', 'PATCH', 500],
+    ['the release', 'PATCH', 429],
+    ['the watch of its pod', 'GET', 500],
+    ['the watch of its pod', 'GET', 410],
+  ])('is released although %s (%s) fails once with %i', async (_, method, status) => {
+    await crash();
+    failOnce(method, status);
+    await bench.until(30_000);
+    expect(bench.outcomes).toEqual(['released']);
+  });
+
+  it('is released although the watch of its pod has ended before the report', async () => {
+    await bench.lead();
+    await bench.until(13_000);
+    bench.closePodWatches();
+    bench.report(restarted);
+    await bench.until(30_000);
+    expect(bench.outcomes).toEqual(['released']);
+  });
+
+  it('is released if its pod becomes known only after the renewal was due', async () => {
+    await crash();
+    bench.holderPod = null;
+    await bench.until(14_000);
+    bench.holderPod = pod;
+    await bench.until(30_000);
+    expect(bench.outcomes).toEqual(['released']);
+  });
+
+  it('is released at once if it renews rarely and its whole pod has ended', async () => {
+    await bench.lead(every(26_000, 2), { leaseDurationSeconds: 137 });
+    await bench.until(30_000);
+    bench.report({ main: { state: killed(29_000) } });
+    await bench.until(30_100);
+    expect(bench.outcomes).toEqual(['released']);
+  });
+
+  it.each([
+    ['has renewed', 5_000, 'released'],
+    ['has not renewed yet', 11_000, 'unproven'],
+  ])(
+    'is the next pod of a StatefulSet, which %s (created at %i ms), and its lock is %s',
+    async (_, createdMs, outcome) => {
+      await bench.lead(undefined, { holderIdentity: 'op-0' });
+      await bench.until(12_000);
+      bench.report({ main: { state: killed(12_000) } }, { type: 'DELETED', uid: 'uid-2', createdMs });
+      await bench.until(30_000);
+      expect(bench.outcomes).toEqual([outcome]);
+    },
+  );
+
+  it('is logged if its release may have been stored without an answer', async () => {
+    await crash();
+    failOnce('PATCH', 504);
+    await bench.until(13_000);
+    expect(bench.logged).toMatchObject([{ message: 'release of a lock not confirmed', holder }]);
   });
 
   it('keeps its lock if lockwarden lacks the permission', async () => {
-    await reportLate(restarted);
-    (await nextRelease()).reply(403, failure(403, 'Forbidden', 'leases is forbidden'));
-    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['prevented']));
-    expect(cluster.logged.at(-1)?.fields).toMatchObject({
-      why: expect.stringContaining('forbidden') as string,
-    });
+    await crash();
+    failOnce('PATCH', 403, { message: 'leases is forbidden' });
+    await bench.until(30_000);
+    expect(bench.outcomes).toEqual(['prevented']);
+    expect(bench.logged).toMatchObject([{ why: expect.stringContaining('forbidden') as string }]);
+  });
+
+  it.each([
+    [
+      'the policy changes to Wait, as during a suspension',
+      () => (bench.deadHolder = { action: 'Wait', container: null }),
+    ],
+    ['the policy changes to Record', () => (bench.deadHolder = { action: 'Record', container: null })],
+    ['this replica stops leading', () => bench.resign()],
+  ])('keeps its lock if %s just before the write', async (_, change) => {
+    await crash();
+    bench.onRequest = ({ path }) => {
+      if (path.includes('configmaps')) change();
+    };
+    await bench.until(30_000);
+    expect(patches()).toEqual([]);
   });
 });
 
 describe('a leader that lives', () => {
   it('costs no request while it renews', async () => {
-    cluster.lead();
-    cluster.pass(12_700);
-    await sleep(150);
-    expect(server.waiting).toBe(0);
+    await bench.lead([0, 10, ...every(2_000, 30).slice(1)]);
+    expect(bench.requests).toEqual([]);
   });
 
   it('keeps its lock when it is frozen, to the end of its lease', async () => {
-    await reportLate(podObject(running));
-    await vi.waitFor(() => expect(server.waiting).toBe(0));
-    cluster.pass(25_000);
-    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['unproven']));
-    expect(cluster.logged.at(-1)).toMatchObject({
-      message: 'silent holder not released',
-      fields: { why: expect.stringMatching(/^container main has not ended|^nobody has reported/) as string },
-    });
+    await crash({ main: { state: running() } });
+    await bench.until(30_000);
+    expect(bench.outcomes).toEqual(['unproven']);
+    expect(bench.logged).toMatchObject([
+      { message: 'silent holder not released', why: 'container main has not ended' },
+    ]);
   });
 
-  it('is no longer watched once it renews after all', async () => {
-    await reportLate(podObject(running));
-    cluster.write(13_000);
-    cluster.pass(18_000);
-    const second = await server.next();
-    expect(second.url.searchParams.get('resourceVersion')).toBe('107');
+  it('is watched from its next renewal on if it renews after all', async () => {
+    await bench.lead();
+    await bench.lead([13_000]);
+    await bench.until(18_000);
+    const [first, second] = bench.requests;
+    expect([first?.signal?.aborted, second?.signal?.aborted]).toEqual([true, false]);
+    expect(Number(second?.query?.['resourceVersion'])).toBeGreaterThan(
+      Number(first?.query?.['resourceVersion']),
+    );
   });
 
-  it('stops all early releases if it had been declared dead', async () => {
-    await reportLate(restarted);
-    (await nextRelease()).reply(200, {});
-    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['released']));
-    cluster.write(13_000, null);
-    cluster.write(20_000, holder, 20_000);
-    const stop = await server.next();
-    expect(stop.body).toMatchObject({
-      kind: 'ConfigMap',
-      metadata: { name: 'lockwarden-early-release-stopped' },
-      data: { reason: `${holder} had been declared dead, and has written lease/team/orders again` },
-    });
-    stop.reply(201, {});
-    expect(cluster.outcomes).toEqual(['released', 'wrong']);
+  it.each([2, 6])(
+    'keeps its lock after %i renewals on time if the policy names a sidecar that ends',
+    async (count) => {
+      bench.deadHolder = { action: 'Release', container: 'proxy' };
+      await bench.lead(every(26_000, count), { leaseDurationSeconds: 137 });
+      bench.report({ main: { state: running() }, proxy: { state: killed(bench.nowMs) } });
+      await bench.lead(every(26_000, count + 2).slice(count));
+      expect(patches()).toEqual([]);
+    },
+  );
+
+  it.each([
+    ['a component', 'storage-plugin'],
+    ['a node', 'node-1'],
+    ['a process in another pod', `db-0_${uuid}`],
+  ])('keeps its lock under the name of %s when the pod that took it ends', async (_, holderIdentity) => {
+    await bench.lead(undefined, { holderIdentity });
+    bench.report({ main: { state: killed(10_000) } }, { type: 'DELETED' });
+    await bench.until(30_000);
+    expect(bench.outcomes).toEqual(['unproven']);
+  });
+
+  it('keeps its lock if it is the next pod of a StatefulSet, and has renewed within a second', async () => {
+    await bench.lead(every(26_000, 3), { holderIdentity: 'op-0', leaseDurationSeconds: 137 });
+    await bench.until(60_000);
+    bench.faultUntil.watch = 61_000;
+    bench.report({ main: { state: killed(60_000) } }, { type: 'DELETED' });
+    bench.write();
+    await bench.until(120_000);
+    expect(bench.released).toEqual([]);
+  });
+
+  it.each([5 * 3_600_000, 120_000, 30_000])(
+    'keeps its lock after an earlier crash if its times are %i ms behind',
+    async (behindMs) => {
+      for (const atMs of every(2_000, 6)) {
+        await bench.until(atMs);
+        bench.write({ acquireTime: timeAt(-behindMs), renewTime: timeAt(atMs - behindMs) });
+      }
+      bench.report({ main: { state: killed(-10_000) } });
+      await bench.until(30_000);
+      expect(bench.outcomes).toEqual(['unproven']);
+    },
+  );
+});
+
+describe('the self-check', () => {
+  const inCluster = 'lockwarden-early-release-stopped';
+
+  it.each(['Release', 'Record'] as const)(
+    'under %s stops the namespace in which a dead holder writes again',
+    async (action) => {
+      bench.deadHolder = { action, container: null };
+      await crash();
+      await bench.lead([20_000], {
+        holderIdentity: holder,
+        leaseDurationSeconds: 15,
+        acquireTime: timeAt(20_000),
+      });
+      await bench.until(20_100);
+      expect(bench.outcomes.at(-1)).toBe('wrong');
+      expect([...bench.stops]).toEqual([
+        [`${inCluster}.team`, `${holder} had been declared dead, and has written lease/team/orders again`],
+      ]);
+    },
+  );
+
+  it.each([
+    [`${inCluster}.team`, 'prevented'],
+    [inCluster, 'prevented'],
+    [`${inCluster}.other`, 'released'],
+  ])('with the ConfigMap %s has a release %s', async (name, outcome) => {
+    bench.stops.set(name, 'a proof was wrong');
+    await crash();
+    await bench.until(30_000);
+    expect(bench.outcomes).toEqual([outcome]);
   });
 });
 
-describe('a silent leader under ReleaseSilent', () => {
-  /** Lets the leader miss two renewals, and answers the requests for its pod and its fence. Returns the watch of the pod. */
-  async function fallSilent({
-    workload = 'op',
-    serviceAccountName = 'op',
-    uid = pod.uid,
-    identity = holder,
-  }): Promise<Asked> {
-    const candidates = { serviceAccount: 'op', workload };
-    const [policy, binding] = fenceObjects({ ...lock, lock: lock.name, candidates, writes: [] });
-    const answers: Readonly<Record<string, object>> = {
-      'op-0': { metadata: { uid }, spec: { serviceAccountName } },
-      validatingadmissionpolicies: { items: [policy] },
-      validatingadmissionpolicybindings: { items: [binding] },
-    };
-    cluster.deadHolder = { action: 'ReleaseSilent', container: null };
-    cluster.lead(identity);
-    cluster.pass(14_900);
-    const requests = [await server.next(), await server.next(), await server.next(), await server.next()];
-    const watch = requests.find(({ url }) => url.searchParams.has('watch'))!;
-    for (const request of requests)
-      if (request !== watch) request.reply(200, answers[basename(request.url.pathname)]);
-    return watch;
+describe('the outlook of a healthy leader', () => {
+  async function outlook() {
+    await bench.lead();
+    bench.failover.outlook(orders);
+    await bench.until(10_100);
+    return bench.failover.outlook(orders);
   }
 
-  it('is released if a fence refuses its pod, also if the pod reports during the release', async () => {
-    const watch = await fallSilent({});
-    const release = await nextRelease();
-    watch.stream().event('MODIFIED', podObject(running));
-    await sleep(200);
-    release.reply(200, {});
-    await vi.waitFor(() => expect(cluster.outcomes).toEqual(['released']));
-    expect(cluster.events).toEqual([expect.stringContaining('has missed two renewals')]);
+  it('reads its pod once, and says that the policy names no container of it', async () => {
+    bench.deadHolder = { action: 'Release', container: 'manger' };
+    expect(await outlook()).toEqual({
+      action: 'Wait',
+      why: 'no proof of a crash will come, because its pod has no container manger',
+    });
+    await bench.lead(every(2_000, 60).slice(6));
+    bench.failover.outlook(orders);
+    await bench.until(119_000);
+    expect(bench.requests.filter(({ path }) => path.includes('/pods'))).toHaveLength(1);
   });
 
   it.each([
-    ['the fence is for another workload', { workload: 'other' }],
-    ['the pod has another ServiceAccount', { serviceAccountName: 'default' }],
-    ['the pod has been replaced', { uid: 'uid-2' }],
-    ['its identity names another pod of the workload', { identity: `op-1_${uuid}` }],
-    ['its identity names a pod with a longer name', { identity: `op-01_${uuid}` }],
-  ])('keeps its lock if %s', async (_, difference) => {
-    await fallSilent(difference);
-    await sleep(500);
-    expect(server.waiting).toBe(0);
+    ['configmaps', 'ReleaseSilent'],
+    ['configmap', 'Release'],
+  ])('with a fence for %s is %s', async (resource, action) => {
+    bench.deadHolder = { action: 'ReleaseSilent', container: null };
+    bench.fence(orders, { writes: [{ resources: [resource] }] });
+    expect(await outlook()).toMatchObject({ action });
   });
-});
-
-it('while early releases are stopped, a dead leader keeps its lock', async () => {
-  await reportLate(restarted);
-  (await server.next()).reply(200, { data: { reason: 'a proof was wrong' } });
-  await vi.waitFor(() => expect(cluster.outcomes).toEqual(['prevented']));
-  expect(server.waiting).toBe(0);
 });

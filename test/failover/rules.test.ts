@@ -2,30 +2,86 @@
 import { describe, expect, it } from 'vitest';
 import type { PodReport } from '../../src/core/process.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { isRare, lateAt, renewedAt, type Renewals } from '../../src/failover/late.ts';
 import { describeOutlook, outlookOf, type HeldLock } from '../../src/failover/outlook.ts';
 import { ReleaseLimit } from '../../src/failover/release-limit.ts';
 import { isRefuted, type LaterWrite } from '../../src/failover/self-check.ts';
+import {
+  afterRenewal,
+  deadlinesOf,
+  isRare,
+  lookAt,
+  type Renewal,
+  type Rhythm,
+} from '../../src/failover/rhythm.ts';
+import { record, stored, t0, wholeSecond, type RecordOptions } from '../support/locks.ts';
 
 const uuid = 'bbbbbbbb-0000-4000-8000-000000000002';
 
-describe('a renewal is late', () => {
-  const after = (...times: readonly number[]): Renewals =>
-    times.reduce<Renewals | null>((known, at) => renewedAt(known, monotonicMs(at)), null) ??
-    renewedAt(null, monotonicMs(0));
+const report: PodReport = {
+  name: 'op-0',
+  createdAt: 0,
+  restartsAll: false,
+  hostNames: [],
+  uid: 'uid-1',
+  isDeleted: false,
+  isLast: false,
+  isScheduled: true,
+  uuids: [],
+  containers: [{ name: 'main', endedAt: 30_000, isOver: false, runningSince: 31_000 }],
+};
+
+describe('a rhythm', () => {
+  const renewal = (atMs: number): Renewal => ({
+    shownAt: atMs,
+    stampedAt: wholeSecond(atMs),
+    writtenAt: atMs,
+  });
+  const rhythmOf = (renewals: readonly Renewal[]): Rhythm =>
+    renewals.reduce<Rhythm | null>(afterRenewal, null)!;
+  const after = (...times: readonly number[]): Rhythm => rhythmOf(times.map(renewal));
 
   it.each([
-    ['every two seconds, as client-go does', [0, 2_000, 4_000], 15_000, 6_800, 8_800],
-    ['once so far: a fifth of the lease is usual', [0], 15_000, 4_050, 7_050],
-    ['once late: the longer pause counts', [0, 2_000, 7_000, 9_000], 15_000, 15_550, 20_550],
-    ['every 26 seconds', [0, 26_000, 52_000], 137_000, 84_800, 110_800],
-  ])('when it was renewed %s', (_, times, leaseMs, first, second) => {
-    const renewals = after(...times);
-    expect(lateAt(renewals, leaseMs)).toBe(first);
-    expect(lateAt(renewals, leaseMs, 2)).toBe(second);
+    ['every two seconds, as client-go does', [0, 2_000, 4_000], 15_000, 6_800],
+    ['once so far: a fifth of the lease is usual', [0], 15_000, 4_050],
+    ['only right after acquiring: the same', [0, 10], 15_000, 4_060],
+    ['once late: the longer pause counts', [0, 2_000, 7_000, 9_000], 15_000, 15_550],
+    ['every 26 seconds: at once', [0, 26_000, 52_000], 137_000, 52_000],
+  ])('says when to look at the pod of a lock that was renewed %s', (_, times, leaseMs, atMs) =>
+    expect(lookAt(after(...times), leaseMs)).toBe(atMs),
+  );
+
+  it.each([[[0]], [[0, 10, 2_010, 4_010]], [[0, 300, 600, 900, 1_200]], [[0, 10, 20, 30, 9_000]]])(
+    'is unknown after renewals at %j',
+    (times) => expect(deadlinesOf(after(...times), 15_000)).toBeNull(),
+  );
+
+  it.each([
+    ['three gaps: one more renewal may be missing', 4, 15_000, 6_800],
+    ['eight gaps: two renewals are missing', 9, 15_000, 4_800],
+    ['eight gaps and a long lease: a fifth of it has passed', 9, 60_000, 12_000],
+  ])('of two seconds gives a silence after %s', (_, count, leaseMs, silentMs) => {
+    const rhythm = after(...Array.from({ length: count }, (_, i) => i * 2_000));
+    const { shownAt } = rhythm.last;
+    expect(deadlinesOf(rhythm, leaseMs)).toEqual({
+      periodMs: 2_800,
+      lateAt: shownAt + 2_800,
+      silentAt: shownAt + silentMs,
+    });
   });
 
-  it('renewals are rare if they are more than ten seconds apart', () => {
+  it.each<[string, (atMs: number) => Partial<Renewal>, readonly number[]]>([
+    ['the events arrive in a burst', () => ({ shownAt: 9_000 }), [2_500, 2_500]],
+    ['the holder writes local time', (atMs) => ({ writtenAt: atMs - 5 * 3_600_000 }), [2_500, 2_500]],
+    ['the holder’s clock runs slow', (atMs) => ({ writtenAt: atMs / 10 }), [3_000, 4_000]],
+    ['the holder’s clock jumps', (atMs) => ({ writtenAt: atMs === 0 ? 60_000 : atMs }), [3_000, 2_500]],
+    ['the lock has no stamps', () => ({ stampedAt: null }), []],
+  ])('has no gap that is too short if %s', (_, change, gapsMs) =>
+    expect(rhythmOf([0, 2_500, 5_000].map((atMs) => ({ ...renewal(atMs), ...change(atMs) }))).gapsMs).toEqual(
+      gapsMs,
+    ),
+  );
+
+  it('is rare if renewals are more than ten seconds apart', () => {
     const histories = [after(0), after(0, 2_000), after(0, 10_000), after(0, 10_001)];
     expect(histories.map(isRare)).toEqual([false, false, false, true]);
   });
@@ -33,9 +89,12 @@ describe('a renewal is late', () => {
 
 describe('if the holder died now', () => {
   const pod = { namespace: 'team', name: 'op-0', uid: 'uid-1' };
+  const state = (options: RecordOptions) => ({
+    state: stored(record({ holder: `op-0_${uuid}`, ...options }), t0),
+  });
   const held: HeldLock = {
     kind: 'Lease',
-    holder: `op-0_${uuid}`,
+    ...state({}),
     pod,
     obstacle: null,
     deadHolder: { action: 'Release', container: null },
@@ -45,14 +104,20 @@ describe('if the holder died now', () => {
   });
   const reports = 'the kubelet reports within seconds that';
   const podEnded = `${reports} every container of its pod has ended`;
+  const never = 'its lease runs out: no proof of a crash will come, because';
+  const fencing = { refuses: false, why: 'it has no fence' } as const;
 
   it.each<[Partial<HeldLock>, string]>([
     [{}, `the lock is released: ${podEnded}.`],
     [policy('Release', 'manager'), `the lock is released: ${reports} container manager has ended.`],
-    [{ holder: 'op-0' }, `the lock is released: ${podEnded} and will not be started again.`],
+    [state({ holder: 'op-0' }), `the lock is released: ${podEnded} and will not be started again.`],
     [policy('Wait'), 'its lease runs out: no policy releases it early.'],
     [{ pod: null }, 'its lease runs out: lockwarden has not seen a pod take it.'],
     [{ kind: 'ConfigMap' }, 'its lease runs out: only Leases are released early.'],
+    [
+      { ...policy('Record'), olderKind: 'Endpoints' },
+      'its lease runs out: its holder also holds the Endpoints lock of the same name, and only Leases are released early.',
+    ],
     [{ obstacle: 'they are stopped' }, 'its lease runs out: they are stopped.'],
     [
       { ...policy('Record'), obstacle: 'they are stopped' },
@@ -62,8 +127,33 @@ describe('if the holder died now', () => {
       policy('ReleaseSilent'),
       `the lock is released: after two missed renewals if a fence refuses its late writes, else once ${podEnded}.`,
     ],
+    [{ ...policy('Release', 'manger'), report }, `${never} its pod has no container manger.`],
+    [
+      { report: { ...report, restartsAll: true } },
+      `${never} its pod has a RestartAllContainers rule, which hides the end of a container.`,
+    ],
+    [
+      state({ acquired: null }),
+      `${never} the lock has no usable acquire time, so a crash cannot be told from an earlier one.`,
+    ],
+    [
+      state({ holder: 'plugin' }),
+      `${never} its identity does not belong to one pod, so another pod may renew under it.`,
+    ],
+    [
+      state({ renewed: t0 - 60_000 }),
+      `the lock is released: ${podEnded}, but no proof will come if its node’s clock is as far behind as the times that it writes.`,
+    ],
+    [
+      { ...policy('ReleaseSilent'), fencing },
+      `the lock is released: ${podEnded}; silence is not enough, because it has no fence.`,
+    ],
+    [
+      { ...policy('ReleaseSilent', 'manger'), fencing, report },
+      `${never} its pod has no container manger; and it has no fence.`,
+    ],
   ])('%j: %s', (change, sentence) =>
-    expect(describeOutlook(outlookOf({ ...held, ...change }))).toBe(`If its holder died now, ${sentence}`),
+    expect(describeOutlook(outlookOf({ ...held, ...change })!)).toBe(`If its holder died now, ${sentence}`),
   );
 });
 
@@ -80,14 +170,6 @@ describe('the limit', () =>
   }));
 
 describe('a declaration of death', () => {
-  const report: PodReport = {
-    uid: 'uid-1',
-    isDeleted: false,
-    isLast: false,
-    isScheduled: true,
-    uuids: [],
-    containers: [{ name: 'main', endedAt: 30_000, isOver: false, runningSince: 31_000 }],
-  };
   const ended: PodReport = {
     ...report,
     isLast: true,

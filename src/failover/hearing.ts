@@ -1,0 +1,47 @@
+/**
+ * For how long lockwarden would have heard a renewal of a late lock. Pure.
+ *
+ * A missing watch event alone means nothing: the replica may have been paused, the watch may lag, or etcd may have stalled, so that the
+ * renewal hangs. So the lock is read from etcd again and again, and time counts only within an unbroken chain of prompt answers that show no
+ * renewal. Reads can succeed while writes hang, so it counts only from when another Lease was written.
+ */
+
+/** A chain of reads. Times are on the monotonic clock. */
+export interface Hearing {
+  /** When the first read was answered. */
+  readonly from: number;
+  /** When a write to another Lease was shown after that. Null: not yet. */
+  readonly countsFrom: number | null;
+  /** When the latest read was sent. The lock had not been renewed by then. */
+  readonly until: number;
+}
+
+/** A read that showed no renewal. */
+export interface Read {
+  readonly sentAt: number;
+  readonly answeredAt: number;
+  /** When the watch last showed a write to any Lease. */
+  readonly otherWriteAt: number;
+}
+
+/** LIMIT: only a few locks are read at a time (`crowdMin`), so this costs the API server a few requests a second. */
+export const readEveryMs = 400;
+/** LIMIT: a pause or stall of more than about a second breaks the chain. A shorter one cannot hide a whole missed renewal. */
+const breakMs = 1_500;
+
+export function afterRead(before: Hearing | null, { sentAt, answeredAt, otherWriteAt }: Read): Hearing {
+  if (before === null || isBroken(before, answeredAt))
+    return { from: answeredAt, countsFrom: null, until: sentAt };
+  const countsFrom = before.countsFrom ?? (otherWriteAt >= before.from ? otherWriteAt : null);
+  return { from: before.from, countsFrom, until: sentAt };
+}
+
+/** The length of the silence that is certain at `now`. */
+export function heardMs(hearing: Hearing | null, now: number): number {
+  if (hearing?.countsFrom == null || isBroken(hearing, now)) return 0;
+  return Math.max(0, hearing.until - hearing.countsFrom);
+}
+
+function isBroken({ until }: Hearing, now: number): boolean {
+  return now - until > breakMs;
+}
