@@ -1,12 +1,13 @@
 /** Finds mistakes in fences, and fences that get in each other's way. Pure: text in, findings out. */
-import type { SourceFile } from '../input/manifests.ts';
+import { readManifests, type SourceFile } from '../input/manifests.ts';
 import { findingsOf, type Finding, type Remark } from '../lint/finding.ts';
+import { at, textAt } from '../locks/json.ts';
 import { selects } from '../policy/selector.ts';
 import { describeFence, workloadOf, type FenceEntry, type LockFence } from './api.ts';
+import { gapsOf } from './gaps.ts';
+import { coveringMax, FenceAllowance, unlimitedLabel } from './limits.ts';
 import { readFences, type FenceFault } from './parse.ts';
-
-/** LIMIT: each fence adds about 0.2 ms to a write that it covers (docs/performance.md), so these add a millisecond. */
-const cheapMax = 5;
+import { alwaysServed } from './resources.ts';
 
 /** Counts and lints the fences in the files. Files that are not valid YAML are skipped. */
 export function lintFences(files: readonly SourceFile[]): { fences: number; findings: readonly Finding[] } {
@@ -14,14 +15,69 @@ export function lintFences(files: readonly SourceFile[]): { fences: number; find
   const valid = read.flatMap(({ parsed }) => ('fence' in parsed ? [parsed.fence] : []));
   const faults: Finding[] = [];
   const overlaps: Finding[] = [];
+  const allowances = new Map(valid.map(({ namespace }) => [namespace, new FenceAllowance(alwaysServed)]));
+  const onNodes = valid.length === 0 ? [] : files.flatMap(hostNetworkWorkloads);
   for (const { manifest, parsed } of read) {
     if ('faults' in parsed) faults.push(...findingsOf(manifest, parsed.faults.map(faultRemark)));
-    else overlaps.push(...findingsOf(manifest, overlapRemarks(parsed.fence, valid)));
+    else {
+      const { fence } = parsed;
+      const overlapping = [...overlapRemarks(fence, valid)];
+      const limit = allowances.get(fence.namespace)?.add(fence) ?? null;
+      // Both have the same cause and the same remedy.
+      const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
+      const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
+      faults.push(...findingsOf(manifest, [...gapRemarks(fence), ...nodeRemarks(fence, onNodes)]));
+      overlaps.push(...findingsOf(manifest, [...overlapping, ...limits]));
+    }
   }
   return { fences: read.length, findings: [...faults, ...overlaps] };
 }
 
-function faultRemark(fault: FenceFault): Remark {
+/** The gaps that can be seen without a cluster. */
+export function* gapRemarks(fence: LockFence): Generator<Remark> {
+  for (const { kind, path, why, suggestion } of gapsOf(fence, { served: alwaysServed, holder: null }))
+    yield { rule: kind === 'UnknownResource' ? kind : 'FenceGap', path, message: why, suggestion };
+  for (const [index, { apiGroups = [''], resources }] of fence.writes.entries()) {
+    if (apiGroups.every((group) => alwaysServed.has(group))) continue;
+    for (const name of resources.filter((each) => !/[s*]$/.test(each)))
+      yield {
+        rule: 'FenceGap',
+        path: ['spec', 'writes', index, 'resources', resources.indexOf(name)],
+        message: `\`${name}\` does not look like a plural name, and a fence has no effect on a resource that does not exist`,
+        suggestion: 'compare it with `kubectl api-resources`',
+      };
+  }
+}
+
+/** `NAMESPACE/NAME` of the workloads whose pods have their node's host name. The namespace is empty if the file gives none. */
+function hostNetworkWorkloads(file: SourceFile): readonly string[] {
+  const read = file.text.includes('hostNetwork') ? readManifests(file) : { manifests: [] };
+  return ('manifests' in read ? read.manifests : [])
+    .filter(({ value }) => at(value, 'spec', 'template', 'spec', 'hostNetwork') === true)
+    .map(({ value }) => `${textAt(value, 'metadata', 'namespace')}/${textAt(value, 'metadata', 'name')}`);
+}
+
+function* nodeRemarks(fence: LockFence, onNodes: readonly string[]): Generator<Remark> {
+  const workload = workloadOf(fence);
+  if (!onNodes.includes(`${fence.namespace}/${workload}`) && !onNodes.includes(`/${workload}`)) return;
+  yield {
+    rule: 'FenceGap',
+    path: ['spec', 'candidates'],
+    message: `\`${workload}\` has \`hostNetwork\`, so its host name is the node’s: if that is its identity, the fence refuses nobody`,
+    suggestion: 'let the candidates use their pod’s name as their identity',
+  };
+}
+
+function limitRemark({ namespace }: LockFence, limit: string): Remark {
+  return {
+    rule: 'OverLimit',
+    path: ['spec', 'writes'],
+    message: `as a LockFence in a cluster it would have no effect: ${limit}`,
+    suggestion: `narrow or merge them, or put the label \`${unlimitedLabel(namespace)}=unlimited\` on lockwarden’s namespace`,
+  };
+}
+
+export function faultRemark(fault: FenceFault): Remark {
   return { ...fault, rule: 'InvalidFence', suggestion: 'correct it; until then the fence is not enforced' };
 }
 
@@ -46,7 +102,7 @@ function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator
 
   // An entry with a label selector slows no other writes.
   const slowing = overlapping((a, b) => (a.objects ?? b.objects) === undefined);
-  if (slowing.length >= cheapMax)
+  if (slowing.length >= coveringMax)
     yield {
       rule: 'CostlyFences',
       path: ['spec', 'writes'],

@@ -1,5 +1,5 @@
 /** Builds the objects that enforce a fence: a ValidatingAdmissionPolicy whose parameter is the lock, and its bindings. */
-import type { JsonObject } from '../api-server/json.ts';
+import type { JsonObject } from '../locks/json.ts';
 import {
   admissionBinding,
   admissionPolicy,
@@ -49,13 +49,17 @@ function policyOf(fence: LockFence): JsonObject {
   });
 }
 
+/** Whether each entry needs a binding of its own. */
+export function hasSelectors({ writes }: LockFence): boolean {
+  return writes.some(({ namespaces, objects }) => (namespaces ?? objects) !== undefined);
+}
+
 /** One binding, or one per entry if any has selectors. The API server applies those before it evaluates any expression. */
 function bindingsOf(fence: LockFence): readonly JsonObject[] {
   const { namespace, lock, writes, enforcement = 'Deny' } = fence;
   const policyName = policyNameOf(fence);
   const spec = { policyName, validationActions: actions[enforcement], paramRef: leaseRef(namespace, lock) };
-  if (writes.every(({ namespaces, objects }) => (namespaces ?? objects) === undefined))
-    return [admissionBinding(metadataOf('fence', policyName), spec)];
+  if (!hasSelectors(fence)) return [admissionBinding(metadataOf('fence', policyName), spec)];
   return writes.map((entry, index) => {
     const name = index === 0 ? policyName : `${policyName}.${index + 1}`;
     return admissionBinding(metadataOf('fence', name), { ...spec, matchResources: selectionOf(entry) });
@@ -66,7 +70,10 @@ function ruleOf({ apiGroups = [''], resources }: FenceEntry): JsonObject {
   return {
     apiGroups,
     apiVersions: ['*'],
-    resources: resources.flatMap((each) => (each === '*' ? ['*/*'] : [each, `${each}/*`])),
+    // The API server refuses a rule in which one name covers another.
+    resources: resources.includes('*')
+      ? ['*/*']
+      : [...new Set(resources)].flatMap((each) => [each, `${each}/*`]),
     operations: ['CREATE', 'UPDATE', 'DELETE'],
     scope: '*',
   };

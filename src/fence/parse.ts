@@ -1,5 +1,5 @@
 /** Parses user-written fences. Never throws: any input gives a fence or at least one fault. */
-import { isObject, stringAt } from '../api-server/json.ts';
+import { isObject, textAt } from '../locks/json.ts';
 import { readManifests, type Manifest, type SourceFile } from '../input/manifests.ts';
 import type { Fault, Path } from '../input/yaml.ts';
 import { unknownFieldFaults } from '../input/unknown-fields.ts';
@@ -26,19 +26,16 @@ export function readFences(
   | { readonly fences: readonly { readonly manifest: Manifest; readonly parsed: ParsedFence }[] } {
   const read = readManifests(file);
   if ('faults' in read) return read;
-  const fences = read.manifests.filter(
-    ({ value }) =>
-      value['kind'] === lockFence.kind && stringAt(value, 'apiVersion').startsWith('lockwarden.dev/'),
-  );
+  const fences = read.manifests.filter(({ value }) => value['kind'] === lockFence.kind);
   return { fences: fences.map((manifest) => ({ manifest, parsed: parseFence(manifest.value) })) };
 }
 
 export function parseFence(value: unknown): ParsedFence {
-  const name = stringAt(value, 'metadata', 'name');
-  const namespace = stringAt(value, 'metadata', 'namespace');
+  const name = textAt(value, 'metadata', 'name');
+  const namespace = textAt(value, 'metadata', 'namespace');
   // The API server would silently drop unknown fields, which may have been meant to narrow the fence.
   const faults: FenceFault[] = [...unknownFieldFaults(value, schema)];
-  if (stringAt(value, 'apiVersion') !== apiVersion)
+  if (textAt(value, 'apiVersion') !== apiVersion)
     faults.push({ path: ['apiVersion'], message: `the version must be \`${apiVersion}\`` });
   // The name is as restricted as a namespace's, because both become part of the names of the generated objects.
   if (!isName(name, 'namespace')) {

@@ -13,11 +13,24 @@ const ordinal = '[0-9]{1,4}';
 export const podNameMax = 63;
 
 /**
- * Matches the names of the pods of a workload.
- * LIMIT: a Deployment name of more than 46 characters is truncated in pod names. Then nothing matches, and nobody is refused.
+ * Kubernetes cuts a generated name after 58 characters, and then adds the random ones.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/storage/names/generate.go (MaxGeneratedNameLength)
  */
+const generatedMax = 58;
+const hashMax = 10;
+/** LIMIT: leaves three characters of the hash. With fewer, the pods of `NAME-cainjector` would look like those of `NAME`. */
+export const workloadNameMax = generatedMax - '-'.length - 3;
+
+/** The suffixes of a Deployment's pods. After a long name, the end of the hash and its `-` are cut off. */
+function deploymentSuffix(workload: string): string {
+  const room = generatedMax - `${workload}-`.length;
+  const isCut = room <= hashMax && workload.length <= workloadNameMax;
+  return isCut ? `(${hashAndRandom}|[4-9bcdf]{${room}}${random})` : hashAndRandom;
+}
+
+/** Matches the names of the pods of a workload. It matches no pod of a Deployment whose name is longer than `workloadNameMax`. */
 export function podPattern(workload: string): string {
-  return `^${escaped(workload)}-(${hashAndRandom}|${random}|${ordinal})$`;
+  return `^${escaped(workload)}-(${deploymentSuffix(workload)}|${random}|${ordinal})$`;
 }
 
 /**
@@ -25,7 +38,7 @@ export function podPattern(workload: string): string {
  * Deployment's pod name may be followed by `-`. After others, it could be another workload's name (`operator-0-backup`).
  */
 export function identityPattern(workload: string): string {
-  return `^${escaped(workload)}-(${hashAndRandom}([^a-z0-9]|$)|(${random}|${ordinal})([^-a-z0-9]|$))`;
+  return `^${escaped(workload)}-(${deploymentSuffix(workload)}([^a-z0-9]|$)|(${random}|${ordinal})([^-a-z0-9]|$))`;
 }
 
 /** Whether an identity begins with this pod's name. Mirrors `isOfPod` in expressions.ts. */
@@ -37,6 +50,11 @@ export function isIdentityOf(pod: string, identity: string): boolean {
 export function workloadsOf(pod: string): readonly string[] {
   const prefixes = [2, 1].map((suffixes) => pod.split('-').slice(0, -suffixes).join('-'));
   return prefixes.filter((workload) => new RegExp(podPattern(workload)).test(pod));
+}
+
+/** The name of a pod that could be a sibling of this one. */
+export function siblingOf(pod: string): string {
+  return `${pod.slice(0, -1)}${pod.endsWith('2') ? '4' : '2'}`;
 }
 
 function escaped(workload: string): string {

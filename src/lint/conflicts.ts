@@ -1,6 +1,8 @@
 /** Policies that are equally specific and disagree. */
 import type { Path } from '../input/yaml.ts';
-import type { Field } from '../policy/effective.ts';
+import type { LockRef } from '../core/lock.ts';
+import type { Conflict, Field } from '../policy/effective.ts';
+import type { Policy } from '../policy/policy.ts';
 import { describePolicy } from '../policy/policy-ref.ts';
 import { disagree, mayShareLocks, resolveSharedLocks, type LintContext } from './example-locks.ts';
 import { findingAt, remarksMax, type Finding } from './finding.ts';
@@ -14,7 +16,7 @@ export function* conflictFindings(policies: readonly FilePolicy[], context: Lint
     for (const b of entries.slice(index + 1)) {
       if (findings.length >= remarksMax) break;
       if (mayShareLocks(a.policy, b.policy) && disagree(a.values, b.values))
-        findings.push(...conflictsBetween(a.policy, b.policy, context));
+        findings.push(...findingsBetween(a.policy, b.policy, context));
     }
     yield* findings;
   }
@@ -26,20 +28,29 @@ function valuesOf({ layer }: FilePolicy): Readonly<Record<string, string>> {
   return Object.fromEntries(fields.map(([field, value]) => [field, JSON.stringify(value)]));
 }
 
-function* conflictsBetween(a: FilePolicy, b: FilePolicy, context: LintContext): Generator<Finding> {
+/** The fields in which two policies are equally specific and disagree, each with an example of a lock. */
+export function* conflictsBetween(
+  a: Policy,
+  b: Policy,
+  context: LintContext,
+): Generator<Conflict & { readonly lock: LockRef }> {
   const reported = new Set<Field>();
-  for (const { lock, conflicts } of resolveSharedLocks(a, b, context)) {
-    for (const { field, winner: ref } of conflicts) {
-      if (reported.has(field)) continue;
-      reported.add(field);
-      const [winner, loser] = ref === a.ref ? [a, b] : [b, a];
-      const place = `${winner.manifest.file}:${winner.manifest.placeOf(pathOf(field, winner)).line}`;
-      yield findingAt(loser.manifest.file, loser.manifest.placeOf(pathOf(field, loser)), {
-        rule: 'ConflictingPolicies',
-        message: `it disagrees about \`${field}\` with ${describePolicy(ref)} (${place}), which is equally specific and wins, for locks such as ${lock.kind.toLowerCase()}/${lock.name} in ${lock.namespace}`,
-        suggestion: 'let one of the two match more narrowly, or say it in one only',
-      });
+  for (const { lock, conflicts } of resolveSharedLocks(a, b, context))
+    for (const conflict of conflicts.filter(({ field }) => !reported.has(field))) {
+      reported.add(conflict.field);
+      yield { ...conflict, lock };
     }
+}
+
+function* findingsBetween(a: FilePolicy, b: FilePolicy, context: LintContext): Generator<Finding> {
+  for (const { lock, field, winner: ref } of conflictsBetween(a, b, context)) {
+    const [winner, loser] = ref === a.ref ? [a, b] : [b, a];
+    const place = `${winner.manifest.file}:${winner.manifest.placeOf(pathOf(field, winner)).line}`;
+    yield findingAt(loser.manifest.file, loser.manifest.placeOf(pathOf(field, loser)), {
+      rule: 'ConflictingPolicies',
+      message: `it disagrees about \`${field}\` with ${describePolicy(ref)} (${place}), which is equally specific and wins, for locks such as ${lock.kind.toLowerCase()}/${lock.name} in ${lock.namespace}`,
+      suggestion: 'let one of the two match more narrowly, or say it in one only',
+    });
   }
 }
 

@@ -58,7 +58,9 @@ export function disagree(a: Labels = {}, b: Labels = {}): boolean {
 
 function sharedNames(kind: NameKind, a = ['*'], b = ['*']): ReadonlySet<string> {
   const patterns = a.flatMap((one) => b.flatMap((other) => intersectPatterns(one, other) ?? []));
-  return new Set(patterns.flatMap((pattern) => nameFor(pattern, kind) ?? []));
+  return new Set(
+    [...new Set(patterns)].slice(0, examplesMax).flatMap((pattern) => nameFor(pattern, kind) ?? []),
+  );
 }
 
 /** The namespace patterns of a policy. Names that its selector asks for take precedence. */

@@ -40,6 +40,14 @@ export const lintRules = {
   InvalidFence: 'error',
   /** Two locks of the same pods that protect the same resources. */
   RivalFences: 'error',
+  /** A fence names a resource that does not exist, or that no fence can protect. */
+  UnknownResource: 'error',
+  /** A fence that refuses nobody, or not every write, if its workload and resources are what they seem to be. */
+  FenceGap: 'warning',
+  /** More fences than lockwarden accepts from one namespace. */
+  OverLimit: 'warning',
+  /** Exemptions for a group that every candidate is in. */
+  ExemptsEverybody: 'warning',
   /** So many fences for the same resources that writes become slow. */
   CostlyFences: 'warning',
   /** A file without a policy. */

@@ -6,13 +6,11 @@ import { readManifests, valueAt, type Manifest, type SourceFile } from '../input
 import { describePolicy, type PolicyRef } from '../policy/policy-ref.ts';
 import { nameLabel, type Labels } from '../policy/selector.ts';
 import { PolicyStore } from '../policy/store.ts';
-import { comparisonRemarks } from './comparisons.ts';
 import { conflictFindings } from './conflicts.ts';
 import { findingAt, findingsOf, type Finding, type Remark } from './finding.ts';
 import { floorRemarks } from './floors.ts';
-import { patternRemarks } from './patterns.ts';
+import { policyRemarks } from './policy-remarks.ts';
 import { isPolicy, readPolicy, type FilePolicy } from './read-policy.ts';
-import { deadHolderRemarks, durationRemarks, failureRemarks } from './settings.ts';
 
 /** Findings, file by file from top to bottom, and the number of policies. */
 export interface LintResult {
@@ -88,7 +86,12 @@ function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents
       if (manifest.value['kind'] === 'Namespace') addNamespace(contents, manifest);
       if (isPolicy(manifest)) addPolicy(contents, manifest, ownNamespace);
     }
-    if (!read.manifests.some((manifest) => isPolicy(manifest) || manifest.value['kind'] === 'LockFence'))
+    if (
+      !read.manifests.some(
+        (manifest) =>
+          isPolicy(manifest) || ['LockFence', 'Namespace'].includes(String(manifest.value['kind'])),
+      )
+    )
       contents.findings.push(findingAt(file.name, { line: 1, column: 1 }, noPolicy));
   }
   return contents;
@@ -112,11 +115,7 @@ function addPolicy(contents: Contents, manifest: Manifest, ownNamespace: string)
   const earlier = contents.policies.get(describePolicy(policy.ref));
   contents.policies.set(describePolicy(policy.ref), policy);
   if (earlier !== undefined) report([duplicateOf(earlier)]);
-  report(patternRemarks(policy, ownNamespace));
-  report(durationRemarks(policy));
-  report(failureRemarks(policy, ownNamespace));
-  report(deadHolderRemarks(policy));
-  report(comparisonRemarks(policy));
+  policyRemarks(policy, ownNamespace).forEach(report);
 }
 
 function duplicateOf({ manifest, ref }: FilePolicy): Remark {

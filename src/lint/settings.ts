@@ -111,6 +111,28 @@ export function* deadHolderRemarks({ spec }: Policy): Generator<Remark> {
   };
 }
 
+export function* exemptionRemarks({ spec, ref, layer }: Policy): Generator<Remark> {
+  const namespaces = ref.kind === 'LockPolicy' ? [ref.namespace] : (spec.match?.namespaces ?? []);
+  const everybody = new Map([
+    ['system:authenticated', 'every client'],
+    ['system:serviceaccounts', 'every pod'],
+    ...namespaces.map((name) => [`system:serviceaccounts:${name}`, `every pod of \`${name}\``] as const),
+  ]);
+  const suggestion =
+    'exempt only the people who need emergency access; to refuse nobody, set `enforcement: Warn`';
+  const { groups = [], users = [] } = spec.exempt ?? {};
+  for (const [index, group] of groups.entries()) {
+    const message = `${everybody.get(group) ?? ''} is in the group \`${group}\`, so no candidate is ever refused`;
+    if (everybody.has(group))
+      yield { rule: 'ExemptsEverybody', path: ['spec', 'exempt', 'groups', index], message, suggestion };
+  }
+  const usernames = layer.candidates?.usernames;
+  if (usernames?.every((username) => users.includes(username)) === true) {
+    const message = 'all of `candidates.serviceAccounts` are exempt, so no candidate is ever refused';
+    yield { rule: 'ExemptsEverybody', path: ['spec', 'exempt', 'users'], message, suggestion };
+  }
+}
+
 function neverFails(namespace: string, path: Path): Remark {
   return {
     rule: 'FailWhereNeeded',

@@ -305,10 +305,22 @@ const status = z
     observedGeneration: count('The generation that this status describes.'),
     locksMatched: count('The number of locks that the policy applies to.'),
     rejections: count('The number of writes refused under this policy.'),
+    lastValid: z
+      .object({
+        generation: z.int().min(0).describe('The generation of that version.'),
+        spec: z.string().describe('Its `spec`, as JSON.'),
+      })
+      .optional()
+      .describe(
+        'The last valid version. It stays in force while the policy is invalid, also after a restart.',
+      ),
     conditions: z
       .array(
         z.object({
-          type: z.string().max(316).describe('Ready, Conflicted, Invalid, StandIn or EarlyRelease.'),
+          type: z
+            .string()
+            .max(316)
+            .describe('Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.'),
           status: z.enum(['True', 'False', 'Unknown']).describe('The status of the condition.'),
           observedGeneration: count('The generation that this condition describes.'),
           lastTransitionTime: z

@@ -3,6 +3,7 @@
  * They depend only on names, never on content that a writer can put into an object.
  */
 import type { LockRef } from '../core/lock.ts';
+import { isNeighbour } from '../core/neighbours.ts';
 import { severity, type Enforcement } from '../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../core/settings.ts';
 import { matchesPattern } from './pattern.ts';
@@ -21,9 +22,9 @@ export const nodeNamespace = 'kube-node-lease';
  */
 export const enforcementLabel = 'lockwarden.dev/enforcement';
 
-/** `Deny` without the label. An unknown value means `Audit`, because it must not cause refusals. */
-export function labelledEnforcement(labels: Labels): Enforcement {
-  const value = labels[enforcementLabel] ?? 'Deny';
+/** `unlabelled` without the label. An unknown value means `Audit`, because it must not cause refusals. */
+export function labelledEnforcement(labels: Labels, unlabelled: Enforcement = 'Deny'): Enforcement {
+  const value = labels[enforcementLabel] ?? unlabelled;
   return Object.hasOwn(severity, value) ? (value as Enforcement) : 'Audit';
 }
 
@@ -44,7 +45,7 @@ export const unguardedNamespaces: readonly string[] = [
 ];
 
 /**
- * Leases that elect nobody.
+ * Leases that elect nobody, in any namespace. `namespace` is where they usually are.
  * SOURCE: https://github.com/kyverno/kyverno (pkg/webhooks/handlers/verify.go; cmd/kyverno-init)
  */
 export const notLocks: readonly { readonly namespace: string; readonly name: string }[] = [
@@ -58,6 +59,30 @@ export const notLocks: readonly { readonly namespace: string; readonly name: str
  */
 export const takesByPriority = { namespace: 'istio-system', pattern: 'istio-*' };
 
+/** Elsewhere only the names of its elections count, because other programs begin with `istio-` too. Some end with the revision. */
+const istioLocks: readonly string[] = [
+  'istio-analyze-leader',
+  'istio-clustertrustbundle-controller-election',
+  'istio-gateway-deployment*',
+  'istio-gateway-inferencepool*',
+  'istio-gateway-leader',
+  'istio-gateway-status-leader*',
+  'istio-ip-autoallocate',
+  'istio-leader',
+  'istio-namespace-controller-election',
+  'istio-node-untaint',
+  'istio-serviceexport-controller-election',
+  'istio-status-leader',
+];
+
+/** Patterns of the lock names whose takeovers are not refused in any namespace, unless a policy names them. */
+export const knownLockNames: readonly string[] = [...istioLocks, ...notLocks.map(({ name }) => name)];
+
+export function isIstioLock({ namespace, name }: LockRef): boolean {
+  if (!matchesPattern(takesByPriority.pattern, name)) return false;
+  return namespace === takesByPriority.namespace || istioLocks.some((each) => matchesPattern(each, name));
+}
+
 const warnOnly: Settings = {
   ...builtInDefaults,
   policy: 'built-in defaults for Istio',
@@ -70,11 +95,10 @@ const warnOnly: Settings = {
 };
 
 /** The settings of a lock without a policy; null: it is not judged. */
-export function builtInSettings({ namespace, name }: LockRef, ownNamespace: string): Settings | null {
-  if (isSystemNamespace(namespace, ownNamespace)) return null;
-  if (notLocks.some((each) => each.namespace === namespace && each.name === name)) return null;
-  const isIstio = namespace === takesByPriority.namespace && matchesPattern(takesByPriority.pattern, name);
-  return isIstio ? warnOnly : builtInDefaults;
+export function builtInSettings(lock: LockRef, ownNamespace: string): Settings | null {
+  if (isSystemNamespace(lock.namespace, ownNamespace)) return null;
+  if (notLocks.some(({ name }) => name === lock.name)) return null;
+  return isIstioLock(lock) ? warnOnly : builtInDefaults;
 }
 
 /** Whether a namespace is unguarded by default and never waits for lockwarden. */
@@ -83,7 +107,9 @@ export function isSystemNamespace(namespace: string, ownNamespace: string): bool
 }
 
 /** Why a lock without effective settings is not judged, as a clause for messages. */
-export function whyUnguarded({ namespace }: LockRef, ownNamespace: string): string {
+export function whyUnguarded(lock: LockRef, ownNamespace: string): string {
+  const { namespace } = lock;
+  if (isNeighbour(lock, ownNamespace)) return 'it is in lockwarden’s own namespace';
   if (namespace === ownNamespace) return 'it is lockwarden’s own';
   return unguardedNamespaces.includes(namespace)
     ? `locks in ${namespace} are judged only where a ClusterLockPolicy gives that name`

@@ -26,8 +26,35 @@ export function callClasses(
   kinds: readonly LockKind[],
   ownNamespace: string,
 ): NamespaceClasses {
+  const known = byStore.get(store);
+  const classes = known?.version === store.version ? known.classes : new Map<string, NamespaceClasses>();
+  byStore.set(store, { version: store.version, classes });
+  return remembered(classes, `${ownNamespace} ${kinds.join()}`, () => classesOf(store, kinds, ownNamespace));
+}
+
+/** The leader asks every second. Nothing is computed while the store is unchanged, and a change computes only its own namespace again. */
+const byStore = new WeakMap<
+  PolicyStore,
+  { readonly version: number; readonly classes: Map<string, NamespaceClasses> }
+>();
+const byPolicies = new WeakMap<readonly Policy[], Map<string, string>>();
+
+function remembered<Value>(cache: Map<string, Value>, key: string, compute: () => Value): Value {
+  const value = cache.get(key) ?? compute();
+  cache.set(key, value);
+  return value;
+}
+
+function classesOf(store: PolicyStore, kinds: readonly LockKind[], ownNamespace: string): NamespaceClasses {
   const guarded = [...store.namespaces].filter((name) => !isSystemNamespace(name, ownNamespace)).sort();
-  const byClass = Object.groupBy(guarded, (namespace) => classOf(store, namespace, kinds));
+  const byClass = Object.groupBy(guarded, (namespace) => {
+    const policies = store.policiesFor(namespace);
+    if (!policies.some(({ spec }) => spec.inspectRenewals === true || spec.failurePolicy === 'Fail'))
+      return 'skip Ignore';
+    const classes = byPolicies.get(policies) ?? new Map<string, string>();
+    byPolicies.set(policies, classes);
+    return remembered(classes, kinds.join(), () => classOf(store, namespace, kinds));
+  });
   const special: CallClass[] = [
     { renewals: 'inspect', failurePolicy: 'Fail', namespaces: byClass['inspect Fail'] ?? [] },
     { renewals: 'skip', failurePolicy: 'Fail', namespaces: byClass['skip Fail'] ?? [] },
@@ -49,7 +76,7 @@ function classOf(store: PolicyStore, namespace: string, kinds: readonly LockKind
     if (setters.length === 0) return false;
     const named = setters.flatMap(({ spec }) => spec.match?.names ?? ['*']);
     const excluded = policies.flatMap(({ spec }) => spec.match?.excludeNames ?? []);
-    const names = [...named, ...excluded].map(typicalName);
+    const names = [...new Set([...named, ...excluded])].map(typicalName);
     return names.some((name) => kinds.some((kind) => hasOption(store.resolve({ kind, namespace, name }))));
   };
   const inspecting = policies.filter(({ spec }) => spec.inspectRenewals === true);
@@ -71,10 +98,13 @@ function isNamed(store: PolicyStore, namespace: string, kinds: readonly LockKind
   return naming.some(({ scope }) => scope.kinds.some((kind) => kinds.includes(kind)));
 }
 
-/** The known non-locks that no policy names. */
-export function unnamedNotLocks(store: PolicyStore): typeof notLocks {
-  return notLocks.filter(({ namespace, name }) => {
-    const forLeases = store.policiesFor(namespace).filter(({ scope }) => scope.kinds.includes('Lease'));
-    return !forLeases.some(({ scope }) => (scope.nameRank(name) ?? 0) > 0);
+/** The known non-locks that no policy names: in any namespace, or else in their usual one. */
+export function unnamedNotLocks(store: PolicyStore): readonly { namespace?: string; name: string }[] {
+  const all = [...store.policies].flatMap(({ inForce }) => inForce ?? []);
+  return notLocks.flatMap(({ namespace, name }) => {
+    const namesIt = ({ scope }: Policy): boolean =>
+      scope.kinds.includes('Lease') && (scope.nameRank(name) ?? 0) > 0;
+    if (!all.some(namesIt)) return [{ name }];
+    return store.policiesFor(namespace).some(namesIt) ? [] : [{ namespace, name }];
   });
 }

@@ -1,11 +1,12 @@
 /** The CustomResourceDefinitions of the policy API, generated from api.ts. */
 import { apiGroup, apiVersion, type ApiKind } from './api.ts';
 import { structuralSchemaOf } from './json-schema.ts';
+import { retainedAnnotations } from './retained.ts';
 
 export interface CustomResourceDefinition {
   readonly apiVersion: string;
   readonly kind: string;
-  readonly metadata: { readonly name: string; readonly labels: object };
+  readonly metadata: { readonly name: string; readonly labels: object; readonly annotations: object };
   readonly spec: object;
 }
 
@@ -32,7 +33,11 @@ export function crdOf(apiKind: ApiKind, columns = policyColumns): CustomResource
   return {
     apiVersion: 'apiextensions.k8s.io/v1',
     kind: 'CustomResourceDefinition',
-    metadata: { name: `${plural}.${apiGroup}`, labels: { 'app.kubernetes.io/part-of': 'lockwarden' } },
+    metadata: {
+      name: `${plural}.${apiGroup}`,
+      labels: { 'app.kubernetes.io/part-of': 'lockwarden' },
+      annotations: retainedAnnotations,
+    },
     spec: {
       group: apiGroup,
       scope,

@@ -1,10 +1,18 @@
 /** Merges the policies that cover a lock into its effective settings, and records the source of each value. */
 import { compatible, milder, severity, strict, type Enforcement, type Reason } from '../core/reasons.ts';
 import type { Settings } from '../core/settings.ts';
+import { isObject } from '../locks/json.ts';
 import { deadHolderActions } from './api.ts';
 import { enforcementLabel } from './built-in.ts';
 import { durationMs } from './duration.ts';
-import { waiting, type DeadHolder, type Layer, type Policy, type Values } from './policy.ts';
+import {
+  waiting,
+  type DeadHolder,
+  type Layer,
+  type Policy,
+  type SingleField,
+  type Values,
+} from './policy.ts';
 import { describePolicy, type PolicyRef } from './policy-ref.ts';
 
 export type Field = keyof Values | 'conditions';
@@ -32,6 +40,32 @@ const rules = (Object.keys(compatible) as Reason[]).map((reason) => [reason, `ru
 
 const strictness = (enforcement: Enforcement): number => severity[enforcement];
 
+const unordered = (): number => 0;
+
+type RuleField = `rules[${Reason}]`;
+
+/** If equally specific policies disagree, the value with the highest priority wins, then the first policy. */
+const priorities: { readonly [F in SingleField | RuleField]: (value: Values[F]) => number } = {
+  profile: (profile) => Number(profile === 'Strict'),
+  enforcement: strictness,
+  ...(Object.fromEntries(rules.map(([, field]) => [field, strictness])) as Record<
+    RuleField,
+    typeof strictness
+  >),
+  tolerance: (ms) => -ms,
+  leaseDuration: unordered,
+  candidates: unordered,
+  deletion: (deletion) => Number(deletion === 'Deny'),
+  exempt: unordered,
+  message: unordered,
+  inspectRenewals: Number,
+  // Here the milder value wins: a conflict must neither block a cluster nor release a lock.
+  failurePolicy: (policy) => Number(policy === 'Ignore'),
+  deadHolder: ({ action }) => -deadHolderActions.indexOf(action),
+};
+
+const fields = Object.keys(priorities) as (keyof Values)[];
+
 /** Apply the groups of equally specific policies from the least to the most specific, then call `build` once. */
 export class SettingsBuilder {
   readonly #base: Settings;
@@ -45,7 +79,8 @@ export class SettingsBuilder {
   /** @param ceiling the strictest enforcement, unless a policy sets another */
   constructor(base: Settings, ceiling: Enforcement) {
     this.#base = base;
-    if (ceiling !== 'Deny') this.#set('enforcement', ceiling, `the label ${enforcementLabel}`);
+    if (ceiling !== 'Deny')
+      this.#set('enforcement', ceiling, `the label ${enforcementLabel} or --enforcement`);
     // The built-in settings relax some rules for Istio.
     for (const [reason, field] of rules)
       if (base.enforcement[reason] !== compatible[reason])
@@ -60,19 +95,7 @@ export class SettingsBuilder {
         this.#values[field] = undefined;
         this.#sources.delete(field);
       }
-    this.#pick(group, 'profile', (profile) => Number(profile === 'Strict'));
-    this.#pick(group, 'enforcement', strictness);
-    for (const [, field] of rules) this.#pick(group, field, strictness);
-    this.#pick(group, 'tolerance', (ms) => -ms);
-    this.#pick(group, 'leaseDuration');
-    this.#pick(group, 'candidates');
-    this.#pick(group, 'deletion', (deletion) => Number(deletion === 'Deny'));
-    this.#pick(group, 'exempt');
-    this.#pick(group, 'message');
-    this.#pick(group, 'inspectRenewals', Number);
-    // Here the milder value wins: a conflict must neither block a cluster nor release a lock.
-    this.#pick(group, 'failurePolicy', (policy) => Number(policy === 'Ignore'));
-    this.#pick(group, 'deadHolder', ({ action }) => -deadHolderActions.indexOf(action));
+    for (const field of fields) this.#pick(group, field, priorities[field] as (value: unknown) => number);
     if (group[0]?.ref.kind === 'ClusterLockPolicy') this.#clusterExempt = this.#values.exempt;
   }
 
@@ -92,11 +115,11 @@ export class SettingsBuilder {
     };
   }
 
-  /** Sets a field to the group's value, if it has one. In a conflict the highest priority wins, then the first policy. */
+  /** Sets a field to the group's value, if it has one. */
   #pick<F extends keyof Values>(
     group: readonly Policy[],
     field: F,
-    priority: (value: Values[F]) => number = () => 0,
+    priority: (value: Values[F]) => number,
   ): void {
     const setters = group.filter(({ layer }) => layer[field] !== undefined);
     if (setters.length === 0) return;
@@ -163,8 +186,17 @@ export class SettingsBuilder {
   }
 }
 
-/** Holder expressions are compared by their text, which is their message. Their name is left out, because it names the policy. */
 function isSame(a: unknown, b: unknown): boolean {
-  const withoutName = (key: string, value: unknown): unknown => (key === 'name' ? undefined : value);
-  return a === b || JSON.stringify(a, withoutName) === JSON.stringify(b, withoutName);
+  return a === b || (isObject(a) && isObject(b) && textOf(a) === textOf(b));
+}
+
+/** Values can be long lists, and are compared again for each set of policies. */
+const texts = new WeakMap<object, string>();
+
+/** Holder expressions are compared by their text, which is their message. Their name is left out, because it names the policy. */
+function textOf(value: object): string {
+  const text =
+    texts.get(value) ?? JSON.stringify(value, (key, child: unknown) => (key === 'name' ? undefined : child));
+  texts.set(value, text);
+  return text;
 }

@@ -1,5 +1,5 @@
 /**
- * Limits the work of CEL expressions while they run. Tenants write them, and one thread answers the reviews of all tenants. The length of an
+ * Limits the work of CEL expressions while they are checked and run. Tenants write them, and one thread answers the reviews of all tenants. The length of an
  * expression is no limit: `cel.bind` and `+` double a list with a few characters. Steps are counted, not time, so a busy machine decides the same.
  */
 import type { ASTNode, Environment } from '@marcbachmann/cel-js';
@@ -22,7 +22,26 @@ const stepsForText = (length: number): number => length / 16 + (length / 64) ** 
 
 const tooCostly = new Error('the expression is too costly');
 
+/** LIMIT: a map of lists of strings. The library never forgets a type, so there must be only so many. */
+const typeDepthMax = 2;
+const keyTypes = ['string', 'int', 'uint', 'double', 'bool', 'dyn'];
+
+interface CelType {
+  readonly kind: string;
+  readonly name: string;
+  readonly valueType?: CelType;
+  /** Without a `dyn()` around it. */
+  readonly unwrappedType: CelType;
+}
+
+interface Registry {
+  getType: (name: string) => CelType;
+  getListType: (element: CelType) => CelType;
+  getMapType: (key: CelType, value: CelType) => CelType;
+}
+
 interface Evaluator {
+  readonly registry: Registry;
   run: (node: ASTNode, context: unknown) => unknown;
 }
 
@@ -32,6 +51,7 @@ export class CostMeter {
 
   constructor(environment: Environment) {
     const evaluator = evaluatorOf(environment);
+    limitTypes(evaluator.registry);
     const run = evaluator.run.bind(evaluator);
     evaluator.run = (node, context) => {
       this.#spend(1);
@@ -70,6 +90,24 @@ export class CostMeter {
     } else if (value instanceof Date) this.#spend(slowSteps);
     else if (isCelMap(value)) this.#spendOn(Object.entries(value));
   }
+}
+
+/** Keeps types small. Otherwise each `.map(x, {x: x})` doubles the size of one. Values that are nested deeper are checked when they are used. */
+function limitTypes(registry: Registry): void {
+  const listOf = registry.getListType.bind(registry);
+  const mapOf = registry.getMapType.bind(registry);
+  const dyn = registry.getType('dyn');
+  const shallow = (type: CelType): CelType => (depthOf(type) < typeDepthMax ? type : dyn);
+  registry.getListType = (element) => listOf(shallow(element));
+  registry.getMapType = (key, value) => {
+    const { kind, name } = key.unwrappedType;
+    if (kind === 'param' || keyTypes.includes(name)) return mapOf(key, shallow(value));
+    throw new Error(`the keys of a map must be strings, numbers or booleans, not ${name}`);
+  };
+}
+
+function depthOf({ unwrappedType: { valueType } }: CelType): number {
+  return valueType === undefined ? 0 : 1 + depthOf(valueType);
 }
 
 /** Variables such as `requester` are instances of classes. Only the fields that are read from them count. */

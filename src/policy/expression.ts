@@ -54,12 +54,13 @@ const budgets = new WeakMap<DecisionView, Budget>();
 export function compile(expression: string): Compiled {
   try {
     const parsed = environment.parse(expression);
+    // The size comes first, because checking types is work too.
+    const refused = refusal(parsed.ast, 0);
+    if (refused !== null) return { ok: false, why: refused };
     const checked = parsed.check();
     if (!checked.valid) return { ok: false, why: firstLine(checked.error) };
     if (checked.type !== 'bool')
       return { ok: false, why: `it is of type ${checked.type ?? 'unknown'}, not bool` };
-    const refused = refusal(parsed.ast, 0);
-    if (refused !== null) return { ok: false, why: refused };
     return { ok: true, holds: (view) => evaluate(parsed, view) };
   } catch (error) {
     return { ok: false, why: firstLine(error) };

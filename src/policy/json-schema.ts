@@ -3,21 +3,8 @@
  * fields and to mark unknown ones.
  */
 import { z } from 'zod';
+import type { JsonSchema } from '../input/json-schema.ts';
 import { apiVersion, type ApiKind } from './api.ts';
-
-/** The subset of JSON Schema that the policy API uses. */
-export interface JsonSchema {
-  readonly description?: string;
-  readonly type?: string;
-  readonly enum?: readonly string[];
-  readonly const?: string;
-  readonly pattern?: string;
-  readonly required?: readonly string[];
-  readonly properties?: Readonly<Record<string, JsonSchema>>;
-  readonly items?: JsonSchema;
-  readonly additionalProperties?: JsonSchema | boolean;
-  readonly [keyword: string]: unknown;
-}
 
 /** The JSON Schema of a part of the API, including all its metadata. */
 function jsonSchemaOf(part: z.ZodType): JsonSchema {

@@ -32,6 +32,9 @@ export interface Values extends Record<`rules[${Reason}]`, Enforcement> {
   deadHolder: DeadHolder;
 }
 
+/** The fields of the API that hold one value each. Tables are keyed by this type, so a field that one of them omits does not compile. */
+export type SingleField = Exclude<keyof ClusterLockPolicySpec, 'match' | 'floor' | 'rules' | 'conditions'>;
+
 /** The fields that one policy sets. The other fields are left to less specific policies. */
 export type Layer = { [Field in keyof Values]?: Values[Field] | undefined };
 
@@ -40,6 +43,10 @@ export interface PolicyObject {
   readonly ref: PolicyRef;
   readonly generation: number;
   readonly spec: unknown;
+  /** RFC 3339. Of too many policies in a namespace, the oldest are in force. */
+  readonly createdAt?: string;
+  /** An earlier valid version, from the policy's status. */
+  readonly lastValid?: { readonly generation: number; readonly spec: unknown };
 }
 
 export interface Policy extends PolicyObject {
@@ -47,6 +54,15 @@ export interface Policy extends PolicyObject {
   readonly scope: Scope;
   readonly layer: Readonly<Layer>;
   readonly conditions: readonly Condition[];
+}
+
+interface PolicyCondition extends Condition {
+  readonly readsRequester: boolean;
+}
+
+/** Whether the result of a condition may depend on who writes. */
+export function readsRequester(condition: Condition): boolean {
+  return (condition as Partial<PolicyCondition>).readsRequester ?? true;
 }
 
 /** A mistake in a policy: the field (`spec.conditions[0].expression`) and a clause in lower case. */
@@ -95,7 +111,11 @@ function faultAt(pathInSpec: readonly PropertyKey[], why: string): Fault {
   return { path, field: describePath(path), why };
 }
 
-function layerOf(spec: ClusterLockPolicySpec, ref: PolicyRef, faults: Fault[]): Layer {
+function layerOf(
+  spec: ClusterLockPolicySpec,
+  ref: PolicyRef,
+  faults: Fault[],
+): { [Field in SingleField]: Values[Field] | undefined } {
   const { rules = [], leaseDuration, candidates, exempt, deadHolder } = spec;
   const tolerance = durationMs(spec.tolerance ?? '');
   if (tolerance !== null && tolerance > toleranceMsMax)
@@ -149,12 +169,13 @@ function conditionOf(
   path: readonly PropertyKey[],
   ref: PolicyRef,
   faults: Fault[],
-): Condition {
+): PolicyCondition {
   const compiled = compile(expression);
   if (!compiled.ok) faults.push(faultAt(path, compiled.why));
   return {
     name: `${describePolicy(ref)}: ${name}`,
     message: message ?? expression.replaceAll(/\s+/g, ' '),
     holds: compiled.ok ? compiled.holds : () => null,
+    readsRequester: /\brequester\b/.test(expression),
   };
 }

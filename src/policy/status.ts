@@ -2,7 +2,7 @@
 import { apiVersion, type PolicyStatus } from './api.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { Conflict } from './effective.ts';
-import type { StoredPolicy } from './store.ts';
+import { isUnread, type StoredPolicy } from './group.ts';
 
 export interface StatusFacts {
   readonly policy: StoredPolicy;
@@ -16,6 +16,22 @@ export interface StatusFacts {
   readonly isTooLarge: boolean;
   /** The number of its locks, by what would happen if their holders died now. Keys look like `Release: REASON`. */
   readonly ifHoldersDied: Readonly<Partial<Record<string, number>>>;
+  /** The protection of its locks now: the states that occur, and a sentence with their numbers. */
+  readonly protection?: { readonly states: readonly string[]; readonly counts: string };
+  readonly isSuspended?: boolean;
+  /** Whether the holders of its locks could take them again. Absent if the policy does not restrict who may. */
+  readonly comebacks?: Comebacks | undefined;
+  /** Its `lint` errors. */
+  readonly mistakes?: readonly string[] | undefined;
+}
+
+export interface Comebacks {
+  /** Why holders would be refused, one clause for each lock. */
+  readonly refused: readonly string[];
+  /** The number of locks for which that is not known. */
+  readonly unknown: number;
+  /** One clause for each ServiceAccount that the policy names, and that does not exist. */
+  readonly missingAccounts: readonly string[];
 }
 
 type Condition = readonly [status: 'True' | 'False' | 'Unknown', reason: string, message: string];
@@ -28,7 +44,7 @@ const shownMax = 5;
  * @param now RFC 3339, in whole seconds
  */
 export function statusOf(facts: StatusFacts, before: PolicyStatus, now: string): PolicyStatus {
-  const { policy, locksMatched, rejections } = facts;
+  const { policy, locksMatched, rejections, comebacks, mistakes = [] } = facts;
   const observedGeneration = policy.generation;
   const byType = {
     Ready: ready(policy),
@@ -36,6 +52,9 @@ export function statusOf(facts: StatusFacts, before: PolicyStatus, now: string):
     Conflicted: conflicted(facts),
     StandIn: standIn(facts),
     ...(policy.inForce?.spec.deadHolder !== undefined && { EarlyRelease: earlyRelease(facts) }),
+    ...(facts.protection !== undefined && { Enforcing: enforcing(facts.protection) }),
+    ...(comebacks !== undefined && { LocksOut: locksOut(comebacks) }),
+    ...(mistakes.length > 0 && { Mistaken: ['True', 'LintErrors', firstOf(mistakes)] as const }),
   };
   const conditions = Object.entries(byType).map(([type, [status, reason, message]]) => {
     const known = before.conditions?.find((condition) => condition.type === type);
@@ -45,14 +64,30 @@ export function statusOf(facts: StatusFacts, before: PolicyStatus, now: string):
   return { observedGeneration, locksMatched, rejections, conditions };
 }
 
-function ready({ inForce, faults }: StoredPolicy): Condition {
+/** Why the latest version of a policy is not in force, and what is; null if it is in force. */
+export function whyNotInForce(policy: StoredPolicy): string | null {
+  const [status, , message] = ready(policy);
+  if (status === 'True') return null;
+  return policy.faults.length === 0 ? message : `it is invalid (${invalid(policy)[2]}), so ${message}`;
+}
+
+function ready(policy: StoredPolicy): Condition {
+  const { inForce, faults, overLimit } = policy;
+  if (overLimit !== undefined) return ['False', 'OverLimit', `the policy has no effect: ${overLimit}`];
+  if (isUnread(policy))
+    return [
+      'False',
+      'OverLimit',
+      'the policy fits the limits again, and has no effect until it has been read',
+    ];
   if (faults.length === 0) return ['True', 'InForce', 'the policy is in force'];
   if (inForce === null) return ['False', 'Invalid', 'the policy has no say until it is corrected'];
   const message = `generation ${inForce.generation} stays in force until the policy is corrected`;
   return ['False', 'LastGoodInForce', message];
 }
 
-function invalid({ faults }: StoredPolicy): Condition {
+function invalid({ inForce, faults }: StoredPolicy): Condition {
+  if (inForce === null && faults.length === 0) return ['Unknown', 'OverLimit', 'it has not been checked'];
   if (faults.length === 0) return ['False', 'Valid', 'nothing is wrong with it'];
   return ['True', 'FieldInvalid', faults.map(({ field, why }) => `${field}: ${why}`).join('; ')];
 }
@@ -61,7 +96,7 @@ function conflicted({ policy, conflicts }: StatusFacts): Condition {
   if (conflicts.length === 0) return ['False', 'Undisputed', 'no equally specific policy disagrees'];
   const messages = conflicts.slice(0, shownMax).map(({ field, between, winner }) => {
     const others = between.map(describePolicy).filter((name) => name !== describePolicy(policy.ref));
-    return `${field}: ${others.join(', ')} is as specific and disagrees; what ${describePolicy(winner)} says holds`;
+    return `${field}: ${others.slice(0, shownMax).join(', ')} is as specific and disagrees; what ${describePolicy(winner)} says holds`;
   });
   return ['True', 'EquallySpecific', messages.join('; ')];
 }
@@ -69,7 +104,14 @@ function conflicted({ policy, conflicts }: StatusFacts): Condition {
 const tooLarge =
   'while lockwarden is down, nothing guards its locks: the policies for them are too long to be included in the API server’s own. Shorten the lists of names, users and groups';
 
-function standIn({ whileDown, isTooLarge }: StatusFacts): Condition {
+function enforcing({ states, counts }: NonNullable<StatusFacts['protection']>): Condition {
+  if (states.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
+  const reason = commonReason(states);
+  return [reason === 'Enforcing' ? 'True' : 'False', reason, `a theft of its locks meets: ${counts}`];
+}
+
+function standIn({ whileDown, isTooLarge, isSuspended = false }: StatusFacts): Condition {
+  if (isSuspended) return ['False', 'Suspended', 'lockwarden is suspended, and its stand-in with it'];
   const protections = Object.keys(whileDown).sort();
   const hasGap = protections.includes('Nothing');
   if (isTooLarge && (protections.length === 0 || hasGap)) return ['False', 'TooLarge', tooLarge];
@@ -89,6 +131,23 @@ function earlyRelease({ ifHoldersDied }: StatusFacts): Condition {
   const actions = outlooks.map((outlook) => outlook.split(':')[0] ?? '');
   const status = actions.every((action) => action.startsWith('Release')) ? 'True' : 'False';
   return [status, commonReason(actions), `if the holders of its locks died now: ${counts.join('; ')}`];
+}
+
+function locksOut({ refused, unknown, missingAccounts }: Comebacks): Condition {
+  if (refused.length > 0)
+    return ['True', 'HolderRefused', firstOf([...refused.toSorted(), ...missingAccounts])];
+  if (missingAccounts.length > 0) return ['True', 'ServiceAccountMissing', firstOf(missingAccounts)];
+  if (unknown > 0)
+    return ['Unknown', 'HolderNotKnown', `lockwarden does not know who holds ${unknown} of its locks`];
+  return ['False', 'HoldersAllowed', 'no present holder would be refused its lock after a failover'];
+}
+
+/** LIMIT: with `shownMax`, far below the 32 KiB that a message may have. */
+const clauseMax = 1_024;
+
+function firstOf(clauses: readonly string[]): string {
+  const more = clauses.length > shownMax ? [`and ${clauses.length - shownMax} more`] : [];
+  return [...clauses.slice(0, shownMax).map((clause) => clause.slice(0, clauseMax)), ...more].join('; ');
 }
 
 function commonReason([first = '', ...others]: readonly string[]): string {

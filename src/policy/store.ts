@@ -1,55 +1,53 @@
-/**
- * The policies in force and the effective settings of locks. They are kept in memory, so that a decision never waits for them.
- *
- * If a policy becomes invalid, its last valid version stays in force: a bad edit must not remove protection. A policy that was never
- * valid has no effect.
- */
+/** The policies in force and the effective settings of locks. They are kept in memory, so that a decision never waits for them. */
 import type { LockRef } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';
 import { labelledEnforcement } from './built-in.ts';
-import { parsePolicy, type Fault, type ParsedPolicy, type Policy, type PolicyObject } from './policy.ts';
-import { describePolicy, type PolicyRef } from './policy-ref.ts';
+import { PolicyGroup, type StoredPolicy } from './group.ts';
+import type { Policy, PolicyObject } from './policy.ts';
+import type { PolicyRef } from './policy-ref.ts';
 import type { Effective } from './effective.ts';
 import { resolve } from './resolve.ts';
 import { nameLabel, type Labels } from './selector.ts';
 
-export interface StoredPolicy {
-  readonly ref: PolicyRef;
-  /** The latest generation seen. */
-  readonly generation: number;
-  /** The last valid version; null: the policy was never valid. */
-  readonly inForce: Policy | null;
-  /** The faults of the latest generation. */
-  readonly faults: readonly Fault[];
-}
+export type { StoredPolicy };
 
 /**
- * LIMIT: the same as the number of remembered locks. An entry takes about 150 bytes, because locks with the same policies share one result.
- * At the limit the cache is cleared, and locks are resolved again on demand.
+ * LIMIT: more than the remembered locks and the stand-in's patterns together, or each count of the locks would clear the cache. An entry
+ * takes about 150 bytes, because locks with the same policies share one result.
  */
-const resolvedMax = 100_000;
+const resolvedMax = 150_000;
+/**
+ * LIMIT: room for all patterns of a namespace, in at most 20 MiB. A tenant's lock names can select any subset of its policies, and each subset has a result of its own. A result counts
+ * as eight, and one more for each of its policies.
+ */
+const ownWeightMax = 40_000;
 
 interface NamespaceCache {
   /** The policies that may cover its locks. */
   readonly policies: readonly Policy[];
   /** The settings resolved so far, by the lock's kind and name. */
   readonly resolved: Map<string, Effective | null>;
+  /** Results that its locks share, by the key of their inputs; null if the namespace has no LockPolicies. */
+  readonly own: Map<string, Effective> | null;
+  ownWeight: number;
 }
 
 export class PolicyStore {
   readonly #ownNamespace: string;
-  readonly #policies = new Map<string, StoredPolicy>();
+  readonly #unlabelled: Enforcement;
   readonly #namespaces = new Map<string, Labels>();
   /** Cached by namespace, so that a change for one tenant does not invalidate ten thousand others. */
   readonly #caches = new Map<string, NamespaceCache>();
   #resolvedCount = 0;
-  /** Results that locks share, by the key of their inputs. */
+  /** Results that the namespaces without LockPolicies share, by the key of their inputs. */
   readonly #shared = new Map<string, Effective>();
   /** Policies by namespace, so that a change need not scan all of them. ClusterLockPolicies are under the empty string. */
-  readonly #inForce = new Map<string, Map<string, Policy>>();
+  readonly #groups = new Map<string, PolicyGroup>();
   #version = 0;
 
-  constructor(ownNamespace: string) {
+  /** @param unlabelled the default enforcement while lockwarden's namespace has no label that sets it */
+  constructor(ownNamespace: string, unlabelled: Enforcement = 'Deny') {
+    this.#unlabelled = unlabelled;
     this.#ownNamespace = ownNamespace;
   }
 
@@ -60,44 +58,60 @@ export class PolicyStore {
 
   /** All policies, including invalid ones. */
   get policies(): Iterable<StoredPolicy> {
-    return this.#policies.values();
+    return [...this.#groups.values()].flatMap(({ all }) => all);
   }
 
   /** The strictest enforcement, unless a policy sets another. */
   get enforcement(): Enforcement {
-    return labelledEnforcement(this.labelsOf(this.#ownNamespace));
+    return labelledEnforcement(this.labelsOf(this.#ownNamespace), this.#unlabelled);
   }
 
   /** The names of all namespaces that have been seen or that contain policies. */
   get namespaces(): Iterable<string> {
-    const withPolicies = [...this.#inForce.keys()].filter((name) => name !== '');
+    const withPolicies = [...this.#groups.keys()].filter((name) => name !== '');
     return new Set([...this.#namespaces.keys(), ...withPolicies]);
   }
 
-  /** Adds or updates a policy, and returns the result of parsing it. */
-  put(object: PolicyObject): ParsedPolicy {
-    const parsed = parsePolicy(object);
-    const key = describePolicy(object.ref);
-    const inForce = parsed.ok ? parsed.policy : (this.#policies.get(key)?.inForce ?? null);
-    const faults = parsed.ok ? [] : parsed.faults;
-    this.#policies.set(key, { ref: object.ref, generation: object.generation, inForce, faults });
-    if (inForce !== null) this.#groupOf(object.ref.namespace).set(key, inForce);
-    this.#changed(object.ref.namespace);
-    return parsed;
+  get(ref: PolicyRef): StoredPolicy | undefined {
+    return this.#groups.get(ref.namespace)?.get(ref.name);
   }
 
-  delete(ref: PolicyRef): void {
-    const key = describePolicy(ref);
-    if (!this.#policies.delete(key)) return;
-    const group = this.#groupOf(ref.namespace);
-    group.delete(key);
-    if (group.size === 0) this.#inForce.delete(ref.namespace);
-    this.#changed(ref.namespace);
+  /** The LockPolicies of a namespace that are in force; the ClusterLockPolicies for the empty string. */
+  inForceIn(namespace: string): readonly Policy[] {
+    return this.#groups.get(namespace)?.inForce ?? [];
+  }
+
+  /** Adds or updates a policy. `ok`: this version is in force. */
+  put(
+    object: PolicyObject,
+  ): StoredPolicy & ({ readonly ok: true; readonly policy: Policy } | { readonly ok: false }) {
+    const { namespace } = object.ref;
+    const group = this.#groups.get(namespace) ?? new PolicyGroup(namespace !== '');
+    this.#groups.set(namespace, group);
+    const stored = group.put(object);
+    this.#changed(namespace);
+    const { inForce: policy, faults } = stored;
+    return policy !== null && faults.length === 0
+      ? { ...stored, ok: true, policy }
+      : { ...stored, ok: false };
+  }
+
+  delete({ namespace, name }: PolicyRef): void {
+    const group = this.#groups.get(namespace);
+    if (group?.delete(name) !== true) return;
+    if (group.all.length === 0) this.#groups.delete(namespace);
+    this.#changed(namespace);
+  }
+
+  /** The limit that the namespace of a policy would exceed with it; null: none. */
+  exceededWith(object: PolicyObject): string | null {
+    const { namespace } = object.ref;
+    return (this.#groups.get(namespace) ?? new PolicyGroup(namespace !== '')).exceededWith(object);
   }
 
   /** Removes all policies of a kind whose CRD is gone. Returns them. */
   deleteAll(kind: PolicyRef['kind']): readonly PolicyRef[] {
-    const refs = [...this.#policies.values()].map(({ ref }) => ref).filter((ref) => ref.kind === kind);
+    const refs = [...this.policies].map(({ ref }) => ref).filter((ref) => ref.kind === kind);
     for (const ref of refs) this.delete(ref);
     return refs;
   }
@@ -118,7 +132,7 @@ export class PolicyStore {
     const known = this.#cacheOf(lock.namespace).resolved.get(key);
     if (known !== undefined) return known;
     const effective = this.resolve(lock);
-    if (this.#resolvedCount >= resolvedMax) this.#clearCaches();
+    if (this.#resolvedCount >= resolvedMax) this.#forgetResults(this.#caches.values());
     this.#resolvedCount += 1;
     this.#cacheOf(lock.namespace).resolved.set(key, effective);
     return effective;
@@ -126,14 +140,34 @@ export class PolicyStore {
 
   /** Like `effectiveFor`, for names that should not displace real locks from its cache. */
   resolve(lock: LockRef): Effective | null {
-    const request = {
-      lock,
-      namespaceLabels: this.labelsOf(lock.namespace),
-      policies: this.policiesFor(lock.namespace),
-      ownNamespace: this.#ownNamespace,
-      enforcement: this.enforcement,
+    const cache = this.#cacheOf(lock.namespace);
+    if (cache.ownWeight > ownWeightMax) this.#forgetResults([cache]);
+    const size = cache.own?.size;
+    const effective = this.#resolve(lock, cache.policies, cache.own ?? this.#shared);
+    if (cache.own?.size !== size) cache.ownWeight += 8 + (effective?.policies.length ?? 0);
+    return effective;
+  }
+
+  /** Resolves locks as if `policy` were in force, without changing the store. Locks that it does not cover give null. */
+  resolverWith(policy: Policy): (lock: LockRef) => Effective | null {
+    const { namespace, name } = policy.ref;
+    const shared = new Map<string, Effective>();
+    return (lock) => {
+      if (policy.scope.lockRank(lock, this.labelsOf(lock.namespace)) === null) return null;
+      const others = this.policiesFor(lock.namespace).filter(
+        ({ ref }) => ref.name !== name || ref.namespace !== namespace,
+      );
+      const effective = this.#resolve(lock, [...others, policy], shared);
+      return effective?.policies.includes(policy.ref) === true ? effective : null;
     };
-    return resolve(request, this.#shared);
+  }
+
+  #resolve(lock: LockRef, policies: readonly Policy[], shared: Map<string, Effective>): Effective | null {
+    const namespaceLabels = this.labelsOf(lock.namespace);
+    return resolve(
+      { lock, namespaceLabels, policies, ownNamespace: this.#ownNamespace, enforcement: this.enforcement },
+      shared,
+    );
   }
 
   /** The policies that may cover locks of a namespace: the same array until one of them, or the namespace, has changed. */
@@ -145,9 +179,15 @@ export class PolicyStore {
     const known = this.#caches.get(namespace);
     if (known !== undefined) return known;
     const labels = this.labelsOf(namespace);
-    const inForce = [...this.#groupOf('').values(), ...(this.#inForce.get(namespace)?.values() ?? [])];
+    const local = namespace === '' ? [] : this.inForceIn(namespace);
+    const inForce = [...this.inForceIn(''), ...local];
     const policies = inForce.filter(({ scope }) => scope.namespaceRank(namespace, labels) !== null);
-    const cache = { policies, resolved: new Map<string, Effective | null>() };
+    const cache: NamespaceCache = {
+      policies,
+      resolved: new Map(),
+      own: local.length === 0 ? null : new Map(),
+      ownWeight: 0,
+    };
     this.#caches.set(namespace, cache);
     return cache;
   }
@@ -157,17 +197,19 @@ export class PolicyStore {
     return this.#namespaces.get(namespace) ?? { [nameLabel]: namespace };
   }
 
-  #groupOf(namespace: string): Map<string, Policy> {
-    const group = this.#inForce.get(namespace) ?? new Map<string, Policy>();
-    this.#inForce.set(namespace, group);
-    return group;
+  /** Keeps the lists of policies, because the leader's own caches depend on their identity. */
+  #forgetResults(caches: Iterable<NamespaceCache>): void {
+    for (const cache of caches) {
+      this.#resolvedCount -= cache.resolved.size;
+      cache.resolved.clear();
+      cache.own?.clear();
+      cache.ownWeight = 0;
+    }
   }
 
   /** Invalidates the caches after a change in `namespace`. The empty string means a cluster-wide change. */
   #changed(namespace: string): void {
     this.#version += 1;
-    // The keys contain the names of policies but not their content, so any entry may be stale.
-    this.#shared.clear();
     // A label of lockwarden's own namespace sets the default enforcement for all namespaces.
     if (namespace === '' || namespace === this.#ownNamespace) this.#clearCaches();
     else {

@@ -19,11 +19,15 @@ let cluster: Cluster;
 let logger: RecordingLogger;
 let ending: AbortController;
 let running: Promise<void>;
+let unlimited: string[];
+let identity: string;
 
 beforeEach(async () => {
   cluster = await startCluster();
   logger = new RecordingLogger();
   ending = new AbortController();
+  unlimited = [];
+  identity = 'operator-0';
   const { client } = cluster.server;
   const keeper = new FenceKeeper({
     client,
@@ -31,6 +35,8 @@ beforeEach(async () => {
     nowMs: () => Date.now(),
     logger,
     sleep: () => sleep(5),
+    isUnlimited: (namespace) => unlimited.includes(namespace),
+    holderOf: () => ({ identity, username: null }),
   });
   put(fence);
   const term = {
@@ -113,4 +119,44 @@ it('removes the bindings before the policy, and nothing that users have applied'
   const deleted = cluster.writes.filter((write) => write.startsWith('DELETE')).map((write) => write.slice(7));
   expect(deleted.at(-1)).toBe(paths[0]);
   expect(byHand.every((each) => cluster.objects.has(pathOf(each)))).toBe(true);
+});
+
+const hasReason = (name: string, reason: string): boolean =>
+  JSON.stringify(conditionsOf(cluster.objects.get(path.replace('operator', name)))).includes(`"${reason}"`);
+const isStored = (of: LockFence): boolean =>
+  fenceObjects(of).some((each) => cluster.objects.has(pathOf(each)));
+
+it('neither changes nor deletes a fence of the same name that was applied by hand', async () => {
+  const byHand = fenceObjects({ ...fence, name: 'by-hand' });
+  for (const each of byHand) cluster.objects.set(pathOf(each), each);
+  put({ ...fence, name: 'by-hand', enforcement: 'Audit' });
+  await until(() => hasReason('by-hand', 'AppliedByHand'));
+  for (const name of ['by-hand', 'operator']) cluster.objects.delete(path.replace('operator', name));
+  await until(() => !isStored(fence));
+  expect(byHand.map((each) => cluster.objects.get(pathOf(each)))).toEqual(byHand);
+});
+
+it('reports a holder that it cannot recognise, and a resource that the API server does not serve', async () => {
+  identity = 'node-1';
+  await until(() => hasReason('operator', 'HolderNotRecognised'));
+  identity = 'operator-1';
+  cluster.objects.set('/api/v1', { resources: [{ name: 'configmaps', namespaced: true }] });
+  await until(() => hasReason('operator', 'UnknownResource'));
+  expect(isStored(fence)).toBe(true);
+});
+
+it('writes a fence that is costly for other namespaces only while an administrator allows it', async () => {
+  const entry = { resources: ['secrets'], namespaces: ['other'] };
+  const costly = { ...fence, name: 'costly', writes: Array.from({ length: 6 }, () => entry) };
+  put(costly);
+  await until(() => hasReason('costly', 'OverLimit'));
+  expect([isStored(costly), isStored(fence)]).toEqual([false, true]);
+  unlimited = ['team'];
+  await until(() => hasReason('costly', 'InForce'));
+  // An invalid edit keeps the previous policy, but is no way around the limit.
+  put({ ...costly, lock: 'Not a name' }, 2);
+  await until(() => hasReason('costly', 'Invalid'));
+  expect(isStored(costly)).toBe(true);
+  unlimited = [];
+  await until(() => !isStored(costly));
 });

@@ -50,3 +50,34 @@ it('warns if many fences cover the same resources, unless they are narrowed', ()
   expect(find(...names.map((name) => fence(name, name, `, namespaces: [${name}]`)))).toEqual([]);
   expect(find(...names.map((name) => fence(name, name, `, apiGroups: [${name}]`)))).toEqual([]);
 });
+
+it('finds what a fence would let pass', () => {
+  const plain = fence('a', 'a');
+  const onNodes =
+    'kind: DaemonSet\nmetadata: { name: a }\nspec: { template: { spec: { hostNetwork: true } } }\n';
+  const found = [
+    [plain.replace('configmaps', 'configmap')],
+    [fence('a', 'a', ', apiGroups: [example.com]').replace('configmaps', 'order')],
+    [fence('a', 'a', ', apiGroups: [apps], objects: { app: a }').replace('configmaps', 'deployments')],
+    [fence('a', 'a', '', 'w'.repeat(60))],
+    [plain, onNodes],
+  ].map((texts) =>
+    find(...texts)
+      .map(({ severity, line, message }) => `${severity} ${line} ${message}`)
+      .join(),
+  );
+  expect(found).toEqual([
+    expect.stringMatching(/^error 7 .*`configmap`, which does not exist$/),
+    expect.stringMatching(/^warning 7 `order` does not look like a plural/),
+    expect.stringMatching(/^warning 7 .*deployments\/scale/),
+    expect.stringMatching(/^warning 6 it refuses nobody if/),
+    expect.stringMatching(/^warning 6 .*hostNetwork/),
+  ]);
+});
+
+it('warns of a fence that is beyond the limits of its namespace', () => {
+  const entries = Array(6).fill('{ resources: [pods], namespaces: [other] }').join();
+  expect(find(fence('a', 'a').replace('{ resources: [configmaps] }', entries))).toMatchObject([
+    { rule: 'OverLimit' },
+  ]);
+});

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { arrayAt, objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import { nameOf, pathOf } from '../../src/cel/admission-paths.ts';
 import { anchorObjects } from '../../src/cel/anchors.ts';
 import type { FenceEntry, LockFence } from '../../src/fence/api.ts';
@@ -72,6 +72,18 @@ describe('a fence', () => {
     ['Audit', ['Audit']],
   ] as const)('with enforcement %s has the actions %j', (enforcement, actions) => {
     const [, binding] = fenceObjects({ ...plain, ...(enforcement !== undefined && { enforcement }) });
-    expect(arrayAt(specOf(binding), 'validationActions')).toEqual(actions);
+    expect(listAt(specOf(binding), 'validationActions')).toEqual(actions);
   });
 });
+
+it.each([
+  [['*', 'pods'], ['*/*']],
+  [
+    ['pods', 'pods'],
+    ['pods', 'pods/*'],
+  ],
+])('the resources %j become a rule that the API server accepts', (resources, expected) =>
+  expect(specOf(fenceObjects(fenceOf({ resources }))[0])).toMatchObject({
+    matchConstraints: { resourceRules: [{ resources: expected }] },
+  }),
+);

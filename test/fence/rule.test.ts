@@ -133,3 +133,24 @@ it.each([
 ])('an identity that is %s refuses nobody', (_, holderIdentity) =>
   expect(refusal({ lock: lease({ holderIdentity }) })).toBeNull(),
 );
+
+describe('a Deployment with a long name', () => {
+  const podOf = (workload: string, hash: string, random: string): string =>
+    `${workload}-${hash}-`.slice(0, 58) + random;
+
+  it.each([46, 47, 48, 50, 54])(
+    'of %i characters is fenced, although its pods’ names are shortened',
+    (length) => {
+      const workload = 'w'.repeat(length);
+      const of = { ...fence, candidates: { serviceAccount: 'operator', workload } };
+      for (const hash of ['7d4b9c8f6d', '7d4b9c8f']) {
+        const holder = podOf(workload, '5c6d7f8b94', 'x2x4z');
+        const lock = lease({ holderIdentity: `${holder}_${uuid}` });
+        expect(refusal({ of, lock, pod: holder })).toBeNull();
+        expect(refusal({ of, lock, pod: podOf(workload, hash, 'b5n6m') })).not.toBeNull();
+        for (const sibling of ['webhook', 'cainjector', 'db'])
+          expect(refusal({ of, lock, pod: podOf(`${workload}-${sibling}`, hash, 'b5n6m') })).toBeNull();
+      }
+    },
+  );
+});

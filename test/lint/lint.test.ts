@@ -43,10 +43,11 @@ const clusterPolicy = (spec: string, name = 'c') => policy(spec, `name: ${name}`
 const many = (length: number, textOf: (index: number) => string) =>
   Array.from({ length }, (_, index) => textOf(index)).join('---\n');
 
+/** Counts CPU time, which a busy machine does not stretch. */
 function findWithin(ms: number, text: string): readonly Finding[] {
-  const started = performance.now();
+  const started = process.cpuUsage();
   const findings = find(text);
-  expect(performance.now() - started).toBeLessThan(ms);
+  expect(process.cpuUsage(started).user / 1_000).toBeLessThan(ms);
   return findings;
 }
 
@@ -79,7 +80,16 @@ describe('a bad file', () => {
 
   it('is there for each rule', () => {
     const seen = new Set(bad.flatMap((path) => expectedIn(read(path)).map(({ rule }) => rule)));
-    const elsewhere = ['InvalidYaml', 'NoPolicy', 'InvalidFence', 'RivalFences', 'CostlyFences'];
+    const elsewhere = [
+      'InvalidYaml',
+      'NoPolicy',
+      'InvalidFence',
+      'RivalFences',
+      'UnknownResource',
+      'FenceGap',
+      'OverLimit',
+      'CostlyFences',
+    ];
     expect([...seen, ...elsewhere].sort()).toEqual(Object.keys(lintRules).sort());
   });
 

@@ -3,7 +3,8 @@ import { parse } from 'yaml';
 import { z } from 'zod';
 import { clusterLockPolicy, lockPolicy } from '../../src/policy/api.ts';
 import { crdOf } from '../../src/policy/crd.ts';
-import { editorSchemaOf, structuralSchemaOf, type JsonSchema } from '../../src/policy/json-schema.ts';
+import type { JsonSchema } from '../../src/input/json-schema.ts';
+import { editorSchemaOf, structuralSchemaOf } from '../../src/policy/json-schema.ts';
 import { parsePolicy } from '../../src/policy/policy.ts';
 import { generated } from '../../tools/generate.ts';
 import { files, read } from '../style/tree.ts';
@@ -32,7 +33,7 @@ describe('the generated output', () => {
   it('is up to date', async () => {
     const texts = await generated();
     const theirs = [
-      ...files('docs/*.schema.json'),
+      ...files('docs/{commands.md,fields.md,*.schema.json}'),
       ...files('manifests/{base,components/*}/{switch,anchor,crd}.yaml'),
       ...files('manifests/{crds,schemas}/*'),
     ].filter((path) => !path.endsWith('/kustomization.yaml'));

@@ -40,13 +40,18 @@ describe('the built-in defaults', () => {
   });
 
   it.each([
-    ['default', 'kyverno-health'],
     ['kyverno', 'kyverno'],
     ['istio-system', 'other'],
-    ['team', 'istio-leader'],
+    ['team', 'istio-operator-lock'],
   ])('make no exception for %s/%s', (namespace, name) =>
     expect(effectiveFor({ namespace, name })?.settings).toEqual(builtInDefaults),
   );
+
+  it('recognise the locks of known programs in any namespace', () => {
+    expect(effectiveFor({ namespace: 'policy', name: 'kyverno-health' })).toBeNull();
+    for (const name of ['istio-leader', 'istio-gateway-deployment-canary'])
+      expect(effectiveFor({ namespace: 'mesh', name })?.settings.enforcement.PrematureTakeover).toBe('Warn');
+  });
 
   it.each(['kube-system', 'kube-public', 'kube-node-lease', 'longhorn-system'])(
     'skip %s unless a ClusterLockPolicy names it, and never let it wait',

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { switchScope } from '../../src/cel/switch-terms.ts';
+import { standInScope } from '../../src/stand-in/terms.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import { enforcements } from '../../src/core/reasons.ts';
 import { callClasses, namesLeasesOf, unnamedNotLocks } from '../../src/policy/classes.ts';
@@ -28,7 +28,7 @@ describe('PolicyStore', () => {
     );
     const answersOf = (store: PolicyStore) => [
       namespaces.map((namespace) => store.effectiveFor({ ...lock, namespace })),
-      switchScope(store, ownNamespace),
+      standInScope(store, ownNamespace),
     ];
     fc.assert(
       fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
@@ -176,6 +176,8 @@ describe('callClasses', () => {
   it('sends a known non-lock only if a policy names it', () => {
     expect(unnamedNotLocks(storeWith(cluster('all', {})))).toHaveLength(2);
     const named = storeWith(local('kyverno', 'p', { match: { names: ['kyverno-health'] } }));
-    expect(unnamedNotLocks(named)).toMatchObject([{ name: 'kyvernopre-lock' }]);
+    expect(unnamedNotLocks(named)).toEqual([{ name: 'kyvernopre-lock' }]);
+    const elsewhere = storeWith(local('policy', 'p', { match: { names: ['kyverno-health'] } }));
+    expect(unnamedNotLocks(elsewhere)[0]).toEqual({ namespace: 'kyverno', name: 'kyverno-health' });
   });
 });

@@ -1,0 +1,66 @@
+/** The resources that the entries of a fence protect. Pure. */
+import type { FenceEntry } from './api.ts';
+import type { Served, ServedResource } from './served.ts';
+
+/** Every candidate needs Leases and Events (objects.ts). The API server exempts admission policies from each other. */
+const unprotectable =
+  /^(coordination\.k8s\.io\/lease(candidate)?s|(events\.k8s\.io)?\/events|admissionregistration\.k8s\.io\/\w+admissionpolic\w+)$/;
+
+export function isProtectable(apiGroup: string, resource: string): boolean {
+  return !unprotectable.test(`${apiGroup}/${resource}`);
+}
+
+export interface ProtectedResource extends ServedResource {
+  readonly apiGroup: string;
+}
+
+/** The resources of an entry that are known to exist. */
+export function protectedBy(
+  { apiGroups = [''], resources }: FenceEntry,
+  served: Served,
+): readonly ProtectedResource[] {
+  return [...new Set(apiGroups)].flatMap((apiGroup) =>
+    [...(served.get(apiGroup)?.values() ?? [])]
+      .filter(({ name }) => resources.includes('*') || resources.includes(name))
+      .filter(({ name }) => isProtectable(apiGroup, name))
+      .map((resource) => ({ ...resource, apiGroup })),
+  );
+}
+
+/** As kubectl writes it: `configmaps`, `deployments.apps`. */
+export function describeResource(apiGroup: string, resource: string): string {
+  return apiGroup === '' ? resource : `${resource}.${apiGroup}`;
+}
+
+function group(root: string, namespaced: string, clusterScoped = ''): ReadonlyMap<string, ServedResource> {
+  const resourcesOf = (names: string, isNamespaced: boolean): [string, ServedResource][] =>
+    (names.match(/\S+/g) ?? []).map((each) => {
+      const [name = '', ...subresources] = each.split('/');
+      return [name, { name, root, isNamespaced, verbs: [], subresources }];
+    });
+  return new Map([...resourcesOf(namespaced, true), ...resourcesOf(clusterScoped, false)]);
+}
+
+/**
+ * For checks without a cluster: the groups that have had the same resources since Kubernetes 1.21, with the subresources that have no labels.
+ * SOURCE: https://github.com/kubernetes/kubernetes/tree/master/api/discovery
+ */
+export const alwaysServed: Served = new Map([
+  [
+    '',
+    group(
+      '/api/v1',
+      `bindings configmaps endpoints events limitranges persistentvolumeclaims pods/binding/eviction podtemplates
+       replicationcontrollers/scale resourcequotas secrets serviceaccounts services`,
+      'componentstatuses namespaces nodes persistentvolumes',
+    ),
+  ],
+  [
+    'apps',
+    group(
+      '/apis/apps/v1',
+      'controllerrevisions daemonsets deployments/scale replicasets/scale statefulsets/scale',
+    ),
+  ],
+  ['batch', group('/apis/batch/v1', 'cronjobs jobs')],
+]);

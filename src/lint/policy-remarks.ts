@@ -1,0 +1,27 @@
+/** The mistakes in one valid policy. `lint`, the warnings of `kubectl apply` and the policy's status all take them from here. */
+import { describePath, type Policy } from '../policy/policy.ts';
+import { comparisonRemarks } from './comparisons.ts';
+import { lintRules, remarksMax, type Remark } from './finding.ts';
+import { patternRemarks } from './patterns.ts';
+import { deadHolderRemarks, durationRemarks, exemptionRemarks, failureRemarks } from './settings.ts';
+
+/** One list for each kind of mistake, so that many of one kind hide no other. */
+export function policyRemarks(policy: Policy, ownNamespace: string): readonly (readonly Remark[])[] {
+  return [
+    patternRemarks(policy, ownNamespace),
+    durationRemarks(policy),
+    failureRemarks(policy, ownNamespace),
+    deadHolderRemarks(policy),
+    exemptionRemarks(policy),
+    comparisonRemarks(policy),
+  ].map((remarks) => [...remarks].slice(0, remarksMax));
+}
+
+export function isError({ rule }: Remark): boolean {
+  return lintRules[rule] === 'error';
+}
+
+/** A remark without a file, as one clause. */
+export function describeRemark({ path, message, suggestion, rule }: Remark): string {
+  return `${describePath(path)}: ${message} (${suggestion}) [${rule}]`;
+}

@@ -1,0 +1,131 @@
+/**
+ * The LockPolicies of one namespace, or all ClusterLockPolicies, and which version of each is in force.
+ *
+ * If a policy becomes invalid, its last valid version stays in force: a bad edit must neither remove protection nor add refusals. Policies
+ * beyond the limits have no effect, and their content is not kept.
+ *
+ * INVARIANT: the policies that fit are the oldest ones, whatever the order of their arrival, so all replicas and commands agree.
+ */
+import { combine, exceededBy, noWeight, weigh, type Weight } from './limits.ts';
+import { parsePolicy, type Fault, type Policy, type PolicyObject } from './policy.ts';
+import type { PolicyRef } from './policy-ref.ts';
+
+export interface StoredPolicy {
+  readonly ref: PolicyRef;
+  /** The latest generation seen. */
+  readonly generation: number;
+  /** The last valid version; null: the policy has no effect. */
+  readonly inForce: Policy | null;
+  /** The faults of the latest generation. */
+  readonly faults: readonly Fault[];
+  /** The limit of its namespace that it is beyond, as a clause. */
+  readonly overLimit?: string | undefined;
+}
+
+type Entry = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field] } & {
+  /** Sorts by age, then by name. */
+  readonly order: string;
+  weight: Weight;
+};
+
+export class PolicyGroup {
+  readonly #isLimited: boolean;
+  readonly #byName = new Map<string, Entry>();
+  /** Oldest first. */
+  readonly #entries: Entry[] = [];
+
+  constructor(isLimited: boolean) {
+    this.#isLimited = isLimited;
+  }
+
+  get all(): readonly StoredPolicy[] {
+    return this.#entries;
+  }
+
+  get inForce(): readonly Policy[] {
+    return this.#entries.flatMap(({ inForce }) => inForce ?? []);
+  }
+
+  get(name: string): StoredPolicy | undefined {
+    return this.#byName.get(name);
+  }
+
+  put(object: PolicyObject): StoredPolicy {
+    const entry = this.#byName.get(object.ref.name) ?? this.#insert(object);
+    entry.generation = object.generation;
+    entry.weight = weigh(object.spec);
+    this.#applyLimits(entry);
+    if (entry.overLimit !== undefined) return entry;
+    const parsed = parsePolicy(object);
+    entry.faults = parsed.ok ? [] : parsed.faults;
+    entry.inForce = parsed.ok ? parsed.policy : lastValidOf(object, entry.inForce);
+    if (!parsed.ok && entry.inForce !== null) {
+      entry.weight = combine(entry.weight, weigh(entry.inForce.spec), Math.max);
+      this.#applyLimits(entry);
+    }
+    return entry;
+  }
+
+  /** Returns whether the policy was there. */
+  delete(name: string): boolean {
+    const entry = this.#byName.get(name);
+    if (entry === undefined) return false;
+    this.#byName.delete(name);
+    this.#entries.splice(this.#entries.indexOf(entry), 1);
+    this.#applyLimits();
+    return true;
+  }
+
+  /** The limit that the group would exceed with this policy added or replaced, counting only what is in force; null: none. */
+  exceededWith({ ref, spec }: PolicyObject): string | null {
+    if (!this.#isLimited) return null;
+    const others = this.#entries.filter((each) => each.ref.name !== ref.name);
+    const isKnown = this.#byName.has(ref.name);
+    const counted = others.filter(({ overLimit }) => !isKnown || overLimit === undefined);
+    return exceededBy(counted.reduce((sum, { weight }) => combine(sum, weight), weigh(spec)));
+  }
+
+  #insert({ ref, generation, createdAt = '' }: PolicyObject): Entry {
+    const order = `${createdAt} ${ref.name}`;
+    const entry: Entry = { ref, generation, inForce: null, faults: [], order, weight: noWeight };
+    this.#byName.set(ref.name, entry);
+    this.#entries.splice(this.#entries.findLastIndex((other) => other.order < order) + 1, 0, entry);
+    return entry;
+  }
+
+  /** Looks only at the policies that fit or did fit, and at `changed`, so the work does not grow with the others. */
+  #applyLimits(changed?: Entry): void {
+    if (!this.#isLimited) return;
+    let total = noWeight;
+    let limit: string | undefined;
+    for (const entry of this.#entries) {
+      if (limit !== undefined && entry.overLimit !== undefined) {
+        if (changed !== undefined && changed.order > entry.order) leaveOut(changed, limit);
+        return;
+      }
+      total = combine(total, entry.weight);
+      limit ??= exceededBy(total) ?? undefined;
+      if (limit === undefined) entry.overLimit = undefined;
+      else leaveOut(entry, limit);
+    }
+  }
+}
+
+function leaveOut(entry: Entry, limit: string): void {
+  entry.overLimit = limit;
+  entry.inForce = null;
+  entry.faults = [];
+}
+
+/** Whether a policy fits again after it was beyond a limit. It has no effect until it is `put` once more. */
+export function isUnread({ inForce, faults, overLimit }: StoredPolicy): boolean {
+  return inForce === null && faults.length === 0 && overLimit === undefined;
+}
+
+/** The newer of the version in memory and the one in the policy's status. */
+function lastValidOf({ ref, generation, lastValid }: PolicyObject, inMemory: Policy | null): Policy | null {
+  const isNewer = lastValid !== undefined && lastValid.generation > (inMemory?.generation ?? -Infinity);
+  if (!isNewer || lastValid.generation >= generation) return inMemory;
+  const parsed = parsePolicy({ ref, ...lastValid });
+  return parsed.ok ? parsed.policy : inMemory;
+}

@@ -1,0 +1,65 @@
+/** Limits the LockPolicies of one namespace, because all tenants share the memory and the one thread of each replica. Pure. */
+import { at, listAt, textAt } from '../locks/json.ts';
+
+export interface Weight {
+  readonly policies: number;
+  /** Policies that may cover a lock without giving its full name. */
+  readonly wide: number;
+  readonly patterns: number;
+  readonly expressions: number;
+  readonly characters: number;
+}
+
+/**
+ * LIMIT: each change makes the leader compare every pattern of the namespace with every policy, and a compiled expression takes a hundred
+ * times the memory of its text. `bench/tenants.ts` measures the worst cases.
+ */
+const limits: readonly (readonly [max: number, what: string, of: (total: Weight) => number])[] = [
+  [256, 'LockPolicies', ({ policies }) => policies],
+  [512, 'name patterns in its LockPolicies', ({ patterns }) => patterns],
+  [
+    32_768,
+    'pairs of a name pattern and a LockPolicy without full lock names',
+    ({ wide, patterns }) => wide * patterns,
+  ],
+  [32_768, 'characters of expressions in its LockPolicies', ({ expressions }) => expressions],
+  [262_144, 'characters in its LockPolicies', ({ characters }) => characters],
+];
+
+export const noWeight: Weight = { policies: 0, wide: 0, patterns: 0, expressions: 0, characters: 0 };
+
+/** The weight of a `spec`, which need not be valid. */
+export function weigh(spec: unknown): Weight {
+  const names = listAt(spec, 'match', 'names');
+  const patterns = [...names, ...listAt(spec, 'match', 'excludeNames')];
+  const expressions = listAt(spec, 'conditions').map((condition) => textAt(condition, 'expression'));
+  return {
+    policies: 1,
+    wide: Number(names.length === 0 || names.some((each) => String(each).includes('*'))),
+    // Each further star is another search in the name.
+    patterns: patterns.reduce(
+      (sum: number, each) => sum + Math.max(1, String(each).split('*').length - 1),
+      0,
+    ),
+    expressions: [...expressions, textAt(at(spec, 'candidates'), 'holderExpression')].join('').length,
+    characters: JSON.stringify(spec ?? {}).length,
+  };
+}
+
+export function combine(a: Weight, b: Weight, by = (x: number, y: number): number => x + y): Weight {
+  return {
+    policies: by(a.policies, b.policies),
+    wide: by(a.wide, b.wide),
+    patterns: by(a.patterns, b.patterns),
+    expressions: by(a.expressions, b.expressions),
+    characters: by(a.characters, b.characters),
+  };
+}
+
+/** The limit that a total exceeds, as a clause; null: none. */
+export function exceededBy(total: Weight): string | null {
+  const exceeded = limits.find(([max, , of]) => of(total) > max);
+  if (exceeded === undefined) return null;
+  const [max, what] = exceeded;
+  return `a namespace may have ${max.toLocaleString('en')} ${what}, and the oldest come first`;
+}
