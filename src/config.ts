@@ -2,6 +2,8 @@
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { defaultLifetimes, lifetimesProblem, type Lifetimes } from './certificates/lifetimes.ts';
+import { enforcements, type Enforcement } from './core/reasons.ts';
+import { span } from './core/span.ts';
 import { jitterFactor } from './election/timing.ts';
 import { usageError, type LockwardenError } from './errors.ts';
 import { durationMs } from './policy/duration.ts';
@@ -39,6 +41,8 @@ export interface ServeConfig {
   readonly bindAddress: string;
   /** Where the API server reaches this process, or null to register the Service. Always https. */
   readonly webhookUrl: URL | null;
+  /** The default enforcement, unless a label of the namespace sets it. Helm cannot label the namespace of its own release. */
+  readonly enforcement: Enforcement;
   /** Omit the match condition that keeps plain renewals away from the webhook. */
   readonly inspectRenewals: boolean;
   /** Have the API server itself refuse premature takeovers while lockwarden is down. */
@@ -67,6 +71,7 @@ export interface ServeOptions {
   readonly readPort?: string;
   readonly bindAddress: string;
   readonly webhookUrl?: string;
+  readonly enforcement?: string;
   readonly inspectRenewals: boolean;
   readonly standIn?: boolean;
   readonly generatePolicies?: boolean;
@@ -102,6 +107,7 @@ export function serveConfigOf(options: ServeOptions): ServeConfig {
     readPort: options.readPort === undefined ? null : portOf('--read-port', options.readPort),
     bindAddress: addressOf(options.bindAddress),
     webhookUrl: options.webhookUrl === undefined ? null : webhookUrlOf(options.webhookUrl),
+    enforcement: enforcementOf(options.enforcement ?? 'Deny'),
     inspectRenewals: options.inspectRenewals,
     standIn: options.standIn ?? true,
     generatePolicies: options.generatePolicies ?? true,
@@ -125,20 +131,46 @@ const breakGlassPart = 1 / 9;
 /** The election is off by default with `--webhook-url`, because such a process usually runs alone. */
 function electionOf(options: ServeOptions): ElectionConfig | null {
   if (!(options.leaderElect ?? options.webhookUrl === undefined)) return null;
-  const { leaderElectLeaseDuration: lease, leaderElectRenewDeadline: deadline } = options;
+  const {
+    leaderElectLeaseDuration: lease,
+    leaderElectRenewDeadline: deadline,
+    leaderElectRetryPeriod: retry,
+  } = options;
   // LIMIT: client-go's defaults, which Kubernetes' own components also use.
   const leaseDurationMs = durationOf('--leader-elect-lease-duration', lease, 15_000);
   const renewDeadlineMs = durationOf('--leader-elect-renew-deadline', deadline, 10_000);
-  const retryPeriodMs = durationOf('--leader-elect-retry-period', options.leaderElectRetryPeriod, 2_000);
+  const retryPeriodMs = durationOf('--leader-elect-retry-period', retry, 2_000);
 
   // Report common mistakes as usage errors. The elector checks the rest, but its errors are reported as defects.
   if (leaseDurationMs < 1_000 || leaseDurationMs % 1_000 !== 0)
     throw invalid('--leader-elect-lease-duration', lease ?? '', 'give whole seconds');
-  if (leaseDurationMs <= renewDeadlineMs)
-    throw invalid('--leader-elect-lease-duration', lease ?? '', 'give more than the renew deadline');
-  if (renewDeadlineMs <= jitterFactor * retryPeriodMs || retryPeriodMs < 1) {
-    const advice = `give more than ${jitterFactor} times the retry period`;
-    throw invalid('--leader-elect-renew-deadline', deadline ?? '', advice);
+  // Each message names a flag that was given, because the other one may have its default.
+  if (leaseDurationMs <= renewDeadlineMs) {
+    throw lease === undefined
+      ? invalid(
+          '--leader-elect-renew-deadline',
+          deadline ?? '',
+          `give less than the lease duration of ${span(leaseDurationMs)}`,
+        )
+      : invalid(
+          '--leader-elect-lease-duration',
+          lease,
+          `give more than the renew deadline of ${span(renewDeadlineMs)}`,
+        );
+  }
+  if (retryPeriodMs < 1) throw invalid('--leader-elect-retry-period', retry ?? '', 'give at least 1ms');
+  if (renewDeadlineMs <= jitterFactor * retryPeriodMs) {
+    throw deadline === undefined
+      ? invalid(
+          '--leader-elect-retry-period',
+          retry ?? '',
+          `give less than the renew deadline of ${span(renewDeadlineMs)}, divided by ${jitterFactor}`,
+        )
+      : invalid(
+          '--leader-elect-renew-deadline',
+          deadline,
+          `give more than ${jitterFactor} times the retry period of ${span(retryPeriodMs)}`,
+        );
   }
   return { leaseDurationMs, renewDeadlineMs, retryPeriodMs };
 }
@@ -217,6 +249,12 @@ function webhookUrlOf(value: string): URL {
     throw invalid('--webhook-url', value, `leave out the path, which is always ${reviewPath}`);
   }
   return url;
+}
+
+function enforcementOf(value: string): Enforcement {
+  const enforcement = enforcements.find((each) => each === value);
+  if (enforcement !== undefined) return enforcement;
+  throw invalid('--enforcement', value, `give one of ${enforcements.join(', ')}`);
 }
 
 function logLevelOf(value: string): LogLevel {

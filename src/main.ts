@@ -10,6 +10,11 @@ import { version } from './version.ts';
 /** Resolves to the exit code: 0 success, 1 failure, 2 wrong usage, 3 a check found something. Never rejects. */
 export async function main(args: readonly string[]): Promise<number> {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', ignoreGoneReader);
+  // The demo starts this program again for each of its candidates. This is not a command for users.
+  if (args[0] === 'demo-candidate') {
+    const { runCandidate } = await import('./sandbox/demo/candidate.ts');
+    return runCandidate(args.slice(1));
+  }
   const program = buildProgram(version());
   try {
     await program.parseAsync(args, { from: 'user' });

@@ -2,7 +2,7 @@
  * The common parts of lockwarden's admission policies, bindings and webhooks.
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/admissionregistration/v1/types.go
  */
-import type { JsonObject } from '../api-server/json.ts';
+import type { JsonObject } from '../locks/json.ts';
 import { nameLabel } from '../policy/selector.ts';
 
 export const apiVersion = 'admissionregistration.k8s.io/v1';

@@ -1,19 +1,19 @@
 /** Where admission policies and their bindings are in the API. */
-import { stringAt, type JsonObject } from '../api-server/json.ts';
+import { textAt, type JsonObject } from '../locks/json.ts';
 import { apiVersion } from './admission-objects.ts';
 
 export function isPolicy(object: JsonObject): boolean {
-  return stringAt(object, 'kind').endsWith('AdmissionPolicy');
+  return textAt(object, 'kind').endsWith('AdmissionPolicy');
 }
 
 /** Path of the collection that an object is in. */
 export function collectionOf(object: JsonObject): string {
-  const singular = stringAt(object, 'kind').toLowerCase();
+  const singular = textAt(object, 'kind').toLowerCase();
   return `/apis/${apiVersion}/${isPolicy(object) ? singular.replace(/y$/, 'ies') : `${singular}s`}`;
 }
 
 export function nameOf(object: JsonObject): string {
-  return stringAt(object, 'metadata', 'name');
+  return textAt(object, 'metadata', 'name');
 }
 
 export function pathOf(object: JsonObject): string {
@@ -22,5 +22,5 @@ export function pathOf(object: JsonObject): string {
 
 /** As `kubectl` takes it: `validatingadmissionpolicy/lockwarden-switch`. */
 export function describeObject(object: JsonObject): string {
-  return `${stringAt(object, 'kind').toLowerCase()}/${nameOf(object)}`;
+  return `${textAt(object, 'kind').toLowerCase()}/${nameOf(object)}`;
 }

@@ -5,7 +5,8 @@
  * later policies against stale Leases until it restarts (kubernetes#130887). Validating and mutating policies share that watch, so there is
  * an anchor of each type to keep it running. lockwarden never deletes anchors.
  */
-import type { JsonObject } from '../api-server/json.ts';
+import type { JsonObject } from '../locks/json.ts';
+import { retainedAnnotations } from '../policy/retained.ts';
 import { admissionBinding, admissionPolicy, leaseKind, leaseRef, metadataOf } from './admission-objects.ts';
 
 export const anchorName = 'lockwarden-anchor';
@@ -28,7 +29,7 @@ const doNothing = {
 
 /** The policy of a type, and its binding. LIMIT: API servers before Kubernetes 1.36 have no mutating ones. */
 export function anchorObjects(type: 'Validating' | 'Mutating'): readonly JsonObject[] {
-  const metadata = metadataOf('anchor', anchorName);
+  const metadata = { ...metadataOf('anchor', anchorName), annotations: retainedAnnotations };
   const matchConstraints = { matchPolicy: 'Equivalent', resourceRules: [noResource] };
   const policy = { paramKind: leaseKind, matchConstraints, ...doNothing[type] };
   const actions = type === 'Validating' ? { validationActions: ['Deny'] } : {};

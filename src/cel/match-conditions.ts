@@ -18,6 +18,7 @@ import { systemDeleters } from '../core/identity.ts';
 import { leaderAnnotation } from '../locks/annotation.ts';
 import { all, any, isNamed, isUpdate, listOf, literal, not } from './cel.ts';
 import { after, before, isMicroTime, isStamped, keeps, owns, sameManager, type Owns } from './lease-cel.ts';
+import { isSuspendedIn } from './suspension.ts';
 
 export interface MatchCondition {
   readonly name: string;
@@ -25,7 +26,8 @@ export interface MatchCondition {
 }
 
 export interface NotALock {
-  readonly namespace: string;
+  /** Default: any. */
+  readonly namespace?: string;
   readonly name: string;
 }
 
@@ -55,6 +57,9 @@ const renewTimeMember = literal(
   '"renewTime": ?"[12][0-9]{3}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?Z?"',
 );
 
+/** The same member with any offset. */
+const anyRenewTimeMember = literal('"renewTime": ?"[0-9]{4}-[-0-9T :.Z+]{14,40}"');
+
 /**
  * The conditions for the canary: a dry run on that one Lease. The other conditions are true for dry runs as well.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/cel/compile.go (BuildRequestType: `dryRun` may be absent)
@@ -69,21 +74,33 @@ export function lockConditions(
   group: 'leases' | 'records',
   name: ConditionName,
   notLocks: readonly NotALock[],
+  ownNamespace: string,
 ): readonly MatchCondition[] {
-  const isHarmless = group === 'leases' ? plainLeaseRenewal : any(plainRecordRenewal, untouchedRecord);
-  const terms = termsByCondition(all(isUpdate, isHarmless))[name];
+  const [plain, withAnyClock] =
+    group === 'leases'
+      ? [plainLeaseRenewal, leaseRenewal]
+      : [any(plainRecordRenewal, untouchedRecord), any(recordRenewal, untouchedRecord)];
+  const renewals = { isPlain: all(isUpdate, plain), isAny: all(isUpdate, withAnyClock) };
+  const terms = termsByCondition(renewals, isSuspendedIn(ownNamespace))[name];
   if (group === 'records') terms.unshift(any(hasRecord('object'), hasRecord('oldObject')));
   if (notLocks.length > 0) terms.push(not(any(...notLocks.map(isRequestFor))));
   return terms.length === 0 ? [] : [{ name, expression: all(...terms) }];
 }
 
-function termsByCondition(isPlainRenewal: string): Record<ConditionName, string[]> {
+/**
+ * The entry that fails open gets the renewals of a holder whose clock is wrong, and all writes during a suspension. The authorizer is asked
+ * last, and never for a renewal.
+ */
+function termsByCondition(
+  { isPlain, isAny }: { readonly isPlain: string; readonly isAny: string },
+  isSuspended: string,
+): Record<ConditionName, string[]> {
   return {
     'a-lock': [],
-    'not-a-plain-renewal': [not(isPlainRenewal)],
-    'fails-closed': [not(isPlainRenewal), not(failsOpen)],
-    'fails-open': [failsOpen],
-    'fails-open-or-a-plain-renewal': [any(failsOpen, isPlainRenewal)],
+    'not-a-plain-renewal': [not(isPlain)],
+    'fails-closed': [not(isAny), not(failsOpen), not(isSuspended)],
+    'fails-open': [any(failsOpen, all(not(isPlain), any(isAny, isSuspended)))],
+    'fails-open-or-a-plain-renewal': [any(failsOpen, isAny, isSuspended)],
   };
 }
 
@@ -93,6 +110,7 @@ function hasRecord(variable: string): string {
 
 /** A CREATE with a generated name never matches. */
 function isRequestFor({ namespace, name }: NotALock): string {
+  if (namespace === undefined) return isNamed(name);
   return all(`request.?namespace.orValue('') == ${literal(namespace)}`, isNamed(name));
 }
 
@@ -122,9 +140,12 @@ function isOldEntry(guarded: readonly Owns[]): string {
 /**
  * When the renew time changes, the API server removes it from all other entries and stamps the requester's entry. So after a renewal there
  * is exactly one owner, with the current time. All other entries must be old, which rules out forged or planted stamps.
+ *
+ * @param renewTimeSecond the renew time, if it must not be far ahead of the stamp
  */
-function stampedByThisWrite(ownsField: Owns, guarded: readonly Owns[], renewTimeSecond: string): string {
+function stampedByThisWrite(ownsField: Owns, guarded: readonly Owns[], renewTimeSecond?: string): string {
   const isCurrent = (entry: string): string => {
+    if (renewTimeSecond === undefined) return isStamped(entry, years);
     const limit = `string(timestamp(${entry}.time) + ${renewTimeAhead}).substring(0, ${secondCharacters})`;
     return all(
       isStamped(entry, years),
@@ -133,10 +154,13 @@ function stampedByThisWrite(ownsField: Owns, guarded: readonly Owns[], renewTime
     );
   };
   const only = 'object.metadata.managedFields[0]';
+  // Comparing the entries of a long list in pairs would cost too much. It is enough that the list does not grow.
+  const isLong = all(not(after.hasFewEntries), `size(${after.entries}) == size(${before.entries})`);
+  const isOld = any(not(after.hasFewEntries), isOldEntry(guarded));
   const several = all(
-    fewEntries,
+    any(fewEntries, isLong),
     `${after.entries}.exists_one(m, ${ownsField('m')})`,
-    `${after.entries}.all(m, ${ownsField('m')} ? (${isCurrent('m')}) : (${isOldEntry(guarded)}))`,
+    `${after.entries}.all(m, ${ownsField('m')} ? (${isCurrent('m')}) : (${isOld}))`,
   );
   return `size(${after.entries}) == 1 ? (${all(ownsField(only), isCurrent(only))}) : (${several})`;
 }
@@ -152,6 +176,18 @@ const plainLeaseRenewal = all(
   isMicroTime(before.renewTime, years),
   `${after.renewTime} > ${before.renewTime}`,
   stampedByThisWrite(owns.renewTime, [owns.holder], `${after.renewTime}.substring(0, ${secondCharacters})`),
+);
+
+/** A renewal with any clock: it may be far ahead, or have been set back. */
+const leaseRenewal = all(
+  keeps('holderIdentity'),
+  keeps('leaseDurationSeconds'),
+  after.isHeld,
+  after.hasDuration,
+  `type(${after.renewTime}) == string`,
+  `${after.renewTime} != ''`,
+  not(keeps('renewTime')),
+  stampedByThisWrite(owns.renewTime, [owns.holder]),
 );
 
 const newRecord = `object.?metadata.?annotations[?${annotation}].orValue('')`;
@@ -173,22 +209,35 @@ const smallRecords = all(
  * `[x].exists(name, ...)` binds a search result to a name, which is cheaper than searching again. If the new text has exactly one renew
  * time and the surrounding text is equal, the old text has exactly one too.
  */
-const plainRecordRenewal = all(
-  smallRecords,
-  `[${newRecord}.findAll(${renewTimeMember})].exists(now, ${all(
-    'size(now) == 1',
-    `[${oldRecord}.find(${renewTimeMember})].exists(then, ${all(
-      // Of the same form and length, so that text order is the order of time.
-      'size(now[0]) == size(then)',
-      "now[0].lastIndexOf('T') == then.lastIndexOf('T')",
-      "now[0].lastIndexOf(' ') == then.lastIndexOf(' ')",
-      `now[0].endsWith('Z"') == then.endsWith('Z"')`,
-      'now[0] > then',
-      `${newRecord}.split(now[0]) == ${oldRecord}.split(then)`,
-      stampedByThisWrite(ownsRecord, [], `now[0].find(${toTheSecond}).replace(' ', 'T')`),
+function renewsRecord(member: string, timesAgree: readonly string[], renewTimeSecond?: string): string {
+  return all(
+    smallRecords,
+    `[${newRecord}.findAll(${member})].exists(now, ${all(
+      'size(now) == 1',
+      `[${oldRecord}.find(${member})].exists(then, ${all(
+        ...timesAgree,
+        `${newRecord}.split(now[0]) == ${oldRecord}.split(then)`,
+        stampedByThisWrite(ownsRecord, [], renewTimeSecond),
+      )})`,
     )})`,
-  )})`,
+  );
+}
+
+const plainRecordRenewal = renewsRecord(
+  renewTimeMember,
+  [
+    // Of the same form and length, so that text order is the order of time.
+    'size(now[0]) == size(then)',
+    "now[0].lastIndexOf('T') == then.lastIndexOf('T')",
+    "now[0].lastIndexOf(' ') == then.lastIndexOf(' ')",
+    `now[0].endsWith('Z"') == then.endsWith('Z"')`,
+    'now[0] > then',
+  ],
+  `now[0].find(${toTheSecond}).replace(' ', 'T')`,
 );
+
+/** A renewal of a record with any clock, and in any time zone. */
+const recordRenewal = renewsRecord(anyRenewTimeMember, ["then != ''", 'now[0] != then']);
 
 /**
  * A write that leaves the record alone (data, subsets, labels). The record's stamps are untouched, and at most one entry, the

@@ -1,6 +1,8 @@
 /** Builds the desired ValidatingWebhookConfiguration. */
-import type { JsonObject } from '../api-server/json.ts';
+import type { Enforcement } from '../core/reasons.ts';
+import { textAt, type JsonObject } from '../locks/json.ts';
 import { apiGroup, clusterLockPolicy, lockPolicy } from '../policy/api.ts';
+import { enforcementLabel, labelledEnforcement } from '../policy/built-in.ts';
 import type { CallClass, NamespaceClasses } from '../policy/classes.ts';
 import { apiVersion, ownLabels, selectNamespaces } from './admission-objects.ts';
 import { canaryConditions, lockConditions, type ConditionName, type NotALock } from './match-conditions.ts';
@@ -9,6 +11,15 @@ export const configurationName = 'lockwarden';
 export const configurationsPath = `/apis/${apiVersion}/validatingwebhookconfigurations`;
 export const configurationPath = `${configurationsPath}/${configurationName}`;
 export const canaryEntryName = 'canary.lockwarden.dev';
+
+const flagLabel = 'lockwarden.dev/enforcement-flag';
+
+/** The `--enforcement` of the leader that wrote a configuration. Earlier releases have neither the flag nor its label. */
+export function enforcementFlagOf(configuration: JsonObject | null): Enforcement {
+  return labelledEnforcement({
+    [enforcementLabel]: textAt(configuration, 'metadata', 'labels', flagLabel) || 'Deny',
+  });
+}
 
 /** Where the API server finds lockwarden. */
 export type WebhookAddress =
@@ -36,8 +47,12 @@ export interface ConfigurationOptions {
   /** lockwarden's own namespace. The canary is the only lock that is sent from there. */
   readonly ownNamespace: string;
   readonly notLocks: readonly NotALock[];
+  /** Whether LockFences are reviewed like policies. */
+  readonly reviewsFences?: boolean;
   /** Version of lockwarden, as a label, or none. */
   readonly version?: string;
+  /** The value of `--enforcement`, as a label, so that commands can read it. */
+  readonly enforcement?: Enforcement;
 }
 
 /** A ValidatingWebhookConfiguration with every field that the API server would fill in written out. */
@@ -62,8 +77,12 @@ const rules = {
 
 /** Equal options give equal configurations. */
 export function desiredConfiguration(options: ConfigurationOptions): WebhookConfiguration {
-  const { version } = options;
-  const labels = version === undefined ? ownLabels : { ...ownLabels, 'app.kubernetes.io/version': version };
+  const { version, enforcement } = options;
+  const labels = {
+    ...ownLabels,
+    ...(version !== undefined && { 'app.kubernetes.io/version': version }),
+    ...(enforcement !== undefined && { [flagLabel]: enforcement }),
+  };
   const forLocks = [...lockEntries('leases', options), ...lockEntries('records', options)];
   return {
     apiVersion,
@@ -78,7 +97,7 @@ function lockEntries(group: keyof typeof rules, options: ConfigurationOptions): 
     name: `${prefix}${group}.lockwarden.dev`,
     ...commonFields(options),
     rules: [rules[group]],
-    matchConditions: lockConditions(group, condition, options.notLocks),
+    matchConditions: lockConditions(group, condition, options.notLocks, options.ownNamespace),
     namespaceSelector,
     failurePolicy: condition === 'fails-closed' ? 'Fail' : 'Ignore',
   });
@@ -95,7 +114,7 @@ function lockEntries(group: keyof typeof rules, options: ConfigurationOptions): 
 /**
  * The conditions of a class's entries, by name prefix.
  *
- * INVARIANT: a fail-closed entry never receives plain renewals, or updates of objects whose renewals cannot be recognised: an outage of
+ * INVARIANT: a fail-closed entry never receives renewals, or updates of objects whose renewals cannot be recognised: an outage of
  * lockwarden must not cost a healthy leader its lock. Nor does it receive writes by system controllers: deleting a namespace must not wait.
  */
 function conditionsOf({ renewals, failurePolicy }: CallClass): Readonly<Record<string, ConditionName>> {
@@ -107,7 +126,11 @@ function conditionsOf({ renewals, failurePolicy }: CallClass): Readonly<Record<s
 
 /** The entry that validates policies when they are written. It fails open, so an outage of lockwarden blocks no such write. */
 function policiesEntry(options: ConfigurationOptions): JsonObject {
-  const plurals = [lockPolicy, clusterLockPolicy].map(({ plural }) => plural);
+  const plurals = [
+    lockPolicy.plural,
+    clusterLockPolicy.plural,
+    ...(options.reviewsFences === true ? ['lockfences'] : []),
+  ];
   return {
     name: 'policies.lockwarden.dev',
     ...commonFields(options),

@@ -1,5 +1,5 @@
 /** Comparing objects of the cluster with those that are wanted: the webhook configuration, and others that lockwarden owns. */
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 
 /** LIMIT: more paths than this mean that nearly everything differs, and are too many for a log line. */
 const pathsMax = 20;
@@ -12,7 +12,7 @@ const pathsMax = 20;
  * their own.
  */
 export function drift(actual: unknown, desired: object): readonly string[] {
-  const paths = differences(arrayAt(actual, 'webhooks'), arrayAt(desired, 'webhooks'), 'webhooks');
+  const paths = differences(listAt(actual, 'webhooks'), listAt(desired, 'webhooks'), 'webhooks');
   return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
 }
 
@@ -24,7 +24,7 @@ export function specDrift(actual: unknown, desired: JsonObject): readonly string
 
 function labelDrift(actual: unknown, desired: unknown): string[] {
   return Object.entries(objectAt(desired, 'metadata', 'labels'))
-    .filter(([key, value]) => stringAt(actual, 'metadata', 'labels', key) !== value)
+    .filter(([key, value]) => textAt(actual, 'metadata', 'labels', key) !== value)
     .map(([key]) => `metadata.labels[${key}]`);
 }
 

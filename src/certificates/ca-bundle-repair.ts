@@ -6,7 +6,7 @@ import { splitBundle, widened } from './bundle.ts';
 import { messageOf } from '../errors.ts';
 import type { KubeClient } from '../api-server/client.ts';
 import { isKind } from '../api-server/errors.ts';
-import { arrayAt, objectAt, type JsonObject } from '../api-server/json.ts';
+import { listAt, objectAt, type JsonObject } from '../locks/json.ts';
 import type { Logger, MonotonicClock } from '../api-server/ports.ts';
 import { configurationPath } from '../cel/webhook-configuration.ts';
 import { bundleOf } from './observed-bundle.ts';
@@ -53,7 +53,7 @@ export class CaBundleRepair {
     const { client, logger } = this.#options;
     try {
       const { body: stored } = await client.request({ method: 'GET', path: configurationPath });
-      const entries = arrayAt(stored, 'webhooks') as readonly JsonObject[];
+      const entries = listAt(stored, 'webhooks') as readonly JsonObject[];
       const webhooks = entries.map((entry) => {
         const caBundle = btoa(widened(needed, { bundles: [bundleOf(entry)], nowMs }));
         return { ...entry, clientConfig: { ...objectAt(entry, 'clientConfig'), caBundle } };

@@ -5,7 +5,7 @@ import type { Logger, Sleep } from '../api-server/ports.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
 import { NotLeading, type Term } from '../election/term.ts';
 import { messageOf } from '../errors.ts';
-import { carryOut } from './carry-out.ts';
+import type { Issuer } from './issuer.ts';
 import type { ClusterView } from './observed-bundle.ts';
 import { plan, type Plan, type SecretAction } from './plan.ts';
 import { requestIn, type SecretStore } from './secret-store.ts';
@@ -13,11 +13,12 @@ import { requestIn, type SecretStore } from './secret-store.ts';
 interface CertificateRotatorOptions {
   readonly store: SecretStore;
   readonly view: ClusterView;
+  readonly issuer: Issuer;
   readonly onPlan: (plan: Plan) => void;
   readonly onStep: (step: SecretAction['kind'], why: string) => void;
   readonly onFailure: () => void;
   readonly logger: Logger;
-  readonly sleep?: Sleep;
+  readonly sleep: Sleep;
 }
 
 /** LIMIT: scheduled steps have days of slack. One second is also short enough for tests with lifetimes of seconds. */
@@ -51,7 +52,7 @@ export class CertificateRotator implements LeaderTask {
   }
 
   async #check(term: Term): Promise<number> {
-    const { store, view, onPlan, onStep, logger } = this.#options;
+    const { store, view, issuer, onPlan, onStep, logger } = this.#options;
     if (this.#mustRead) await store.refresh();
     this.#mustRead = false;
 
@@ -67,7 +68,7 @@ export class CertificateRotator implements LeaderTask {
 
     try {
       const before = authority.kind === 'state' ? authority.state : null;
-      await store.write(await carryOut(action, before, { ...facts, cluster }), secret, term);
+      await store.write(await issuer.carryOut(action, before, { ...facts, cluster }), secret, term);
     } catch (error) {
       this.#mustRead = true;
       // A concurrent write, such as a rotation request, is not a failure. The step is planned again.

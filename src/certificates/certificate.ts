@@ -11,6 +11,8 @@ import { namesOf, type CertificateNames } from './name-constraints.ts';
 const pemMax = 16 * 1024;
 /** LIMIT: a few CAs and leaves are in use at any time; this many results stay below a few megabytes. */
 const cacheMax = 1024;
+/** LIMIT: a replica reads a handful of chains and bundles again and again. */
+const recentMax = 32;
 const blockPattern = /-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]*-----END CERTIFICATE-----/g;
 
 export class Certificate {
@@ -76,12 +78,23 @@ export function pemOf(certificates: readonly Certificate[]): string {
   return certificates.map(({ pem }) => pem).join('');
 }
 
+const recentBlocks = new Map<string, readonly (Certificate | null)[]>();
+
 /** Parses the first `max` certificate blocks in `pem`. An invalid block gives null. */
 export function parseBlocks(pem: string, max = Infinity): readonly (Certificate | null)[] {
-  return (pem.match(blockPattern) ?? []).slice(0, max).map((block) => {
+  const known = recentBlocks.get(pem);
+  if (known !== undefined) return known.slice(0, max);
+  const blocks: readonly string[] = pem.match(blockPattern) ?? [];
+  const certificates = blocks.slice(0, max).map((block) => {
     const parsed = block.length > pemMax ? null : cached(block, () => new Certificate(block));
     return parsed instanceof Certificate ? parsed : null;
   });
+  // Any other text may contain a private key.
+  if (pem.length <= pemMax && pem === certificates.map((each) => each?.pem).join('')) {
+    if (recentBlocks.size >= recentMax) recentBlocks.clear();
+    recentBlocks.set(pem, certificates);
+  }
+  return certificates;
 }
 
 /** The certificates in `pem`; null if there is none, or if one is invalid. */

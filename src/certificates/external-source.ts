@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { stringAt } from '../api-server/json.ts';
+import { textAt } from '../locks/json.ts';
 import { Loop } from '../api-server/loop.ts';
 import type { Logger } from '../api-server/ports.ts';
 import { messageOf, systemCodeOf } from '../errors.ts';
@@ -27,7 +27,7 @@ export function secretSource(name: string, options: SourceOptions): Source {
     if (secret.object === null) return noOffer('the Secret does not exist');
     const files: ExternalFiles = {};
     for (const key of externalNames) {
-      const value = stringAt(secret.object, 'data', key);
+      const value = textAt(secret.object, 'data', key);
       // cert-manager leaves a value empty if its issuer does not provide that part.
       if (value !== '' && value.length <= textMax) files[key] = Buffer.from(value, 'base64');
     }
@@ -35,7 +35,7 @@ export function secretSource(name: string, options: SourceOptions): Source {
   });
 }
 
-export function folderSource(path: string, { onChange, logger }: SourceOptions): Source {
+export function folderSource(path: string, { onChange, sleep, logger }: SourceOptions): Source {
   let files: ExternalFiles | null = null;
   let lastFailure = '';
   const loop = new Loop({
@@ -53,6 +53,7 @@ export function folderSource(path: string, { onChange, logger }: SourceOptions):
       lastFailure = reason;
     },
     retryMs: pollMs,
+    sleep,
   });
   return externalSource(loop, logger, (facts) => files && readExternal(files, facts));
 }

@@ -3,7 +3,7 @@
  * it uses, so a rotation waits for some time after each change.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { arrayAt, stringAt, type JsonObject } from '../api-server/json.ts';
+import { listAt, textAt, type JsonObject } from '../locks/json.ts';
 import type { MonotonicClock } from '../api-server/ports.ts';
 import type { Lifetimes } from './lifetimes.ts';
 
@@ -60,10 +60,10 @@ export class ClusterView {
 
 /** The bundles of a configuration's entries; null if it has none. */
 export function bundlesIn(configuration: JsonObject | null): readonly string[] | null {
-  const bundles = arrayAt(configuration, 'webhooks').map(bundleOf);
+  const bundles = listAt(configuration, 'webhooks').map(bundleOf);
   return bundles.length === 0 ? null : bundles;
 }
 
 export function bundleOf(entry: unknown): string {
-  return Buffer.from(stringAt(entry, 'clientConfig', 'caBundle'), 'base64').toString();
+  return Buffer.from(textAt(entry, 'clientConfig', 'caBundle'), 'base64').toString();
 }

@@ -3,7 +3,7 @@
  * wrong, the leader reports it and creates a new CA.
  */
 import { createPrivateKey } from 'node:crypto';
-import { isObject, parseJson, stringAt, type JsonObject } from '../api-server/json.ts';
+import { isObject, parseJson, textAt, type JsonObject } from '../locks/json.ts';
 import {
   retiredMax,
   secretKeys,
@@ -137,7 +137,7 @@ class SecretReader {
 
   #text(key: SecretKey): string {
     check(key in this.#data, key, 'is missing');
-    return Buffer.from(stringAt(this.#data, key), 'base64').toString();
+    return Buffer.from(textAt(this.#data, key), 'base64').toString();
   }
 
   #checkNotBefore({ notBeforeMs }: Certificate, key: SecretKey): void {

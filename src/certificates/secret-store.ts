@@ -1,6 +1,6 @@
 /** Stores lockwarden's own CA in one Secret. Each write is a compare-and-swap, so a paused leader cannot undo its successor's writes. */
 import { timeoutMsDefault } from '../api-server/client.ts';
-import { objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { ObservedObject, type ObservedObjectOptions } from '../api-server/observed-object.ts';
 import type { Term } from '../election/term.ts';
 import { offerOf, secretData, type AuthorityReading, type AuthorityState } from './authority-state.ts';
@@ -31,6 +31,13 @@ export class SecretStore implements Source {
   /** Null in a standalone process, which keeps the Secret in memory. */
   readonly #observed: ObservedObject | null;
   #inMemory: JsonObject | null = null;
+  /** The Secret is read several times a second, and parsing its keys is costly. */
+  #lastValid: {
+    readonly secret: unknown;
+    readonly cluster: string | null;
+    readonly nowMs: number;
+    readonly reading: AuthorityReading;
+  } | null = null;
 
   constructor(options: StoreOptions) {
     this.#options = options;
@@ -61,7 +68,14 @@ export class SecretStore implements Source {
   }
 
   authority(nowMs: number): AuthorityReading {
-    return readAuthority(objectAt(this.secret, 'data'), nowMs, this.cluster);
+    const { secret, cluster } = this;
+    const last = this.#lastValid;
+    // A valid Secret stays valid as time goes on.
+    if (last !== null && last.secret === secret && last.cluster === cluster && last.nowMs <= nowMs)
+      return last.reading;
+    const reading = readAuthority(objectAt(secret, 'data'), nowMs, cluster);
+    this.#lastValid = reading.kind === 'state' ? { secret, cluster, nowMs, reading } : null;
+    return reading;
   }
 
   read({ nowMs }: ClusterFacts): Offer | null {
@@ -108,12 +122,12 @@ function secretFor(state: AuthorityState, before: JsonObject | null, fence: numb
 
 /** The fence annotation of a Secret; -1 if there is none. */
 export function fenceIn(secret: JsonObject | null): number {
-  const text = stringAt(secret, 'metadata', 'annotations', fenceAnnotation);
+  const text = textAt(secret, 'metadata', 'annotations', fenceAnnotation);
   return /^\d{1,15}$/.test(text) ? Number(text) : -1;
 }
 
 export function requestIn(secret: JsonObject | null): RotationRequest | null {
-  const text = stringAt(secret, 'metadata', 'annotations', rotateAnnotation);
+  const text = textAt(secret, 'metadata', 'annotations', rotateAnnotation);
   const [, what, token] = /^(\w+):([-\w.:]{1,100})$/.exec(text) ?? [];
   return (what === 'leaf' || what === 'authority') && token !== undefined ? { what, token } : null;
 }

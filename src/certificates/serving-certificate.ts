@@ -8,7 +8,7 @@ import { messageOf } from '../errors.ts';
 import { bundleToPublish } from './bundle.ts';
 import { chainOf, type Certificate, type Leaf } from './certificate.ts';
 import { chooseLeaf, type LeafStatus } from './choose-leaf.ts';
-import { newLeaf } from './leaf.ts';
+import type { Issuer } from './issuer.ts';
 import type { ClusterView } from './observed-bundle.ts';
 import type { Offer, Source } from './source.ts';
 
@@ -21,12 +21,13 @@ export interface CertificateServer {
 interface ServingCertificateOptions {
   readonly source: Source;
   readonly view: ClusterView;
+  readonly issuer: Issuer;
   readonly servers: readonly CertificateServer[];
   readonly onChecked: (served: Certificate | null, status: LeafStatus, offer: Offer) => void;
   readonly onReload: () => void;
   readonly onFailure: () => void;
   readonly logger: Logger;
-  readonly sleep?: Sleep;
+  readonly sleep: Sleep;
 }
 
 /** LIMIT: a certificate is withdrawn three seconds before it expires, so checks must be more frequent than that. */
@@ -68,7 +69,7 @@ export class ServingCertificate extends Loop {
   }
 
   async #check(signal: AbortSignal): Promise<number> {
-    const { source, view, onChecked, onFailure } = this.#options;
+    const { source, view, issuer, onChecked, onFailure } = this.#options;
     const facts = view.facts();
     const offer = facts && source.read(facts);
     if (facts === null || offer === null) return tickMs;
@@ -77,7 +78,7 @@ export class ServingCertificate extends Loop {
     let failure: string | null = null;
     if (choice.issuer !== null) {
       try {
-        const leaf = await newLeaf(choice.issuer, offer.leaf?.intermediates ?? [], facts);
+        const leaf = await issuer.newLeaf(choice.issuer, offer.leaf?.intermediates ?? [], facts);
         const why = `${choice.why}, and no leader has renewed it`;
         choice = { leaf, why, problem: null, works: true, issuer: null };
       } catch (error) {

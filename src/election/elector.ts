@@ -12,14 +12,14 @@
 import { inspect } from 'node:util';
 import { systemClock, type Clock } from '../clock.ts';
 import { messageOf } from '../errors.ts';
-import { stringAt, objectAt } from '../api-server/json.ts';
+import { objectAt, textAt } from '../locks/json.ts';
 import type { Logger } from '../api-server/ports.ts';
 import { LeaseConflict, type Patience } from './lease-lock.ts';
 import { step } from './machine.ts';
 import { durationsIn, processLog, timerSleep, type ElectionEnd, type ElectorOptions } from './options.ts';
 import type { StoredLease } from './record.ts';
 import { certainForMs, heldSinceMs, initialState, type Effect, type Event, type Instant } from './state.ts';
-import { NotLeading, type Term } from './term.ts';
+import { NotLeading, type ElectedTerm } from './term.ts';
 import { check, checkTiming, checkWritten, riskOf, rulesOf, timingDefault, type Rules } from './timing.ts';
 
 export {
@@ -33,7 +33,7 @@ export {
 } from './lease-lock.ts';
 export { leaseEvents } from './lease-events.ts';
 export type { LeaseRecord, StoredLease } from './record.ts';
-export { NotLeading, type Term } from './term.ts';
+export { NotLeading, type ElectedTerm, type Term } from './term.ts';
 export { ElectionHealth } from './health.ts';
 export type { ElectionEnd, ElectionEvent, ElectionMetrics, ElectorOptions } from './options.ts';
 
@@ -62,7 +62,7 @@ export class Elector {
   #isBroken = false;
   #end: ElectionEnd | null = null;
   #term: {
-    readonly handle: Term;
+    readonly handle: ElectedTerm;
     readonly controller: AbortController;
     readonly work: Promise<void>;
   } | null = null;
@@ -266,7 +266,7 @@ export class Elector {
     );
   }
 
-  #lead({ fence, token }: Pick<Term, 'fence' | 'token'>): void {
+  #lead({ fence, token }: Pick<ElectedTerm, 'fence' | 'token'>): void {
     this.#log.info({ ...this.#lock, fence }, 'became leader');
     this.#port(() => this.#options.metrics?.leaderOn(this.name));
     this.#record('became leader');
@@ -276,7 +276,7 @@ export class Elector {
     this.#term = { handle, controller, work };
   }
 
-  #termOf(numbers: Pick<Term, 'fence' | 'token'>, signal: AbortSignal): Term {
+  #termOf(numbers: Pick<ElectedTerm, 'fence' | 'token'>, signal: AbortSignal): ElectedTerm {
     const remainingMs = (): number => (signal.aborted ? 0 : this.#certainMs());
     return {
       signal,
@@ -354,8 +354,8 @@ export class Elector {
       kind: 'Lease',
       namespace: lock.namespace,
       name: lock.name,
-      uid: stringAt(metadata, 'uid'),
-      resourceVersion: stringAt(metadata, 'resourceVersion'),
+      uid: textAt(metadata, 'uid'),
+      resourceVersion: textAt(metadata, 'resourceVersion'),
     } as const;
     const message = `${lock.identity} ${what}`;
     this.#port(() => recordEvent?.({ type: 'Normal', reason: 'LeaderElection', message, regarding }));

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os';
 import type { ApiConfig } from '../api-server/client.ts';
 import { microTime } from '../api-server/times.ts';
-import { connect, type LeaseClient } from './lease-lock.ts';
+import { bodyOf, connect, type LeaseClient } from './lease-lock.ts';
 import type { ElectionEvent } from './options.ts';
 
 /** The API server's limits for a reporting instance and a note. SOURCE: pkg/apis/core/validation/events.go of Kubernetes */
@@ -29,6 +29,6 @@ export function leaseEvents(api: ApiConfig | LeaseClient): (event: ElectionEvent
       note: message.slice(0, noteLengthMax),
     };
     const path = `/apis/events.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/events`;
-    await client.request({ method: 'POST', path, body, timeoutMs });
+    await bodyOf(client, { method: 'POST', path, body, timeoutMs });
   };
 }

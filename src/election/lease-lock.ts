@@ -5,8 +5,9 @@
  * keeps unknown fields (`strategy`, `preferredHolder`, future ones) and includes the resource version, so it is a compare-and-swap.
  */
 import { createKubeClient, type ApiConfig, type KubeRequest } from '../api-server/client.ts';
-import { isKind, KubeError } from '../api-server/errors.ts';
-import { isObject, objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
+import { errorOfStatus, KubeError } from '../api-server/errors.ts';
+import { messageOf } from '../errors.ts';
+import { at, isObject, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { podDefaults } from './pod.ts';
 import { recordOf, specOf, type LeaseRecord, type StoredLease } from './record.ts';
 import { check } from './timing.ts';
@@ -37,7 +38,10 @@ export interface ElectionLock {
   close(): void;
 }
 
-/** The client interface that a lock needs, such as a `KubeClient`. It must reject with a KubeError. */
+/**
+ * The client that a lock needs. If the API server refuses a request, it either resolves to the body of that answer, or rejects with an
+ * error that has the HTTP status in `status`, `statusCode` or `code`, itself or in its `response`.
+ */
 export interface LeaseClient {
   request(request: KubeRequest): Promise<{ readonly body: unknown }>;
 }
@@ -86,11 +90,9 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
       : { ...metadata, labels: { ...objectAt(metadata, 'labels'), ...labels } };
   const send = async (request: KubeRequest): Promise<StoredLease> => {
     try {
-      return storedIn((await client.request(request)).body);
+      return storedIn(await bodyOf(client, request));
     } catch (error) {
-      const isConflict =
-        error instanceof KubeError && (error.kind === 'conflict' || error.kind === 'already-exists');
-      throw isConflict ? new LeaseConflict(error.message, { cause: error }) : error;
+      throw statusOf(error) === 409 ? new LeaseConflict(messageOf(error), { cause: error }) : error;
     }
   };
 
@@ -103,7 +105,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
         // Without a resource version, this reads from etcd. With `0` it would read from a cache, which may be stale.
         return await send({ method: 'GET', path, ...patience });
       } catch (error) {
-        if (isKind(error, 'not-found')) return null;
+        if (statusOf(error) === 404) return null;
         throw error;
       }
     },
@@ -115,7 +117,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
     replace: ({ object }, record, patience) => {
       const metadata = labelled(objectAt(object, 'metadata'));
       // Without a resource version, the API server would overwrite the Lease unconditionally.
-      if (stringAt(metadata, 'resourceVersion') === '') throw notALease();
+      if (textAt(metadata, 'resourceVersion') === '') throw notALease();
       const body = { ...object, metadata, spec: { ...objectAt(object, 'spec'), ...specOf(record) } };
       return send({ method: 'PUT', path, body, ...patience });
     },
@@ -136,8 +138,32 @@ export function connect(
   };
 }
 
+/** Rejects for a refusal, also with a client that does not, as one on top of `fetch`. */
+export async function bodyOf(client: LeaseClient, request: KubeRequest): Promise<unknown> {
+  const { body } = await client.request(request);
+  const code = at(body, 'code');
+  if (at(body, 'kind') === 'Status' && typeof code === 'number' && code >= 400)
+    throw errorOfStatus(code, body);
+  return body;
+}
+
+/** The HTTP status in an error of lockwarden, client-node, axios, got or ky. These may be getters, so `at` would miss them. */
+function statusOf(error: unknown): number | undefined {
+  if (error instanceof KubeError) return error.status ?? statusByKind[error.kind];
+  const sources = isObject(error) ? [error, error['response']].filter(isObject) : [];
+  return sources
+    .flatMap(({ status, statusCode, code }) => [status, statusCode, code])
+    .find((each) => typeof each === 'number');
+}
+
+const statusByKind: Partial<Record<KubeError['kind'], number>> = {
+  'not-found': 404,
+  conflict: 409,
+  'already-exists': 409,
+};
+
 function storedIn(body: unknown): StoredLease {
-  if (!isObject(body) || stringAt(objectAt(body, 'metadata'), 'resourceVersion') === '') throw notALease();
+  if (!isObject(body) || textAt(objectAt(body, 'metadata'), 'resourceVersion') === '') throw notALease();
   return { record: recordOf(body['spec']), object: body };
 }
 

@@ -5,7 +5,7 @@
  * in a table, and simulate thousands of elections in a second.
  */
 import type { MonotonicMs } from '../core/time.ts';
-import { objectAt, stringAt } from '../api-server/json.ts';
+import { objectAt, textAt } from '../locks/json.ts';
 import { microTime } from '../api-server/times.ts';
 import { isSame, type LeaseRecord, type StoredLease } from './record.ts';
 import {
@@ -214,7 +214,7 @@ function mayHaveReturned(
 }
 
 function versionOf({ object }: StoredLease): string {
-  return stringAt(objectAt(object, 'metadata'), 'resourceVersion');
+  return textAt(objectAt(object, 'metadata'), 'resourceVersion');
 }
 
 function missing(rules: Rules, state: State, request: Request, at: Instant): Step {

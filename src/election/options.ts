@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../clock.ts';
 import type { Logger, Sleep } from '../api-server/ports.ts';
 import type { ElectionLock } from './lease-lock.ts';
-import type { Term } from './term.ts';
+import type { ElectedTerm } from './term.ts';
 import type { Timing } from './timing.ts';
 
 /** The metrics of client-go's leader election, labelled with the election's name. */
@@ -43,7 +43,7 @@ export interface ElectorOptions extends Partial<Timing> {
    * The leader's work. It starts with leadership, and should end soon after `term.signal` aborts, because the lease is released only after
    * it ends. If it returns earlier, leadership continues.
    */
-  readonly onStartedLeading: (term: Term) => unknown;
+  readonly onStartedLeading: (term: ElectedTerm) => unknown;
   /** Always called once, after the work has ended, even if this process never led. The lease is released afterwards. */
   readonly onStoppedLeading: () => unknown;
   /** Called when the observed leader changes, including to this process. Null means that there is no leader. */

@@ -4,7 +4,7 @@
  * Times are kept as text, which preserves the digits that a Date would lose. A waiting candidate only compares records and never parses a
  * time, so a wrong clock on another machine has no effect.
  */
-import { isObject, stringAt, type JsonObject } from '../api-server/json.ts';
+import { isObject, textAt, type JsonObject } from '../locks/json.ts';
 
 /** The part of a Lease's `spec` that an election is about. */
 export interface LeaseRecord {
@@ -30,10 +30,10 @@ export interface StoredLease {
 /** Reads a `spec`. A field of the wrong type counts as absent. */
 export function recordOf(spec: unknown): LeaseRecord {
   return {
-    holder: stringAt(spec, 'holderIdentity'),
+    holder: textAt(spec, 'holderIdentity'),
     durationSeconds: countAt(spec, 'leaseDurationSeconds'),
-    acquireTime: stringAt(spec, 'acquireTime'),
-    renewTime: stringAt(spec, 'renewTime'),
+    acquireTime: textAt(spec, 'acquireTime'),
+    renewTime: textAt(spec, 'renewTime'),
     transitions: countAt(spec, 'leaseTransitions'),
   };
 }

@@ -7,17 +7,24 @@ export interface Term {
    * `guard` throws until the Lease is renewed, which is attempted at once.
    */
   readonly signal: AbortSignal;
-  /**
-   * Fencing token for systems outside the cluster: the Lease's resource version when this term began, as a decimal integer. It is greater
-   * in every later term of any leader, even after the Lease was deleted. Compare it as a BigInt: it may not fit a number.
-   */
-  readonly token: string;
+  /** The token of an `ElectedTerm`. A term that a test builds may leave it out. */
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- no other type lets released programs both omit it and read it as a string
+  readonly token?: any;
   /** `leaseTransitions` of the Lease as stored for this term. It starts at 0 again when the Lease is deleted, so prefer `token`. */
   readonly fence: number;
   /** For how long leadership is certain from now, in ms; 0 or less: not at all. */
   remainingMs(): number;
   /** @throws NotLeading unless leadership is certain for at least `needMs` more (default: the client timeout). */
   guard(needMs?: number): void;
+}
+
+/** A term that an elector has started. */
+export interface ElectedTerm extends Term {
+  /**
+   * Fencing token for systems outside the cluster: the Lease's resource version when this term began, as a decimal integer. It is greater
+   * in every later term of any leader, even after the Lease was deleted. Compare it as a BigInt: it may not fit a number.
+   */
+  readonly token: string;
 }
 
 const sentences = {

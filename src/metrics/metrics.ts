@@ -6,6 +6,7 @@
 import { collectDefaultMetrics } from 'prom-client';
 import type { Clock } from '../clock.ts';
 import type { MonotonicMs } from '../core/time.ts';
+import { causes } from '../diagnosis/evidence.ts';
 import { createDecisionMetrics } from './decision-metrics.ts';
 import { MetricRegistry, type ComputedGauge } from './registry.ts';
 
@@ -111,6 +112,39 @@ export class Metrics {
       'lockwarden_flapping_locks',
       'Locks whose holder changed four times or more in the last ten minutes.',
       'kind',
+    ),
+  };
+
+  readonly protection = {
+    locks: this.registry.computed(
+      'lockwarden_locks_by_protection',
+      'Locks, by what their theft would meet. Only the leader reports them.',
+      'state',
+    ),
+    suspended: this.registry.computed('lockwarden_suspended', '1 if lockwarden is suspended, else 0.'),
+    /** Its labels are free text, but there is at most one series. */
+    suspension: this.registry.gauge(
+      'lockwarden_suspension_info',
+      'Who has suspended lockwarden, why, and until when. Absent unless it is suspended.',
+      'user',
+      'reason',
+      'until',
+    ),
+    lockedOut: this.registry.computed(
+      'lockwarden_locked_out_locks',
+      'Locks that have no leader, and whose candidates this replica refuses.',
+    ),
+  };
+
+  readonly incidents = {
+    total: this.registry.counter('lockwarden_incidents_total', 'Times that a leader lost its lock.', 'cause'),
+    dropped: this.registry.counter(
+      'lockwarden_incidents_dropped_total',
+      'Incidents that got no log line or Event, because there were too many.',
+    ),
+    leaderless: this.registry.computed(
+      'lockwarden_leaderless_locks',
+      'Locks that have lost their leader, and that no candidate has taken in time.',
     ),
   };
 
@@ -222,6 +256,7 @@ export class Metrics {
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
     // These series start at 0, so that Prometheus sees the first event as an increase.
+    for (const cause of causes) this.incidents.total.inc({ cause }, 0);
     for (const cause of ['failed', 'late']) this.webhook.unjudged.inc({ cause }, 0);
     for (const cause of ['noRoom', 'notWritten']) this.eventsDropped.inc({ cause }, 0);
     for (const record of ['violation', 'change']) this.reviewsDropped.inc({ record }, 0);

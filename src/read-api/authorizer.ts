@@ -3,7 +3,7 @@
  * SubjectAccessReview have succeeded, in this order, each within the last minute.
  */
 import { createHash } from 'node:crypto';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { messageOf } from '../errors.ts';
 import { AnswerCache } from './answer-cache.ts';
 import { ClusterKeys } from './cluster-keys.ts';
@@ -116,7 +116,7 @@ export class Authorizer {
     const spec = { token, audiences: [reviewAudience] };
     const status = await this.#review('authentication.k8s.io', 'TokenReview', spec);
     // INVARIANT: the audience must be confirmed. An authenticator without audience support omits it, and the token may be for anybody.
-    const isForUs = arrayAt(status, 'audiences').includes(reviewAudience);
+    const isForUs = listAt(status, 'audiences').includes(reviewAudience);
     if (status['authenticated'] !== true || !isForUs) return null;
     const user = readUser(status['user']);
     return user.username === '' || user.username === 'system:anonymous' ? null : user;
@@ -166,9 +166,9 @@ function readUser(user: unknown): User {
   // Drops `__proto__`, as a precaution against prototype pollution.
   const extra = Object.entries(objectAt(user, 'extra')).filter(([key]) => key !== '__proto__');
   return {
-    username: stringAt(user, 'username'),
-    uid: stringAt(user, 'uid'),
-    groups: arrayAt(user, 'groups').map(String),
-    extra: Object.fromEntries(extra.map(([key, values]) => [key, arrayAt(values).map(String)])),
+    username: textAt(user, 'username'),
+    uid: textAt(user, 'uid'),
+    groups: listAt(user, 'groups').map(String),
+    extra: Object.fromEntries(extra.map(([key, values]) => [key, listAt(values).map(String)])),
   };
 }

@@ -3,7 +3,7 @@
  * as after a rotation, triggers an early refresh, at most once per cooldown for all callers.
  */
 import { createLocalJWKSet, type JSONWebKeySet } from 'jose';
-import { arrayAt, isObject, stringAt } from '../api-server/json.ts';
+import { isObject, listAt, textAt } from '../locks/json.ts';
 import type { ReadContext } from './context.ts';
 import type { IssuerKeys } from './token.ts';
 
@@ -54,7 +54,7 @@ export class ClusterKeys {
         // `jwks_uri` is ignored, because it may point anywhere. The API server has the keys too, and its identity is verified.
         this.#get('/openid/v1/jwks'),
       ]);
-      const issuer = stringAt(discovery, 'issuer');
+      const issuer = textAt(discovery, 'issuer');
       if (issuer === '') throw new Error('the API server does not say who issues its tokens');
       this.#keys = { issuer, find: createLocalJWKSet(keySetOf(keySet)) };
       this.#fetchedAt = now;
@@ -82,9 +82,9 @@ export class ClusterKeys {
 
 /** INVARIANT: only public keys of the kinds that API servers sign with; a symmetric one would let its readers sign. */
 function keySetOf(body: unknown): JSONWebKeySet {
-  const keys = arrayAt(body, 'keys')
+  const keys = listAt(body, 'keys')
     .filter(isObject)
-    .filter((key) => ['RSA', 'EC'].includes(stringAt(key, 'kty')));
+    .filter((key) => ['RSA', 'EC'].includes(textAt(key, 'kty')));
   if (keys.length === 0 || keys.length > keysMax) {
     throw new Error(`the API server tells of ${keys.length} keys that tokens are signed by`);
   }

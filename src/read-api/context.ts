@@ -1,7 +1,7 @@
 import type { KubeClient } from '../api-server/client.ts';
 import type { Clock } from '../clock.ts';
 import type { LockRef } from '../core/lock.ts';
-import type { LockView } from '../history/lock-view.ts';
+import type { LockView } from '../judge/lock-view.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Log } from '../records/logger.ts';
 import type { RecentRejections } from '../records/recent-rejections.ts';

@@ -4,7 +4,7 @@
  */
 import type { Counter } from 'prom-client';
 import type { EventRecorder } from '../api-server/event-recorder.ts';
-import type { Logger, MonotonicClock } from '../api-server/ports.ts';
+import { repeat, type Logger, type MonotonicClock, type Sleep } from '../api-server/ports.ts';
 import type { Decision } from '../core/decision.ts';
 import type { LockRef, LockWrite } from '../core/lock.ts';
 import type { MonotonicMs } from '../core/time.ts';
@@ -19,6 +19,7 @@ import { TokenBucket, type RateLimit } from './token-bucket.ts';
 export interface DecisionReporterOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
+  readonly sleep: Sleep;
   /** Unix milliseconds; the API server's time if it is known. */
   readonly nowMs: () => number;
   readonly log: Pick<Logger, 'info' | 'warn'>;
@@ -53,20 +54,19 @@ export class DecisionReporter {
   readonly #changesByLock = new Map<string, TokenBucket>();
   /** Refused creations of locks that do not exist, by the number of their group. */
   readonly #creations = new Map<number, RejectionRecord>();
-  #timer: NodeJS.Timeout | null = null;
+  readonly #stopping = new AbortController();
 
   constructor(options: DecisionReporterOptions) {
     this.#options = options;
   }
 
   start(): void {
-    this.#timer ??= setInterval(() => this.tick(), tickMs).unref();
+    void repeat(() => this.tick(), tickMs, this.#options.sleep, this.#stopping.signal);
   }
 
   /** Stops, and reports all pending violations. */
   stop(): void {
-    if (this.#timer !== null) clearInterval(this.#timer);
-    this.#timer = null;
+    this.#stopping.abort();
     this.#write(this.#violations.flush());
   }
 

@@ -62,7 +62,7 @@ function withoutSecrets(line: string): string {
 const hiddenKeys =
   'recordVersion,namespace,name,lockUid,operation,transition,holder,podUid,rule,policy,alsoViolated,' +
   'evidence,elapsedMinMs,elapsedMaxMs,leaseDurationMs,newHolder,remainingMinMs,remainingMaxMs,' +
-  'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions';
+  'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions,observed';
 
 /** The message in pretty output. A change of holder has no `detail`, so its sentence is built here. */
 function sentenceOf(line: Readonly<Record<string, unknown>>, messageKey: string): string {

@@ -1,6 +1,6 @@
 /**
  * The schema of a rejection record, as used by the log, Events, the read API and `lockwarden replay`. Keys are stable across versions;
- * docs/review-record.md is for people, docs/review-record.schema.json is generated from this file.
+ * docs/review.md is for people, docs/review-record.schema.json is generated from this file.
  */
 import { lockKinds } from '../core/lock.ts';
 import { z } from 'zod';

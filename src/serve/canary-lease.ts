@@ -9,12 +9,13 @@ import { renewStamp } from '../core/stamps.ts';
 import { secondOf } from '../core/time.ts';
 import type { KubeClient, KubeRequest, KubeResponse } from '../api-server/client.ts';
 import { KubeError, nullIf } from '../api-server/errors.ts';
-import { objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { readLock } from '../locks/registry.ts';
 import { microTime } from '../api-server/times.ts';
+import { failureOfError, failureOfPass, isProof, type CanaryFailure } from './canary-outcome.ts';
 
 /** The stored Lease, and the API server's time of the response, rounded down to whole seconds. */
-interface CanaryReading {
+export interface CanaryReading {
   readonly lease: JsonObject;
   readonly serverMs: number;
 }
@@ -44,13 +45,28 @@ export class CanaryLease {
       nullIf('not-found'),
     );
     if (found === null) return this.#create(signal);
-    if (isProvablyLive(found)) return found;
+    return isProvablyLive(found) ? found : this.renew(found, signal);
+  }
+
+  async renew(found: CanaryReading, signal: AbortSignal): Promise<CanaryReading> {
     const body = { ...found.lease, spec: specOf(canaryName, found.serverMs) };
     const renewed = readingOf(await this.#send({ method: 'PUT', path: this.#path, body, signal }));
     if (isStamped(renewed)) return renewed;
     // An update does not repair stamps that were tampered with, so the Lease is recreated.
     await this.#delete(renewed, signal);
     return this.#create(signal);
+  }
+
+  /** One attempt on the Lease as it is, for commands. Null if there is no live Lease that may be read. Never rejects with a KubeError. */
+  async probe(): Promise<'proven' | CanaryFailure | null> {
+    const { signal } = new AbortController();
+    const found = await this.#send({ method: 'GET', path: this.#path })
+      .then(readingOf)
+      .catch(() => null);
+    if (found === null || !isProvablyLive(found)) return null;
+    return this.trySteal(found, signal).then(failureOfPass, (error: unknown) =>
+      isProof(error) ? 'proven' : failureOfError(error),
+    );
   }
 
   /** Tries to take the Lease as a thief would, in a dry run. Resolves to the API server's warnings if that is allowed. */
@@ -75,8 +91,8 @@ export class CanaryLease {
 
   async #delete({ lease }: CanaryReading, signal: AbortSignal): Promise<void> {
     const metadata = objectAt(lease, 'metadata');
-    const resourceVersion = stringAt(metadata, 'resourceVersion');
-    const body = { preconditions: { uid: stringAt(metadata, 'uid'), resourceVersion } };
+    const resourceVersion = textAt(metadata, 'resourceVersion');
+    const body = { preconditions: { uid: textAt(metadata, 'uid'), resourceVersion } };
     await this.#send({ method: 'DELETE', path: this.#path, body, signal });
   }
 

@@ -79,3 +79,8 @@ export function failureOfError(error: unknown): CanaryFailure {
     return { cause: callFailures.find(([pattern]) => pattern.test(detail))?.[1] ?? 'callFailed', detail };
   return { cause: unreachableKinds.includes(kind) ? 'unreachable' : 'notPossible', detail };
 }
+
+/** Whether a failed attempt shows that the API server does not call lockwarden. If none was possible, the webhook may still work. */
+export function isConclusive({ cause }: CanaryFailure): boolean {
+  return cause !== 'unreachable' && cause !== 'notPossible';
+}

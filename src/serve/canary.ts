@@ -8,10 +8,17 @@ import { KubeError } from '../api-server/errors.ts';
 import { Loop } from '../api-server/loop.ts';
 import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
 import type { MonotonicMs } from '../core/time.ts';
-import { CanaryLease } from './canary-lease.ts';
-import { failureOfError, failureOfPass, isProof, remedies, type CanaryFailure } from './canary-outcome.ts';
+import { CanaryLease, type CanaryReading } from './canary-lease.ts';
+import {
+  failureOfError,
+  failureOfPass,
+  isProof,
+  remedies,
+  isConclusive,
+  type CanaryFailure,
+} from './canary-outcome.ts';
 import type { Context } from './context.ts';
-import type { CanaryProof, Heartbeat } from './heartbeat.ts';
+import type { CanaryProof, Heartbeat } from '../stand-in/heartbeat.ts';
 import type { WebhookWriter } from './webhook-writer.ts';
 
 /**
@@ -27,6 +34,8 @@ const conflictsMax = 2;
 const settleMs = 4_000;
 /** LIMIT: if the cause keeps changing, it is logged every half minute, not on every attempt. */
 const otherCauseMs = 30_000;
+/** LIMIT: if renewing the Lease does not help, it is tried again before the heartbeat runs out, and not on every attempt. */
+const renewalGapMs = 5_000;
 
 export class Canary {
   readonly #context: Context;
@@ -35,6 +44,8 @@ export class Canary {
   readonly #lease: CanaryLease;
   readonly #loop: Loop;
   #startedAt = 0;
+  #nextRenewalAt = -Infinity;
+  #isProven: boolean | null = null;
   #lastProof: { readonly sentAt: MonotonicMs; readonly refusedAt: MonotonicMs } | null = null;
   /** The last failure that was logged since the last proof. */
   #logged: { readonly cause: string; readonly at: MonotonicMs } | null = null;
@@ -58,6 +69,11 @@ export class Canary {
     metrics.canary.lastProof.follow(() => this.#lastProof?.sentAt ?? null);
   }
 
+  /** Whether the last attempt was refused; null if none could be made. */
+  get isProven(): boolean | null {
+    return this.#isProven;
+  }
+
   start(): void {
     this.#startedAt = this.#context.clock.monotonicMs();
     this.#loop.start();
@@ -73,15 +89,27 @@ export class Canary {
     const outcome = await attempt.catch(failureOfError);
     if (signal.aborted) return 0;
     if ('cause' in outcome) {
+      this.#isProven = isConclusive(outcome) ? false : null;
       this.#failed(outcome);
       return retryMs;
     }
+    this.#isProven = true;
     this.#proven(outcome);
     return intervalMs;
   }
 
   async #attempt(signal: AbortSignal): Promise<CanaryProof | CanaryFailure> {
     const reading = await this.#lease.ensureLive(signal);
+    const outcome = await this.#trySteal(reading, signal);
+    const now = this.#context.clock.monotonicMs();
+    if (!('cause' in outcome) || outcome.cause !== 'judgedWrongly' || now < this.#nextRenewalAt)
+      return outcome;
+    // After a step of the API server's clock, the stamps contradict what replicas have observed. That doubt lasts until a renewal.
+    this.#nextRenewalAt = now + renewalGapMs;
+    return this.#trySteal(await this.#lease.renew(reading, signal), signal);
+  }
+
+  async #trySteal(reading: CanaryReading, signal: AbortSignal): Promise<CanaryProof | CanaryFailure> {
     const sentAt = this.#context.clock.monotonicMs();
     try {
       return failureOfPass(await this.#lease.trySteal(reading, signal));
@@ -116,7 +144,7 @@ export class Canary {
     if (!this.#shouldLog(cause, now)) return;
     this.#logged = { cause, at: now };
     // Only a warning if no attempt was possible, because the webhook may still work.
-    const level = cause === 'unreachable' || cause === 'notPossible' ? 'warn' : 'error';
+    const level = this.#isProven === null ? 'warn' : 'error';
     logger[level]({ cause, remedy: remedies[cause], detail }, 'canary not proven');
   }
 

@@ -1,7 +1,7 @@
 /** The first contact with the API server, before any watch starts. */
 import { isKind, KubeError, nullIf } from '../api-server/errors.ts';
-import { arrayAt, objectAt, stringAt } from '../api-server/json.ts';
-import { guardLeaseName } from '../cel/switch-policies.ts';
+import { listAt, objectAt, textAt } from '../locks/json.ts';
+import { heartbeatLeaseName } from '../stand-in/policies.ts';
 import { configurationPath } from '../cel/webhook-configuration.ts';
 import { recordOf } from '../election/record.ts';
 import { instantOf } from '../locks/recorded-time.ts';
@@ -75,20 +75,20 @@ async function otherInstallation({ config, client }: Context, signal: AbortSigna
   // A process that may not read the configuration cannot write it either, and logs that later.
   const read = (path: string) =>
     client.request({ method: 'GET', path, signal }).catch(nullIf('not-found')).catch(nullIf('forbidden'));
-  const [entry] = arrayAt((await read(configurationPath))?.body, 'webhooks');
+  const [entry] = listAt((await read(configurationPath))?.body, 'webhooks');
   const address = objectAt(entry, 'clientConfig');
   const service = objectAt(address, 'service');
-  const url = stringAt(address, 'url');
-  if (stringAt(service, 'name') !== '') {
+  const url = textAt(address, 'url');
+  if (textAt(service, 'name') !== '') {
     // Only pods are behind a Service.
-    if (isInPod() && stringAt(service, 'namespace') === namespace) return null;
-    return `the Service ${stringAt(service, 'name')} in namespace ${stringAt(service, 'namespace')}`;
+    if (isInPod() && textAt(service, 'namespace') === namespace) return null;
+    return `the Service ${textAt(service, 'name')} in namespace ${textAt(service, 'namespace')}`;
   }
   // Replicas elect who writes the configuration, so they never fight over it, even while a rolling update changes the URL.
   if (election !== null || webhookUrl === null || url === '') return null;
   if (port !== 0 && url === webhookUrl.href) return null;
   // A configuration left by a killed process may be replaced. A live process renews the guard Lease.
-  const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${guardLeaseName}`;
+  const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${heartbeatLeaseName}`;
   const response = await read(path);
   const { holder, renewTime, durationSeconds } = recordOf(objectAt(response?.body, 'spec'));
   const endsMs = (instantOf(renewTime) ?? 0) + durationSeconds * 1000;

@@ -1,12 +1,14 @@
 /** The shared dependencies of a replica's components. Nothing in here depends on a component. */
+import { getHeapStatistics } from 'node:v8';
 import type { KubeClient } from '../api-server/client.ts';
 import { timerSleep, type Sleep } from '../api-server/ports.ts';
 import type { Clock } from '../clock.ts';
 import type { ServeConfig } from '../config.ts';
+import type { Suspension } from '../judge/suspension.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { isNodeLease } from '../policy/built-in.ts';
 import type { Log } from '../records/logger.ts';
-import { LockMemories } from '../webhook/lock-memories.ts';
+import { LockMemories, locksThatFit } from '../judge/lock-memories.ts';
 import { Readiness } from '../webhook/readiness.ts';
 import { InitialSync } from './initial-sync.ts';
 import { ServerTime } from './server-time.ts';
@@ -24,6 +26,8 @@ export interface Context extends Environment {
   readonly isStandalone: boolean;
   /** The cluster's identity, and this process's user name in it. Set by `connect`; null: not known. */
   readonly identity: { cluster: string | null; username: string | null };
+  /** How an administrator has stopped lockwarden, if at all: by a suspension, or by deleting the webhook configuration. */
+  readonly controls: { suspension: Suspension | null; isTurnedOff: boolean };
   readonly readiness: Readiness;
   readonly sync: InitialSync;
   readonly memories: LockMemories;
@@ -39,8 +43,22 @@ export function createContext(config: ServeConfig, environment: Environment, sle
   );
   environment.metrics.ready.follow(() => Number(readiness.ready));
   const identity = { cluster: null, username: null };
-  const sync = new InitialSync(readiness);
-  const memories = new LockMemories({ isApart: isNodeLease });
-  const serverTime = new ServerTime(environment.client, memories, environment.clock);
-  return { ...environment, config, isStandalone, identity, readiness, sync, memories, serverTime, sleep };
+  const controls = { suspension: null, isTurnedOff: false };
+  const sync = new InitialSync(readiness, sleep);
+  // In a container, V8 limits the heap to half of the memory limit.
+  const locksMax = locksThatFit(getHeapStatistics().heap_size_limit);
+  const memories = new LockMemories({ isNodeLease, locksMax });
+  const serverTime = new ServerTime(environment.client, memories, environment.clock, sleep);
+  return {
+    ...environment,
+    config,
+    isStandalone,
+    identity,
+    controls,
+    readiness,
+    sync,
+    memories,
+    serverTime,
+    sleep,
+  };
 }

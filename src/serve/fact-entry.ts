@@ -3,7 +3,8 @@
  * it is validated as untrusted input, and every part has a size limit.
  */
 import { z } from 'zod';
-import { parseJson } from '../api-server/json.ts';
+import { compareVersions, parseVersion, type ResourceVersion } from '../core/resource-version.ts';
+import { parseJson } from '../locks/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../core/lock.ts';
 import type { Assertion, Deletion, LockFacts } from '../core/shared-facts.ts';
 import { serverMs } from '../core/time.ts';
@@ -12,10 +13,12 @@ import { readRecordedTime } from '../locks/recorded-time.ts';
 /** LIMIT: room for four assertions and a deletion, with the longest values that occur together in practice. */
 const lineMax = 4_096;
 /** LIMIT: a restarted replica needs the current holder, the writers it has superseded, and the previous holder. */
-export const assertionsMax = 4;
+export const storedAssertionsMax = 4;
 
 const text = (max: number): z.ZodString => z.string().min(1).max(max);
 const count = z.int().positive();
+/** A resource version. One that is too long for a JSON number is written as text. */
+const versionEntry = count.or(z.string().transform(parseVersion).pipe(z.bigint()));
 /** LIMIT: client-go's identities are a host name (64) and a UUID; four times that is not a name any more. */
 const holder = text(256);
 /** LIMIT: Go's longest RFC 3339 time has 35 characters. */
@@ -25,11 +28,13 @@ const uid = text(64);
 /** LIMIT: a name is a DNS subdomain. */
 const name = text(253);
 
+/** The namespace and the name of a lock. */
+const namesEntry = z.tuple([name, name]);
 /** `[namespace, name, uid]`; an empty namespace is that of the lock. */
 const podEntry = z.tuple([name.or(z.literal('')), name, uid]).nullable();
 /** `[version, uid, holder, pod, acquireTime, transitions]`; an empty uid is that of the assertion before. */
 const assertionEntry = z.tuple([
-  count,
+  versionEntry,
   uid.or(z.literal('')),
   holder,
   podEntry,
@@ -38,7 +43,7 @@ const assertionEntry = z.tuple([
 ]);
 /** `[version, uid, attribution, pod, holder, leaseDurationMs, renewTime, stampedAt, spentBy]`, times in Unix milliseconds. */
 const deletionEntry = z.tuple([
-  count,
+  versionEntry,
   uid,
   z.enum(['holder', 'system', 'other', 'unknown']),
   podEntry,
@@ -48,11 +53,11 @@ const deletionEntry = z.tuple([
   count.nullable(),
   count,
 ]);
-/** The version of the line format. */
-const layout = 1;
+/** The versions of the line format. The second has resource versions as text; replicas that know only the first leave such lines alone. */
+const layouts = { numbers: 1, texts: 2 };
 const factsEntry = z.tuple([
-  z.literal(layout),
-  z.array(assertionEntry).max(assertionsMax),
+  z.literal(Object.values(layouts)),
+  z.array(assertionEntry).max(storedAssertionsMax),
   deletionEntry.nullable(),
 ]);
 
@@ -67,17 +72,19 @@ export function encodable({ asserted, deleted }: LockFacts): {
   const fit = asserted.filter((each) => assertionEntry.safeParse(entryOfAssertion(each)).success);
   const fits = deletionEntry.nullable().safeParse(entryOfDeletion(deleted)).success;
   return {
-    facts: { asserted: fit.slice(-assertionsMax), deleted: fits ? deleted : null },
+    facts: { asserted: fit.slice(-storedAssertionsMax), deleted: fits ? deleted : null },
     dropped: asserted.length - fit.length + (fits ? 0 : 1),
   };
 }
 
 /** The line of a lock; null if it would be too long. */
 export function lineOf(lock: LockRef, { asserted, deleted }: LockFacts): string | null {
-  const kept = asserted.slice(-assertionsMax);
+  const kept = asserted.slice(-storedAssertionsMax);
   const assertions = kept.map((each, index) =>
     entryOfAssertion(each.uid === kept[index - 1]?.uid ? { ...each, uid: '' } : each, lock.namespace),
   );
+  const hasTexts = [...kept, deleted].some((each) => typeof each?.version === 'bigint');
+  const layout = hasTexts ? layouts.texts : layouts.numbers;
   const line = `${describeLock(lock)} ${JSON.stringify([layout, assertions, entryOfDeletion(deleted, lock.namespace)])}`;
   return line.length > lineMax ? null : line;
 }
@@ -87,9 +94,8 @@ export function readLine(line: string): Line {
   const lock = line.length > lineMax ? null : lockOf(line.slice(0, space));
   const value = lock === null ? null : parseJson(line.slice(space + 1));
   if (lock === null || !Array.isArray(value)) return 'broken';
-  if (typeof value[0] === 'number' && value[0] > layout) return 'foreign';
   const read = factsEntry.safeParse(value);
-  if (!read.success) return 'broken';
+  if (!read.success) return typeof value[0] === 'number' && value[0] > layouts.numbers ? 'foreign' : 'broken';
   const [, assertions, deletion] = read.data;
   const asserted: Assertion[] = [];
   for (const [version, ownUid, holder, pod, acquireTime, transitions] of assertions) {
@@ -97,7 +103,7 @@ export function readLine(line: string): Line {
     if (uid === undefined) return 'broken';
     asserted.push({ uid, version, holder, pod: podOf(pod, lock), acquireTime, transitions });
   }
-  asserted.sort((a, b) => a.version - b.version);
+  asserted.sort((a, b) => compareVersions(a.version, b.version));
   const deleted = deletion && deletionOf(deletion, lock);
   if (deletion !== null && deleted === null) return 'broken';
   return { lock, facts: { asserted, deleted } };
@@ -107,26 +113,30 @@ export function readLine(line: string): Line {
 export function lockOf(key: string): LockRef | null {
   const [kindText, namespace, lockName, ...more] = key.split('/');
   const kind = lockKinds.find((each) => each.toLowerCase() === kindText);
-  const names = z.tuple([name, name]).safeParse([namespace, lockName]);
+  const names = namesEntry.safeParse([namespace, lockName]);
   if (kind === undefined || more.length > 0 || !names.success) return null;
   return { kind, namespace: names.data[0], name: names.data[1] };
+}
+
+function entryOfVersion(version: ResourceVersion): number | string {
+  return typeof version === 'bigint' ? String(version) : version;
 }
 
 function entryOfPod(pod: Assertion['pod'], namespace = ''): z.infer<typeof podEntry> {
   return pod && [pod.namespace === namespace ? '' : pod.namespace, pod.name, pod.uid];
 }
 
-function entryOfAssertion(each: Assertion, namespace?: string): z.infer<typeof assertionEntry> {
+function entryOfAssertion(each: Assertion, namespace?: string): z.input<typeof assertionEntry> {
   const pod = entryOfPod(each.pod, namespace);
-  return [each.version, each.uid, each.holder, pod, each.acquireTime, each.transitions];
+  return [entryOfVersion(each.version), each.uid, each.holder, pod, each.acquireTime, each.transitions];
 }
 
-function entryOfDeletion(deleted: Deletion | null, namespace?: string): z.infer<typeof deletionEntry> | null {
+function entryOfDeletion(deleted: Deletion | null, namespace?: string): z.input<typeof deletionEntry> | null {
   if (deleted === null) return null;
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
   const pod = entryOfPod(deleted.holderPod, namespace);
   const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
-  return [version, deleted.uid, attribution, pod, ...promise];
+  return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];
 }
 
 function podOf(entry: z.infer<typeof podEntry>, lock: LockRef): Assertion['pod'] {

@@ -6,8 +6,8 @@
 import { describeLock, type LockRef } from '../core/lock.ts';
 import { mergeFacts, noFacts, type LockFacts } from '../core/shared-facts.ts';
 import type { MonotonicMs } from '../core/time.ts';
-import { objectAt, stringAt, type JsonObject } from '../api-server/json.ts';
-import { assertionsMax, lineOf, lockOf, readLine } from './fact-entry.ts';
+import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
+import { storedAssertionsMax, lineOf, lockOf, readLine } from './fact-entry.ts';
 
 /** LIMIT: a change rewrites its ConfigMap. 10,000 locks make 160 lines in each, some 50 KiB. */
 const shardsMax = 64;
@@ -56,19 +56,24 @@ export function readShard(
   const lines = new Map<string, Entry>();
   const changed: FactsOfLock[] = [];
   let broken = 0;
-  for (const line of stringAt(objectAt(object, 'data'), 'facts').split('\n')) {
-    if (line === '') continue;
-    const key = line.slice(0, line.indexOf(' '));
-    const before = known.get(key);
+  for (const piece of textAt(objectAt(object, 'data'), 'facts').split('\n')) {
+    if (piece === '') continue;
+    const before = known.get(keyOf(piece));
+    // A piece of a string keeps the whole string in memory. Without a copy, each line would keep another version of the ConfigMap.
+    const line = before?.line === piece ? before.line : Buffer.from(piece).toString();
     const read = before?.line === line ? null : readLine(line);
     if (read === 'broken' || (read !== null && read !== 'foreign' && shardOf(read.lock) !== name)) {
       broken += 1;
       continue;
     }
-    lines.set(key, before !== undefined && read === null ? before : { line, seenAt });
+    lines.set(keyOf(line), before !== undefined && read === null ? before : { line, seenAt });
     if (read !== null && read !== 'foreign') changed.push(read);
   }
   return { lines, changed, broken };
+}
+
+function keyOf(line: string): string {
+  return line.slice(0, line.indexOf(' '));
 }
 
 /** Merges new facts into the lines, and moves changed lines to the end. `dropped` counts the locks whose facts did not fit. */
@@ -84,7 +89,7 @@ export function withFacts(
     const before = readLine(next.get(key)?.line ?? '');
     // A line from a newer lockwarden is left unchanged, because this version cannot parse it.
     const known = before === 'broken' ? noFacts : before === 'foreign' ? null : before.facts;
-    const line = known && lineOf(lock, mergeFacts(known, facts, assertionsMax));
+    const line = known && lineOf(lock, mergeFacts(known, facts, storedAssertionsMax));
     if (line === null) dropped += 1;
     else {
       next.delete(key);

@@ -4,6 +4,7 @@
  * Policies are required, or an exempt lock would be judged. Locks are optional: without their history, reviews are judged by the stamps
  * alone, as in a process that has just started.
  */
+import type { Sleep } from '../api-server/ports.ts';
 import { lockKinds } from '../core/lock.ts';
 import type { Readiness } from '../webhook/readiness.ts';
 
@@ -12,14 +13,16 @@ const optionalTimeoutMs = 10_000;
 
 export class InitialSync {
   readonly #readiness: Readiness;
+  readonly #sleep: Sleep;
   readonly #required = new Set(['LockPolicy', 'ClusterLockPolicy', 'Namespace']);
   readonly #optional = new Set([...lockKinds, 'SharedFacts']);
   readonly #done = Promise.withResolvers<undefined>();
   readonly done = this.#done.promise;
   #waitsForOptional = true;
 
-  constructor(readiness: Readiness) {
+  constructor(readiness: Readiness, sleep: Sleep) {
     this.#readiness = readiness;
+    this.#sleep = sleep;
   }
 
   /** INVARIANT: once true, it stays true. */
@@ -28,10 +31,15 @@ export class InitialSync {
   }
 
   start(): void {
-    setTimeout(() => {
+    void this.#sleep(optionalTimeoutMs, new AbortController().signal).then(() => {
       this.#waitsForOptional = false;
       this.#report();
-    }, optionalTimeoutMs).unref();
+    });
+  }
+
+  /** Call this before `start`. */
+  addRequired(name: string): void {
+    this.#required.add(name);
   }
 
   addOptional(name: string): void {

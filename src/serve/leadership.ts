@@ -1,7 +1,7 @@
 /** Runs for election as long as the replica lives. Losing the Lease only stops the leader's tasks: followers answer reviews too. */
 import { randomUUID } from 'node:crypto';
-import type { KubeConfig } from '@kubernetes/client-node';
 import { Backoff } from '../api-server/backoff.ts';
+import type { KubeClient } from '../api-server/client.ts';
 import type { EventRecorder } from '../api-server/event-recorder.ts';
 import type { ElectionConfig } from '../config.ts';
 import { Elector, leaseLock, type Term } from '../election/elector.ts';
@@ -16,16 +16,17 @@ const rejoinMs = 2_000;
 
 export class Leadership {
   readonly #context: Context;
-  readonly #kubeconfig: KubeConfig;
+  readonly #client: KubeClient;
   readonly #events: Pick<EventRecorder, 'record'>;
   readonly #resigning = new AbortController();
   #tasks: readonly LeaderTask[] = [];
   #elector: Elector | null = null;
   #running = Promise.resolve();
 
-  constructor(context: Context, kubeconfig: KubeConfig, events: Pick<EventRecorder, 'record'>) {
+  /** `client` is for the election alone, so that no other traffic can starve renewals. It is closed at the end. */
+  constructor(context: Context, client: KubeClient, events: Pick<EventRecorder, 'record'>) {
     this.#context = context;
-    this.#kubeconfig = kubeconfig;
+    this.#client = client;
     this.#events = events;
   }
 
@@ -70,16 +71,17 @@ export class Leadership {
       }
       await sleep(backoff.nextMs(), signal);
     }
+    this.#client.close();
   }
 
   #createElector(election: ElectionConfig, identity: string): Elector {
-    const { config, metrics, readiness, clock, logger } = this.#context;
+    const { config, metrics, readiness, clock, sleep, logger } = this.#context;
     const lease = { namespace: config.namespace, name: electionName };
     return new Elector({
       ...election,
-      lock: leaseLock({ ...lease, api: this.#kubeconfig, identity, userAgent: 'lockwarden' }),
+      lock: leaseLock({ ...lease, api: this.#client, identity }),
       onStartedLeading: (term) => this.#lead(term),
-      onStoppedLeading: () => undefined,
+      onStoppedLeading: () => readiness.setDetail('election', false, 'the leader is not known'),
       onNewLeader: (leader) => {
         const why = leader === identity ? 'this replica leads' : `${leader ?? 'nobody'} leads`;
         readiness.setDetail('election', leader !== null, why);
@@ -95,6 +97,7 @@ export class Leadership {
         this.#events.record({ regarding, type, reason, action: 'Elect', note: message });
       },
       clock,
+      sleep,
       log: logger,
     });
   }

@@ -7,7 +7,9 @@
 import type { Logger } from '../api-server/ports.ts';
 import { scopedToNamespace, type WatchedObject, type WatchedResource } from '../api-server/resource.ts';
 import { Watch, type WatchSink } from '../api-server/watch.ts';
-import { lockKinds, type LockKind } from '../core/lock.ts';
+import { describeLock, lockKinds, type LockKind, type LockRef } from '../core/lock.ts';
+import { isNeighbour, neighbourAdvice } from '../core/neighbours.ts';
+import { parseVersion } from '../core/resource-version.ts';
 import { carriesRecord } from '../locks/annotation.ts';
 import { readLock } from '../locks/registry.ts';
 import { nodeNamespace } from '../policy/built-in.ts';
@@ -28,11 +30,20 @@ const resources: Readonly<Record<WatchName, WatchedResource>> = {
   NodeLease: scopedToNamespace(lockResources.Lease, nodeNamespace),
 };
 
+/** LIMIT: ten names make the point, and `lockwarden locks` shows all. */
+const neighboursMax = 10;
+
+const limitAdvice =
+  'the quietest locks are forgotten, and judged only by their stamps: a higher memory limit makes room for more (docs/performance.md)';
+
 export class LockWatches {
   readonly #context: Context;
   readonly #watches = new Map<WatchName, Watch>();
   /** Why watches have lost their connection. */
   readonly #problems = new Map<WatchName, string>();
+  /** The locks of other programs in lockwarden's namespace that were logged. */
+  readonly #neighbours = new Set<string>();
+  #hasWarnedOfLimit = false;
   #isStopped = false;
 
   constructor(context: Context) {
@@ -64,9 +75,9 @@ export class LockWatches {
   }
 
   #startWatch(name: WatchName): void {
-    const { client, clock, metrics } = this.#context;
+    const { client, clock, sleep, metrics } = this.#context;
     const logger = withKind(this.#context.logger, name);
-    const watch = new Watch(client, resources[name], this.#sink(name, logger), { clock, logger });
+    const watch = new Watch(client, resources[name], this.#sink(name, logger), { clock, sleep, logger });
     metrics.watch.lastEvent.follow(() => watch.status().lastEventAt, { kind: name });
     this.#watches.set(name, watch);
     watch.start();
@@ -74,15 +85,19 @@ export class LockWatches {
 
   #sink(watchName: WatchName, logger: Logger): WatchSink {
     const { memories, metrics, sync, clock } = this.#context;
-    const [kind, group] = watchName === 'NodeLease' ? (['Lease', 'apart'] as const) : [watchName, watchName];
-    const store = ({ namespace, name, object }: WatchedObject, isEvent: boolean): void =>
-      memories.stored({ kind, namespace, name }, readLock(kind, object), clock.monotonicMs(), isEvent);
+    const kind = watchName === 'NodeLease' ? 'Lease' : watchName;
+    const store = ({ namespace, name, object }: WatchedObject, isEvent: boolean): void => {
+      const lock = { kind, namespace, name };
+      memories.stored(lock, readLock(kind, object), clock.monotonicMs(), isEvent);
+      this.#warnOfNeighbour(lock);
+      this.#warnOfLimit();
+    };
     let wasConnected = false;
     return {
-      restored: (version) => memories.restored(group, Number(version)),
+      restored: (version) => memories.restored(watchName, parseVersion(version) ?? 0),
       listed: (objects) => objects.forEach((object) => store(object, false)),
       synced: () => {
-        memories.listed(group);
+        memories.listed(watchName);
         sync.listed(watchName);
       },
       added: (object) => store(object, true),
@@ -92,7 +107,7 @@ export class LockWatches {
       deletedUnseen: ({ namespace, name }) =>
         memories.deleted({ kind, namespace, name }, null, clock.monotonicMs()),
       connected: () => {
-        memories.watched(group, true);
+        memories.watched(watchName, true);
         metrics.watch.connected.set({ kind: watchName }, 1);
         if (wasConnected) metrics.watch.restarts.inc({ kind: watchName });
         wasConnected = true;
@@ -100,7 +115,7 @@ export class LockWatches {
       },
       disconnected: (error, retryInMs) => {
         // Only a timeout means stale data. A watch whose connection was closed was up to date until a moment ago.
-        if (error.kind === 'timeout') memories.watched(group, false);
+        if (error.kind === 'timeout') memories.watched(watchName, false);
         metrics.watch.connected.set({ kind: watchName }, 0);
         logger.warn({ reason: error.message, retryInMs }, 'watch on locks interrupted');
         if (!wasConnected) return;
@@ -108,6 +123,22 @@ export class LockWatches {
         this.#reportProblems();
       },
     };
+  }
+
+  #warnOfNeighbour(lock: LockRef): void {
+    const { config, logger } = this.#context;
+    if (!isNeighbour(lock, config.namespace) || this.#neighbours.size >= neighboursMax) return;
+    const name = describeLock(lock);
+    if (this.#neighbours.has(name)) return;
+    this.#neighbours.add(name);
+    logger.warn({ lock: name, reason: neighbourAdvice }, 'lock in lockwarden’s namespace');
+  }
+
+  #warnOfLimit(): void {
+    const { memories, logger } = this.#context;
+    if (!memories.isFull || this.#hasWarnedOfLimit) return;
+    this.#hasWarnedOfLimit = true;
+    logger.warn({ locks: memories.size, reason: limitAdvice }, 'too many locks to remember');
   }
 
   #reportProblems(): void {

@@ -5,25 +5,41 @@
  */
 import { EventEmitter } from 'node:events';
 import type { KubeError } from '../api-server/errors.ts';
-import { objectAt } from '../api-server/json.ts';
-import { labelsOf, type VanishedObject, type WatchedObject } from '../api-server/resource.ts';
+import { listPages } from '../api-server/list.ts';
+import { Loop } from '../api-server/loop.ts';
+import { messageOf } from '../errors.ts';
+import { at, objectAt } from '../locks/json.ts';
+import {
+  labelsOf,
+  scopedToNamespace,
+  type VanishedObject,
+  type WatchedObject,
+} from '../api-server/resource.ts';
 import { Watch, type WatchSink } from '../api-server/watch.ts';
 import { apiGroup, clusterLockPolicy, lockPolicy } from '../policy/api.ts';
 import { nodeNamespace } from '../policy/built-in.ts';
 import { namesLeasesOf } from '../policy/classes.ts';
+import { isUnread } from '../policy/group.ts';
 import { describePolicy, type PolicyRef } from '../policy/policy-ref.ts';
 import { PolicyStore } from '../policy/store.ts';
+import { generationAt, policyObjectOf } from '../policy/stored-object.ts';
 import type { Context } from './context.ts';
 import type { LockWatches } from './lock-watch.ts';
 
-interface WatchedPolicy {
+export interface WatchedPolicy {
+  /** Only the generation and the status are kept: a tenant can put hundreds of kilobytes into the rest. */
   latest: WatchedObject;
+  /** The generation that this replica last wrote to `status.lastValid`. */
+  offeredGeneration?: number;
   /** Refusals by this replica that are not yet written to the status. */
   unwrittenRejections: number;
 }
 
 /** LIMIT: a policy must take effect within two seconds, and a list of five thousand should count as one change. */
 const debounceMs = 100;
+/** LIMIT: API servers compile what the leader writes after a change. After thirty changes in a row, there is one a second. */
+const sustainedMs = 1_000;
+const burstMs = 30 * sustainedMs;
 /** LIMIT: the first policy should take effect soon after the CRDs are installed. */
 const backoff = { capMs: 5_000 };
 /** LIMIT: a starting API server does not serve custom resources at once. Three 404 responses span about ten seconds. */
@@ -38,30 +54,40 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
   readonly #locks: LockWatches;
   readonly #watches: Watch[];
   #emittedVersion = 0;
-  #debounce: NodeJS.Timeout | undefined;
+  #isDebouncing = false;
+  /** When the changes so far would have been emitted at the sustained rate. */
+  #caughtUpAt = 0;
+  readonly #stopping = new AbortController();
+  readonly #rereading: Loop;
 
   constructor(context: Context, locks: LockWatches) {
     super();
-    const { config, client, clock, logger } = context;
-    const options = { clock, logger, backoff };
-    this.store = new PolicyStore(config.namespace);
+    const { config, client, clock, logger, sleep } = context;
+    const options = { clock, logger, sleep, backoff };
+    this.store = new PolicyStore(config.namespace, config.enforcement);
     this.#context = context;
     this.#locks = locks;
     this.#watches = [lockPolicy, clusterLockPolicy].map(
-      ({ kind, plural }) =>
-        new Watch(client, { path: `/apis/${apiGroup}/v1alpha1/${plural}` }, this.#policySink(kind), options),
+      ({ kind, plural }) => new Watch(client, resourceOf(plural), this.#policySink(kind), options),
     );
     const namespaces = { path: '/api/v1/namespaces', metadataOnly: true };
     this.#watches.push(new Watch(client, namespaces, this.#namespaceSink(), options));
+    this.#rereading = new Loop({
+      check: (signal) => this.#reread(signal),
+      onError: (error, retryInMs) =>
+        logger.warn({ reason: messageOf(error), retryInMs }, 'lock policy not read'),
+      sleep,
+    });
   }
 
   start(): void {
     for (const watch of this.#watches) watch.start();
+    this.#rereading.start();
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#watches.map((watch) => watch.stop()));
-    clearTimeout(this.#debounce);
+    this.#stopping.abort();
+    await Promise.all([...this.#watches, this.#rereading].map((each) => each.stop()));
   }
 
   /** `policy` is the name that a decision gives. */
@@ -127,24 +153,55 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
     };
   }
 
-  #put(ref: PolicyRef, latest: WatchedObject): void {
-    const { logger } = this.#context;
+  #put(ref: PolicyRef, whole: WatchedObject): void {
     const policy = describePolicy(ref);
     const known = this.watched.get(policy);
-    const generation = generationOf(latest);
-    // Changes of the status or the labels keep the generation, and do not affect the store.
-    const isSameSpec = known?.latest.uid === latest.uid && generationOf(known.latest) === generation;
-    if (known === undefined) this.watched.set(policy, { latest, unwrittenRejections: 0 });
+    const latest = withoutContent(whole);
+    const isReplaced = known !== undefined && known.latest.uid !== latest.uid;
+    // A new policy of the same name inherits no valid version from the deleted one.
+    if (isReplaced) this.store.delete(ref);
+    if (known === undefined || isReplaced) this.watched.set(policy, { latest, unwrittenRejections: 0 });
     else known.latest = latest;
     this.#emitSoon();
-    if (isSameSpec) return;
+    // Changes of the labels or the status keep the generation. They matter only if the status names a valid version that is not known here.
+    const stored = this.store.get(ref);
+    const hasNews =
+      stored?.generation !== generationAt(latest.object, 'metadata') ||
+      (stored.faults.length > 0 &&
+        generationAt(latest.object, 'status', 'lastValid') > (stored.inForce?.generation ?? 0));
+    if (hasNews) this.#store(ref, whole);
+  }
 
-    const parsed = this.store.put({ ref, generation, spec: latest.object['spec'] });
-    if (parsed.ok) logger.info({ policy, generation }, 'lock policy in force');
+  #store(ref: PolicyRef, { object }: WatchedObject): void {
+    const { logger } = this.#context;
+    const { ok, generation, faults, overLimit } = this.store.put(policyObjectOf(ref, object));
+    const fields = { policy: describePolicy(ref), generation };
+    if (ok) logger.info(fields, 'lock policy in force');
+    else if (overLimit !== undefined)
+      logger.warn({ ...fields, reason: overLimit }, 'lock policy over the limit');
     else {
-      const faults = parsed.faults.map(({ field, why }) => `${field}: ${why}`);
-      logger.warn({ policy, generation, faults }, 'lock policy invalid, its last good state stays in force');
+      const clauses = faults.map(({ field, why }) => `${field}: ${why}`);
+      logger.warn({ ...fields, faults: clauses }, 'lock policy invalid, its last good state stays in force');
     }
+  }
+
+  /** Reads the policies that fit the limits of their namespace again. Their content was not kept. */
+  async #reread(signal: AbortSignal): Promise<number> {
+    for (const stored of [...this.store.policies].filter(isUnread)) {
+      const { ref } = stored;
+      const collection = scopedToNamespace(resourceOf(lockPolicy.plural), ref.namespace);
+      const take = (found: WatchedObject): void => {
+        // If the policy has changed meanwhile, the watch delivers it.
+        const isSame =
+          this.watched.get(describePolicy(ref))?.latest.uid === found.uid &&
+          generationAt(found.object, 'metadata') === stored.generation;
+        if (isSame && isUnread(stored)) this.#store(ref, found);
+        this.#emitSoon();
+      };
+      const resource = { ...collection, fieldSelector: `metadata.name=${ref.name}` };
+      await listPages(this.#context.client, resource, (page) => page.forEach(take), signal);
+    }
+    return Infinity;
   }
 
   #forget(ref: PolicyRef): void {
@@ -164,19 +221,42 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
   }
 
   #emitSoon(): void {
-    this.#debounce ??= setTimeout(() => {
-      this.#debounce = undefined;
-      if (this.store.version !== this.#emittedVersion) {
-        this.#emittedVersion = this.store.version;
-        if (namesLeasesOf(this.store, nodeNamespace)) this.#locks.includeNodes();
-        this.emit('change');
-      }
-      this.emit('update');
-    }, debounceMs);
+    if (this.#isDebouncing) return;
+    this.#isDebouncing = true;
+    const { clock, sleep } = this.#context;
+    const { signal } = this.#stopping;
+    const isHurried = this.#caughtUpAt - clock.monotonicMs() > burstMs;
+    void sleep(isHurried ? sustainedMs : debounceMs, signal).then(() => {
+      this.#isDebouncing = false;
+      if (!signal.aborted) this.#emit();
+    });
+  }
+
+  #emit(): void {
+    if (this.store.version !== this.#emittedVersion) {
+      this.#emittedVersion = this.store.version;
+      this.#caughtUpAt = Math.max(this.#caughtUpAt, this.#context.clock.monotonicMs()) + sustainedMs;
+      if (namesLeasesOf(this.store, nodeNamespace)) this.#locks.includeNodes();
+      this.#rereading.wake();
+      this.emit('change');
+    }
+    this.emit('update');
   }
 }
 
-function generationOf({ object }: WatchedObject): number {
-  const { generation } = objectAt(object, 'metadata');
-  return typeof generation === 'number' ? generation : 0;
+function resourceOf(plural: string): { readonly path: string } {
+  return { path: `/apis/${apiGroup}/v1alpha1/${plural}` };
+}
+
+/** LIMIT: more than the longest status that lockwarden writes. Longer conditions count as missing, and are written anew. */
+const statusLengthMax = 65_536;
+
+function withoutContent(watched: WatchedObject): WatchedObject {
+  const { object } = watched;
+  const generation = generationAt(object, 'status', 'lastValid');
+  const lastValid =
+    at(object, 'status', 'lastValid') === undefined ? {} : { lastValid: { generation, spec: '' } };
+  const status = { ...objectAt(object, 'status'), ...lastValid };
+  const kept = JSON.stringify(status).length > statusLengthMax ? { ...status, conditions: [] } : status;
+  return { ...watched, object: { metadata: { generation: generationAt(object, 'metadata') }, status: kept } };
 }

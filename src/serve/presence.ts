@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import type { Plan } from '../certificates/plan.ts';
-import { objectAt, parseJson, type JsonObject } from '../api-server/json.ts';
+import { objectAt, parseJson, type JsonObject } from '../locks/json.ts';
 
 /** Name of the ConfigMap in lockwarden's namespace. */
 export const presenceName = 'lockwarden-replicas';

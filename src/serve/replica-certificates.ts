@@ -1,10 +1,11 @@
 /** Serves a certificate, and reports its state to readiness, metrics and the other replicas. As a leader's task, it rotates the CA. */
 import type { EventRecorder } from '../api-server/event-recorder.ts';
-import type { JsonObject } from '../api-server/json.ts';
+import type { JsonObject } from '../locks/json.ts';
 import { CaBundleRepair } from '../certificates/ca-bundle-repair.ts';
 import { CertificateRotator } from '../certificates/certificate-rotator.ts';
 import type { Certificate } from '../certificates/certificate.ts';
 import type { LeafStatus } from '../certificates/choose-leaf.ts';
+import type { Issuer } from '../certificates/issuer.ts';
 import { externalLifetimes } from '../certificates/lifetimes.ts';
 import { folderSource, secretSource } from '../certificates/external-source.ts';
 import { ClusterView } from '../certificates/observed-bundle.ts';
@@ -28,6 +29,7 @@ interface Dependencies {
   readonly leadership: Leadership;
   readonly roster: Roster;
   readonly events: EventRecorder;
+  readonly issuer: Issuer;
 }
 
 export class ReplicaCertificates implements LeaderTask {
@@ -46,7 +48,7 @@ export class ReplicaCertificates implements LeaderTask {
   #plan: ReportedPlan | null = null;
 
   constructor(context: Context, dependencies: Dependencies) {
-    const { config, metrics, serverTime, clock, logger } = context;
+    const { config, metrics, serverTime, clock, sleep, logger } = context;
     const source = config.certificates;
     this.#context = context;
     this.#dependencies = dependencies;
@@ -63,6 +65,8 @@ export class ReplicaCertificates implements LeaderTask {
       source: this.#source,
       view: this.#view,
       servers: dependencies.servers,
+      issuer: dependencies.issuer,
+      sleep,
       onChecked: (served, status, offer) => this.#checked(served, status, offer),
       onReload: () => metrics.certificates.reloads.inc(),
       onFailure: () => metrics.certificates.failures.inc(),
@@ -100,14 +104,16 @@ export class ReplicaCertificates implements LeaderTask {
   }
 
   #createSource(): readonly [Source, LeaderTask | null] {
-    const { config, isStandalone, identity, client, metrics, clock, logger } = this.#context;
+    const { config, isStandalone, identity, client, metrics, clock, sleep, logger } = this.#context;
     const { namespace, certificates: source } = config;
-    const options = { client, namespace, clock, logger, onChange: () => this.#changed() };
+    const options = { client, namespace, clock, sleep, logger, onChange: () => this.#changed() };
     if (source.kind === 'folder') return [folderSource(source.path, options), null];
     if (source.kind === 'secret') return [secretSource(source.name, options), null];
     const store = new SecretStore({ ...options, isStandalone, identity });
     const rotator = new CertificateRotator({
       store,
+      issuer: this.#dependencies.issuer,
+      sleep,
       view: this.#view,
       onPlan: (plan) => this.#planned(plan),
       onStep: (step, why) => this.#recordStep(step, why),

@@ -1,9 +1,9 @@
 /** Reports this replica's state to the others, and watches theirs. Each replica patches its own line, so no two writes compete. */
-import { isKind } from '../api-server/errors.ts';
-import { objectAt, type JsonObject } from '../api-server/json.ts';
+import { patchConfigMap } from '../api-server/patch-config-map.ts';
+import { objectAt, type JsonObject } from '../locks/json.ts';
 import { Loop } from '../api-server/loop.ts';
 import { ObservedObject } from '../api-server/observed-object.ts';
-import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
+import { abortAfter } from '../api-server/ports.ts';
 import { messageOf } from '../errors.ts';
 import type { Context } from './context.ts';
 import type { Leadership } from './leadership.ts';
@@ -29,6 +29,7 @@ export class Roster {
   readonly #observed: ObservedObject;
   readonly #loop: Loop;
   #state: ReplicaState | null = null;
+  #parsed: { readonly object: JsonObject | null; readonly replicas: readonly Replica[] } | null = null;
   #isLeaving = false;
   /** Whether the current failure was already logged. */
   #isFailing = false;
@@ -70,7 +71,9 @@ export class Roster {
   async stop(): Promise<void> {
     if (this.#context.isStandalone) return;
     await Promise.all([this.#loop.stop(), this.#observed.stop()]);
-    await this.#write({ [this.#name]: null }, AbortSignal.timeout(removeTimeoutMs)).catch(() => undefined);
+    await this.#write({ [this.#name]: null }, abortAfter(removeTimeoutMs, this.#context.sleep)).catch(
+      () => undefined,
+    );
   }
 
   /** Sets this replica's state. A change is written at once. */
@@ -81,9 +84,16 @@ export class Roster {
     else this.#loop.wake();
   }
 
+  /** All lines. They are read several times a second, and change less often. */
+  get #replicas(): readonly Replica[] {
+    const { object } = this.#observed;
+    if (this.#parsed?.object !== object) this.#parsed = { object, replicas: readReplicas(object) };
+    return this.#parsed.replicas;
+  }
+
   /** The live replicas, including this one. */
   living(): readonly Replica[] {
-    if (!this.#context.isStandalone) return living(readReplicas(this.#observed.object), this.#nowMs);
+    if (!this.#context.isStandalone) return living(this.#replicas, this.#nowMs);
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
@@ -107,9 +117,7 @@ export class Roster {
 
   /** Removes the lines of replicas that were killed. Never rejects. */
   async removeDead(): Promise<void> {
-    const dead = readReplicas(this.#observed.object).filter(
-      ({ saidAtMs }) => this.#nowMs - saidAtMs > forgottenMs,
-    );
+    const dead = this.#replicas.filter(({ saidAtMs }) => this.#nowMs - saidAtMs > forgottenMs);
     if (dead.length === 0) return;
     try {
       await this.#write(Object.fromEntries(dead.map(({ name }) => [name, null])));
@@ -136,20 +144,9 @@ export class Roster {
     return JSON.stringify({ ...this.#state, saidAtMs, ...(this.#isLeaving && { leaves: true }) });
   }
 
-  /** Patches the ConfigMap, or creates it. Resolves to its new state. @throws KubeError */
-  async #write(data: Lines, signal?: AbortSignal): Promise<JsonObject> {
-    const { client } = this.#context;
-    const path = `${this.#collection}/${presenceName}`;
-    const contentType = 'application/merge-patch+json';
-    const attempt = async () => {
-      try {
-        return await client.request({ method: 'PATCH', path, contentType, body: { data }, signal });
-      } catch (error) {
-        if (!isKind(error, 'not-found') || Object.values(data).includes(null)) throw error;
-        const body = { metadata: { name: presenceName, labels }, data };
-        return client.request({ method: 'POST', path: this.#collection, body, signal });
-      }
-    };
-    return objectAt(await retryOnConflict(attempt, (error) => isKind(error, 'already-exists')), 'body');
+  /** Resolves to the new state of the ConfigMap. @throws KubeError */
+  #write(data: Lines, signal?: AbortSignal): Promise<JsonObject> {
+    const { client, config } = this.#context;
+    return patchConfigMap(client, { namespace: config.namespace, name: presenceName, labels }, data, signal);
   }
 }

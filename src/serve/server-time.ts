@@ -1,8 +1,9 @@
 /** The replica's estimate of the API server's time. */
-import type { LockMemories } from '../webhook/lock-memories.ts';
+import type { LockMemories } from '../judge/lock-memories.ts';
 import type { Clock } from '../clock.ts';
 import { serverMs, type Interval } from '../core/time.ts';
 import type { KubeClient } from '../api-server/client.ts';
+import type { Sleep } from '../api-server/ports.ts';
 import { sampleServerTime, ServerTimeSamples, type ServerTimeSample } from '../api-server/server-time.ts';
 
 /** Samples the API server's clock for `LockMemories`, which computes the error bounds. */
@@ -14,12 +15,13 @@ export class ServerTime {
   /** The API server sends no `Date` header. The local clock is then used for certificates, but never to judge a write. */
   #isUndated = false;
 
-  constructor(client: KubeClient, memories: LockMemories, clock: Clock) {
+  constructor(client: KubeClient, memories: LockMemories, clock: Clock, sleep: Sleep) {
     this.#client = client;
     this.#memories = memories;
     this.#clock = clock;
     this.#samples = new ServerTimeSamples(client, {
       clock,
+      sleep,
       onSample: (sample) => this.#addSample(sample),
     });
   }

@@ -1,13 +1,15 @@
 /** Creates the components of `lockwarden serve`, and starts them. Each component depends only on those created before it. */
-import { createKubeClient } from '../api-server/client.ts';
 import { EventRecorder } from '../api-server/event-recorder.ts';
-import { loadKubeconfig } from '../api-server/kubeconfig.ts';
-import { untilAborted } from '../api-server/ports.ts';
+import { repeat, untilAborted } from '../api-server/ports.ts';
 import type { Clock } from '../clock.ts';
 import type { ServeConfig } from '../config.ts';
+import { olderKindOf } from '../failover/dual-lock.ts';
 import { Failover } from '../failover/failover.ts';
-import { FenceKeeper } from '../fence/keeper.ts';
-import { lockViewOf } from '../history/lock-view.ts';
+import { FenceKeeper, type FenceStop } from '../fence/keeper.ts';
+import type { Report } from '../judge/handler.ts';
+import { unlimitedLabel } from '../fence/limits.ts';
+import { lockViewOf } from '../judge/lock-view.ts';
+import { pulseMs } from '../judge/pauses.ts';
 import { Metrics } from '../metrics/metrics.ts';
 import { waiting } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
@@ -15,22 +17,29 @@ import { ReadApi } from '../read-api/read-api.ts';
 import { DecisionReporter } from '../records/decision-reporter.ts';
 import type { Log } from '../records/logger.ts';
 import { RecentRejections } from '../records/recent-rejections.ts';
-import { createHealthServer } from '../webhook/health.ts';
 import type { Readiness } from '../webhook/readiness.ts';
 import { Canary } from './canary.ts';
 import { connect } from './connect.ts';
 import { createContext, type Context } from './context.ts';
-import { Heartbeat } from './heartbeat.ts';
+import { Heartbeat } from '../stand-in/heartbeat.ts';
+import { DeletionWatch } from './deletion-watch.ts';
+import { IncidentRecorder } from './incident-recorder.ts';
+import { IncidentReporter } from './incident-reporter.ts';
 import { Leadership } from './leadership.ts';
 import { LockStatistics } from './lock-statistics.ts';
 import { LockWatches } from './lock-watch.ts';
+import { Lockouts } from './lockouts.ts';
+import { nodePlatform, type Platform } from './platform.ts';
 import { Policies } from './policies.ts';
+import { PolicyChecks } from './policy-checks.ts';
 import { PolicyStatusWriter } from './policy-status.ts';
+import { ProtectionReport } from './protection-report.ts';
 import { ReplicaCertificates } from './replica-certificates.ts';
 import { Roster } from './roster.ts';
 import { SharedFacts } from './shared-facts.ts';
 import { shutDown } from './shutdown.ts';
-import { SwitchKeeper } from './switch-keeper.ts';
+import { StandInKeeper } from '../stand-in/keeper.ts';
+import { SuspensionWatch } from './suspension-watch.ts';
 import { createWebhookServer } from './webhook-server.ts';
 import { WebhookWriter } from './webhook-writer.ts';
 
@@ -38,82 +47,142 @@ export interface ServerOptions {
   readonly log: Log;
   readonly clock: Clock;
   readonly metrics?: Metrics;
+  /** Default: this machine, and the cluster of the kubeconfig. */
+  readonly platform?: Platform;
 }
 
 /** LIMIT: gauges are scraped every fifteen seconds or so. */
 const tickMs = 5_000;
 
-function createComponents(config: ServeConfig, { log, clock, metrics = new Metrics(clock) }: ServerOptions) {
-  const kubeconfig = loadKubeconfig({
-    file: config.kubeconfig ?? undefined,
-    context: config.context ?? undefined,
-  });
-  const context = createContext(config, {
-    client: createKubeClient(kubeconfig),
-    clock,
-    logger: log,
-    metrics,
-  });
-  // Two recorders, so that a flood of refusals cannot displace lockwarden's own Events, such as elections.
-  const events = createEventRecorder(context);
-  const lockEvents = createEventRecorder(context);
+function createComponents(config: ServeConfig, options: ServerOptions) {
+  const { log: logger, clock, metrics = new Metrics(clock), platform = nodePlatform(config) } = options;
+  const context = createContext(
+    config,
+    { client: platform.createClient(), clock, logger, metrics },
+    platform.sleep,
+  );
+  const state = createState(context);
+  const listeners = createListeners(context, platform, state);
+  const incidents = createIncidentRecorder(context, listeners.recent, state.lockEvents);
+  const tasks = createTasks(context, platform, state, listeners.servers);
+  const { events, lockEvents, locks, facts, policies, checks, statistics, lockouts, failover } = state;
+  const { leadership, roster, certificates, webhookWriter, heartbeat, protection, statuses } = tasks;
 
-  // The state of locks and policies.
-  const locks = new LockWatches(context);
-  const facts = new SharedFacts(context);
-  const policies = new Policies(context, locks);
-  const statistics = new LockStatistics(context);
-  const failover = createFailover(context, policies.store, lockEvents);
+  // The two ways to stop lockwarden.
+  const onChange = (): void => {
+    leadership.wakeTasks();
+    void statuses.refresh();
+  };
+  const deletionWatch = new DeletionWatch(context, { webhookWriter, heartbeat, onChange });
+  const stops = [new SuspensionWatch(context, events, onChange), deletionWatch];
+
   context.memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
   context.memories.onShown((lock, before, after) => {
     statistics.record(lock, before, after);
+    checks.holders.shown(lock, before, after);
     failover.shown(lock, before, after);
+    lockouts.shown(lock, before, after);
+    incidents.shown(lock, before, after);
+    protection.shown(before, after);
   });
-
-  // The listeners.
-  const recent = new RecentRejections();
-  const reporter = createReporter(context, policies, recent, lockEvents);
-  const webhook = createWebhookServer(context, policies.store, reporter);
-  const readApi = config.readPort === null ? null : createReadApi(context, policies.store, recent);
-  const health = createHealthServer(context.readiness, metrics.registry);
-  const servers = readApi === null ? [webhook] : [webhook, readApi];
-
-  // The election, and the leader's tasks.
-  const leadership = new Leadership(context, kubeconfig, events);
-  const roster = new Roster(context, leadership);
-  const certificates = new ReplicaCertificates(context, { servers, leadership, roster, events });
-  const webhookWriter = new WebhookWriter(context, policies.store, certificates);
-  const switchKeeper = new SwitchKeeper(context, policies.store);
-  const fences = config.fences
-    ? [new FenceKeeper({ ...context, nowMs: () => context.serverTime.atLeastMs })]
-    : [];
-  const statuses = new PolicyStatusWriter(context, { policies, leadership, failover, switchKeeper });
   policies.on('change', () => leadership.wakeTasks());
   policies.on('update', () => void statuses.refresh());
   void context.sync.done.then(() => leadership.wakeTasks());
 
-  // The proof that the API server calls lockwarden.
-  const heartbeat = config.standIn ? new Heartbeat(context) : null;
-  const canary = new Canary(context, webhookWriter, heartbeat);
+  const watchers = [
+    context.serverTime,
+    ...stops,
+    locks,
+    policies,
+    checks,
+    facts,
+    certificates,
+    roster,
+    lockouts,
+    incidents,
+  ];
+  const background = [...watchers, webhookWriter, statuses, events, lockEvents];
+  return { ...listeners, ...tasks, context, deletionWatch, watchers, background };
+}
 
-  const watchers = [context.serverTime, locks, policies, facts, certificates, roster];
+type State = ReturnType<typeof createState>;
+
+/** The state of locks and policies. */
+function createState(context: Context) {
+  // Two recorders, so that a flood of refusals cannot displace lockwarden's own Events, such as elections.
+  const events = createEventRecorder(context);
+  const lockEvents = createEventRecorder(context);
+  const locks = new LockWatches(context);
+  const policies = new Policies(context, locks);
   return {
+    events,
+    lockEvents,
+    locks,
+    policies,
+    facts: new SharedFacts(context),
+    checks: new PolicyChecks(context, policies.store),
+    statistics: new LockStatistics(context),
+    lockouts: new Lockouts(context),
+    failover: createFailover(context, policies.store, lockEvents),
+  };
+}
+
+function createListeners(
+  context: Context,
+  platform: Platform,
+  { policies, checks, lockouts, lockEvents }: State,
+) {
+  const { config, readiness, metrics } = context;
+  const recent = new RecentRejections();
+  const reporter = createReporter(context, policies, recent, lockEvents);
+  const report: Report = (write, decision, reviewUid) => {
+    reporter.report(write, decision, reviewUid);
+    lockouts.decided(write, decision);
+  };
+  const webhook = createWebhookServer(
     context,
-    health,
+    policies.store,
+    { report },
+    platform.createWebhookListener,
+    checks,
+  );
+  const readApi = config.readPort === null ? null : createReadApi(context, policies.store, recent);
+  const health = platform.createHealthServer(readiness, metrics.registry);
+  return {
+    recent,
+    reporter,
     webhook,
     readApi,
-    reporter,
-    leadership,
-    roster,
-    webhookWriter,
-    switchKeeper,
-    statuses,
-    heartbeat,
-    canary,
-    watchers,
-    leaderTasks: [webhookWriter, certificates, ...fences, failover, switchKeeper],
-    background: [...watchers, webhookWriter, statuses, events, lockEvents],
+    health,
+    servers: readApi === null ? [webhook] : [webhook, readApi],
   };
+}
+
+/** The election, the leader's tasks, and the proof that the API server calls lockwarden. */
+function createTasks(
+  context: Context,
+  { createClient, issuer }: Platform,
+  { events, policies, checks, failover }: State,
+  servers: ReturnType<typeof createListeners>['servers'],
+) {
+  const { config } = context;
+  const { store } = policies;
+  const leadership = new Leadership(context, createClient(), events);
+  const roster = new Roster(context, leadership);
+  const certificates = new ReplicaCertificates(context, { servers, leadership, roster, events, issuer });
+  const webhookWriter = new WebhookWriter(context, store, certificates);
+  const standInKeeper = new StandInKeeper(context, store);
+  const fences = config.fences ? [createFenceKeeper(context, store, checks)] : [];
+
+  const heartbeat = config.standIn ? new Heartbeat(context) : null;
+  const canary = new Canary(context, webhookWriter, heartbeat);
+  const guards = { webhookWriter, standInKeeper, heartbeat, canary };
+  const protection = new ProtectionReport(context, { store, ...guards });
+  const sources = { policies, checks, leadership, failover, standInKeeper, protection };
+  const statuses = new PolicyStatusWriter(context, sources);
+
+  const leaderTasks = [webhookWriter, certificates, ...fences, failover, standInKeeper, protection];
+  return { ...guards, leadership, roster, certificates, protection, statuses, leaderTasks };
 }
 
 /** Guards one cluster. `start` and `stop` may be called in any order, `stop` more than once. */
@@ -122,8 +191,8 @@ export class Server {
   readonly #components: ReturnType<typeof createComponents>;
   readonly #stopping = new AbortController();
   readonly #hurrying = new AbortController();
-  /** Set once the components are started. */
-  #ticker: NodeJS.Timeout | undefined;
+  readonly #ended = new AbortController();
+  #hasStarted = false;
   #stopped: Promise<void> | null = null;
 
   /** @throws LockwardenError when the kubeconfig cannot be used */
@@ -139,7 +208,7 @@ export class Server {
    */
   async start(): Promise<void> {
     const { context, watchers, reporter, leadership, leaderTasks } = this.#components;
-    const { webhookWriter, switchKeeper, heartbeat, canary } = this.#components;
+    const { webhookWriter, standInKeeper, heartbeat, canary } = this.#components;
     const { signal } = this.#stopping;
     const port = await this.#listen();
     await connect(context, signal);
@@ -148,13 +217,15 @@ export class Server {
     for (const component of [context.sync, ...watchers, reporter, heartbeat]) component?.start();
     webhookWriter.start(port);
     leadership.start(leaderTasks);
-    this.#ticker = setInterval(() => this.#tick(), tickMs).unref();
+    this.#hasStarted = true;
+    void repeat(() => this.#tick(), tickMs, context.sleep, this.#ended.signal);
+    this.#followPauses();
 
     await Promise.race([webhookWriter.registered, untilAborted(signal)]);
     if (this.#stopping.signal.aborted) return;
     context.logger.info({}, 'lockwarden registered');
     canary.start();
-    void context.sync.done.then(() => switchKeeper.enable());
+    void context.sync.done.then(() => standInKeeper.enable());
   }
 
   /** Resigns, unregisters a standalone process, and drains the connections. A second call cuts the shutdown short. */
@@ -177,6 +248,11 @@ export class Server {
     return port;
   }
 
+  #followPauses(): void {
+    const { memories, clock, sleep } = this.#components.context;
+    void repeat(() => memories.pauses.runs(clock.monotonicMs()), pulseMs, sleep, this.#ended.signal);
+  }
+
   #tick(): void {
     const { memories, serverTime, metrics, clock } = this.#components.context;
     memories.sweep(clock.monotonicMs());
@@ -187,10 +263,10 @@ export class Server {
 
   async #shutDown(): Promise<void> {
     const { context, health, heartbeat } = this.#components;
-    const hasStarted = this.#ticker !== undefined;
+    const hasStarted = this.#hasStarted;
     this.#stopping.abort();
     await shutDown({ ...this.#components, heartbeat: hasStarted ? heartbeat : null }, this.#hurrying.signal);
-    clearInterval(this.#ticker);
+    this.#ended.abort();
     await health.close();
     context.client.close();
   }
@@ -205,16 +281,53 @@ function createEventRecorder(context: Context): EventRecorder {
   });
 }
 
+function stopOf({ controls }: Context): FenceStop | null {
+  if (controls.isTurnedOff) return 'TurnedOff';
+  return controls.suspension === null ? null : 'Suspended';
+}
+
 function createFailover(context: Context, store: PolicyStore, events: EventRecorder): Failover {
   return new Failover({
     ...context,
     namespace: context.config.namespace,
-    deadHolderFor: (lock) => store.effectiveFor(lock)?.deadHolder ?? waiting,
+    deadHolderFor: (lock) =>
+      (stopOf(context) === null ? store.effectiveFor(lock)?.deadHolder : null) ?? waiting,
     holderPodOf: (lock) => context.memories.holderPod(lock),
+    olderKindOf: (lock) =>
+      olderKindOf(lock, (each) => context.memories.shown(each, context.clock.monotonicMs())?.state ?? null),
     nowMs: () => context.serverTime.estimateMs,
     recordEvent: (event) => events.record(event),
     count: (outcome) => context.metrics.deadHolders.inc({ outcome }),
   });
+}
+
+function createFenceKeeper(context: Context, store: PolicyStore, checks: PolicyChecks): FenceKeeper {
+  return new FenceKeeper({
+    ...context,
+    nowMs: () => context.serverTime.atLeastMs,
+    holderOf: (fence) => checks.holderOf(fence),
+    isUnlimited: (namespace) =>
+      store.labelsOf(context.config.namespace)[unlimitedLabel(namespace)] === 'unlimited',
+    stops: { namespace: context.config.namespace, current: () => stopOf(context) },
+    synced: context.sync.done,
+  });
+}
+
+function createIncidentRecorder(
+  context: Context,
+  recent: RecentRejections,
+  events: EventRecorder,
+): IncidentRecorder {
+  const recorder = new IncidentRecorder({
+    ...context,
+    ownNamespace: context.config.namespace,
+    holderPodOf: (lock) => context.memories.holderPod(lock),
+    nowMs: () => context.serverTime.estimateMs,
+    reporter: new IncidentReporter(context, events),
+  });
+  recent.subscribe(({ record }) => recorder.refused(record));
+  context.metrics.incidents.leaderless.follow(() => recorder.leaderless);
+  return recorder;
 }
 
 function createReporter(
@@ -223,7 +336,7 @@ function createReporter(
   recent: RecentRejections,
   events: EventRecorder,
 ): DecisionReporter {
-  const { config, memories, metrics, serverTime, clock, logger: log } = context;
+  const { config, memories, metrics, serverTime, clock, sleep, logger: log } = context;
   return new DecisionReporter({
     instance: config.replicaName,
     memories,
@@ -233,6 +346,7 @@ function createReporter(
     dropped: metrics.reviewsDropped,
     nowMs: () => serverTime.estimateMs,
     clock,
+    sleep,
     log,
   });
 }

@@ -8,12 +8,12 @@ import { describeLock, type LockRef } from '../core/lock.ts';
 import { mergeFacts, noFacts, type LockFacts } from '../core/shared-facts.ts';
 import type { MonotonicMs } from '../core/time.ts';
 import { isKind, KubeError, nullIf } from '../api-server/errors.ts';
-import { objectAt, stringAt } from '../api-server/json.ts';
+import { objectAt, textAt } from '../locks/json.ts';
 import { Loop } from '../api-server/loop.ts';
 import { isOlder, watchedObject, type WatchedObject } from '../api-server/resource.ts';
 import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
 import { Watch, type WatchSink } from '../api-server/watch.ts';
-import { assertionsMax, encodable } from './fact-entry.ts';
+import { storedAssertionsMax, encodable } from './fact-entry.ts';
 import {
   factsSelector,
   readShard,
@@ -144,7 +144,7 @@ export class SharedFacts {
     const name = shardOf(lock);
     const batch = this.#queue.get(name) ?? new Map<string, Queued>();
     const before = batch.get(describeLock(lock));
-    const all = mergeFacts(before?.facts ?? noFacts, facts, assertionsMax);
+    const all = mergeFacts(before?.facts ?? noFacts, facts, storedAssertionsMax);
     batch.set(describeLock(lock), { lock, facts: all, since: before?.since ?? since });
     this.#queue.set(name, batch);
   }
@@ -214,7 +214,7 @@ export class SharedFacts {
     const needed = withoutObsolete(known, (lock) => memories.isGone(lock), at, serverMs);
     const { lines, dropped } = withFacts(needed, batch.values(), at);
     const body = shardObject(name, this.#namespace, lines, version);
-    const bytes = Buffer.byteLength(stringAt(objectAt(body, 'data'), 'facts'));
+    const bytes = Buffer.byteLength(textAt(objectAt(body, 'data'), 'facts'));
     this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
     const isNew = version === '';
     const method = isNew ? 'POST' : 'PUT';

@@ -1,25 +1,31 @@
 /** Creates the webhook's HTTPS listener, and connects it to the judge. */
-import { createHandler, type Report } from '../webhook/handler.ts';
-import { Judge } from '../webhook/judge.ts';
+import { createHandler, type Report } from '../judge/handler.ts';
+import { Judge } from '../judge/judge.ts';
 import type { LockRef } from '../core/lock.ts';
 import { HolderProcesses } from '../api-server/holder-processes.ts';
+import { suspendedSettings } from '../judge/suspension.ts';
 import type { Log } from '../records/logger.ts';
-import { createApp } from '../webhook/app.ts';
-import { HttpsListener } from '../webhook/https.ts';
-import { connectionLimits, requestLimits } from '../webhook/limits.ts';
+import { requestLimits } from '../webhook/limits.ts';
 import type { DecisionReporter } from '../records/decision-reporter.ts';
 import type { PolicyStore } from '../policy/store.ts';
 import type { Context } from './context.ts';
+import type { PolicyChecks } from './policy-checks.ts';
+import { createHttpsListener, type WebhookListener } from './platform.ts';
 
 /** The listener; without a certificate until the first `reload`. */
 export function createWebhookServer(
   context: Context,
   store: PolicyStore,
   reporter: Pick<DecisionReporter, 'report'>,
-): HttpsListener {
-  const { config, client, identity, memories, metrics, readiness, clock, logger: log } = context;
-  const settingsFor = (lock: LockRef) => store.effectiveFor(lock)?.settings ?? null;
-  const processes = new HolderProcesses(client);
+  createListener = createHttpsListener,
+  checks?: PolicyChecks,
+): WebhookListener {
+  const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = context;
+  const settingsFor = (lock: LockRef) => {
+    const settings = store.effectiveFor(lock)?.settings ?? null;
+    return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;
+  };
+  const processes = new HolderProcesses(client, undefined, context.sleep);
   const judge = new Judge({
     memories,
     monotonicNow: () => clock.monotonicMs(),
@@ -32,26 +38,31 @@ export function createWebhookServer(
     processOf: (question) => processes.lookUp(question),
     metrics,
   });
-  const handler = createApp({
-    judge: createHandler(judge, reportAfterAnswer(reporter, log)),
+  const app = {
+    judge: createHandler(judge, reportAfterAnswer(reporter, log, checks), checks?.reviewer),
     settingsFor,
     ownNamespace: config.namespace,
     limits: requestLimits,
     clock,
     log,
     metrics: metrics.webhook,
-  });
-  return new HttpsListener({ handler, limits: connectionLimits, metrics: metrics.webhook, readiness });
+  };
+  return createListener(app, readiness);
 }
 
 /**
  * Reports on the next tick, when the answer has been written. It must not be later: the callback holds on to the review, and under load many
  * reviews would survive the garbage collector's young generation.
  */
-function reportAfterAnswer(reporter: Pick<DecisionReporter, 'report'>, log: Log): Report {
+function reportAfterAnswer(
+  reporter: Pick<DecisionReporter, 'report'>,
+  log: Log,
+  checks?: PolicyChecks,
+): Report {
   return (write, decision, reviewUid) =>
     process.nextTick(() => {
       try {
+        checks?.holders.judged(write, decision);
         reporter.report(write, decision, reviewUid);
       } catch (error) {
         log.error({ err: error }, 'a decision could not be told of');

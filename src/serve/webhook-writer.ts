@@ -1,19 +1,26 @@
 /** Watches the ValidatingWebhookConfiguration on every replica. The leader writes it from the policies and the CA bundle. */
 import { splitBundle } from '../certificates/bundle.ts';
+import { recordKinds } from '../core/lock.ts';
 import { NotLeading, type Term } from '../election/term.ts';
 import { messageOf } from '../errors.ts';
 import { timeoutMsDefault } from '../api-server/client.ts';
-import { KubeError } from '../api-server/errors.ts';
-import { arrayAt, type JsonObject } from '../api-server/json.ts';
+import { KubeError, nullIf } from '../api-server/errors.ts';
+import { listAt, type JsonObject } from '../locks/json.ts';
 import { KeptObject, type KeepResult } from '../api-server/kept-object.ts';
 import { Loop } from '../api-server/loop.ts';
 import { untilAborted } from '../api-server/ports.ts';
-import { configurationName, configurationsPath, desiredConfiguration } from '../cel/webhook-configuration.ts';
+import {
+  configurationName,
+  configurationsPath,
+  desiredConfiguration,
+  configurationPath,
+} from '../cel/webhook-configuration.ts';
 import { drift } from '../cel/webhook-drift.ts';
 import { writeLimitsOf, type LeaderTask } from '../election/leader-task.ts';
 import { webhookAddress } from './address.ts';
 import { ObservedObject } from '../api-server/observed-object.ts';
 import { callClasses, unnamedNotLocks } from '../policy/classes.ts';
+import { Derived } from '../policy/derived.ts';
 import type { PolicyStore } from '../policy/store.ts';
 import type { Context } from './context.ts';
 
@@ -31,9 +38,21 @@ const retryCapMs = 3_000;
 const place = { collection: configurationsPath, name: configurationName };
 const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: apply lockwarden’s manifests again to have locks guarded, or let it create one`;
 
+/** The part of the configuration that depends on policies. */
+function callsOf(store: PolicyStore, { namespace, inspectRenewals }: Context['config']) {
+  const renewals = inspectRenewals ? 'inspect' : 'skip';
+  return {
+    leases: { renewals, ...callClasses(store, ['Lease'], namespace) },
+    records: { renewals, ...callClasses(store, recordKinds, namespace) },
+    notLocks: unnamedNotLocks(store),
+  } as const;
+}
+
+type Calls = ReturnType<typeof callsOf>;
+
 export class WebhookWriter implements LeaderTask {
   readonly #context: Context;
-  readonly #store: PolicyStore;
+  readonly #calls: Derived<Calls>;
   readonly #certificates: Certificates;
   readonly #observed: ObservedObject;
   readonly #registered = Promise.withResolvers<undefined>();
@@ -44,7 +63,8 @@ export class WebhookWriter implements LeaderTask {
   /** Null unless this replica leads. */
   #loop: Loop | null = null;
   #running = Promise.resolve();
-  #desired: JsonObject | null = null;
+  #built: { readonly caBundle: string; readonly calls: Calls; readonly configuration: JsonObject } | null =
+    null;
   /** The bundle that was written last in this term; null: none yet. */
   #published: string | null = null;
   /** Whether the missing configuration was already logged. */
@@ -52,7 +72,7 @@ export class WebhookWriter implements LeaderTask {
 
   constructor(context: Context, store: PolicyStore, certificates: Certificates) {
     this.#context = context;
-    this.#store = store;
+    this.#calls = new Derived(store, context.clock, () => callsOf(store, context.config));
     this.#certificates = certificates;
     this.#observed = new ObservedObject(place, {
       ...context,
@@ -78,6 +98,18 @@ export class WebhookWriter implements LeaderTask {
 
   wake(): void {
     this.#loop?.wake();
+  }
+
+  /** The stored configuration, as last seen. */
+  get configuration(): JsonObject | null {
+    return this.#observed.object;
+  }
+
+  /** The API server must confirm an absence, because the watch may have missed a new configuration. @throws KubeError */
+  async isDeleted(signal: AbortSignal): Promise<boolean> {
+    if (!this.#observed.known || this.configuration !== null) return false;
+    const request = this.#context.client.request({ method: 'GET', path: configurationPath, signal });
+    return (await request.catch(nullIf('not-found'))) === null;
   }
 
   /** Rereads the configuration, and restores it if it differs. Call this when it may have changed or may not be in effect. */
@@ -128,9 +160,13 @@ export class WebhookWriter implements LeaderTask {
     this.#context.logger.info({ configuration: configurationName }, 'webhook removed');
   }
 
+  get #desired(): JsonObject | null {
+    return this.#built?.configuration ?? null;
+  }
+
   /** Whether the stored configuration has entries, so that calls may arrive. */
   get #hasEntries(): boolean {
-    return arrayAt(this.#observed.object, 'webhooks').length > 0;
+    return listAt(this.#observed.object, 'webhooks').length > 0;
   }
 
   #changed(): void {
@@ -142,24 +178,31 @@ export class WebhookWriter implements LeaderTask {
   }
 
   async #check(term: Term): Promise<number> {
-    const { config, sync } = this.#context;
+    const { sync } = this.#context;
     const caBundle = this.#certificates.serving.caBundle();
     if (caBundle === null || !sync.isDone) return tickMs;
     // The first registration waits for a certificate. An existing one is updated without waiting, because calls already arrive.
     if (!this.#certificates.isServing && !this.#hasEntries) return tickMs;
-    const renewals = config.inspectRenewals ? 'inspect' : 'skip';
-    const desired = desiredConfiguration({
+    const desired = this.#configurationFor(caBundle, this.#calls.read().value);
+    const result = await this.#kept.keep(desired, { ...writeLimitsOf(term), mayCreate: true });
+    this.#report(result, caBundle);
+    return result.kind === 'contested' ? result.waitMs : tickMs;
+  }
+
+  /** The writer checks every second, and the configuration of a large cluster takes milliseconds to build and to compare. */
+  #configurationFor(caBundle: string, calls: Calls): JsonObject {
+    if (this.#built?.caBundle === caBundle && this.#built.calls === calls) return this.#built.configuration;
+    const { config } = this.#context;
+    const configuration = desiredConfiguration({
       address: webhookAddress(config, this.#port),
       caBundle,
       ownNamespace: config.namespace,
-      leases: { renewals, ...callClasses(this.#store, ['Lease'], config.namespace) },
-      records: { renewals, ...callClasses(this.#store, ['ConfigMap', 'Endpoints'], config.namespace) },
-      notLocks: unnamedNotLocks(this.#store),
+      enforcement: config.enforcement,
+      ...calls,
+      reviewsFences: config.fences,
     });
-    this.#desired = { ...desired };
-    const result = await this.#kept.keep(this.#desired, { ...writeLimitsOf(term), mayCreate: true });
-    this.#report(result, caBundle);
-    return result.kind === 'contested' ? result.waitMs : tickMs;
+    this.#built = { caBundle, calls, configuration: { ...configuration } };
+    return this.#built.configuration;
   }
 
   #report(result: KeepResult, caBundle: string): void {

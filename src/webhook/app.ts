@@ -15,11 +15,11 @@ import { canaryName } from '../core/canary.ts';
 import type { WebhookMetrics, MalformedCause } from '../metrics/metrics.ts';
 import type { Log } from '../records/logger.ts';
 import { BodyReader, type Body } from './body.ts';
-import type { ReviewHandler } from './handler.ts';
-import type { JudgePorts } from './judge.ts';
+import type { ReviewHandler } from '../judge/handler.ts';
+import type { JudgePorts } from '../judge/judge.ts';
 import type { RequestLimits } from './limits.ts';
-import { errored, type AdmissionReviewResponse } from './response.ts';
-import { findUid, parseReview, type AdmissionRequest } from './review.ts';
+import { errored, type AdmissionReviewResponse } from '../judge/response.ts';
+import { findUid, parseReview, type AdmissionRequest } from '../judge/review.ts';
 import { answerUnjudged } from './unjudged.ts';
 
 export interface AppOptions {

@@ -19,7 +19,7 @@ import type { ConnectionLimits } from './limits.ts';
 import { listenOn } from './listen.ts';
 import type { WebhookMetrics } from '../metrics/metrics.ts';
 import type { Readiness } from './readiness.ts';
-import { errored } from './response.ts';
+import { errored } from '../judge/response.ts';
 
 /** The served certificate: the chain (leaf first) and the leaf's private key, both PEM. */
 export interface ServedCertificate {
@@ -54,7 +54,7 @@ export class HttpsListener {
   /**
    * The connections that use the current certificate, each with its pending response (the latest, if requests are pipelined). Do not use a
    * Set of responses. A small Set that changes on each request is often reallocated, and the old copies keep responses alive into the old
-   * generation. That was a sixth of all allocated memory, and caused most major collections (docs/performance.md).
+   * generation. That was a sixth of all allocated memory, and caused most major collections.
    */
   readonly #current = new Map<Socket, ServerResponse | null>();
   /** SHA-256 of the leaf that is served now; null: there is none, and new connections are turned away. */

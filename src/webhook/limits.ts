@@ -1,6 +1,6 @@
 /** The limits of the webhook's HTTPS server, each with its reason. */
 import type { ServerOptions } from 'node:https';
-import { reviewBytesMax } from './bounds.ts';
+import { reviewBytesMax } from '../judge/bounds.ts';
 
 export type RequestLimits = Readonly<typeof requestLimits>;
 

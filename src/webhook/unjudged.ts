@@ -7,8 +7,8 @@ import { describeLock, type LockRef } from '../core/lock.ts';
 import type { Settings } from '../core/settings.ts';
 import { lockKindOf } from '../locks/registry.ts';
 import { nameOf } from '../locks/write.ts';
-import { allowed, couldNotJudge, denied, type AdmissionReviewResponse } from './response.ts';
-import type { AdmissionRequest } from './review.ts';
+import { allowed, couldNotJudge, denied, type AdmissionReviewResponse } from '../judge/response.ts';
+import type { AdmissionRequest } from '../judge/review.ts';
 
 /** `why` is the cause of the failure, as a lower-case clause. Never throws. */
 export function answerUnjudged(

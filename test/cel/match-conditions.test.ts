@@ -17,20 +17,20 @@ describe.each([
   'fails-open-or-a-plain-renewal',
 ] as const)('%s', (name) => {
   test.each(['leases', 'records'] as const)('is one condition with balanced parentheses for %s', (group) => {
-    const conditions = lockConditions(group, name, notLocks);
+    const conditions = lockConditions(group, name, notLocks, 'own');
     expect(conditions).toMatchObject([{ name }]);
     const code = conditions[0]!.expression.replaceAll(/'(?:[^'\\]|\\.)*'/gu, '');
     expect(code.split('(')).toHaveLength(code.split(')').length);
   });
 
   test('first checks that a ConfigMap has a record', () =>
-    expect(lockConditions('records', name, [])[0]?.expression).toMatch(
+    expect(lockConditions('records', name, [], 'own')[0]?.expression).toMatch(
       /^\(\(\(object != null\) &&\n\('control-plane\.alpha\.kubernetes\.io\/leader' in /u,
     ));
 });
 
 test('there is no condition if every write is sent', () =>
-  expect(lockConditions('leases', 'a-lock', [])).toEqual([]));
+  expect(lockConditions('leases', 'a-lock', [], 'own')).toEqual([]));
 
 describe('CEL', () => {
   test('terms are kept apart', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { desiredConfiguration, type ConfigurationOptions } from '../../src/cel/webhook-configuration.ts';
 import { drift } from '../../src/cel/webhook-drift.ts';
 
@@ -78,10 +78,10 @@ describe('the webhook configuration', () => {
       },
     });
     const entries = webhooks.map((each) => {
-      const [selected] = arrayAt(objectAt(each, 'namespaceSelector'), 'matchExpressions');
-      const conditions = arrayAt(each, 'matchConditions').map((condition) => stringAt(condition, 'name'));
-      const values = arrayAt(selected, 'values').join(' ');
-      return [each['name'], each['failurePolicy'], `${stringAt(selected, 'operator')} ${values}`, conditions];
+      const [selected] = listAt(objectAt(each, 'namespaceSelector'), 'matchExpressions');
+      const conditions = listAt(each, 'matchConditions').map((condition) => textAt(condition, 'name'));
+      const values = listAt(selected, 'values').join(' ');
+      return [each['name'], each['failurePolicy'], `${textAt(selected, 'operator')} ${values}`, conditions];
     });
     const leases = 'leases.lockwarden.dev';
     expect(entries).toEqual([
@@ -131,7 +131,7 @@ describe('drift', () => {
     ['failurePolicy', { failurePolicy: 'Fail' }],
     ['clientConfig.caBundle', { clientConfig: { url: 'https://127.0.0.1:9443/admit' } }],
     ['objectSelector.matchLabels', { objectSelector: { matchLabels: { a: 'b' } } }],
-    ['matchConditions[1]', { matchConditions: [...arrayAt(desired.webhooks[1], 'matchConditions'), 'off'] }],
+    ['matchConditions[1]', { matchConditions: [...listAt(desired.webhooks[1], 'matchConditions'), 'off'] }],
     ['matchConditions', { matchConditions: undefined }],
     ['unknownField', { unknownField: true }],
   ])('is found in %s', (path, change) => {

@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { timerSleep } from '../../src/api-server/ports.ts';
+import { webCryptoIssuer } from '../../src/certificates/issuer.ts';
+import { objectAt, type JsonObject } from '../../src/locks/json.ts';
 import { secretData } from '../../src/certificates/authority-state.ts';
 import { CertificateRotator } from '../../src/certificates/certificate-rotator.ts';
 import { ClusterView } from '../../src/certificates/observed-bundle.ts';
@@ -36,12 +38,19 @@ function lead(term: Partial<Term> = {}, isStandalone = false, nowMs: number | nu
   const clock = new ManualTime();
   const logger = new RecordingLogger();
   const hooks = { onPlan: vi.fn(), onStep: vi.fn(), onFailure: vi.fn(), onChange: vi.fn() };
-  const options = { ...hooks, client: server.client, namespace: 'own', clock, logger };
+  const options = { ...hooks, client: server.client, namespace: 'own', clock, sleep: timerSleep, logger };
   const store = new SecretStore({ ...options, isStandalone, identity: { cluster: 'here' } });
   const { replicas } = serving(first);
   const view = new ClusterView({ clock, hosts, lifetimes, nowMs: () => nowMs, replicas: () => replicas });
   view.observe(configuration(bundle(first)));
-  const rotator = new CertificateRotator({ ...hooks, store, view, logger, sleep: clock.sleep });
+  const rotator = new CertificateRotator({
+    ...hooks,
+    store,
+    view,
+    issuer: webCryptoIssuer,
+    logger,
+    sleep: clock.sleep,
+  });
 
   const beginTerm = () => {
     const ending = new AbortController();

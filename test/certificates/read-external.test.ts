@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import { timerSleep } from '../../src/api-server/ports.ts';
 import { readExternal, type ExternalFiles } from '../../src/certificates/read-external.ts';
 import { noOffer } from '../../src/certificates/source.ts';
 import { secretData } from '../../src/certificates/authority-state.ts';
@@ -88,7 +89,13 @@ describe('an external certificate', () => {
   ])('comes from a Secret that %s, and a problem is logged once', async (_, secrets, reason) => {
     const server = await startFakeApiServer();
     const logger = new RecordingLogger();
-    const options = { client: server.client, clock: new ManualTime(), logger, onChange: vi.fn() };
+    const options = {
+      client: server.client,
+      clock: new ManualTime(),
+      sleep: timerSleep,
+      logger,
+      onChange: vi.fn(),
+    };
     const source = secretSource('tls', { ...options, namespace: 'own' });
     onTestFinished(() => source.stop().then(() => server.close()));
     source.start();

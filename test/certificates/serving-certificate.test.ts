@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { webCryptoIssuer } from '../../src/certificates/issuer.ts';
 import { chainOf } from '../../src/certificates/certificate.ts';
 import { ClusterView } from '../../src/certificates/observed-bundle.ts';
 import { ServingCertificate, type CertificateServer } from '../../src/certificates/serving-certificate.ts';
@@ -38,6 +39,7 @@ beforeEach(async () => {
   logger = new RecordingLogger();
   view = new ClusterView({ clock: time, hosts, lifetimes, nowMs: () => nowMs, replicas: () => [] });
   serving = new ServingCertificate({
+    issuer: webCryptoIssuer,
     source,
     view,
     servers: [{ reload, withhold: () => events.push('withhold') }],

@@ -7,7 +7,7 @@ import {
   NotLeading,
   type ElectionEvent,
   type ElectorOptions,
-  type Term,
+  type ElectedTerm,
 } from '../../src/election/elector.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { ElectionClock, settle } from './support/election-clock.ts';
@@ -21,7 +21,7 @@ let stop: AbortController;
 /** The callback calls, in order. */
 let calls: string[];
 let errors: unknown[];
-let terms: Term[];
+let terms: ElectedTerm[];
 const unhandled: unknown[] = [];
 const onUnhandled = (error: unknown): void => void unhandled.push(error);
 

@@ -7,7 +7,7 @@ import { podDefaults } from '../../src/election/pod.ts';
 import { LeaseConflict, leaseLock, type ElectionLock } from '../../src/election/lease-lock.ts';
 import { microTime } from '../../src/api-server/times.ts';
 import { recordOf, specOf, type LeaseRecord } from '../../src/election/record.ts';
-import { objectAt } from '../../src/api-server/json.ts';
+import { objectAt } from '../../src/locks/json.ts';
 import {
   failure,
   configFor,

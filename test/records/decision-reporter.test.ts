@@ -1,5 +1,6 @@
 /** A decision: in the log, as an Event and in the read API. */
 import { beforeEach, describe, expect, it } from 'vitest';
+import { timerSleep } from '../../src/api-server/ports.ts';
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
@@ -64,6 +65,7 @@ beforeEach(() => {
   reporter = new DecisionReporter({
     instance: 'replica-0',
     clock: { monotonicMs: () => monotonicMs(now) },
+    sleep: timerSleep,
     nowMs: () => Date.parse(record().firstSeen) + now,
     log: { info: logAt('info'), warn: logAt('warn') },
     events: {

@@ -9,11 +9,13 @@ import {
   type LockFacts,
 } from '../../src/core/shared-facts.ts';
 import { serverMs } from '../../src/core/time.ts';
-import { assertionsMax, encodable, lineOf, readLine } from '../../src/serve/fact-entry.ts';
+import { storedAssertionsMax, encodable, lineOf, readLine } from '../../src/serve/fact-entry.ts';
 import { lock, t0 } from '../support/locks.ts';
 
 const uid = '705ab4f5-6393-11e8-b7cc-42010a800002';
 const pod = { namespace: 'team', name: 'op-7d4b9', uid: '805ab4f5-6393-11e8-b7cc-42010a800002' };
+/** A resource version as on GKE. */
+const long = 1_760_000_000_000_000_000n;
 const assertionOf = (more: Partial<Assertion> = {}): Assertion => ({
   uid,
   version: 5,
@@ -48,11 +50,18 @@ describe('a line', () => {
     );
   });
 
+  it('has versions of 19 digits as text, in a layout that older replicas leave alone', () => {
+    const facts = { asserted: [], deleted: deleted({ version: long + 1n }) };
+    const line = lineOf(lock, facts) ?? '';
+    expect(line).toContain(' [2,[],["1760000000000000001",');
+    expect(readLine(line)).toEqual({ lock, facts });
+  });
+
   const name = fc.stringMatching(/^[a-z][a-z0-9.-]{0,40}$/);
   const anyPod = fc.option(fc.record({ namespace: name, name, uid: name }));
   const assertion: fc.Arbitrary<Assertion> = fc.record({
     uid: fc.constantFrom('u1', 'u2'),
-    version: fc.integer({ min: 1, max: 1_000_000 }),
+    version: fc.oneof(fc.integer({ min: 1, max: 1_000_000 }), fc.bigInt(long, long + 1_000n)),
     holder: fc.string({ minLength: 1, maxLength: 256 }),
     pod: anyPod,
     acquireTime: fc.option(fc.string({ minLength: 1, maxLength: 64 })),
@@ -69,7 +78,7 @@ describe('a line', () => {
           fc.constantFrom(deleted(), deleted({ holderPod: null, stampedAt: null, attribution: 'holder' })),
         ),
         (ref, asserted, deletion) => {
-          const facts = mergeFacts(noFacts, { asserted, deleted: deletion }, assertionsMax);
+          const facts = mergeFacts(noFacts, { asserted, deleted: deletion }, storedAssertionsMax);
           const line = lineOf(ref, facts);
           if (line === null) return;
           expect(line).not.toContain('\n');

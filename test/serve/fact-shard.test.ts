@@ -11,6 +11,7 @@ import {
   withoutObsolete,
   type Lines,
 } from '../../src/serve/fact-shard.ts';
+import { heapKeptBy } from '../support/heap.ts';
 import { t0 } from '../support/locks.ts';
 
 const shard = 'lockwarden-facts-03';
@@ -133,5 +134,17 @@ describe('the lines of a ConfigMap', () => {
     expect(dropped).toBe(many.length - lines.size);
     expect(lines.has(`lease/team/${one.name}`)).toBe(false);
     expect(lines.has(`endpoints/team/${locks.at(-1)!.name}`)).toBe(true);
+  });
+});
+
+describe('the memory of a ConfigMap', () => {
+  it('grows with its lines, and not with the versions in which they arrived', () => {
+    const all = locks.map((lock) => lineOf(lock, facts(1, 'h'.repeat(256))));
+    const { value, bytes } = heapKeptBy(() =>
+      all.reduce((known, _, last) => read(all.slice(0, last + 1).join('\n'), known).lines, none),
+    );
+    expect(textOf(value)).toEqual(all);
+    // The lines have 100 KiB, and all versions together 15 MiB.
+    expect(bytes).toBeLessThan(4 * 1024 * 1024);
   });
 });

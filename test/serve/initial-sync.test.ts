@@ -1,8 +1,7 @@
-import { afterEach, expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { InitialSync } from '../../src/serve/initial-sync.ts';
 import { Readiness } from '../../src/webhook/readiness.ts';
-
-afterEach(() => vi.useRealTimers());
+import { ManualTime } from '../api-server/support/manual-time.ts';
 
 test.each([
   ['', false, 'waiting for Lease, LockPolicy'],
@@ -15,15 +14,16 @@ test.each([
   ['nodes Lease LockPolicy', false, 'waiting for NodeLease'],
   ['Lease LockPolicy nodes', true, 'going on without NodeLease'],
   ['Lease LockPolicy nodes NodeLease', true, 'ok'],
-])('after %j, readiness is %s: %s', (steps, ready, why) => {
-  vi.useFakeTimers();
+])('after %j, readiness is %s: %s', async (steps, ready, why) => {
+  const time = new ManualTime();
   const readiness = new Readiness(['caches']);
-  const sync = new InitialSync(readiness);
+  const sync = new InitialSync(readiness, time.sleep);
   sync.start();
   for (const step of `ClusterLockPolicy Namespace ConfigMap Endpoints SharedFacts ${steps}`.split(' ')) {
-    if (step === 'timeout') vi.advanceTimersByTime(10_000);
+    if (step === 'timeout') time.advance(10_000);
     else if (step === 'nodes') sync.addOptional('NodeLease');
     else sync.listed(step);
+    await Promise.resolve();
   }
   expect(readiness.states()).toMatchObject([{ ready, why }]);
 });

@@ -1,8 +1,7 @@
-import { KubeConfig } from '@kubernetes/client-node';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Elector, type ElectionEnd } from '../../src/election/elector.ts';
 import { Leadership } from '../../src/serve/leadership.ts';
-import { configure } from './fixture.ts';
+import { configure, server } from './fixture.ts';
 
 it('waits longer after each failed term, and rejoins quickly after a lost Lease', async () => {
   const ends: (ElectionEnd | Error)[] = ['failed', new Error('defect'), 'failed', 'lost', 'lost'];
@@ -17,12 +16,7 @@ it('waits longer after each failed term, and rejoins quickly after a lost Lease'
     if (ends.length === 0) void leadership.resign();
     return Promise.resolve();
   };
-  const kubeconfig = new KubeConfig();
-  kubeconfig.loadFromClusterAndUser(
-    { name: 'unused', server: 'https://unused.invalid', skipTLSVerify: false },
-    { name: 'unused' },
-  );
-  const leadership = new Leadership({ ...configure({}), sleep }, kubeconfig, { record: vi.fn() });
+  const leadership = new Leadership({ ...configure({}), sleep }, server.client, { record: vi.fn() });
   onTestFinished(async () => {
     await leadership.resign();
     run.mockRestore();

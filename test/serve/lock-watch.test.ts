@@ -1,8 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { canaryName } from '../../src/core/canary.ts';
+import { LockMemories } from '../../src/judge/lock-memories.ts';
+import { electionName } from '../../src/serve/leadership.ts';
+import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
 import { LockWatches } from '../../src/serve/lock-watch.ts';
 import { failure, type Asked } from '../api-server/support/fake-api-server.ts';
-import { context, metric, server, time } from './fixture.ts';
+import { context, logger, metric, server, time } from './fixture.ts';
 
 const node = {
   metadata: { namespace: 'kube-node-lease', name: 'node-1', uid: 'n', resourceVersion: '7' },
@@ -36,6 +40,32 @@ async function untilWatched(count: number, items: readonly unknown[] = []): Prom
 }
 
 describe('the watches on locks', () => {
+  it('warn of other programs’ locks in lockwarden’s namespace', async () => {
+    const { namespace } = context.config;
+    const names = [electionName, canaryName, heartbeatLeaseName, 'orders'];
+    watches.start();
+    await untilWatched(
+      3,
+      names.map((name) => ({ ...node, metadata: { ...node.metadata, namespace, name } })),
+    );
+    expect(logger.fields.filter((fields) => 'lock' in fields)).toMatchObject([
+      { lock: `lease/${namespace}/orders` },
+    ]);
+  });
+
+  it.each([
+    [4, []],
+    [2, [{ locks: 2 }]],
+  ])('warn once if a limit of %i locks is reached', async (locksMax, warnings) => {
+    watches = new LockWatches({ ...context, memories: new LockMemories({ locksMax }) });
+    watches.start();
+    await untilWatched(
+      3,
+      ['a', 'b', 'c'].map((name) => ({ ...node, metadata: { ...node.metadata, namespace: 'team', name } })),
+    );
+    expect(logger.fields.filter((fields) => 'locks' in fields)).toMatchObject(warnings);
+  });
+
   it('leave out the Leases of nodes', async () => {
     watches.start();
     const leases = '/apis/coordination.k8s.io/v1/leases metadata.namespace!=kube-node-lease';
@@ -89,8 +119,13 @@ describe('the watches on locks', () => {
         { fine: false, why: 'NodeLease not connected: the API server failed: no etcd' },
       ]),
     );
-    await untilWatched(1);
-    await vi.waitFor(() => expect(context.readiness.details()).toMatchObject([{ fine: true, why: 'ok' }]));
+    // An error is not an event.
+    expect(await metric(age)).toBeUndefined();
+    time.advance(await time.asleep(250, 500));
+    (await server.next()).reply(200, { metadata: { resourceVersion: '7' }, items: [] });
+    (await server.next()).stream().event('ADDED', node);
+    await vi.waitFor(async () => expect(await metric(age)).toBe(0));
+    expect(context.readiness.details()).toMatchObject([{ fine: true, why: 'ok' }]);
     time.advance(2_500);
     expect(await metric(age)).toBe(2.5);
   });

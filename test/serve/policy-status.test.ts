@@ -3,10 +3,10 @@ import type { LockRef } from '../../src/core/lock.ts';
 import { PolicyStatusWriter } from '../../src/serve/policy-status.ts';
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
-import { objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { objectAt, type JsonObject } from '../../src/locks/json.ts';
 import type { PolicyRef } from '../../src/policy/policy-ref.ts';
 import { context, logger, server, time } from './fixture.ts';
-import { switchScope } from '../../src/cel/switch-terms.ts';
+import { standInScope } from '../../src/stand-in/terms.ts';
 import { LockWatches } from '../../src/serve/lock-watch.ts';
 import { Policies } from '../../src/serve/policies.ts';
 
@@ -41,9 +41,11 @@ beforeEach(() => {
   policies.store.putNamespace('team', {});
   policies.store.put({ ref, generation: 1, spec: {} });
   leadership = { leads: true };
-  const switchKeeper = { activeScope: switchScope(policies.store, 'own') };
+  const standInKeeper = { activeScope: standInScope(policies.store, 'own') };
   const failover = { outlook: () => null };
-  writer = new PolicyStatusWriter(context, { policies, leadership, switchKeeper, failover });
+  const guard = { webhook: 'called', isSuspended: false, standsInFor: () => false } as const;
+  const protection = { guard, stateOf: () => 'Enforcing' as const };
+  writer = new PolicyStatusWriter(context, { policies, leadership, standInKeeper, failover, protection });
   observe({});
 });
 
@@ -107,6 +109,37 @@ describe('the status writer', () => {
     expect(statusWritten()).toEqual({ rejections: 41 });
     await writer.refresh();
     expect(written).toHaveLength(1);
+  });
+
+  it('saves each valid generation once, even if the CRD drops it', async () => {
+    await writer.refresh();
+    const { lastValid, ...dropped } = statusWritten();
+    expect(lastValid).toEqual({ generation: 1, spec: '{}' });
+    observe(dropped, '8');
+    await writer.refresh();
+    expect(written).toHaveLength(1);
+  });
+
+  it('saves on a follower the last valid version that the leader has missed', async () => {
+    leadership.leads = false;
+    policies.store.put({ ref, generation: 2, spec: { enforcement: 'Audit' } });
+    policies.store.put({ ref, generation: 3, spec: { enforcement: 'Nothing' } });
+    observe({ lastValid: { generation: 1, spec: '' } });
+    await writer.refresh();
+    expect(statusWritten()).toMatchObject({ lastValid: { generation: 2, spec: '{"enforcement":"Audit"}' } });
+  });
+
+  it('rests nineteen times as long as a pass has computed', async () => {
+    const listLocks = context.memories.locks.bind(context.memories);
+    context.memories.locks = () => {
+      time.advance(4);
+      return listLocks();
+    };
+    await writer.refresh();
+    const second = writer.refresh();
+    expect(await time.asleep(1, 1_000)).toBe(76);
+    time.advance(76);
+    await second;
   });
 
   it('stops when leadership is lost', async () => {

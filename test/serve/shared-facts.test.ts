@@ -4,7 +4,7 @@ import type { LockFacts } from '../../src/core/shared-facts.ts';
 import { lineOf } from '../../src/serve/fact-entry.ts';
 import { shardOf } from '../../src/serve/fact-shard.ts';
 import { SharedFacts } from '../../src/serve/shared-facts.ts';
-import { objectAt, stringAt } from '../../src/api-server/json.ts';
+import { objectAt, textAt } from '../../src/locks/json.ts';
 import { failure, type Asked } from '../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time } from './fixture.ts';
 import { Recorded } from '../api-server/support/recorder.ts';
@@ -24,7 +24,7 @@ const configMap = (version: number, lines: readonly (string | null)[], of = name
   metadata: { name: of, namespace: 'own', uid: 'x', resourceVersion: String(version) },
   data: { facts: lines.map((each) => `${each ?? ''}\n`).join('') },
 });
-const textOf = (asked: Asked): string => stringAt(objectAt(asked.body, 'data'), 'facts');
+const textOf = (asked: Asked): string => textAt(objectAt(asked.body, 'data'), 'facts');
 
 let received: Recorded;
 let shared: SharedFacts;
@@ -177,7 +177,7 @@ describe('published facts', () => {
     time.advance(await time.asleep(1, 25));
     const second = await server.next();
     expect(objectAt(second.body, 'metadata')['name']).not.toBe(name);
-    second.reply(201, configMap(102, [], stringAt(objectAt(second.body, 'metadata'), 'name')));
+    second.reply(201, configMap(102, [], textAt(objectAt(second.body, 'metadata'), 'name')));
     time.advance(await time.asleep(1, 25));
     const third = await server.next();
     expect([third.method, objectAt(third.body, 'metadata')['resourceVersion']]).toEqual(['PUT', '101']);
@@ -190,8 +190,8 @@ describe('published facts', () => {
     shared.publish(lock, facts(5));
     (await server.next()).reply(500, failure(500, 'InternalError'));
     time.advance(await time.asleep(250, 500));
-    (await server.next()).reply(429, failure(429, 'TooManyRequests'), { 'retry-after': '3' });
-    time.advance(await time.asleep(3000, 3000));
+    (await server.next()).reply(429, failure(429, 'TooManyRequests'), { 'retry-after': '30' });
+    time.advance(await time.asleep(30_000, 30_000));
     const write = await server.next();
     expect(textOf(write)).toBe(`${lineOf(lock, facts(5))!}\n`);
     write.reply(201, configMap(101, []));
@@ -294,7 +294,7 @@ describe('at shutdown', () => {
     const stopped = shared.stop();
     for (const version of [101, 102]) {
       const write = await server.next();
-      write.reply(201, configMap(version, [], stringAt(objectAt(write.body, 'metadata'), 'name')));
+      write.reply(201, configMap(version, [], textAt(objectAt(write.body, 'metadata'), 'name')));
     }
     await stopped;
     shared.publish(lock, facts(6));

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { untilAborted } from '../../src/api-server/ports.ts';
+import { timerSleep, untilAborted } from '../../src/api-server/ports.ts';
 import type { ServeOptions } from '../../src/config.ts';
 import { shutDown, type ShutdownComponents } from '../../src/serve/shutdown.ts';
 import { configure, logger, standalone } from './fixture.ts';
@@ -13,13 +13,13 @@ function run(options: Partial<ServeOptions>, overrides: Partial<ShutdownComponen
   const step = (name: string) => () => Promise.resolve(void calls.push(name));
   const hurry = new AbortController();
   const components: ShutdownComponents = {
-    context: configure(options),
+    context: { ...configure(options), sleep: timerSleep },
     canary: { stop: step('canary') },
     heartbeat: { stop: step('heartbeat'), release: step('release') },
     roster: { leave: () => step('leave')().then(() => true) },
     leadership: { resign: step('resign') },
     webhookWriter: { remove: step('unregister') },
-    switchKeeper: { remove: step('switch') },
+    standInKeeper: { remove: step('switch') },
     webhook: { drain: step('drain') },
     readApi: { close: step('readApi') },
     reporter: { stop: () => calls.push('reporter') },
@@ -76,7 +76,8 @@ test.each([
   [standalone, 100, 100],
   [standalone, 60_000, 200],
   [{}, 100, 100],
-  [{}, 60_000, 5_000],
+  [{ ...standalone, leaderElect: true }, 60_000, 5_000],
+  [{}, 60_000, 15_000],
 ])('with %j and a grace period of %i ms, the drain settles for %i ms', async (options, graceMs, settleMs) => {
   const drain = vi.fn();
   await run({ ...options, shutdownGracePeriod: `${graceMs}ms` }, { webhook: { drain } }).done;
@@ -93,7 +94,7 @@ test('a replica gives up after the grace period, a standalone process after a se
 
 test('a second signal aborts writes, closes connections, and logs what is left behind', async () => {
   const kept = { remove: (signal: AbortSignal) => untilAborted(signal).then(() => signal.throwIfAborted()) };
-  const overrides = { leadership: { resign: hang }, webhookWriter: kept, switchKeeper: kept };
+  const overrides = { leadership: { resign: hang }, webhookWriter: kept, standInKeeper: kept };
   const { calls, done, hurry } = run(standalone, overrides);
   await sleep(20);
   hurry.abort(new Error('given up'));

@@ -3,14 +3,14 @@ import { connect } from 'node:tls';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 
 import { createWebhookServer } from '../../src/serve/webhook-server.ts';
-import type { HttpsListener } from '../../src/webhook/https.ts';
+import type { WebhookListener } from '../../src/serve/platform.ts';
 import { leaseReviewBody } from '../support/admission-review.ts';
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { converse, parseAnswers } from '../webhook/support.ts';
 import { context, logger } from './fixture.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 
-let listener: HttpsListener | undefined;
+let listener: WebhookListener | undefined;
 
 afterEach(async () => {
   await listener?.drain({ settleMs: 0, graceMs: 0 });

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { WebhookWriter } from '../../src/serve/webhook-writer.ts';
-import { arrayAt, objectAt, stringAt } from '../../src/api-server/json.ts';
+import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
 import { Store } from '../api-server/support/store.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { configure, context, logger, metric, server, standalone, termOf, time } from './fixture.ts';
@@ -19,8 +19,7 @@ let caBundle: string | null;
 const certificates = { isServing: true, serving: { caBundle: () => caBundle }, observe: () => undefined };
 
 beforeEach(async () => {
-  store = new Store();
-  void store.serve(server);
+  store = new Store(server);
   policies = new PolicyStore('own');
   caBundle = 'one';
   writer = new WebhookWriter(configure(standalone), policies, certificates);
@@ -54,15 +53,15 @@ async function check(): Promise<void> {
   await time.asleep(tickMs, tickMs);
 }
 
-const entry = () => arrayAt(store.object, 'webhooks')[0];
-const trusted = (): string => atob(stringAt(objectAt(entry(), 'clientConfig'), 'caBundle'));
+const entry = () => listAt(store.object, 'webhooks')[0];
+const trusted = (): string => atob(textAt(objectAt(entry(), 'clientConfig'), 'caBundle'));
 const putBack = 'warn webhook configuration put back';
 
 describe('the webhook writer', () => {
   it('writes the configuration from policies and certificates', async () => {
     await lead();
     expect(trusted()).toBe('one');
-    expect(stringAt(objectAt(entry(), 'clientConfig'), 'url')).toBe('https://127.0.0.1:4711/validate');
+    expect(textAt(objectAt(entry(), 'clientConfig'), 'url')).toBe('https://127.0.0.1:4711/validate');
     expect(JSON.stringify(objectAt(entry(), 'namespaceSelector'))).toContain('kube-system');
     expect(logger.take()).toEqual(['info webhook registered']);
     expect(readiness()).toMatchObject({ ready: true, why: 'ok' });
@@ -105,7 +104,7 @@ describe('the webhook writer', () => {
 
   it('restores an edited configuration, and logs the changed paths', async () => {
     await lead();
-    store.object = { ...store.object, webhooks: [] };
+    store.set({ ...store.object, webhooks: [] });
     writer.recheck();
     await logger.until(putBack);
     expect(logger.fields.at(-1)).toMatchObject({
@@ -125,7 +124,7 @@ describe('the webhook writer', () => {
     expect(readiness()).toMatchObject({ ready: true, why: 'ok' });
     expect(await metric('certificate_failures_total')).toBe(1);
     store.refusal = { status: 500, body: failure(500, 'InternalError', 'no space') };
-    store.object = null;
+    store.set(null);
     writer.recheck();
     await time.asleep(100, 200);
     expect(logger.take()).toEqual(['error webhook configuration not put back']);
@@ -165,7 +164,7 @@ describe('unregistering', () => {
     await lead();
     await endTerm();
     await writer.remove(signal);
-    expect(arrayAt(store.object, 'webhooks')).toEqual([]);
+    expect(listAt(store.object, 'webhooks')).toEqual([]);
     expect(logger.lines.at(-1)).toBe('info webhook removed');
   });
 

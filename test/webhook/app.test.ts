@@ -6,9 +6,9 @@ import { setImmediate } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { describe, expect, it } from 'vitest';
 import { judgeTimeoutMs } from '../../src/webhook/app.ts';
-import type { ReviewHandler } from '../../src/webhook/handler.ts';
-import { allowed, denied, type AdmissionReviewResponse } from '../../src/webhook/response.ts';
-import type { AdmissionRequest } from '../../src/webhook/review.ts';
+import type { ReviewHandler } from '../../src/judge/handler.ts';
+import { allowed, denied, type AdmissionReviewResponse } from '../../src/judge/response.ts';
+import type { AdmissionRequest } from '../../src/judge/review.ts';
 import { leaseReviewBody, parsedLeaseRequest, reviewUid } from '../support/admission-review.ts';
 import { certificate, converse, head, parseAnswers, soon, startWebhook, valueOf } from './support.ts';
 

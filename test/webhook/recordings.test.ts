@@ -3,9 +3,9 @@
  * replicas judge them: one that watches, one whose watch never delivers, and one that has just started for each write.
  */
 import { describe, expect, it } from 'vitest';
-import { createHandler } from '../../src/webhook/handler.ts';
-import { Judge, answered } from '../../src/webhook/judge.ts';
-import { LockMemories } from '../../src/webhook/lock-memories.ts';
+import { createHandler } from '../../src/judge/handler.ts';
+import { Judge, answered } from '../../src/judge/judge.ts';
+import { LockMemories } from '../../src/judge/lock-memories.ts';
 import { monotonicMs, serverMs } from '../../src/core/time.ts';
 import { toLockWrite } from '../../src/locks/write.ts';
 import { rejectionRecord } from '../../src/records/record.ts';

@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest';
 import { systemClock } from '../../src/clock.ts';
 import { createMetrics, type WebhookMetrics } from '../../src/metrics/metrics.ts';
 import { createApp } from '../../src/webhook/app.ts';
-import type { ReviewHandler } from '../../src/webhook/handler.ts';
+import type { ReviewHandler } from '../../src/judge/handler.ts';
 import { HttpsListener } from '../../src/webhook/https.ts';
 import {
   connectionLimits,
@@ -15,7 +15,7 @@ import {
   type RequestLimits,
 } from '../../src/webhook/limits.ts';
 import { Readiness } from '../../src/webhook/readiness.ts';
-import { allowed, type AdmissionReviewResponse } from '../../src/webhook/response.ts';
+import { allowed, type AdmissionReviewResponse } from '../../src/judge/response.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { issueServingCertificate, type ServingCertificate } from '../support/serving-certificate.ts';
 

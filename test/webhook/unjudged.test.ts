@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { AdmissionRequest } from '../../src/webhook/review.ts';
+import type { AdmissionRequest } from '../../src/judge/review.ts';
 import { answerUnjudged } from '../../src/webhook/unjudged.ts';
 import type { Enforcement } from '../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';

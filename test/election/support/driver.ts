@@ -11,7 +11,7 @@ import {
   type State,
 } from '../../../src/election/state.ts';
 import { rulesOf, timingDefault, type Rules } from '../../../src/election/timing.ts';
-import { objectAt, stringAt } from '../../../src/api-server/json.ts';
+import { objectAt, textAt } from '../../../src/locks/json.ts';
 import { wallStartMs } from './election-clock.ts';
 import { MemoryLease } from './memory-lock.ts';
 
@@ -93,9 +93,7 @@ export class Driver {
       return { type: 'read', id, stored };
     }
     const version =
-      request.type === 'create'
-        ? ''
-        : stringAt(objectAt(request.stored.object, 'metadata'), 'resourceVersion');
+      request.type === 'create' ? '' : textAt(objectAt(request.stored.object, 'metadata'), 'resourceVersion');
     if (version !== lease.version) return { type: 'failed', id, conflict: true };
     const kept = request.type === 'create' ? {} : objectAt(request.stored.object, 'spec');
     lease.put({ ...kept, ...specOf(request.record) }, { name: 'bar' });

@@ -1,7 +1,7 @@
 /** A Lease in memory, written by compare-and-swap, whose answers a test can hold back, lose or refuse. */
 import { LeaseConflict, type ElectionLock, type Patience } from '../../../src/election/lease-lock.ts';
 import { recordOf, specOf, type LeaseRecord, type StoredLease } from '../../../src/election/record.ts';
-import { objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 
 export type Operation = 'get' | 'create' | 'update';
 
@@ -22,7 +22,7 @@ export class MemoryLease {
   }
 
   get version(): string {
-    return stringAt(objectAt(this.object, 'metadata'), 'resourceVersion');
+    return textAt(objectAt(this.object, 'metadata'), 'resourceVersion');
   }
 
   get record(): LeaseRecord {
@@ -66,7 +66,7 @@ export class MemoryLock implements ElectionLock {
     this.records.push(record);
     return this.#answer('update', limits, () => {
       const metadata = objectAt(stored.object, 'metadata');
-      if (stringAt(metadata, 'resourceVersion') !== this.lease.version) {
+      if (textAt(metadata, 'resourceVersion') !== this.lease.version) {
         throw new LeaseConflict('it has been modified');
       }
       this.lease.put({ ...objectAt(stored.object, 'spec'), ...specOf(record) }, metadata);

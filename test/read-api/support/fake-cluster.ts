@@ -1,7 +1,7 @@
 /** A cluster that issues tokens, knows users and permissions, and records each request. */
 import { exportJWK, generateKeyPair, SignJWT, type CryptoKey, type JWK } from 'jose';
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { objectAt, stringAt } from '../../../src/api-server/json.ts';
+import { objectAt, textAt } from '../../../src/locks/json.ts';
 import { failure, startFakeApiServer, type Asked } from '../../api-server/support/fake-api-server.ts';
 
 export const issuer = 'https://kubernetes.default.svc';
@@ -100,7 +100,7 @@ async function answer(cluster: FakeCluster, asked: Asked): Promise<void> {
       asked.reply(200, { keys: cluster.published.map(({ publicJwk }) => publicJwk) });
       return;
     case '/apis/authentication.k8s.io/v1/tokenreviews': {
-      const user = cluster.users.get(stringAt(spec, 'token'));
+      const user = cluster.users.get(textAt(spec, 'token'));
       const audiences = cluster.reviewedAudiences;
       const known = { authenticated: true, user, ...(audiences !== null && { audiences }) };
       asked.reply(201, { status: user === undefined ? { error: 'revoked' } : known });
@@ -108,7 +108,7 @@ async function answer(cluster: FakeCluster, asked: Asked): Promise<void> {
     }
     case '/apis/authorization.k8s.io/v1/subjectaccessreviews': {
       const { verb, resource, namespace, group } = objectAt(spec, 'resourceAttributes');
-      const right = [stringAt(spec, 'user').split(':').at(-1), verb, resource, namespace].join(' ');
+      const right = [textAt(spec, 'user').split(':').at(-1), verb, resource, namespace].join(' ');
       const allowed = group === 'review.lockwarden.dev' && cluster.rights.has(right);
       asked.reply(201, { status: { allowed } });
       return;

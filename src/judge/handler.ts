@@ -1,0 +1,53 @@
+/** Handles one admission request: converts it to a lock write, judges it, reports the decision and builds the answer. */
+import type { Decision } from '../core/decision.ts';
+import type { LockWrite } from '../core/lock.ts';
+import { toLockWrite } from '../locks/write.ts';
+import { apiGroup } from '../policy/api.ts';
+import type { Judge } from './judge.ts';
+import { reviewObject, type PolicyReviewer } from './policy-review.ts';
+import { allowed, couldNotJudge, denied, type AdmissionReviewResponse } from './response.ts';
+import type { AdmissionRequest } from './review.ts';
+
+/** Answers one review, synchronously if possible. It is never cancelled, so slow operations need their own timeouts. */
+export type ReviewHandler = (
+  request: AdmissionRequest,
+) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
+
+/** Called with each decision, except for the canary. Must not throw or block. */
+export type Report = (write: LockWrite, decision: Decision, reviewUid: string) => void;
+
+/** The handler is synchronous unless it must look up a pod. It throws or rejects only on a bug, and `app.ts` then answers. */
+export function createHandler(judge: Judge, report?: Report, reviewer?: PolicyReviewer): ReviewHandler {
+  function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
+    if (decision === null) return allowed(uid);
+    if (judge.isCanary(write)) return answerCanary(uid, decision);
+    report?.(write, decision, uid);
+    return answer(uid, decision);
+  }
+
+  return (request) => {
+    if (request.kind.group === apiGroup)
+      return allowed(request.uid, { warnings: reviewer?.warningsFor(request) ?? reviewObject(request) });
+    const write = toLockWrite(request);
+    if ('notALock' in write) return couldNotJudge(request.uid, write.notALock);
+    const judged = judge.judge(write);
+    if (!(judged instanceof Promise)) return conclude(request.uid, write, judged);
+    return judged.then((decision) => conclude(request.uid, write, decision));
+  };
+}
+
+/** An allowed attempt gets a warning, so that the canary can distinguish it from one that never reached lockwarden. */
+function answerCanary(uid: string, decision: Decision): AdmissionReviewResponse {
+  if (decision.outcome === 'Deny') return answer(uid, decision);
+  const why = decision.violations[0]?.message ?? 'it found nothing wrong';
+  return allowed(uid, { warnings: [`lockwarden did not refuse an attempt on its canary: ${why}`] });
+}
+
+function answer(uid: string, { outcome, violations }: Decision): AdmissionReviewResponse {
+  const [first] = violations;
+  if (first === undefined) return allowed(uid);
+  const warnings = violations.filter((each) => each.enforcement === 'Warn').map((each) => each.message);
+  const auditAnnotations = { reason: first.reason, clause: first.clause, detail: first.message };
+  if (outcome === 'Deny') return denied(uid, { message: first.message, warnings, auditAnnotations });
+  return allowed(uid, { warnings, auditAnnotations });
+}

@@ -1,0 +1,126 @@
+/**
+ * Wraps the pure decision with state and I/O: gets the facts, decides, checks the holder's process if needed, and records the effect of an
+ * allowed write. That check is the only wait on the admission path.
+ */
+import type { ProcessAnswer } from '../api-server/holder-processes.ts';
+import { canarySettings, isCanaryAttempt } from '../core/canary.ts';
+import { belatedAttribution, decide, questionAfterTakeover } from '../core/decide.ts';
+import type { Decision } from '../core/decision.ts';
+import type { Facts, ProcessQuestion } from '../core/facts.ts';
+import { releasersGroup } from '../core/identity.ts';
+import { describeLock, type LockRef, type LockWrite } from '../core/lock.ts';
+import type { ProcessState } from '../core/process.ts';
+import type { Settings } from '../core/settings.ts';
+import type { MonotonicMs } from '../core/time.ts';
+import type { LockMemories } from './lock-memories.ts';
+import { LookupBudget } from './lookup-budget.ts';
+
+export function answered(state: ProcessState): ProcessAnswer {
+  const given = Promise.resolve(state);
+  return { soon: given, late: given };
+}
+
+export interface JudgePorts {
+  readonly memories: LockMemories;
+  readonly monotonicNow: () => MonotonicMs;
+  /** The settings in force for a lock; null: not judged at all. Synchronous: policies are cached. */
+  readonly settingsFor: (lock: LockRef) => Settings | null;
+  /** The namespace of the canary, which is judged regardless of `settingsFor`. Default: there is no canary. */
+  readonly ownNamespace?: string;
+  /** Whether lockwarden itself writes a lock that it may release early. It then counts as in `releasersGroup`. Default: false. */
+  readonly isReleaser?: (write: LockWrite) => boolean;
+  /** Whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
+  readonly processOf: (question: ProcessQuestion) => ProcessAnswer;
+  readonly metrics?: JudgeMetrics;
+}
+
+interface JudgeMetrics {
+  readonly canary: { readonly reviews: { inc(labels: Pick<Decision, 'outcome'>): void } };
+  readonly decisions: { record(write: LockWrite, decision: Decision, tookMs: number): void };
+}
+
+interface Case {
+  readonly write: LockWrite;
+  readonly facts: Facts;
+  readonly settings: Settings;
+}
+
+export class Judge {
+  readonly #ports: JudgePorts;
+  readonly #lookups = new LookupBudget();
+
+  constructor(ports: JudgePorts) {
+    this.#ports = ports;
+  }
+
+  isCanary(write: LockWrite): boolean {
+    const { ownNamespace } = this.#ports;
+    return ownNamespace !== undefined && isCanaryAttempt(write, ownNamespace);
+  }
+
+  /** The decision about a write, or null if no settings cover its lock. Synchronous unless the holder's process must be checked. */
+  judge(given: LockWrite): Decision | null | Promise<Decision> {
+    const { memories, monotonicNow, settingsFor, isReleaser, metrics } = this.#ports;
+    const write = isReleaser?.(given) === true ? asReleaser(given) : given;
+    const isCanary = this.isCanary(write);
+    const settings = isCanary ? canarySettings : settingsFor(write.lock);
+    if (settings === null) return null;
+    const at = monotonicNow();
+    const facts = memories.factsFor(write, at);
+    const conclude = (decision: Decision): Decision => {
+      if (decision.effect !== null) memories.admitted(write.lock, decision.effect, at);
+      if (isCanary) metrics?.canary.reviews.inc({ outcome: decision.outcome });
+      else metrics?.decisions.record(write, decision, monotonicNow() - at);
+      return decision;
+    };
+    const decision = decide(write, facts, settings);
+    if (decision.question === null) {
+      const reviewed = this.#forDeadHolder(decision, { write, facts, settings }, at);
+      return reviewed === null ? conclude(decision) : reviewed.then(conclude);
+    }
+    const { soon, late } = this.#ports.processOf(decision.question);
+    return soon.then((state) => {
+      const final = conclude(decide(write, withProcess(facts, state), settings));
+      if (state === 'unknown' && final.outcome === 'Allow')
+        void late.then((lateState) => this.#attribute(write, withProcess(facts, lateState), settings));
+      return final;
+    });
+  }
+
+  /** Decides again on an early takeover if its holder is proven dead. Null if there is no lookup. Without a proof the decision stands. */
+  #forDeadHolder(
+    decision: Decision,
+    { write, facts, settings }: Case,
+    at: MonotonicMs,
+  ): Promise<Decision> | null {
+    if (!decision.violations.some(({ clause }) => clause === 'U15')) return null;
+    const question = questionAfterTakeover(write, facts, settings);
+    if (question === null) return null;
+    const key = `${describeLock(write.lock)} ${question.pod.uid}`;
+    if (!this.#lookups.spend(key, at)) return null;
+    return this.#ports.processOf(question).soon.then((state) => {
+      if (state !== 'ended') return decision;
+      // The API server asks again after a conflict, and must get the same answer.
+      const final = decide(write, withProcess(facts, state), settings);
+      if (final.outcome === 'Allow' && !write.dryRun) this.#lookups.refill(key);
+      return final;
+    });
+  }
+
+  /** Records a process state that came too late for this write, so that the next step of a theft can still be refused. */
+  #attribute(write: LockWrite, facts: Facts, settings: Settings): void {
+    const { memories, monotonicNow } = this.#ports;
+    const attribution = belatedAttribution(write, facts, settings);
+    if (attribution !== null && write.before !== null)
+      memories.attributed(write.lock, write.before, attribution, monotonicNow());
+  }
+}
+
+function asReleaser(write: LockWrite): LockWrite {
+  const { requester } = write;
+  return { ...write, requester: { ...requester, groups: [...requester.groups, releasersGroup] } };
+}
+
+function withProcess(facts: Facts, holderProcess: ProcessState): Facts {
+  return { ...facts, bindings: { ...facts.bindings, holderProcess } };
+}

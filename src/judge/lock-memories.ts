@@ -1,0 +1,309 @@
+/**
+ * This replica's memory of every lock: the only mutable state on the admission path. It takes admitted writes, watch events and clock
+ * samples, and returns the facts for a decision synchronously.
+ */
+import type { Attribution, Effect } from '../core/decision.ts';
+import { neverHeld } from '../core/deleted-lock.ts';
+import type { Facts, Namesake, Observation, PodRef } from '../core/facts.ts';
+import {
+  afterAdmission,
+  afterAttribution,
+  afterDeleted,
+  afterFacts,
+  afterNamespaceDeleted,
+  afterRestore,
+  afterStored,
+  emptyMemory,
+  factsFor,
+  type LockMemory,
+} from '../core/lock-memory.ts';
+import {
+  describeLock,
+  guardedMsMax,
+  recordKinds,
+  type LockKind,
+  type LockRef,
+  type LockState,
+  type LockWrite,
+} from '../core/lock.ts';
+import type { ResourceVersion } from '../core/resource-version.ts';
+import type { LockFacts } from '../core/shared-facts.ts';
+import { sampleDate, serverTimeAt, unknownClock, type ServerClock } from '../core/server-clock.ts';
+import { recordOf } from '../core/stamps.ts';
+import { authorsOf, lastPod, observationOf, samePair, type Stored } from '../core/stored.ts';
+import type { Interval, MonotonicMs, ServerMs } from '../core/time.ts';
+import { Pauses } from './pauses.ts';
+
+/**
+ * LIMIT: room for a cluster of 5,000 nodes, with twenty elections a node and the Leases of the nodes themselves.
+ * Beyond it the lock that has been quiet for longest is forgotten, which costs certainty about it, never correctness.
+ */
+const locksMax = 120_000;
+/** LIMIT: the heap that a replica needs for a lock, with its renewals and shared facts (`bench/scale.ts`). */
+const lockBytes = 5_120;
+/** LIMIT: the rest is for policies, reviews and the names of forgotten locks, and gives the garbage collector room. */
+const heapShare = 0.6;
+/**
+ * LIMIT: shared facts and locks arrive through different watches, which may be seconds apart. A watch restarts if the API server is silent
+ * for a minute.
+ */
+const unknownLockGraceMs = 60_000;
+
+/** How many locks a replica remembers. Running out of memory would end all replicas at once, and again after each restart. */
+export function locksThatFit(heapBytesMax: number): number {
+  return Math.min(locksMax, Math.floor((heapShare * heapBytesMax) / lockBytes));
+}
+
+export interface LockMemoriesOptions {
+  readonly locksMax?: number;
+  /** Selects locks that have a separate watch, which may never be started. */
+  readonly isNodeLease?: (lock: LockRef) => boolean;
+}
+
+/** The locks of one watch: those selected by `isNodeLease`, or the remaining ones of a kind. */
+export type LockGroup = LockKind | 'NodeLease';
+
+/** A stored lock, and the observed age of its last renewal. */
+export interface Shown {
+  readonly state: LockState;
+  readonly observation: Observation;
+}
+
+/** The memories of all locks, and the API server's clock as far as it is known. */
+export class LockMemories {
+  readonly pauses = new Pauses();
+  readonly #memories = new Map<string, LockMemory>();
+  readonly #locksMax: number;
+  #onFacts: (lock: LockRef, facts: LockFacts) => void = () => undefined;
+  #onShown: (lock: LockRef, before: Stored | null, after: Stored | null) => void = () => undefined;
+  readonly #isNodeLease: (lock: LockRef) => boolean;
+  readonly #listed = new Set<LockGroup>();
+  /** Groups whose watch has timed out, so their state may be stale. */
+  readonly #stale = new Set<LockGroup>();
+  /** Locks that were evicted at `locksMax` and not seen since. They may still exist. */
+  readonly #evicted = new Set<string>();
+  /** The last key of `#memories`, if known. It needs no re-insertion. */
+  #latest = '';
+  #clock: ServerClock = unknownClock;
+
+  constructor(options: LockMemoriesOptions = {}) {
+    this.#locksMax = options.locksMax ?? locksMax;
+    this.#isNodeLease = options.isNodeLease ?? ((): boolean => false);
+  }
+
+  /** `listener` is called when a write that was judged here is confirmed as stored, with all of this replica's facts about the lock. */
+  onFacts(listener: (lock: LockRef, facts: LockFacts) => void): void {
+    this.#onFacts = listener;
+  }
+
+  /** `listener` gets the old and new state on each change of a lock (null: none). It must be fast, because it runs on each renewal. */
+  onShown(listener: (lock: LockRef, before: Stored | null, after: Stored | null) => void): void {
+    this.#onShown = listener;
+  }
+
+  /** How many locks are remembered, deleted ones that are still guarded included. */
+  get size(): number {
+    return this.#memories.size;
+  }
+
+  /** Whether another lock would displace the quietest one. */
+  get isFull(): boolean {
+    return this.#memories.size >= this.#locksMax;
+  }
+
+  /** Every lock that exists as far as is known. */
+  *locks(): Iterable<LockRef> {
+    for (const [key, memory] of this.#memories) {
+      if (memory.stored !== null) yield refOf(key);
+    }
+  }
+
+  /** The stored state of a lock and its observed age; null if the lock is not known to exist. */
+  shown(lock: LockRef, at: MonotonicMs): Shown | null {
+    const stored = this.#memories.get(describeLock(lock))?.stored ?? null;
+    if (stored === null) return null;
+    return { state: stored.state, observation: observationOf(stored, at, this.#clock.steppedAt) };
+  }
+
+  /** The pod that was seen to take a lock for its present holder; null: nobody holds it, or nobody knows. */
+  holderPod(lock: LockRef): PodRef | null {
+    const { stored, known } = this.#memories.get(describeLock(lock)) ?? emptyMemory;
+    return stored === null ? null : lastPod(authorsOf(stored, known.asserted));
+  }
+
+  /** The stored state of every known lock of a kind; null until the kind is listed. Does not wait for the `apart` group. */
+  states(kind: LockKind): readonly (readonly [LockRef, LockState])[] | null {
+    if (!this.#listed.has(kind)) return null;
+    return [...this.#memories].flatMap(([key, { stored }]) => {
+      const lock = refOf(key);
+      return stored !== null && lock.kind === kind ? [[lock, stored.state] as const] : [];
+    });
+  }
+
+  /** The facts about a write that has arrived at `at`. */
+  factsFor(write: LockWrite, at: MonotonicMs): Facts {
+    const known = this.#memories.get(describeLock(write.lock)) ?? emptyMemory;
+    const memory = this.#stale.has(this.#groupOf(write.lock))
+      ? { ...emptyMemory, pending: known.pending }
+      : known;
+    const facts = factsFor(memory, write, at, serverTimeAt(this.#clock, at), this.#clock.steppedAt);
+    const isNewLease = write.lock.kind === 'Lease' && neverHeld(recordOf(write.before));
+    const namesakes = isNewLease ? this.#namesakesOf(write, at) : [];
+    return namesakes.length === 0 ? facts : { ...facts, namesakes };
+  }
+
+  /** An allowed write's effect, as of the moment the write arrived. */
+  admitted(lock: LockRef, effect: Effect, at: MonotonicMs): void {
+    this.#change(lock, (memory) => afterAdmission(memory, effect, this.pauses.earliestArrival(at)));
+  }
+
+  /** Records who ended the promise in `state`, if that became known only after the write was allowed. */
+  attributed(lock: LockRef, state: LockState, attribution: Attribution, at: MonotonicMs): void {
+    this.#change(lock, (memory) => afterAttribution(memory, state, attribution, this.serverTimeAt(at)));
+  }
+
+  /** Handles a deleted namespace, so that its history causes no refusal in a new namespace of the same name. */
+  namespaceDeleted(namespace: string): void {
+    const keys = [...this.#memories.keys()].filter((key) => key.includes(`/${namespace}/`));
+    for (const key of keys) this.#change(refOf(key), afterNamespaceDeleted);
+  }
+
+  /** Records a state from the watch. `live` is true for an event, and false for a list item. */
+  stored(lock: LockRef, state: LockState, at: MonotonicMs, live: boolean): void {
+    this.#change(lock, (memory) => afterStored(memory, state, at, live));
+  }
+
+  /** The lock's object is gone; `state` is its last one, or null if only its absence was noticed. */
+  deleted(lock: LockRef, state: LockState | null, at: MonotonicMs): void {
+    const key = describeLock(lock);
+    this.#evicted.delete(key);
+    const before = this.#memories.get(key) ?? emptyMemory;
+    const memory = afterDeleted(before, state, at, this.serverTimeAt(at));
+    if (memory.deletedLock === null && memory.pending.length === 0 && memory.learntAt === null)
+      this.#memories.delete(key);
+    else {
+      this.#memories.set(key, memory);
+      this.#latest = '';
+    }
+    this.#notify(lock, before, memory);
+  }
+
+  /** Adds shared facts from another replica, or from this one before a restart. */
+  addSharedFacts(lock: LockRef, facts: LockFacts, at: MonotonicMs): void {
+    this.#change(lock, (memory) => afterFacts(memory, facts, at));
+  }
+
+  /** Forgets everything newer than `version` about a group, after etcd was restored from a backup. A new list follows. */
+  restored(group: LockGroup, version: ResourceVersion): void {
+    this.#listed.delete(group);
+    for (const [key, before] of this.#memories) {
+      const lock = refOf(key);
+      if (this.#groupOf(lock) !== group) continue;
+      this.#memories.set(key, afterRestore(before, version));
+      if (before.stored !== null) this.#onShown(lock, before.stored, null);
+    }
+  }
+
+  /** Marks the list of a group as complete. */
+  listed(group: LockGroup): void {
+    this.#listed.add(group);
+  }
+
+  /** Sets whether a group's watch is up to date. If not, decisions use only stamps and the writes admitted here. */
+  watched(group: LockGroup, isWatched: boolean): void {
+    if (isWatched) this.#stale.delete(group);
+    else this.#stale.add(group);
+  }
+
+  /** Whether a lock is known not to exist. False for an evicted lock. */
+  isGone(lock: LockRef): boolean {
+    const key = describeLock(lock);
+    if (!this.#listed.has(this.#groupOf(lock)) || this.#evicted.has(key)) return false;
+    return (this.#memories.get(key)?.stored ?? null) === null;
+  }
+
+  /** Adds a clock sample from the `Date` header of a response. */
+  addClockSample(sentAt: MonotonicMs, receivedAt: MonotonicMs, date: ServerMs): void {
+    this.#clock = sampleDate(this.#clock, sentAt, receivedAt, date);
+  }
+
+  /** Bounds on the API server's time, in Unix milliseconds, or null before anything is known. */
+  serverTimeAt(at: MonotonicMs): Interval | null {
+    return serverTimeAt(this.#clock, at);
+  }
+
+  /**
+   * Forgets deleted locks whose lease must have run out by now, a minute after their last shared fact. Cheap enough to run periodically.
+   */
+  sweep(at: MonotonicMs): void {
+    for (const [key, memory] of this.#memories) {
+      if (memory.stored !== null || memory.allowedDeletion !== null || !isUnguarded(memory, at)) continue;
+      // The creation of a lock was admitted, and the watch may still show it.
+      if (memory.pending.some((write) => at - write.at < unknownLockGraceMs)) continue;
+      const isSettled = this.isGone(refOf(key)) && at - (memory.learntAt ?? at) >= unknownLockGraceMs;
+      if (memory.learntAt === null || isSettled) this.#memories.delete(key);
+    }
+  }
+
+  /** Leaves out a lock that the same holder has just taken, or that was just deleted, because its watch may not have shown that yet. */
+  #namesakesOf({ lock, after }: LockWrite, at: MonotonicMs): readonly Namesake[] {
+    return recordKinds.flatMap((kind) => {
+      const other = { ...lock, kind };
+      const { pending, stored, allowedDeletion } = this.#memories.get(describeLock(other)) ?? emptyMemory;
+      const shown = this.#stale.has(kind) ? null : this.shown(other, at);
+      const isTakenToo = pending.some(({ holder }) => holder === recordOf(after)?.holder);
+      const isDeleted =
+        stored !== null && allowedDeletion !== null && samePair(allowedDeletion.stored, stored);
+      return shown === null || isTakenToo || isDeleted ? [] : [{ kind, ...shown }];
+    });
+  }
+
+  #groupOf(lock: LockRef): LockGroup {
+    return this.#isNodeLease(lock) ? 'NodeLease' : lock.kind;
+  }
+
+  #change(lock: LockRef, change: (memory: LockMemory) => LockMemory): void {
+    const key = describeLock(lock);
+    const before = this.#memories.get(key) ?? emptyMemory;
+    const memory = change(before);
+    // Re-inserting moves the key to the end: a Map iterates in order of insertion, so its first key is the quietest.
+    if (key !== this.#latest) this.#memories.delete(key);
+    this.#latest = key;
+    this.#memories.set(key, memory);
+    if (memory.stored !== null) this.#evicted.delete(key);
+    this.#notify(lock, before, memory);
+    if (this.#memories.size <= this.#locksMax) return;
+    const [quietest] = this.#memories;
+    if (quietest === undefined) return;
+    const [evictedKey, { stored }] = quietest;
+    this.#memories.delete(evictedKey);
+    if (stored === null) return;
+    this.#evicted.add(evictedKey);
+    this.#onShown(refOf(evictedKey), stored, null);
+  }
+
+  #notify(lock: LockRef, before: LockMemory, after: LockMemory): void {
+    if (after.own !== before.own) this.#onFacts(lock, after.own);
+    if (after.stored !== before.stored) this.#onShown(lock, before.stored, after.stored);
+  }
+}
+
+const kinds: Readonly<Record<string, LockKind>> = {
+  lease: 'Lease',
+  configmap: 'ConfigMap',
+  endpoints: 'Endpoints',
+};
+
+/** The inverse of `describeLock`: neither namespaces nor names contain a slash. */
+function refOf(key: string): LockRef {
+  const [kind = '', namespace = '', name = ''] = key.split('/');
+  return { kind: kinds[kind] ?? 'Lease', namespace, name };
+}
+
+/** Whether the memory has no tombstone that still guards the lock. A tombstone guards for at most one lease duration. */
+function isUnguarded(memory: LockMemory, at: MonotonicMs): boolean {
+  if (memory.deletedLock === null) return true;
+  const { state, since } = memory.deletedLock.stored;
+  const durationMs = state.reading.kind === 'record' ? state.reading.record.leaseDurationMs : null;
+  return durationMs === null || at - since.max >= Math.min(durationMs, guardedMsMax);
+}

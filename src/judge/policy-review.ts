@@ -1,0 +1,153 @@
+/**
+ * Warns the writer of a policy or a fence of its mistakes. It uses only what the replica has in memory. The write is never refused, because
+ * the correction of a policy must not depend on lockwarden's opinion.
+ */
+import type { LockRef } from '../core/lock.ts';
+import { lockFence } from '../fence/api.ts';
+import { faultRemark, gapRemarks } from '../fence/lint.ts';
+import { namesIn, namesMax, tooManyNames } from '../fence/limits.ts';
+import { parseFence } from '../fence/parse.ts';
+import { conflictsBetween } from '../lint/conflicts.ts';
+import { comebackOf, mayLockOut, missingAccounts, type Holding } from '../lint/lock-out.ts';
+import { describeRemark, isError, policyRemarks } from '../lint/policy-remarks.ts';
+import { at } from '../locks/json.ts';
+import { apiVersion } from '../policy/api.ts';
+import { parsePolicy, type Policy } from '../policy/policy.ts';
+import { describePolicy, type PolicyRef } from '../policy/policy-ref.ts';
+import type { PolicyStore } from '../policy/store.ts';
+import type { AdmissionRequest } from './review.ts';
+
+/** A replica's facts about the cluster. */
+export interface ReviewFacts {
+  readonly store: PolicyStore;
+  readonly ownNamespace: string;
+  readonly monotonicMs: () => number;
+  /** The locks of a namespace; of all for the empty string. */
+  readonly locksIn: (namespace: string) => Iterable<LockRef>;
+  /** Null if nobody holds the lock. */
+  readonly holdingOf: (lock: LockRef) => Holding | null;
+  /** Whether the ServiceAccount `namespace/name` exists; null: not known. */
+  readonly hasAccount: (account: string) => boolean | null;
+}
+
+/** LIMIT: the reviews of locks wait meanwhile. The policy's status has what there was no time for. */
+const reviewMsMax = 50;
+/** LIMIT: the writers of one namespace get a twentieth of the replica's time, and one second in advance. */
+const restFactor = 20;
+const debtMsMax = 1_000 * restFactor;
+/** LIMIT: the first few locks show the mistake. */
+const locksShownMax = 3;
+
+const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
+
+export class PolicyReviewer {
+  readonly #facts: ReviewFacts;
+  /** By namespace, the time at which its reviews so far are paid off. The least recently charged comes first. */
+  readonly #paidAt = new Map<string, number>();
+
+  constructor(facts: ReviewFacts) {
+    this.#facts = facts;
+  }
+
+  warningsFor(request: AdmissionRequest): readonly string[] {
+    const { monotonicMs } = this.#facts;
+    const startedAt = monotonicMs();
+    const paidAt = Math.max(startedAt, this.#paidAt.get(request.namespace) ?? 0);
+    if (paidAt - startedAt > debtMsMax) return [unfinished];
+    const warnings = reviewObject(request, (policy) => this.#inCluster(policy));
+    for (const [namespace, time] of this.#paidAt) {
+      if (time > startedAt) break;
+      this.#paidAt.delete(namespace);
+    }
+    this.#paidAt.delete(request.namespace);
+    this.#paidAt.set(request.namespace, paidAt + restFactor * (monotonicMs() - startedAt));
+    return warnings;
+  }
+
+  #inCluster(policy: Policy): readonly string[] {
+    const { store, ownNamespace, hasAccount, monotonicMs } = this.#facts;
+    const remarks = policyRemarks(policy, ownNamespace).flat();
+    const limit = store.exceededWith(policy);
+    const warnings = [
+      ...(limit === null ? [] : [`this policy or a newer one will have no effect: ${limit}`]),
+      ...missingAccounts(policy, hasAccount).slice(0, locksShownMax),
+      ...remarks
+        .filter((remark) => isError(remark) || remark.rule === 'ExemptsEverybody')
+        .map(describeRemark),
+    ];
+    // Only so many warnings reach the writer, so the worst come first.
+    const lockOuts: string[] = [];
+    const deadline = monotonicMs() + reviewMsMax;
+    const isFinished =
+      collect(this.#lockOuts(policy), lockOuts, () => monotonicMs() > deadline) &&
+      collect(this.#conflicts(policy), warnings, () => monotonicMs() > deadline);
+    return [...lockOuts, ...warnings, ...(isFinished ? [] : [unfinished])];
+  }
+
+  /** Yields after each lock, so that the caller can stop. */
+  *#lockOuts(policy: Policy): Generator<readonly string[]> {
+    const { store, locksIn, holdingOf } = this.#facts;
+    const effectiveFor = store.resolverWith(policy);
+    let shown = 0;
+    let unknown = 0;
+    for (const lock of locksIn(policy.ref.namespace)) {
+      const effective = effectiveFor(lock);
+      const holding = effective !== null && mayLockOut(effective.settings) ? holdingOf(lock) : null;
+      const comeback = effective && holding && comebackOf(lock, holding, effective);
+      if (comeback?.kind === 'unknown') unknown += 1;
+      yield comeback?.kind === 'refused' ? [comeback.why] : [];
+      if (comeback?.kind === 'refused' && (shown += 1) === locksShownMax) return;
+    }
+    if (unknown > 0 && shown === 0)
+      yield [
+        `lockwarden does not know yet who holds ${unknown} of these locks; the condition LocksOut will say whether they could take them again`,
+      ];
+  }
+
+  *#conflicts(policy: Policy): Generator<readonly string[]> {
+    const { store, ownNamespace } = this.#facts;
+    const { namespace, name } = policy.ref;
+    const namespaces = new Map(namespace === '' ? [] : [[namespace, store.labelsOf(namespace)]]);
+    for (const other of store.inForceIn(namespace).filter(({ ref }) => ref.name !== name))
+      yield [...conflictsBetween(policy, other, { ownNamespace, namespaces })].map(
+        ({ field, winner }) =>
+          `${field}: ${describePolicy(other.ref)} is as specific and disagrees; what ${describePolicy(winner)} says holds [ConflictingPolicies]`,
+      );
+  }
+}
+
+/** Adds the steps to `found`. Returns false if time ran out before the last one. */
+function collect(steps: Iterable<readonly string[]>, found: string[], isLate: () => boolean): boolean {
+  let hasOverrun = false;
+  for (const step of steps) {
+    found.push(...step);
+    if (hasOverrun) return false;
+    hasOverrun = isLate();
+  }
+  return true;
+}
+
+/** The warnings about a policy or a fence. `inCluster` adds those about a valid policy. */
+export function reviewObject(
+  { kind, namespace, name, object }: AdmissionRequest,
+  inCluster: (policy: Policy) => readonly string[] = () => [],
+): readonly string[] {
+  const spec = at(object, 'spec');
+  if (kind.kind === lockFence.kind) return reviewFence({ namespace, name: name || 'generated' }, spec);
+  const ref: PolicyRef =
+    kind.kind === 'LockPolicy'
+      ? { kind: 'LockPolicy', namespace, name }
+      : { kind: 'ClusterLockPolicy', namespace: '', name };
+  const parsed = parsePolicy({ ref, generation: 1, spec });
+  if (parsed.ok) return inCluster(parsed.policy);
+  return parsed.faults.map(({ field, why }) => `lockwarden cannot use this policy: ${field}: ${why}`);
+}
+
+function reviewFence(metadata: object, spec: unknown): readonly string[] {
+  if (namesIn(spec) > namesMax)
+    return [`this fence has no effect unless an administrator allows it: ${tooManyNames}`];
+  const parsed = parseFence({ apiVersion, kind: lockFence.kind, metadata, spec });
+  return ('faults' in parsed ? parsed.faults.map(faultRemark) : [...gapRemarks(parsed.fence)]).map(
+    describeRemark,
+  );
+}
