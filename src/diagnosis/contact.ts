@@ -1,0 +1,78 @@
+/** Records when the API server was seen to work and when it was not, as periods. */
+import type { FactOf } from './evidence.ts';
+
+interface Period {
+  fromMs: number;
+  toMs: number;
+}
+
+/** LIMIT: client-go renews every two seconds, and no usual election is lost in a shorter outage. */
+const joinMs = 2_500;
+/** LIMIT: a write may be stamped up to this long before or after a failed request was noticed. */
+const edgeMs = 2_000;
+
+export class Contact {
+  readonly #served: Period[] = [];
+  readonly #outages: Period[] = [];
+  readonly #isAudited: boolean;
+  readonly #periodsMax: number;
+  #isAway = false;
+
+  constructor({ isAudited, periodsMax }: { readonly isAudited: boolean; readonly periodsMax: number }) {
+    this.#isAudited = isAudited;
+    this.#periodsMax = periodsMax;
+  }
+
+  /** The last time at which the API server is known to have worked. */
+  get servedMs(): number | null {
+    return this.#served.at(-1)?.toMs ?? null;
+  }
+
+  /** Whether the last request has failed, and nothing was served since. */
+  get isAway(): boolean {
+    return this.#isAway;
+  }
+
+  /** `previousMs` is the time of the write before, if this is a write to a known lock. */
+  served(atMs: number, previousMs = 0): void {
+    const outage = this.#outages.at(-1);
+    if (outage !== undefined && atMs > outage.fromMs) {
+      // A write that waited for etcd is stamped inside the outage. Two in a row show that only this observer was cut off.
+      if (atMs >= outage.toMs - edgeMs)
+        outage.toMs = this.#isAway ? Math.max(atMs, outage.toMs) : outage.toMs;
+      else if (previousMs > outage.fromMs + edgeMs) this.#outages.pop();
+      else return;
+      this.#isAway = false;
+    }
+    const last = this.#served.at(-1);
+    if (last !== undefined && atMs <= last.toMs + joinMs) last.toMs = Math.max(last.toMs, atMs);
+    else this.#add(this.#served, { fromMs: atMs, toMs: atMs });
+  }
+
+  /** Nothing was served between the last success and `atMs`. */
+  failed(atMs: number): void {
+    const outage = this.#outages.at(-1);
+    const fromMs = this.servedMs ?? atMs;
+    if (this.#isAway && outage !== undefined && outage.fromMs >= fromMs) outage.toMs = atMs;
+    else this.#add(this.#outages, { fromMs, toMs: atMs });
+    this.#isAway = true;
+  }
+
+  /** The periods that overlap the given one. Those of service are cut to it. */
+  facts(fromMs = 0, toMs = Infinity): readonly FactOf<'served' | 'outage'>[] {
+    const overlaps = (each: Period): boolean => each.toMs >= fromMs && each.fromMs <= toMs;
+    const isAudited = this.#isAudited;
+    const served = this.#served.filter(overlaps).map((each) => ({
+      kind: 'served' as const,
+      isAudited,
+      fromMs: Math.max(fromMs, each.fromMs),
+      toMs: Math.min(toMs, each.toMs),
+    }));
+    const outages = this.#outages.filter(overlaps);
+    return [...served, ...outages.map((each) => ({ kind: 'outage' as const, isAudited, ...each }))];
+  }
+
+  #add(periods: Period[], period: Period): void {
+    if (periods.push(period) > this.#periodsMax) periods.shift();
+  }
+}

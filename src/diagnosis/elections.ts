@@ -1,0 +1,47 @@
+/** Tells elections from the Leases that are known to be something else, and reads what the stored state of a lock says about its past. */
+import { describeLock, type LockRef, type LockState } from '../core/lock.ts';
+import { promisedAt, recordOf } from '../core/stamps.ts';
+import { builtInSettings, isNodeLease, unguardedNamespaces } from '../policy/built-in.ts';
+import { lossOf, type Evidence } from './evidence.ts';
+import { podNamedBy } from './pod-facts.ts';
+import { roundingMs } from './scene.ts';
+import { isOutsider, toleranceMs } from './term.ts';
+
+/** Includes the elections of the control plane, which are not judged. lockwarden reports its own election by itself. */
+export function mayElect(lock: LockRef, ownNamespace: string): boolean {
+  // SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/#api-server-identity
+  const isApiServer = lock.namespace === 'kube-system' && /^(kube-)?apiserver-/.test(lock.name);
+  if (isApiServer || isNodeLease(lock)) return false;
+  return unguardedNamespaces.includes(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
+}
+
+/** Adds when the holder took the lock, and the loss if the lock is free or has run out at `nowMs`. */
+export function addStored(evidence: Evidence, ref: LockRef, state: LockState, nowMs: number): void {
+  const record = recordOf(state);
+  const stamp = promisedAt(state);
+  if (record === null || stamp === null) return;
+  const { holder, leaseDurationMs: leaseMs, transitions } = record;
+  const lock = describeLock(ref);
+  const [acquiredMs, renewedMs] = [record.acquireTime?.at ?? null, record.renewTime?.at ?? null];
+  const isClockOff = renewedMs !== null && Math.abs(renewedMs - stamp) > 2 * roundingMs;
+  const atMs = isClockOff ? stamp : (renewedMs ?? stamp);
+  if (holder === null) {
+    const byOutsider = state.stamps.entries.some((each) => each.ownsRenewTime && isOutsider(each.manager));
+    const ending = byOutsider ? 'freed' : 'released';
+    if (acquiredMs !== null)
+      evidence.losses.push(lossOf({ lock, ending, atMs, releasedMs: atMs, vacantMs: nowMs }));
+    return;
+  }
+  if (leaseMs === null) return;
+  // Some clients write both times anew with each renewal.
+  const isElection = acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= roundingMs;
+  const pod = podNamedBy(lock, holder);
+  if (isElection && !isClockOff) {
+    evidence.acquisitions.push({ lock, atMs: acquiredMs, holder, pod, isElection, isLogged: false });
+    const replaced = { lock, atMs: acquiredMs, leaseMs, isElection, next: { holder, atMs: acquiredMs } };
+    if ((transitions ?? 0) > 0) evidence.losses.push(lossOf({ ...replaced, ending: 'replaced' }));
+  }
+  if (nowMs - atMs <= leaseMs + toleranceMs) return;
+  const known = { lock, holder, leaseMs, atMs, heldMs: atMs, isElection, isClockOff };
+  evidence.losses.push(lossOf({ ...known, ending: 'expired', isLastRenewal: true, vacantMs: nowMs }));
+}

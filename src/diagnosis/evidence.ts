@@ -1,0 +1,170 @@
+/**
+ * What a diagnosis is made from. A loss is the end of one holder's term, and a fact is something that happened around it. Logs, audit logs,
+ * the cluster and the replicas all produce these, so one classification serves them all.
+ *
+ * The types are schemas, because replicas write losses and facts into their log, from which they are read again as untrusted input.
+ * Locks are named `lease/NAMESPACE/NAME` and pods `NAMESPACE/NAME`. Times are Unix milliseconds.
+ */
+import { z } from 'zod';
+import { printable } from '../print/text.ts';
+
+export const causes = [
+  'Released',
+  'PodDeleted',
+  'OutOfMemory',
+  'Crashed',
+  'HolderStalled',
+  'NodeLost',
+  'ControlPlaneUnavailable',
+  'Throttled',
+  'Forbidden',
+  'BlockedByAdmission',
+  'TakenEarly',
+  'NoCandidate',
+  'Unknown',
+] as const;
+
+export type Cause = (typeof causes)[number];
+
+/** LIMIT: room for a namespace and a name, or for an error of the API server. */
+export const textMax = 400;
+
+const text = z.string().transform((each) => printable(each, textMax));
+/** LIMIT: up to the year 9999, so that every time can be printed. */
+const ms = z.number().min(0).max(253_402_300_799_000);
+
+export const lossSchema = z.object({
+  lock: z
+    .string()
+    .regex(/^(lease|configmap|endpoints)\/[^/]+\/[^/]+$/)
+    .pipe(text),
+  holder: text.nullable(),
+  pod: text.nullable(),
+  /**
+   * `released`: by its holder. `freed`: by somebody else. `taken`: by another identity, while it was live. `expired`: it ran out.
+   * `paused`: renewals were late, but the lock did not run out. `gaveUp`: the holder logged that it could not renew. `replaced`: somebody
+   * took the lock, and the end of the term before is not known. `failing`: the evidence ends while renewals fail. `blocked`: a candidate
+   * could not stand.
+   */
+  ending: z.enum([
+    'released',
+    'freed',
+    'taken',
+    'expired',
+    'paused',
+    'gaveUp',
+    'replaced',
+    'failing',
+    'blocked',
+  ]),
+  /** The last renewal if that is known, else the first sign of the loss. */
+  atMs: ms,
+  isLastRenewal: z.boolean(),
+  /** A time at which the holder is known to have held the lock. */
+  heldMs: ms.nullable(),
+  leaseMs: ms.nullable(),
+  /** The usual time between its renewals. */
+  everyMs: ms.nullable(),
+  /** Whether the holder is known to renew. A Lease that is written once is a mutex or a timer, and may run out by design. */
+  isElection: z.boolean(),
+  /** The holder's clock disagrees with the API server's, so the times of its containers may be off as well. */
+  isClockOff: z.boolean(),
+  releasedMs: ms.nullable(),
+  gaveUpMs: ms.nullable(),
+  /** The holder's own log was read, so a failure that is not among the facts did not happen. */
+  isLogged: z.boolean(),
+  next: z.object({ holder: text.nullable(), atMs: ms }).nullable(),
+  /** The latest time at which the lock was seen without a leader. */
+  vacantMs: ms.nullable(),
+});
+
+export type Loss = Readonly<z.infer<typeof lossSchema>>;
+
+/** A loss of which only these keys are known. */
+export function lossOf(known: Pick<Loss, 'lock' | 'ending' | 'atMs'> & Partial<Loss>): Loss {
+  return {
+    holder: null,
+    pod: null,
+    isLastRenewal: false,
+    heldMs: null,
+    leaseMs: null,
+    everyMs: null,
+    isElection: false,
+    isClockOff: false,
+    releasedMs: null,
+    gaveUpMs: null,
+    isLogged: false,
+    next: null,
+    vacantMs: null,
+    ...known,
+  };
+}
+
+const period = { fromMs: ms, toMs: ms };
+
+export const factSchema = z.discriminatedUnion('kind', [
+  /** A request for a lock failed. failure.ts explains `error`. `lock` is null if the log line does not name it. */
+  z.object({
+    kind: z.literal('failed'),
+    atMs: ms,
+    lock: text.nullable(),
+    pod: text.nullable(),
+    isHolder: z.boolean(),
+    isRead: z.boolean(),
+    isAudited: z.boolean(),
+    error: z.enum(['forbidden', 'admission', 'throttled', 'limiter', 'unavailable', 'refused', 'noAnswer']),
+    message: text,
+  }),
+  /** A container ended. `isOnly`: the pod has no other that could run the elector. */
+  z.object({
+    kind: z.literal('ended'),
+    atMs: ms,
+    pod: text,
+    container: text,
+    isOnly: z.boolean(),
+    exitCode: z.number(),
+    reason: text,
+    restarts: z.number(),
+    memoryLimit: text.nullable(),
+  }),
+  /** According to the pod's status, all its containers ran throughout the period. */
+  z.object({ kind: z.literal('running'), pod: text, ...period }),
+  /** The pod was deleted or evicted at `fromMs`, and had until `toMs` to end. */
+  z.object({ kind: z.literal('deleted'), pod: text, reason: text, ...period }),
+  /** At `toMs`, the last report of the pod's node was from `fromMs`. */
+  z.object({ kind: z.literal('node'), pod: text, node: text, leaseMs: ms, ...period }),
+  /** The API server stored the writes of others, or answered a replica. `isAudited`: it also logged each request that failed. */
+  z.object({ kind: z.literal('served'), isAudited: z.boolean(), ...period }),
+  /** The API server did not answer a replica, or its audit log has no write to any lock. */
+  z.object({ kind: z.literal('outage'), isAudited: z.boolean(), ...period }),
+]);
+
+export type Fact = Readonly<z.infer<typeof factSchema>>;
+export type FactOf<Kind extends Fact['kind']> = Extract<Fact, { kind: Kind }>;
+
+/** Somebody took a lock. */
+export interface Acquisition {
+  readonly lock: string;
+  readonly atMs: number;
+  readonly holder: string | null;
+  readonly pod: string | null;
+  /** An election library has reported it. */
+  readonly isElection: boolean;
+  /** It comes from the log of the process that took the lock. */
+  readonly isLogged: boolean;
+}
+
+/** The findings of all sources, in any order and with duplicates. */
+export interface Evidence {
+  readonly losses: Loss[];
+  readonly facts: Fact[];
+  readonly acquisitions: Acquisition[];
+}
+
+export function noEvidence(): Evidence {
+  return { losses: [], facts: [], acquisitions: [] };
+}
+
+export function namespaceOfLock(lock: string): string {
+  return lock.split('/')[1] ?? '';
+}

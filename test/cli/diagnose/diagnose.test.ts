@@ -1,0 +1,262 @@
+import { describe, expect, it } from 'vitest';
+import { diagnose, type DiagnoseOptions } from '../../../src/cli/diagnose/diagnose.ts';
+import { locks } from '../../../src/cli/locks/locks.ts';
+import { replay } from '../../../src/cli/replay/replay.ts';
+import { processReviewIo } from '../../../src/cli/review/io.ts';
+import { reviewTimeline } from '../../../src/cli/review/timeline.ts';
+import { lossOf } from '../../../src/diagnosis/evidence.ts';
+import type { Incident } from '../../../src/diagnosis/incident.ts';
+import {
+  leaseObject,
+  nodeLease,
+  podObject,
+  timeAt,
+  type LeaseState,
+  type PodState,
+} from '../../diagnosis/objects.ts';
+import { orders, t0 } from '../../history/support/leases.ts';
+import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { temporaryFiles } from '../support/files.ts';
+import { resultOf } from '../support/io.ts';
+
+let cluster: Cluster;
+const { kubeconfig } = clusterPerTest((started) => (cluster = started));
+const { fileOf } = temporaryFiles();
+const lockwardenNamespace = 'lockwarden-system';
+const pods = '/api/v1/namespaces/team/pods';
+
+function setUp(lease: LeaseState, pod: PodState | null, nodeReported = -3): void {
+  const objects = pod === null ? [] : [podObject('a', pod)];
+  cluster.lists.set('/apis/coordination.k8s.io/v1/namespaces/team/leases', [leaseObject(orders, lease)]);
+  cluster.lists.set(pods, objects);
+  for (const each of objects) cluster.objects.set(`${pods}/a`, each);
+  cluster.objects.set(
+    '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/node-1',
+    nodeLease(nodeReported),
+  );
+}
+
+function run(options: Partial<DiagnoseOptions> = {}) {
+  const usual = { log: [], auditLog: [], allNamespaces: false, lockwardenNamespace, output: 'text' } as const;
+  const hasFiles = options.log !== undefined || options.auditLog !== undefined;
+  return resultOf((io) => diagnose({ ...usual, ...(!hasFiles && { kubeconfig }), ...options }, io));
+}
+
+async function incidentsOf(options: Partial<DiagnoseOptions> = {}): Promise<readonly Incident[]> {
+  return (JSON.parse((await run({ ...options, output: 'json' })).text) as { incidents: Incident[] })
+    .incidents;
+}
+
+const healthy = { holder: 'a_1', renewed: -1, acquired: -600 };
+const silent = { ...healthy, renewed: -120 };
+const oom = { ended: { at: -620, exitCode: 137, reason: 'OOMKilled' } };
+
+describe('lockwarden diagnose without lockwarden', () => {
+  it.each<[string, readonly string[], LeaseState, PodState | null, number?]>([
+    ['a healthy leader', [], healthy, {}],
+    [
+      'a lock that an uninstalled program has left',
+      [],
+      { ...healthy, renewed: -200_000, acquired: -300_000 },
+      null,
+    ],
+    ['a Lease that was never renewed', [], { ...silent, acquired: -120 }, {}],
+    ['a lock that has run out while its pod runs', ['NoCandidate'], silent, {}],
+    ['a lock that has run out with its node', ['NodeLost'], silent, {}, -125],
+    ['a container that ended with the renewals', ['Crashed'], silent, { ended: { at: -119, exitCode: 2 } }],
+    [
+      'a container that ended at the renew deadline',
+      ['Unknown'],
+      silent,
+      { ended: { at: -108, exitCode: 1 } },
+    ],
+    [
+      'the only replica, back after it ran out of memory',
+      ['OutOfMemory'],
+      { ...healthy, transitions: 1 },
+      oom,
+    ],
+    ['a restart under the same identity', ['OutOfMemory'], { ...healthy, holder: 'a', acquired: -900 }, oom],
+    ['a holder whose predecessor is gone', ['Unknown'], { ...healthy, transitions: 1 }, {}],
+  ])('finds for %s: %j', async (_, causes, lease, pod, nodeReported) => {
+    setUp(lease, pod, nodeReported);
+    expect((await incidentsOf()).map(({ cause }) => cause)).toEqual(causes);
+    expect(cluster.asked.filter((each) => !each.startsWith('GET '))).toEqual([]);
+  });
+
+  it('gives the value to change, and says what it could not read', async () => {
+    setUp({ ...healthy, transitions: 1 }, oom);
+    cluster.forbidden.add('/api/v1/namespaces/team/events').add(`${pods}/a/log`);
+    const { text, exitCode } = await run();
+    expect(exitCode).toBe(0);
+    expect(text).toMatch(/^OutOfMemory: lease\/team\/orders\n.*no leader for 20 s$/m);
+    expect(text).toContain('Raise the memory limit of 64Mi');
+    expect(text).toMatch(
+      /Events were not read[^]*no pod of lockwarden runs[^]*logs of candidates were not read/,
+    );
+  });
+
+  it('keeps to the lock and the time that it is asked about', async () => {
+    setUp({ ...healthy, transitions: 1 }, oom);
+    expect(await incidentsOf({ lock: 'lease/team/orders', since: '1h' })).toHaveLength(1);
+    expect(await incidentsOf({ since: '5m' })).toEqual([]);
+    expect((await run({ lock: 'other' })).text).toMatch(/^No incident[^]*there is no such lock/);
+  });
+});
+
+const crash = {
+  loss: lossOf({
+    lock: 'lease/team/orders',
+    ending: 'expired',
+    holder: 'a\u001b[2J',
+    pod: 'team/a',
+    atMs: t0 - 300_000,
+    leaseMs: 15_000,
+    isLastRenewal: true,
+    isElection: true,
+    next: { holder: 'b', atMs: t0 - 283_000 },
+  }),
+  facts: [
+    { kind: 'of a later version' },
+    {
+      kind: 'ended',
+      atMs: t0 - 299_000,
+      pod: 'team/a',
+      container: 'main',
+      isOnly: true,
+      exitCode: 137,
+      reason: '',
+      restarts: 0,
+      memoryLimit: null,
+    },
+  ],
+};
+const line = `${JSON.stringify({ level: 'info', time: timeAt(-280), msg: 'lock lost its leader', observed: JSON.stringify(crash) })}\n`;
+
+describe('an incident that replicas have recorded', () => {
+  it('counts once, however many have logged it, and is shown without control characters', async () => {
+    const log = [fileOf(line), fileOf(line)];
+    expect(await incidentsOf({ log })).toMatchObject([
+      { cause: 'Crashed', leaderlessMs: 16_000, nextHolder: 'b' },
+    ]);
+    expect((await run({ log })).text).not.toContain('\u001b');
+    expect(cluster.asked).toEqual([]);
+  });
+
+  it.each([
+    ['team', ['Crashed']],
+    ['other', []],
+  ])('is read from an Event in %s as %j', async (namespace, causes) => {
+    setUp({ ...healthy, holder: 'b' }, null);
+    const annotations = { 'lockwarden.dev/incident': JSON.stringify(crash) };
+    const metadata = { namespace, name: 'event', resourceVersion: '1', annotations };
+    cluster.lists.set('/api/v1/namespaces/team/events', [{ metadata, involvedObject: orders }]);
+    expect((await incidentsOf()).map(({ cause }) => cause)).toEqual(causes);
+  });
+
+  it('ends the dead holder’s span in the timeline', async () => {
+    const options = {
+      lock: 'orders',
+      namespace: 'team',
+      files: [fileOf(line)],
+      cluster: false,
+      previous: false,
+    };
+    const { text } = await resultOf(({ stdout }) =>
+      reviewTimeline({ ...options, lockwardenNamespace, output: 'json' }, { ...processReviewIo(), stdout }),
+    );
+    expect(JSON.parse(text)).toMatchObject({
+      spans: [
+        { kind: 'held', to: timeAt(-299) },
+        { kind: 'free', cause: 'Crashed', durationMs: 16_000 },
+        { holder: 'b' },
+      ],
+    });
+  });
+});
+
+describe('files that cannot be used', () => {
+  it.each([
+    ['hello\n', /no line of lockwarden or about an election/],
+    ['INFO:leaderelection:Error retrieving resource lock orders as Forbidden\n', /kubectl logs --timestamps/],
+  ])('are an error, and not a clean result: %j', async (content, message) => {
+    await expect(run({ log: [fileOf(content)] })).rejects.toThrow(message);
+  });
+});
+
+describe('an audit log', () => {
+  function audited(
+    second: number,
+    pod: string,
+    verb: string,
+    name: string,
+    code: number,
+    message = '',
+  ): string {
+    const extra = {
+      'authentication.kubernetes.io/pod-name': [pod],
+      'authentication.kubernetes.io/pod-uid': [pod],
+    };
+    return JSON.stringify({
+      kind: 'Event',
+      apiVersion: 'audit.k8s.io/v1',
+      level: 'Request',
+      stage: 'ResponseComplete',
+      auditID: `${second} ${name}`,
+      verb,
+      user: { username: 'system:serviceaccount:team:app', extra },
+      objectRef: { apiGroup: 'coordination.k8s.io', resource: 'leases', namespace: 'team', name },
+      responseStatus: { code, message },
+      requestObject:
+        verb === 'get' ? undefined : leaseObject({ ...orders, name }, { holder: pod, renewed: second }),
+      requestReceivedTimestamp: timeAt(second),
+      stageTimestamp: timeAt(second),
+    });
+  }
+  const failing = (second: number) =>
+    audited(second, 'a', 'update', 'orders', 500, 'failed calling webhook "rules.example.com"');
+  const lines = [
+    audited(0, 'a', 'create', 'orders', 201),
+    audited(2, 'a', 'update', 'orders', 200),
+    ...[4, 8, 13].map(failing),
+    ...[5, 9].map((second) => audited(second, 'b', 'get', 'billing', 403)),
+  ];
+
+  it.each([
+    ['with objects', lines],
+    ['without objects', lines.map((each) => each.replace('"Request"', '"Metadata"'))],
+  ])('shows failed renewals and a candidate without rights, %s', async (_, events) => {
+    expect(await incidentsOf({ auditLog: [fileOf(events.join('\n'))] })).toMatchObject([
+      { lock: 'lease/team/orders', cause: 'BlockedByAdmission', group: 'the webhook rules.example.com' },
+      { lock: 'lease/team/billing', cause: 'Forbidden' },
+    ]);
+  });
+
+  it('has no incident for a leader that renewed again in time', async () => {
+    const kept = [...lines.slice(0, 4), audited(10, 'a', 'update', 'orders', 200)];
+    expect(await incidentsOf({ auditLog: [fileOf(kept.join('\n'))] })).toEqual([]);
+  });
+
+  it('has its incidents shown by replay too', async () => {
+    const options = { files: [fileOf(lines.join('\n'))], policies: [], records: false, lockwardenNamespace };
+    const { text } = await resultOf((io) => replay({ ...options, output: 'table' }, io));
+    expect(text).toMatch(
+      /BlockedByAdmission: the webhook rules\.example\.com[^]*Forbidden: lease\/team\/billing/,
+    );
+  });
+});
+
+describe('lockwarden locks', () => {
+  const retaken = { ...healthy, transitions: 3 };
+  it.each<[readonly string[], LeaseState, PodState]>([
+    [[], retaken, oom],
+    [['restarts'], retaken, { ...oom, restarts: 3 }],
+    [[], retaken, { ended: { at: -5_000, exitCode: 1 }, restarts: 3 }],
+    [['expired', 'no-candidate'], silent, {}],
+  ])('has the findings %j', async (codes, lease, pod) => {
+    setUp(lease, pod);
+    const options = { kubeconfig, lockwardenNamespace, allNamespaces: false, watch: false };
+    const { text } = await resultOf((io) => locks({ ...options, sortBy: 'name', output: 'json' }, io));
+    expect([...text.matchAll(/"code": "([a-z-]+)"/g)].map(([, code]) => code)).toEqual(codes);
+  });
+});

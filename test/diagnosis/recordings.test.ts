@@ -1,0 +1,57 @@
+/** Diagnoses the logs of real leaders to which recording/record.ts has done known faults. */
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { describe, expect, it } from 'vitest';
+import { diagnose } from '../../src/cli/diagnose/diagnose.ts';
+import type { Incident } from '../../src/diagnosis/incident.ts';
+import { resultOf } from '../cli/support/io.ts';
+import { scoreOf, type Truth } from './recording/score.ts';
+
+const [own, candidates, audit] = ['lockwarden.log', 'candidates.log', 'audit.log.gz'];
+
+async function diagnosisOf(recording: string, files: readonly string[]) {
+  const pathOf = (file: string): string =>
+    fileURLToPath(new URL(`../fixtures/diagnosis/${recording}/${file}`, import.meta.url));
+  const log = files.filter((file) => file !== audit).map(pathOf);
+  const auditLog = files.includes(audit) ? [pathOf(audit)] : [];
+  const options = { log, auditLog, allNamespaces: false, lockwardenNamespace: 'lockwarden-system' };
+  const { text } = await resultOf((io) => diagnose({ ...options, output: 'json' }, io));
+  const { incidents } = JSON.parse(text) as { incidents: Incident[] };
+  return {
+    incidents,
+    ...scoreOf(JSON.parse(readFileSync(pathOf('truth.json'), 'utf8')) as Truth, incidents),
+  };
+}
+
+describe.each(['faults', 'api-server', 'etcd'])('the recording `%s`', (recording) => {
+  it('gives the right cause for at least nine locks in ten, and no wrong one', async () => {
+    const { right, unknown, wrong } = await diagnosisOf(recording, [own, candidates, audit]);
+    expect(wrong).toEqual([]);
+    expect(unknown.length, unknown.join('; ')).toBeLessThanOrEqual(right.length / 9);
+  });
+
+  it.each([[own], [candidates], [audit], [own, candidates], [candidates, audit]])(
+    'gives no wrong cause from only a part of the evidence, beginning with %s',
+    async (...files) => {
+      const { right, wrong } = await diagnosisOf(recording, files);
+      expect(wrong).toEqual([]);
+      expect(right).not.toEqual([]);
+    },
+  );
+});
+
+it('shows the leaders that one outage has cost together, with a renew deadline that outlasts it', async () => {
+  const { incidents } = await diagnosisOf('etcd', [own]);
+  expect(new Set(incidents.map(({ group }) => group)).size).toBe(1);
+  const [, away, deadline] =
+    /away for ([\d.]+) s; a renew deadline of (\d+) s/.exec(incidents[0]?.advice ?? '') ?? [];
+  expect(Number(away)).toBeGreaterThan(20);
+  expect(Number(deadline)).toBeGreaterThan(Number(away) + 4);
+});
+
+it('names the webhook, and gives a fault and the vacancy after it as two incidents', async () => {
+  const { incidents } = await diagnosisOf('faults', [own, candidates]);
+  const about = (name: string) => incidents.filter(({ lock }) => lock.endsWith(`/${name}`));
+  expect(about('webhook-down.client-go')).toMatchObject([{ group: 'the webhook rules.example.com' }]);
+  expect(about('never-again.client-go').map(({ cause }) => cause)).toEqual(['Forbidden', 'NoCandidate']);
+});
