@@ -2,10 +2,9 @@
  * Extracts the writes to locks from an audit event. Never throws, because a log file may contain anything.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/apis/audit/v1/types.go
  */
-import { objectAt } from '../api-server/json.ts';
+import { at, isObject, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import type { LockKind, LockRef, Requester } from '../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../core/time.ts';
-import { at, isObject, listAt, textAt, type JsonObject } from '../locks/json.ts';
 import { lockKindOf } from '../locks/registry.ts';
 import { requesterOf } from '../locks/write.ts';
 import type { AuditedRequest, SeenWrite } from './seen-write.ts';
@@ -45,13 +44,17 @@ export function isAuditEvent(value: JsonObject): boolean {
   return value['kind'] === 'Event' && textAt(value, 'apiVersion').startsWith('audit.k8s.io/');
 }
 
-/** `event` must pass `isAuditEvent`. */
+/** Whether an event is about a write to a kind of lock, in any stage and with any result. */
+export function isLockWrite(event: JsonObject): boolean {
+  return kindOf(event) !== null && verbs.includes(textAt(event, 'verb'));
+}
+
+/** `event` must be as an API server writes it. `AuditReader` makes it so. */
 export function readAuditEvent(event: JsonObject): readonly LoggedWrite[] | SkipReason {
   const kind = kindOf(event);
   const verb = textAt(event, 'verb');
   if (kind === null || !verbs.includes(verb)) return 'other';
   if (textAt(event, 'stage') !== 'ResponseComplete') return 'unfinished';
-  // Some exports write numbers as text.
   const status = Number(at(event, 'responseStatus', 'code') ?? NaN);
   if (Number.isNaN(status)) return 'notEvents';
   if (status < 200 || status >= 300) return failureOf(event, status);
@@ -94,17 +97,26 @@ function contentsOf(event: JsonObject, kind: LockKind, isCreate: boolean): reado
 
 function fromResponse(event: JsonObject, kind: LockKind): readonly Content[] | null {
   const { verb, responseObject: response } = event;
+  if (!isObject(response)) return null;
   if (verb === 'deletecollection') {
     const items = listAt(response, 'items').filter(isObject);
     return items.map((object) => ({ shows: 'deleted', object }));
   }
-  if (!isObject(response)) return null;
   const responseKind = textAt(response, 'kind');
   if (verb === 'delete' && !(responseKind === kind && isTerminating(response))) return null;
   // A client that asks for metadata only, such as the garbage collector, gets a Lease without its spec. The other kinds keep their
   // record in the metadata.
-  if (kind === 'Lease' && responseKind !== '' && responseKind !== kind) return null;
+  if (kind === 'Lease' && ((responseKind !== '' && responseKind !== kind) || !hasLeaseSpec(response)))
+    return null;
   return [{ shows: 'stored', object: response }];
+}
+
+/** An API server writes a spec for every Lease, and its keys in camel case. A shipper may have removed or renamed them. */
+function hasLeaseSpec({ spec }: JsonObject): boolean {
+  return (
+    isObject(spec) &&
+    Object.keys(spec).every((key) => key === 'strategy' || /^[a-z]+[A-Z][A-Za-z]*$/.test(key))
+  );
 }
 
 function fromRequest(event: JsonObject, kind: LockKind, isCreate: boolean): readonly Content[] | null {
@@ -137,7 +149,7 @@ function requestOf(event: JsonObject, index: number): AuditedRequest {
   };
 }
 
-function userOf(user: unknown): Requester {
+export function userOf(user: unknown): Requester {
   const strings = (...path: string[]): string[] =>
     listAt(user, ...path).filter((each) => typeof each === 'string');
   const keys = Object.keys(objectAt(user, 'extra'));
@@ -175,7 +187,7 @@ function lockOf(event: JsonObject, kind: LockKind, object: JsonObject | null): L
 }
 
 /** Parses a time to fractional Unix milliseconds, because two writes may arrive in the same millisecond. Null if invalid. */
-function instantOf(text: string): MonotonicMs | null {
+export function instantOf(text: string): MonotonicMs | null {
   const [, whole = '', fraction = '0', offset = ''] =
     /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:?\d\d)$/.exec(text) ?? [];
   const wholeMs = Date.parse(`${whole}${offset}`);

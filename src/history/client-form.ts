@@ -2,10 +2,9 @@
  * Identifies the client library of a lock by its user agent and the form of its records. Used only for reports, never for decisions.
  * The forms are those of the recordings in test/fixtures/wire.
  */
-import { parseJson } from '../api-server/json.ts';
+import { at, parseJson, textAt, type JsonObject } from '../locks/json.ts';
 import { nodeNamespace } from '../policy/built-in.ts';
 import type { LockRecord, LockRef } from '../core/lock.ts';
-import { at, textAt, type JsonObject } from '../locks/json.ts';
 import { leaderAnnotation } from '../locks/annotation.ts';
 
 /** How a client's candidates decide that a lease has run out; null if unknown. */

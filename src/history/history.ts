@@ -17,7 +17,7 @@ import { transitionOf } from '../core/transition.ts';
 import { mayBeLock } from '../locks/registry.ts';
 import { builtInSettings } from '../policy/built-in.ts';
 import type { PolicyStore } from '../policy/store.ts';
-import { kinds } from '../policy-tests/lock-object.ts';
+import { kinds } from '../locks/lock-object.ts';
 import { matchingWebhooks, webhooksFor } from '../policy-tests/model/webhooks.ts';
 import { printable } from '../print/text.ts';
 import { rejectionRecord } from '../records/record.ts';

@@ -2,24 +2,30 @@
 import { flappingChanges, flappingWindowMs } from '../core/flapping.ts';
 import type { LockRecord } from '../core/lock.ts';
 import { seconds } from '../core/message.ts';
+import { isNeighbour, neighbourAdvice } from '../core/neighbours.ts';
 import type { Settings } from '../core/settings.ts';
 import { span } from '../core/span.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
+import type { Incident } from '../diagnosis/incident.ts';
+import { instant } from '../print/words.ts';
 import { printable } from '../print/text.ts';
 import type { HolderPod } from './pods.ts';
 import type { LockHistory } from './lock-history.ts';
-import type { LockView } from './lock-view.ts';
+import type { LockView } from '../judge/lock-view.ts';
 import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
 
 /** In the order in which findings are reported: the most severe first. */
 export const findingCodes = [
   'expired',
+  'no-candidate',
   'pod-gone',
+  'restarts',
   'flapping',
   'clock-off',
   'durations',
   'untimed',
   'unreadable',
+  'own-namespace',
   'unguarded',
 ] as const;
 
@@ -40,6 +46,15 @@ interface FindingInputs {
   readonly settings: Settings | null;
   /** Why the lock is not judged; null if it is. */
   readonly unguardedWhy: string | null;
+  readonly ownNamespace: string;
+  readonly diagnosed?: Diagnosed | undefined;
+}
+
+/** The findings of a diagnosis about a lock. */
+export interface Diagnosed {
+  /** The incidents after which nobody has led. */
+  readonly open: readonly Incident[];
+  readonly restarts: string | null;
 }
 
 /** LIMIT: client-go's candidates retry every 2 s plus up to 120 % jitter: 4.4 s. Until then, an expired lock is not abandoned. */
@@ -55,23 +70,35 @@ export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
   const { view, history, settings, unguardedWhy } = inputs;
   const held = history.record?.holder == null ? null : history.record;
   const messages: Record<FindingCode, string | null> = {
-    expired: expired(view),
+    expired: expired(inputs),
+    'no-candidate': noCandidate(inputs),
     'pod-gone': podGone(inputs),
+    restarts: inputs.diagnosed?.restarts ?? null,
     flapping: flapping(inputs),
     'clock-off': clockRemark(history, ' (--watch tells)'),
     durations: settings && held && durations(held, settings, history),
     untimed: settings && untimedRemark(held),
     unreadable: unreadableRemark(history),
+    'own-namespace': isNeighbour(view, inputs.ownNamespace) ? neighbourAdvice : null,
     unguarded: unguardedWhy && `it is not judged: ${unguardedWhy}`,
   };
   return findingCodes.flatMap((code) => (messages[code] === null ? [] : { code, message: messages[code] }));
 }
 
-function expired({ lease, leaseDurationMs, renewedAgoMs }: LockView): string | null {
+function expired({ view, diagnosed }: FindingInputs): string | null {
+  const { lease, leaseDurationMs, renewedAgoMs } = view;
   if (lease !== 'expired' || leaseDurationMs === null || renewedAgoMs === null) return null;
   const overMs = renewedAgoMs.min - leaseDurationMs;
   if (overMs < candidateRetryMs) return null;
-  return `its lease of ${seconds(leaseDurationMs)} ran out ${span(overMs)} ago, and nobody has taken it`;
+  const cause = diagnosed?.open.find(({ cause }) => cause !== 'Unknown' && cause !== 'NoCandidate')?.cause;
+  const why = cause === undefined ? '' : ` (${cause}: see \`lockwarden diagnose\`)`;
+  return `its lease of ${seconds(leaseDurationMs)} ran out ${span(overMs)} ago, and nobody has taken it${why}`;
+}
+
+function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | null {
+  const incident = diagnosed?.open.find(({ cause }) => cause === 'NoCandidate');
+  if (incident === undefined || (lease !== 'free' && lease !== 'expired')) return null;
+  return `nobody has led since ${instant(Date.parse(incident.time))}, although the pod ${printable(incident.pod ?? '')} runs: see \`lockwarden diagnose\``;
 }
 
 /** An identity may name something other than a pod, so a pod guessed from it is reported only if the lease is not live. */

@@ -8,7 +8,7 @@ import { describePolicy } from '../policy/policy-ref.ts';
 import type { ClientForm } from './client-form.ts';
 import type { HistoryOptions } from './history.ts';
 import type { LockHistory } from './lock-history.ts';
-import { printableName } from './lock-view.ts';
+import { printableName } from '../judge/lock-view.ts';
 import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
 import type { Verdicts } from './verdicts.ts';
 

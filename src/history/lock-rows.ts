@@ -2,15 +2,16 @@
 import { describeLock, type LockRef } from '../core/lock.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
 import { observationOf } from '../core/stored.ts';
+import { olderKindOf } from '../failover/dual-lock.ts';
 import { mayBeLock } from '../locks/registry.ts';
 import { outlookOf, type Outlook } from '../failover/outlook.ts';
 import { whyUnguarded } from '../policy/built-in.ts';
 import { waiting } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
-import { findingsAbout, type LockFinding } from './lock-findings.ts';
+import { findingsAbout, type Diagnosed, type LockFinding } from './lock-findings.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { LockStore } from './lock-store.ts';
-import { lockViewOf, type LockView } from './lock-view.ts';
+import { lockViewOf, type LockView } from '../judge/lock-view.ts';
 import type { HolderPod, PodIndex } from './pods.ts';
 
 export interface LockRow extends LockView {
@@ -35,6 +36,8 @@ export interface RowSources {
   readonly registered: boolean | null;
   /** Fence names by lock; null without permission to read fences. */
   readonly fences: ReadonlyMap<string, readonly string[]> | null;
+  /** By lock; absent unless a diagnosis was made. */
+  readonly diagnosed?: ReadonlyMap<string, Diagnosed>;
 }
 
 /** The rows of all locks that exist, by namespace, name and kind. */
@@ -46,7 +49,7 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
   const { lock, last, memory } = history;
   // A ConfigMap or Endpoints object that has lost its record is no longer a lock.
   if (last === null || !mayBeLock(lock.kind, last.object)) return null;
-  const { locks, store, pods, fences } = sources;
+  const { locks, store, pods, fences, ownNamespace } = sources;
   const serverNow = locks.serverTimeAt(at);
   const effective = store.effectiveFor(lock);
   const { settings = null, deadHolder = waiting } = effective ?? {};
@@ -54,9 +57,16 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
   const view = lockViewOf({ lock, state: last.state, observation, effective }, serverNow);
   const holder = history.record?.holder ?? null;
   const knownPod = history.holderPod();
+  const isWrittenSince = memory.known.asserted.at(-1)?.version !== last.state.version;
   const pod =
-    holder === null ? null : knownPod ? pods.byToken(knownPod) : pods.byIdentity(holder, lock.namespace);
+    holder === null
+      ? null
+      : knownPod
+        ? pods.byToken(knownPod, last.state, isWrittenSince)
+        : pods.byIdentity(holder, lock.namespace);
+  const diagnosed = sources.diagnosed?.get(describeLock(lock));
   const unguardedWhy = whyNotJudged(view, sources);
+  const olderKind = olderKindOf(lock, (each) => locks.get(each)?.last?.state ?? null);
   return {
     ...view,
     guarded: unguardedWhy === null,
@@ -64,10 +74,26 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
     renewedEveryMs: history.cadence.typicalMs,
     clockOffsetMs: history.clockOffset(),
     client: history.client()?.name ?? null,
-    ifHolderDies:
-      holder === null ? null : outlookOf({ ...lock, holder, pod: knownPod, deadHolder, obstacle: null }),
+    ifHolderDies: outlookOf({
+      ...lock,
+      state: last.state,
+      pod: knownPod,
+      deadHolder,
+      obstacle: null,
+      olderKind,
+    }),
     fences: fences && (fences.get(describeLock(lock)) ?? []),
-    findings: findingsAbout({ view, pod, history, at, serverNow, settings, unguardedWhy }),
+    findings: findingsAbout({
+      view,
+      pod,
+      history,
+      at,
+      serverNow,
+      settings,
+      unguardedWhy,
+      ownNamespace,
+      diagnosed,
+    }),
   };
 }
 

@@ -1,5 +1,7 @@
 /** Finds the pod that holds a lock, and whether it still runs. */
 import type { PodRef } from '../core/facts.ts';
+import type { LockState } from '../core/lock.ts';
+import { mayBeShared, outlastsPod, tenancyOf } from '../core/process.ts';
 import { setNewest } from '../records/lru.ts';
 
 export interface HolderPod {
@@ -7,7 +9,7 @@ export interface HolderPod {
   readonly name: string;
   /** The evidence: lockwarden saw the pod's token when it took the lock (`judged`), or the holder's identity names the pod. */
   readonly told: 'judged' | 'identity';
-  /** `unknown`: pods of that namespace could not be listed. */
+  /** `unknown`: pods of that namespace could not be listed, or another pod may hold the lock by now. */
   readonly state: 'runs' | 'gone' | 'unknown';
 }
 
@@ -46,11 +48,20 @@ export class PodIndex {
     this.#replace(namespace, name, []);
   }
 
-  /** The state of a pod that lockwarden saw take a lock. A pod with the same name but another UID is a different pod. */
-  byToken({ namespace, name, uid }: PodRef): HolderPod {
+  /**
+   * The state of the pod that lockwarden saw take a lock. lockwarden does not see who renews, so the end of that pod means nothing if
+   * another one may go on under the same identity: the next pod of a StatefulSet, or any pod if the identity is shared.
+   */
+  byToken(pod: PodRef, lock: LockState, isWrittenSince: boolean): HolderPod {
+    const { namespace, name, uid } = pod;
+    const tenancy = tenancyOf(lock);
+    const isByName = tenancy !== null && outlastsPod(tenancy.holder, name);
+    const runs = this.#named(name).some(
+      (each) => each.uid === uid || (isByName && each.namespace === namespace && each.name === name),
+    );
     const isListed = this.namespaces?.includes(namespace) ?? true;
-    const state = this.#named(name).some((pod) => pod.uid === uid) ? 'runs' : 'gone';
-    return { namespace, name, told: 'judged', state: isListed ? state : 'unknown' };
+    const isKnown = isListed && (runs || !isWrittenSince || tenancy === null || !mayBeShared(pod, tenancy));
+    return { namespace, name, told: 'judged', state: isKnown ? (runs ? 'runs' : 'gone') : 'unknown' };
   }
 
   /** Guesses the pod from the identity of a holder. Prefers the lock's `namespace`, and accepts a single match elsewhere. */

@@ -1,4 +1,5 @@
 /** Builds the data of a preflight report: results per lock, and a recommendation. Pure. */
+import type { Incident } from '../diagnosis/incident.ts';
 import type { Settings } from '../core/settings.ts';
 import { describePolicy } from '../policy/policy-ref.ts';
 import { counted } from '../print/words.ts';
@@ -46,6 +47,8 @@ export interface PreflightReport {
   readonly limits: readonly string[];
   readonly policies: readonly string[];
   readonly locks: readonly LockReport[];
+  /** The leaders that were lost in that time, and why. */
+  readonly incidents?: readonly Incident[];
   /** Exceptions for clients that would be denied, as YAML that `lockwarden lint` accepts; empty: none is needed. */
   readonly suggestedPolicies: string;
   /** Optional policies, as YAML, that set the Strict profile for the locks that it fits. */
@@ -57,11 +60,11 @@ const requesterUnknown =
 
 const auditOnly = 'the audit-only component (manifests/components/audit-only)';
 
-/** Reports what has been seen so far. `limits` are the caveats about the source. */
+/** Reports what has been seen so far. `caveats` are about the source. */
 export function preflightReport(
   history: History,
   source: ReportSource,
-  limits: readonly string[],
+  caveats: readonly string[],
 ): PreflightReport {
   const { store, ownNamespace } = history.options;
   const locks = [...history.locks.all()]
@@ -73,7 +76,7 @@ export function preflightReport(
   return {
     source,
     conclusion: conclusionOf(locks, source),
-    limits: source.kind === 'watch' && needsRequester ? [...limits, requesterUnknown] : limits,
+    limits: source.kind === 'watch' && needsRequester ? [...caveats, requesterUnknown] : caveats,
     policies: policies.map(({ ref }) => describePolicy(ref)),
     locks,
     suggestedPolicies: exceptions(locks),

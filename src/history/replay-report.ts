@@ -1,8 +1,9 @@
 /** Builds the data of a replay report. Pure. */
+import type { Incident } from '../diagnosis/incident.ts';
 import { describePolicy } from '../policy/policy-ref.ts';
 import type { ReadCounts } from './audit-reader.ts';
 import type { History } from './history.ts';
-import { limitsOfAuditLog } from './limits.ts';
+import { caveatsOfAuditLog } from './caveats.ts';
 import type { PastRecord } from './past-records.ts';
 
 export interface ReplayReport {
@@ -30,6 +31,8 @@ export interface ReplayReport {
   /** Records dropped at the size limit. The counts above include their writes. */
   readonly droppedRecords: number;
   readonly records: readonly PastRecord[];
+  /** The leaders that were lost in that time, and why. */
+  readonly incidents?: readonly Incident[];
 }
 
 export function replayReport(history: History, files: readonly string[], read: ReadCounts): ReplayReport {
@@ -44,7 +47,7 @@ export function replayReport(history: History, files: readonly string[], read: R
     fenced: read.fenced,
     notJudged: { ...notJudged, withoutObjects, ...read.failed },
     left: read.skipped,
-    limits: limitsOfAuditLog(read, history),
+    limits: caveatsOfAuditLog(read, history),
     droppedRecords: records.dropped.records,
     records: records.list(),
   };

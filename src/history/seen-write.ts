@@ -4,7 +4,7 @@ import type { MonotonicMs } from '../core/time.ts';
 import { at, textAt, type JsonObject } from '../locks/json.ts';
 import { readLock } from '../locks/registry.ts';
 import { readVersion } from '../locks/version.ts';
-import { mergePatch } from '../policy-tests/model/merge-patch.ts';
+import { mergePatch } from '../locks/merge-patch.ts';
 
 export interface SeenWrite {
   readonly lock: LockRef;

@@ -2,9 +2,9 @@
  * Suggests initial policies: exceptions for locks whose clients would have been denied, and the Strict profile for locks whose clients
  * behave like client-go. Each policy has a comment with its reason, and `lockwarden lint` accepts it.
  */
-import { stringify } from 'yaml';
 import { severity } from '../core/reasons.ts';
 import { apiVersion } from '../policy/api.ts';
+import { yaml } from '../print/data.ts';
 import type { LockReport } from './lock-report.ts';
 import type { Offence } from './verdicts.ts';
 
@@ -108,5 +108,5 @@ function documentOf(name: string, first: LockReport, names: string[], { why, set
     metadata: isLocal ? { name, namespace } : { name },
     spec: { match: { kinds: [kind], namespaces: isLocal ? undefined : [namespace], names }, ...settings },
   };
-  return `# ${why}\n${stringify(policy, { lineWidth: 0 })}`;
+  return `# ${why}\n${yaml(policy)}`;
 }

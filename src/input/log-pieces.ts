@@ -1,10 +1,8 @@
-/** Splits a log into pieces: lines, or pretty-printed JSON objects. Memory use is bounded for any input. */
+/** Splits a log into pieces: lines, or JSON objects that span or share lines. Memory use is bounded for any input. */
+import { JsonSplitter } from './json-splitter.ts';
+import { PieceBuffer, type Piece } from './piece.ts';
 
-/**
- * A line without its line ending, or a multi-line object. `complete`: its end was seen. The content of a piece that is too long is
- * discarded.
- */
-export type Piece = { readonly bytes: Buffer; readonly complete: boolean } | { readonly tooLong: true };
+export type { Piece };
 
 /**
  * LIMIT: an audit event holds the request object and the stored object, each at most 10 MiB. Real events are much smaller, and the
@@ -17,113 +15,94 @@ export async function* piecesByChunk(
   chunks: AsyncIterable<Buffer>,
   bytesMax = pieceBytesMax,
 ): AsyncGenerator<readonly Piece[], void, void> {
-  const joiner = new MultilineJsonJoiner(bytesMax);
-  for await (const lines of linesByChunk(chunks, bytesMax)) {
-    const pieces = lines.flatMap((line) => joiner.push(line));
-    if (pieces.length > 0) yield pieces;
+  const pieces: Piece[] = [];
+  const lines = new LineSplitter(bytesMax, (piece) => pieces.push(piece));
+  for await (const chunk of chunks) {
+    lines.push(chunk);
+    if (pieces.length > 0) yield pieces.splice(0);
   }
-  const rest = joiner.end();
-  if (rest.length > 0) yield rest;
+  lines.end();
+  if (pieces.length > 0) yield pieces;
 }
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
+/** LIMIT: a longer line of JSON is probably a whole export, so it is split while it arrives. */
+const wholeLineMax = 2 ** 20;
 
-async function* linesByChunk(chunks: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Piece[]> {
-  let pending: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of chunks) {
+/** Most lines are pieces as they are. Only the others go through the JSON splitter, which looks at every token. */
+class LineSplitter {
+  readonly #emit: (piece: Piece) => void;
+  readonly #line: PieceBuffer;
+  readonly #json: JsonSplitter;
+  /** `unknown` until the line has ended or has become long. */
+  #kind: 'unknown' | 'json' | 'text' = 'unknown';
+
+  constructor(bytesMax: number, emit: (piece: Piece) => void) {
+    this.#emit = emit;
+    this.#line = new PieceBuffer(bytesMax);
+    this.#json = new JsonSplitter(bytesMax, emit);
+  }
+
+  push(chunk: Buffer): void {
     // JSON strings have no raw carriage return, so each one ends a line. CRLF adds an empty line, which is ignored later.
     for (let at = chunk.indexOf(carriageReturn); at !== -1; at = chunk.indexOf(carriageReturn, at + 1))
       chunk[at] = lineFeed;
-    const lines: Piece[] = [];
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {
-      bytes += end - start;
-      lines.push(pieceOf([...pending, chunk.subarray(start, end)], bytes, bytesMax, true));
-      pending = [];
-      bytes = 0;
+      this.#add(chunk.subarray(start, end));
+      this.#endLine(true);
       start = end + 1;
     }
-    if (lines.length > 0) yield lines;
-    bytes += chunk.length - start;
-    if (bytes <= bytesMax) pending.push(chunk.subarray(start));
-    else pending = [];
-  }
-  if (bytes > 0) yield [pieceOf(pending, bytes, bytesMax, false)];
-}
-
-function pieceOf(parts: readonly Buffer[], bytes: number, bytesMax: number, complete: boolean): Piece {
-  if (bytes > bytesMax) return { tooLong: true };
-  const [only = Buffer.alloc(0), ...others] = parts;
-  return { bytes: others.length === 0 ? only : Buffer.concat(parts), complete };
-}
-
-/** The start of a list of records in a wrapper object. Each record becomes its own piece, so that the log may have any size. */
-const recordList = /^\s*"(?:items|events|records|logEvents|entries|value)"\s*:\s*\[$/;
-
-/** Joins the lines of a pretty-printed object. The object ends at a closing brace with the indentation of its opening brace. */
-class MultilineJsonJoiner {
-  readonly #bytesMax: number;
-  #lines: Buffer[] | null = null;
-  #bytes = 0;
-  #indent = 0;
-  /** The indentation of the first line inside the object. */
-  #innerIndent = 0;
-
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+    this.#add(chunk.subarray(start));
   }
 
-  push(line: Piece): readonly Piece[] {
-    if ('tooLong' in line) return [...this.end(), line];
-    const { bytes } = line;
-    const indent = bytes.findIndex((byte) => byte > space);
-    if (this.#lines === null) {
-      if (indent === -1 || !brackets.has(bytes[indent]) || bytes.length - indent > bracketsMax) return [line];
-      const text = bytes.toString('latin1').trim();
-      if (text === '{' || text === '[{') this.#begin(bytes.subarray(bytes.lastIndexOf('{')), indent);
-      // Drop lines that have only brackets, such as those of a list around the objects.
-      return /^[[{}\],]+$/.test(text) ? [] : [line];
-    }
-    if (indent === -1) return [];
-    if (indent <= this.#indent) {
-      if (bytes[indent] !== closeBrace) return [...this.end(), ...this.push(line)];
-      this.#add(bytes.subarray(0, indent + 1));
-      return this.#finish(true);
-    }
-    if (this.#lines.length === 1) this.#innerIndent = indent;
-    if (indent === this.#innerIndent && recordList.test(bytes.toString('latin1'))) this.#lines = null;
-    else this.#add(bytes);
-    return [];
-  }
-
-  /** Flushes an unfinished object. */
-  end(): readonly Piece[] {
-    return this.#lines === null ? [] : this.#finish(false);
-  }
-
-  #begin(bytes: Buffer, indent: number): void {
-    this.#lines = [bytes];
-    this.#bytes = bytes.length;
-    this.#indent = indent;
+  end(): void {
+    if (this.#line.length > 0 || this.#kind === 'json') this.#endLine(false);
+    this.#json.end();
   }
 
   #add(bytes: Buffer): void {
-    this.#bytes += bytes.length + 1;
-    if (this.#bytes <= this.#bytesMax) this.#lines?.push(lineEnd, bytes);
+    if (this.#kind === 'unknown' && this.#line.length + bytes.length > wholeLineMax) {
+      const start = Buffer.concat([this.#line.takeBytes(), bytes]);
+      this.#kind = this.#json.continuesWith(start) || beginsJson(start) ? 'json' : 'text';
+      this.#add(start);
+    } else if (this.#kind === 'json') this.#json.push(bytes);
+    else this.#line.add(bytes);
   }
 
-  #finish(complete: boolean): readonly Piece[] {
-    const lines = this.#lines ?? [];
-    this.#lines = null;
-    return [pieceOf(lines, this.#bytes, this.#bytesMax, complete)];
+  #endLine(complete: boolean): void {
+    if (this.#kind !== 'json') {
+      const line = this.#line.take(complete);
+      if ('tooLong' in line) this.#json.end();
+      if ('tooLong' in line || !this.#needsSplitting(line.bytes)) this.#emit(line);
+      else this.#json.push(line.bytes);
+    }
+    if (complete) this.#json.endLine();
+    this.#kind = 'unknown';
+  }
+
+  #needsSplitting(line: Buffer): boolean {
+    return this.#json.continuesWith(line) || (!isClosed(line) && beginsJson(line));
   }
 }
 
-const lineEnd = Buffer.from('\n');
-const space = 0x20;
-const closeBrace = 0x7d;
-const brackets: ReadonlySet<number | undefined> = new Set(Buffer.from('[]{}'));
-/** LIMIT: enough for `}],` and some whitespace. A longer line is not just list brackets. */
-const bracketsMax = 8;
+/** LIMIT: enough for the indentation and the brackets before the first key. */
+const startMax = 256;
+
+/** Brackets and commas, and then nothing or the first key of an object. A prefix such as `[pod/x]` does not match. */
+function beginsJson(line: Buffer): boolean {
+  return /^\s*(?:[[\]},][\s[\]},]*(?:$|\{\s*(?:"|$))|\{\s*(?:"|$))/.test(
+    line.toString('latin1', 0, startMax),
+  );
+}
+
+const closers: ReadonlyMap<number | undefined, number> = new Map([
+  [0x7b, 0x7d],
+  [0x5b, 0x5d],
+]);
+
+/** Whether a line is `{…}` or `[…]`. */
+function isClosed(line: Buffer): boolean {
+  return line.length > 2 && closers.get(line[0]) === line.at(-1);
+}

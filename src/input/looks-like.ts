@@ -39,7 +39,12 @@ const formats: readonly Format[] = [
     is: 'Kubernetes objects',
     advice: '`lockwarden lint` reads policies, and `lockwarden test` their tests',
   },
-  { pattern: /^jsonPayload:/m, is: 'YAML of gcloud', advice: 'save it with `--format=json`' },
+  {
+    pattern: /^[^{\n]*[,;\t]"?(?:ObjectRef|RequestUri|protoPayload)\b/,
+    is: 'a table of audit events that lacks columns',
+    advice: 'export all columns, or JSON',
+  },
+  { pattern: /^(?:json|proto)Payload:/m, is: 'YAML of gcloud', advice: 'save it with `--format=json`' },
   { pattern: /^\s*<(?:!doctype|html|\?xml)/i, is: 'a web page', advice: 'download the file again' },
   { pattern: /[\0\ufffd]/, is: 'binary data', advice: 'give the text that was packed in it' },
   {
@@ -51,6 +56,8 @@ const formats: readonly Format[] = [
 
 /** LIMIT: the first lines are enough to recognise a format. */
 const textMax = 4_096;
+
+export const emptyInput = 'it is empty; check how it was saved';
 
 /** Tracks whether an input has any record of the expected kind. */
 export class FormatDetector {
@@ -70,7 +77,7 @@ export class FormatDetector {
     if (this.#sample !== '') return looksLike(this.#sample, this.#expected);
     return this.#hasLongLines
       ? 'its lines are longer than 20 MiB; write one record a line (`jq -c`)'
-      : 'it is empty; check how it was saved';
+      : emptyInput;
   }
 
   found(): void {

@@ -1,6 +1,6 @@
 /** Kubernetes objects in files, as kubectl reads them. */
 import { readYaml, type Fault, type Path, type Place, type YamlDocument } from './yaml.ts';
-import { isObject } from '../locks/json.ts';
+import { isObject, textAt } from '../locks/json.ts';
 
 export interface SourceFile {
   readonly name: string;
@@ -18,15 +18,27 @@ export interface Manifest {
 export function readManifests(file: SourceFile): { manifests: Manifest[] } | { faults: readonly Fault[] } {
   const yaml = readYaml(file.text, 'kubectl');
   if ('faults' in yaml) return yaml;
-  return { manifests: yaml.documents.flatMap((document) => objectsOf(file.name, document)) };
+  const manifests = yaml.documents.flatMap((document) => objectsOf(file.name, document));
+  const faults = manifests.filter(isMisspelledNamespace).map(({ value, placeOf }) => ({
+    ...placeOf(['kind']),
+    message: `there is no kind ${quoted(value['kind'])}; did you mean \`Namespace\`?`,
+  }));
+  return faults.length > 0 ? { faults } : { manifests };
+}
+
+/** Skipping such an object would lose labels by which policies select. No other kind of the core group begins like this one. */
+function isMisspelledNamespace({ value }: Manifest): boolean {
+  const kind = textAt(value, 'kind');
+  return value['apiVersion'] === 'v1' && !/^Namespace(?:List)?$/.test(kind) && /^n(?!ode)/i.test(kind);
 }
 
 /** The object of a document, or the items of a List. Items inherit a missing `apiVersion` and `kind` from a typed List. */
 function objectsOf(file: string, { value, placeOf }: YamlDocument): readonly Manifest[] {
   if (!isObject(value)) return [];
   const { apiVersion, kind, items } = value;
-  const [, itemKind] = /^(.*)List$/.exec(typeof kind === 'string' ? kind : '') ?? [];
-  if (itemKind === undefined || !Array.isArray(items)) return [{ file, value, placeOf }];
+  const [, itemKind = ''] = /^(.*)List$/.exec(typeof kind === 'string' ? kind : '') ?? [];
+  // kubectl takes anything with `items` for a list, whatever its kind.
+  if (!Array.isArray(items) || 'spec' in value) return [{ file, value, placeOf }];
   const shared = itemKind === '' ? {} : { apiVersion, kind: itemKind };
   return (items as readonly unknown[]).flatMap((item, index) =>
     objectsOf(file, {

@@ -1,5 +1,5 @@
 /** Fields that a JSON Schema does not have. */
-import type { JsonSchema } from '../policy/json-schema.ts';
+import type { JsonSchema } from './json-schema.ts';
 import { suggestion } from './nearest.ts';
 import type { Path, PathFault } from './yaml.ts';
 

@@ -1,7 +1,8 @@
 /** Parses YAML (and thus JSON) with source positions, so that errors have line numbers. */
-import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit } from 'yaml';
-import type { Document, DocumentOptions, ParseOptions, SchemaOptions } from 'yaml';
+import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
+import type { Document } from 'yaml';
 import { messageOf } from '../errors.ts';
+import { YamlValues, type Dialect } from './yaml-values.ts';
 
 /** A position in a file. Lines and columns start at 1. */
 export interface Place {
@@ -30,52 +31,32 @@ export interface YamlDocument {
   readonly placeOf: (path: Path) => Place;
 }
 
-/** LIMIT: more alias expansions than this are an attack or a mistake. */
-const aliasesMax = 100;
 /** LIMIT: many errors usually have one cause, and the first few show it. */
 export const faultsMax = 20;
 
 /** `uniqueKeys` is off because the library's check is quadratic: it takes minutes for a megabyte of keys. */
-const options = { prettyErrors: false, uniqueKeys: false, merge: true } as const;
+const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge: false } as const;
 
-/**
- * How kubectl parses unquoted scalars: `yes` and `on` are booleans, `010` is eight, and a date is a string.
- * SOURCE: https://github.com/kubernetes-sigs/yaml/blob/master/goyaml.v2/resolve.go
- */
-const asKubectl: ParseOptions & DocumentOptions & SchemaOptions = {
-  ...options,
-  version: '1.1',
-  customTags: (tags) =>
-    tags.filter(
-      (tag) => typeof tag === 'string' || !(tag.format === 'TIME' || tag.tag.endsWith(':timestamp')),
-    ),
-};
-
-/**
- * Reads all non-empty documents of a file. Never throws: any text gives documents or faults.
- *
- * @param reader the rules for unquoted scalars: kubectl's, or those of YAML 1.2
- */
+/** Reads all non-empty documents of a file. Never throws: any text gives documents or faults. */
 export function readYaml(
   text: string,
-  reader: 'kubectl' | 'yaml-1.2' = 'yaml-1.2',
+  dialect: Dialect = 'yaml-1.2',
 ): { readonly documents: readonly YamlDocument[] } | { readonly faults: readonly Fault[] } {
   const lines = new LineCounter();
   lines.lineStarts = [0, ...Array.from(text.matchAll(/\n/g), ({ index }) => index + 1)];
   const faults: Fault[] = [];
   const documents: YamlDocument[] = [];
+  const values = new YamlValues(dialect);
   try {
     for (const { start, part } of partsOf(text)) {
       const place = (offset: number): Place => placeAt(lines, start + offset);
-      const parsed = parseAllDocuments(part, reader === 'kubectl' ? asKubectl : options);
-      for (const document of parsed as readonly Document[]) {
-        for (const [offset, message] of errorsIn(document))
-          faults.push({ ...place(offset), message: asClause(message) });
-        if (faults.length > 0 || isEmpty(document)) continue;
-        documents.push({
-          value: document.toJS({ maxAliasCount: aliasesMax }),
-          placeOf: (path) => place(offsetAt(document, path)),
-        });
+      for (const document of parseAllDocuments(part, options) as readonly Document[]) {
+        for (const { pos, message } of document.errors)
+          faults.push({ ...place(pos[0]), message: asClause(message) });
+        const { value, errors } = values.convert(document.contents);
+        for (const [node, message] of errors) faults.push({ ...place(offsetOf(node)), message });
+        if (value !== null)
+          documents.push({ value, placeOf: (path) => place(offsetAt(document, path, values)) });
       }
     }
   } catch (error) {
@@ -94,36 +75,11 @@ function partsOf(text: string): readonly { readonly start: number; readonly part
   return starts.map((start, index) => ({ start, part: text.slice(start, starts[index + 1]) }));
 }
 
-function isEmpty({ contents }: Document): boolean {
-  return contents === null || (isScalar(contents) && contents.value === null);
-}
-
-/** Syntax errors, duplicate keys, and aliases without a preceding anchor. */
-function errorsIn(document: Document): readonly [offset: number, message: string][] {
-  const errors = document.errors.map(({ pos, message }): [number, string] => [pos[0], message]);
-  visit(document, {
-    Map: (_, { items }) => {
-      const seen = new Set<string>();
-      for (const { key } of items) {
-        if (!isScalar(key) || key.value === '<<') continue;
-        const name = String(key.value);
-        if (seen.has(name)) errors.push([offsetOf(key), `the key \`${name}\` stands twice`]);
-        seen.add(name);
-      }
-    },
-    Alias: (_, alias) => {
-      if (alias.resolve(document) === undefined)
-        errors.push([offsetOf(alias), `there is no anchor \`&${alias.source}\` before it`]);
-    },
-  });
-  return errors;
-}
-
-function offsetAt(document: Document, path: Path): number {
+function offsetAt(document: Document, path: Path, { targets }: YamlValues): number {
   let node: unknown = document.contents;
   let offset = offsetOf(node);
   for (const step of path) {
-    const child = childOf(isAlias(node) ? node.resolve(document) : node, step);
+    const child = childOf(isAlias(node) ? targets.get(node) : node, step);
     if (child === undefined) break;
     offset = offsetOf(child.key);
     node = child.value;

@@ -1,5 +1,6 @@
 /** Prints JSON and YAML. Terminal control characters are escaped in the format's own syntax, so parsers get the same data. */
 import { Document, visit } from 'yaml';
+import { kubectlScalar } from '../input/kubectl-scalars.ts';
 
 export type DataFormat = 'json' | 'yaml';
 
@@ -22,14 +23,20 @@ function json(data: unknown, indent = 0): string {
   return JSON.stringify(data, null, indent).replace(unreadable, (character) => unitsOf(character).join(''));
 }
 
-/** One YAML document, with a final newline. */
+/**
+ * Only double quotes can hold escapes. kubectl reads YAML 1.1, in which `yes` and `1_000` are not text, `<<` merges maps, and a block
+ * cannot start with a tab.
+ */
+function needsQuotes(text: string): boolean {
+  return text.search(unreadable) >= 0 || kubectlScalar(text) !== text || /^<<$|^\s|\t|^0b[-+]/.test(text);
+}
+
+/** One YAML document, with a final newline. All YAML is printed here, so that kubectl reads it back unchanged. */
 export function yaml(data: unknown, { lineWidth = 0, aliasDuplicateObjects = true } = {}): string {
   const document = new Document(data, { aliasDuplicateObjects });
   visit(document, {
-    // Only text in double quotes can hold escapes.
     Scalar: (_, scalar) => {
-      if (typeof scalar.value === 'string' && scalar.value.search(unreadable) >= 0)
-        scalar.type = 'QUOTE_DOUBLE';
+      if (typeof scalar.value === 'string' && needsQuotes(scalar.value)) scalar.type = 'QUOTE_DOUBLE';
     },
   });
   const hex = (character: string): string => (character.codePointAt(0) ?? 0).toString(16).padStart(8, '0');

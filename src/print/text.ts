@@ -20,6 +20,14 @@ export function printableLines(text: string): string {
     .join('\n  | ');
 }
 
+/**
+ * Defuses the commands of CI systems in a printable line: GitHub's `::` at its start, and `##[` and `##vso[` anywhere.
+ * SOURCE: https://github.com/actions/runner/blob/main/src/Runner.Common/ActionCommand.cs
+ */
+export function withoutCommands(line: string): string {
+  return line.replace(/^(\s*):(?=:)/, '$1\\u{3a}').replaceAll(/(?<=#)#(?=(?:vso)?\[)/g, '\\u{23}');
+}
+
 /** \p{C} does not include the line and paragraph separators U+2028 and U+2029. */
 const unreadable = /[\p{C}\u2028\u2029]/gu;
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { LocksPrinter, type PrintOptions } from '../../src/cli/locks/table.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { rowsAt, type LockRow, type RowSources } from '../../src/history/lock-rows.ts';
+import { problemsOf, rowsAt, type LockRow, type RowSources } from '../../src/history/lock-rows.ts';
 import { LockStore } from '../../src/history/lock-store.ts';
 import { PodIndex } from '../../src/history/pods.ts';
 import { watchedWrite } from '../../src/history/seen-write.ts';
@@ -100,12 +100,18 @@ describe('a listed lock', () => {
 
   it.each([
     ['kube-system', 'orders', 'only where a ClusterLockPolicy gives that name'],
-    ['lockwarden-system', 'orders', 'it is lockwarden’s own'],
+    ['lockwarden-system', 'lockwarden', 'it is lockwarden’s own'],
     ['kyverno', 'kyverno-health', 'known to elect nobody'],
   ])('%s/%s is unguarded, with a reason', (namespace, name, why) => {
     const row = rowOf({ durationS: null }, {}, { ...orders, namespace, name });
     expect(row).toMatchObject({ guarded: false, enforcement: null, policies: [] });
     expect(row.findings).toEqual([{ code: 'unguarded', message: expect.stringContaining(why) as string }]);
+  });
+
+  it('is a problem if another program keeps it in lockwarden’s namespace', () => {
+    const row = rowOf({}, {}, { ...orders, namespace: 'lockwarden-system' });
+    expect(problemsOf(row)).toMatchObject([{ code: 'own-namespace' }]);
+    expect(findingsOf(row)).toContain('unguarded: it is not judged: it is in lockwarden’s own namespace');
   });
 
   it('may have an unreadable record, and is no longer shown once it has none', () => {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ReplayReport } from '../../src/history/replay-report.ts';
 import type { JsonObject } from '../../src/locks/json.ts';
-import { mergePatch } from '../../src/policy-tests/model/merge-patch.ts';
+import { mergePatch } from '../../src/locks/merge-patch.ts';
 import { rejectionRecordSchema } from '../../src/records/record-schema.ts';
 import { recordings } from '../support/recordings.ts';
 import { eve, eventOf, eventsOf, replaced, withTheft, withUpdate } from './support/audit-events.ts';

@@ -47,3 +47,33 @@ describe('an object that is printed with indentation', () => {
     expect(await piecesIn(['{\n  "a": 1,\n  "b": 2\n}\nx\n'], 12)).toEqual(['(too long)', 'x']);
   });
 });
+
+describe('records that share lines', () => {
+  const objects = [{ a: '}, {"\\' }, { items: 'x', b: [{}] }, { c: { items: [1] } }];
+  const indented = objects.map((each) => JSON.stringify(each, null, 2));
+
+  it.each([
+    `[${indented.join(', ')}]`,
+    `[ ${indented.join('\n, ')} ]\n`,
+    indented.join(''),
+    `{ "records":  [${indented.join(',')}], "next": [{ "page": 2 }]\n}`,
+  ])('are pieces of their own, wherever the chunks end: %j', async (text) => {
+    for (const chunks of [[text], text.split('')])
+      expect((await piecesIn(chunks)).map((piece) => JSON.parse(piece) as unknown)).toEqual(objects);
+  });
+
+  it('are read from one line that is longer than a piece may be', async () => {
+    const record = JSON.stringify({ text: 'x'.repeat(100_000) });
+    const text = `{"value":[${Array<string>(40).fill(record).join()}]}\nnext\n`;
+    const pieces = await piecesIn(text.match(/[^]{1,65536}/g) ?? [], 2 ** 21);
+    expect(pieces.map((piece) => piece === record || piece)).toEqual([...Array<true>(40).fill(true), 'next']);
+  });
+
+  it('do not swallow the lines after a record that was cut anywhere', async () => {
+    const whole = JSON.stringify({ a: [{ b: 1 }, 'c'], d: { e: null } });
+    for (let length = 1; length < whole.length; length += 1) {
+      const pieces = await piecesIn([`${whole.slice(0, length)}\n{"x":1}\n{"y":2}\n`]);
+      expect(pieces.slice(-2), whole.slice(0, length)).toEqual(['{"x":1}', '{"y":2}']);
+    }
+  });
+});

@@ -63,3 +63,28 @@ describe('readYaml', () => {
     expect(performance.now() - started).toBeLessThan(15_000);
   });
 });
+
+describe('aliases', () => {
+  it('may share one anchor a thousand times', () => {
+    const [document] = documents(`- &x { a: 1 }\n${'- *x\n'.repeat(1_000)}`);
+    expect(document?.value).toEqual(Array(1_001).fill({ a: 1 }));
+  });
+
+  it('refer to the last anchor of their name', () =>
+    expect(documents('[&x 1, *x, &x 2, *x]')[0]?.value).toEqual([1, 1, 2, 2]));
+
+  it('take linear time: 20,000 would take hours otherwise', () => {
+    const text = Array.from({ length: 20_000 }, (_, index) => `- [&a${index} x, *a${index}]\n`).join('');
+    expect(documents(text)[0]?.value).toHaveLength(20_000);
+  });
+
+  const doubling = Array.from({ length: 40 }, (_, n) => `- &a${n + 1} [*a${n}, *a${n}]\n`).join('');
+
+  it.each([
+    ['excessive alias count', `- &a0 x\n${doubling}`],
+    ['excessive alias count', `- &a ${'x'.repeat(100_000)}\n${'- *a\n'.repeat(1_000)}`],
+    ['the anchor `&a` contains itself', '&a [*a]'],
+    ['there is no anchor `&a`', '&a x\n---\n*a'],
+    ['`<<` takes a map', '<<: 1'],
+  ])('are refused with "%s"', (message, text) => expect(faults(text)[0]?.message).toContain(message));
+});

@@ -1,7 +1,7 @@
 /** The audit log that an API server would have written of a recording, and of single writes. */
 import { isObject, textAt, type JsonObject } from '../../../src/locks/json.ts';
-import { kinds } from '../../../src/policy-tests/lock-object.ts';
-import { mergePatch } from '../../../src/policy-tests/model/merge-patch.ts';
+import { kinds } from '../../../src/locks/lock-object.ts';
+import { mergePatch } from '../../../src/locks/merge-patch.ts';
 import { instant } from '../../../src/print/words.ts';
 import { writesOf, type RecordedWrite } from '../../support/recordings.ts';
 

@@ -1,0 +1,118 @@
+/** Undoes what log shippers and databases do to the values of an audit event. Never throws. */
+import { quoted } from '../input/manifests.ts';
+import { numberOf, timeOf } from '../input/spellings.ts';
+import { at, isObject, listAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
+
+type Repair = (value: unknown) => unknown;
+
+/** Repairs some fields of an object, which may have been stored as JSON text. */
+function fields(repairs: Readonly<Record<string, Repair>>): Repair {
+  const entries = Object.entries(repairs);
+  return (given) => {
+    const value = typeof given === 'string' ? parseJson(given) : given;
+    if (!isObject(value)) return value;
+    const repaired = { ...value };
+    for (const [key, repair] of entries) if (key in value) repaired[key] = repair(value[key]);
+    return repaired;
+  };
+}
+
+const each =
+  (repair: Repair): Repair =>
+  (value) =>
+    Array.isArray(value) ? value.map(repair) : value;
+
+const number: Repair = (value) => numberOf(value) ?? value;
+const text: Repair = (value) => (typeof value === 'number' || value === true ? String(value) : value);
+const list: Repair = (value) => (typeof value === 'string' ? [value] : value);
+const microTime: Repair = (value) => timeOf(value)?.text ?? value;
+const secondTime: Repair = (value) =>
+  typeof value === 'string' && /^.{10}T.{8}Z$/.test(value)
+    ? value
+    : (timeOf(value)?.text.replace(/\.\d+/, '') ?? value);
+
+/** Shippers replace the dots in keys for Elasticsearch. The prefix of a key is a DNS name, so it had no underscores. */
+const prefixedKeys =
+  (repair: Repair): Repair =>
+  (given) => {
+    const value = typeof given === 'string' ? parseJson(given) : given;
+    if (!isObject(value)) return value;
+    const restore = (key: string): string => key.replace(/^[^/]*\//, (prefix) => prefix.replaceAll('_', '.'));
+    return Object.fromEntries(Object.entries(value).map(([key, entry]) => [restore(key), repair(entry)]));
+  };
+
+const objectFields = {
+  metadata: fields({
+    name: text,
+    namespace: text,
+    resourceVersion: text,
+    creationTimestamp: secondTime,
+    deletionTimestamp: secondTime,
+    annotations: prefixedKeys(text),
+    managedFields: each(fields({ time: secondTime })),
+  }),
+  spec: fields({
+    holderIdentity: text,
+    leaseDurationSeconds: number,
+    leaseTransitions: number,
+    acquireTime: microTime,
+    renewTime: microTime,
+  }),
+};
+const body = fields({ ...objectFields, items: each(fields(objectFields)) });
+const user = fields({ groups: list, extra: prefixedKeys(list) });
+
+/** The fields that tell whether an event is of interest. */
+export const withRequestRepaired = fields({
+  user,
+  impersonatedUser: user,
+  objectRef: fields({ name: text, namespace: text }),
+  responseStatus: fields({ code: number }),
+}) as (event: JsonObject) => JsonObject;
+
+const withContentRepaired = fields({
+  requestObject: body,
+  responseObject: body,
+  annotations: prefixedKeys(text),
+}) as (event: JsonObject) => JsonObject;
+
+const levels: readonly unknown[] = ['Metadata', 'Request', 'RequestResponse'];
+
+/** Repairs the other fields. Both times are then as the API server writes them. Returns a clause if the event cannot be used. */
+export function repaired(given: JsonObject): JsonObject | string {
+  const event = withContentRepaired(given);
+  const written = event['requestReceivedTimestamp'];
+  const arrived = timeOf(written);
+  if (written === undefined) return '`requestReceivedTimestamp` is missing; export all fields';
+  const advice = 'export times in RFC 3339, such as 2026-03-01T12:00:00.000Z';
+  if (arrived === null) return `the time ${quoted(written)} is ambiguous or invalid; ${advice}`;
+  if (arrived.isAssumed && contradictsStamps(event, arrived.text))
+    return `the time ${quoted(written)} has no offset, and is not in UTC; ${advice}`;
+  if (event['stage'] === 'ResponseComplete' && typeof at(event, 'responseStatus', 'code') !== 'number')
+    return '`responseStatus.code` is missing; export all fields';
+  return {
+    ...event,
+    level: levels.includes(event['level']) ? event['level'] : levelOf(event),
+    requestReceivedTimestamp: arrived.text,
+    stageTimestamp: (timeOf(event['stageTimestamp']) ?? arrived).text,
+  };
+}
+
+/** Shippers put their own severity into `level`. The objects show what it was. */
+function levelOf({ requestObject, responseObject }: JsonObject): string {
+  if (isObject(responseObject)) return 'RequestResponse';
+  return isObject(requestObject) ? 'Request' : 'Metadata';
+}
+
+/** LIMIT: less than any time zone's distance from UTC, and more than any request takes. */
+const zoneMsMin = 10 * 60_000;
+
+/** An update that changes an object stamps it with the API server's time, which is in UTC. */
+function contradictsStamps(event: JsonObject, time: string): boolean {
+  const [before, after] = ['requestObject', 'responseObject'].map((key) =>
+    textAt(event, key, 'metadata', 'resourceVersion'),
+  );
+  const stamps = listAt(event, 'responseObject', 'metadata', 'managedFields');
+  if (event['verb'] !== 'update' || before === after || stamps.length === 0) return false;
+  return stamps.every((stamp) => Math.abs(Date.parse(textAt(stamp, 'time')) - Date.parse(time)) > zoneMsMin);
+}
