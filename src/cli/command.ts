@@ -1,12 +1,19 @@
 /** Helpers for declaring commands, their flags and their actions. */
 import { Command, InvalidArgumentError, Option, type ErrorOptions, type ParseOptionsResult } from 'commander';
 
+export const defaultOwnNamespace = 'lockwarden-system';
+
+/** Tells from a command's flags and arguments whether it reads a cluster. */
+type ReadsCluster = (given: Readonly<Record<string, unknown>>) => boolean;
+
 /** A commander command with methods for shared flags. */
 export class CliCommand extends Command {
   /** The exit code of the subcommand that ran. */
   exitCode = 0;
   /** The command that ran, by its full name: `lockwarden certs status`. */
   running = 'lockwarden';
+  /** The option that names lockwarden's namespace, if the command has one. */
+  #ownNamespace: { readonly key: string; readonly readsCluster: ReadsCluster } | null = null;
 
   override createCommand(name?: string): CliCommand {
     return new CliCommand(name);
@@ -24,13 +31,13 @@ export class CliCommand extends Command {
     return this.action(async () => {
       const program = this.#program();
       program.running = this.fullName;
-      const run = await load();
+      const [run] = await Promise.all([load(), this.#findOwnNamespace()]);
       program.exitCode = await run(this.given() as never);
     });
   }
 
   /** Flags and arguments as one object. */
-  given(): object {
+  given(): Readonly<Record<string, unknown>> {
     const values: readonly unknown[] = this.processedArgs;
     const named = this.registeredArguments.map(
       (argument, index) => [argument.name(), values[index]] as const,
@@ -57,9 +64,22 @@ export class CliCommand extends Command {
 
   /** Adds the files of `-f` before commander counts the arguments. */
   override parseOptions(args: string[]): ParseOptionsResult {
-    const parsed = super.parseOptions(args);
+    const parsed = super.parseOptions(this.#withoutEqualsSigns(args));
     const { filename = [] } = this.opts<{ readonly filename?: readonly string[] }>();
     return { ...parsed, operands: [...parsed.operands, ...filename] };
+  }
+
+  /** kubectl reads `-o=json` as `-o json`. Commander would take the sign for a part of the value. */
+  #withoutEqualsSigns(args: readonly string[]): string[] {
+    const takesValue = (name = ''): boolean =>
+      this.options.some(({ short, long, required }) => required && [short, long].includes(name));
+    const end = args.includes('--') ? args.indexOf('--') : args.length;
+    return args.flatMap((arg, index) => {
+      const isFlag = index < end && !takesValue(args[index - 1]);
+      return isFlag && arg[2] === '=' && takesValue(arg.slice(0, 2))
+        ? [arg.slice(0, 2), arg.slice(3)]
+        : [arg];
+    });
   }
 
   /** `--kubeconfig` and `--context`. `when` begins their descriptions. */
@@ -70,16 +90,33 @@ export class CliCommand extends Command {
   }
 
   /** `-n` for commands that are about lockwarden itself. */
-  ownNamespaceFlag(): this {
-    return this.addOption(
-      flag('-n, --namespace <name>', 'lockwarden’s own namespace').default('lockwarden-system'),
-    );
+  ownNamespaceFlag(readsCluster: ReadsCluster = () => true): this {
+    return this.#namespaceOption(flag('-n, --namespace <name>', 'lockwarden’s own namespace'), readsCluster);
   }
 
   /** The flag for lockwarden's own namespace, for commands whose `-n` is the namespace of a lock. */
-  lockwardenNamespaceFlag(when = ''): this {
+  lockwardenNamespaceFlag(when = '', readsCluster: ReadsCluster = () => true): this {
     const option = new Option('--lockwarden-namespace <name>', `${when}lockwarden’s own namespace`);
-    return this.addOption(option.env('LOCKWARDEN_NAMESPACE').default('lockwarden-system'));
+    return this.#namespaceOption(option.env('LOCKWARDEN_NAMESPACE'), readsCluster);
+  }
+
+  /** Must follow `clusterFlags`: a command without them never reads a cluster. */
+  #namespaceOption(option: Option, readsCluster: ReadsCluster): this {
+    if (!this.options.some(({ long }) => long === '--kubeconfig'))
+      return this.addOption(option.default(defaultOwnNamespace));
+    this.#ownNamespace = { key: option.attributeName(), readsCluster };
+    const description = `where it is installed, else ${defaultOwnNamespace}`;
+    return this.addOption(option.default(defaultOwnNamespace, description));
+  }
+
+  /** Asks the cluster for lockwarden's namespace, unless the user has named it. */
+  async #findOwnNamespace(): Promise<void> {
+    if (this.#ownNamespace === null) return;
+    const { key, readsCluster } = this.#ownNamespace;
+    if (this.getOptionValueSource(key) !== 'default' || !readsCluster(this.given())) return;
+    const { ownNamespaceFor } = await import('./cluster/own-namespace.ts');
+    const found = await ownNamespaceFor(this.opts());
+    if (found !== null) this.setOptionValueWithSource(key, found, 'implied');
   }
 
   /** `-o`; the first format is the default. */
@@ -120,4 +157,12 @@ function booleanOf(value: string): boolean {
 /** Collects a repeated flag. A variadic flag would also consume the argument after it. */
 export function collected(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value];
+}
+
+/** `--fail-on`, which takes a list of `words`. */
+export function failOn(what: string, words: readonly string[]): Option {
+  const description = 'exit with 3 if one of these is found; separate several by commas';
+  // A second flag adds to the first. If it replaced it, a gate would pass by mistake.
+  const add = (text: string, before?: string): string => (before === undefined ? text : `${before},${text}`);
+  return withWords(new Option(`--fail-on <${what}>`, description), words).argParser(add);
 }

@@ -53,7 +53,8 @@ export function lockOrName(text: string): { readonly kind: LockKind | null; read
   return { kind, name };
 }
 
-function parseLock(text: string): { kind: LockKind; namespace: string | null; name: string } {
+/** Parses `KIND/NAME` or `KIND/NAMESPACE/NAME`. @throws LockwardenError */
+export function parseLock(text: string): { kind: LockKind; namespace: string | null; name: string } {
   const [word = '', ...names] = text.split('/');
   const kind = kinds.get(word.toLowerCase());
   const [name = '', namespace = null] = names.toReversed();

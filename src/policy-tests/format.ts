@@ -6,7 +6,8 @@ import { z } from 'zod';
 import { lockKinds } from '../core/lock.ts';
 import { apiVersion, clusterLockPolicy, lockPolicy } from '../policy/api.ts';
 import { durationForm, durationMs } from '../policy/duration.ts';
-import { editorSchemaOf, type JsonSchema } from '../policy/json-schema.ts';
+import type { JsonSchema } from '../input/json-schema.ts';
+import { editorSchemaOf } from '../policy/json-schema.ts';
 import { reportedReasons, type Verdict } from './outcome.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ */

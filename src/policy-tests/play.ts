@@ -3,7 +3,13 @@ import { microTime } from '../api-server/times.ts';
 import type { JsonObject } from '../locks/json.ts';
 import { durationForm } from '../policy/duration.ts';
 import { signedMs } from './format.ts';
-import { changedLock, newLock, releasedLock, storedRecordOf, type ClientRecord } from './lock-object.ts';
+import {
+  changedLock,
+  newLock,
+  releasedLock,
+  storedRecordOf,
+  type ClientRecord,
+} from '../locks/lock-object.ts';
 import type { LockRequest } from './model/api-server.ts';
 import { mapScalars } from './model/json.ts';
 import { allowed, failed, meets, outcomeOf, type Answer, type Outcome } from './outcome.ts';

@@ -61,6 +61,11 @@ describe('a command is given its flags and arguments', () =>
       { lock: 'lease/orders', namespace: 'team', context: 'C', output: 'json', lockwardenNamespace },
     ],
     [
+      'explain lease/orders -n=team --context -o=C -o=json',
+      { lock: 'lease/orders', namespace: 'team', context: '-o=C', output: 'json', lockwardenNamespace },
+    ],
+    ['fence -f=a.yaml -- -o=b', { files: ['-o=b', 'a.yaml'], filename: ['a.yaml'], output: 'yaml' }],
+    [
       'replay -f a.yaml audit.log -f policies/ audit.log.gz',
       {
         files: ['audit.log', 'audit.log.gz'],

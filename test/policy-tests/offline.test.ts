@@ -182,7 +182,8 @@ describe('the lock of a leader', () => {
     ['is kept if it may restart with the same identity', { ...crash, identity: 'a' }, false],
   ])('%s', async (_, { event, action, identity, renewals }, isReleased) => {
     const steps = [...renewals.map((at) => `${at}s a renew allow`), `9s a ${event} -`];
-    steps.push(isReleased ? '14s b acquire allow' : `14s b takeOver ${premature}`);
+    const early = event === 'crash' && identity === unique ? '{ warn: DeadHolderTakeover }' : premature;
+    steps.push(isReleased ? '14s b acquire allow' : `14s b takeOver ${early}`);
     const text = timeline(steps, { spec: `{ deadHolder: { action: ${action} } }` }).replace(
       ', expect: -',
       '',

@@ -129,3 +129,25 @@ at ${file}:16</failure>
 `);
   });
 });
+
+describe('text of users', () => {
+  const text = '::notice::a\n::error::b\r::warning::c ##[error]d ##vso[task.complete]';
+  const hostile = results.map((result) => ({
+    ...result,
+    name: text,
+    path: text,
+    tests: result.tests.map((each) => ({ ...each, why: text, test: { ...each.test, name: text } })),
+  }));
+
+  it.each([
+    ['JUnit', junitOf(hostile, 1)],
+    ['the tree', treeOf(hostile, 1, painter(false))],
+  ])('starts no command of a CI system in %s', (_, report) =>
+    expect(report).not.toMatch(/^\s*::|##(?:vso)?\[/m),
+  );
+
+  it('keeps its line breaks in JUnit attributes', () =>
+    expect(junitOf(hostile, 1)).toContain(
+      'name="::notice::a&#10;::error::b&#13;::warning::c #&#35;[error]d',
+    ));
+});

@@ -41,6 +41,7 @@ it.each([
   ['a ConfigMap that is not a lock', 'team', [], { ...configMap, operation: 'CREATE' }],
   ['a renewal', 'inspected', ['inspect.leases'], {}],
   ['a renewal', 'closed', [], {}],
+  ['an earlier renew time', 'closed', ['fail-untracked.leases'], { object: lease(0) }],
   ['a takeover', 'closed', ['fail.leases'], takeover],
   ['a deletion', 'closed', ['fail.leases'], { operation: 'DELETE' }],
   ['a deletion by the system', 'closed', ['fail-untracked.leases'], { operation: 'DELETE', userInfo }],

@@ -1,5 +1,5 @@
 /** Extracts the webhook entries, CAs, replicas and leader from the objects of an installation. Pure. */
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../locks/json.ts';
 import type { AuthorityReading, AuthorityState } from '../../certificates/authority-state.ts';
 import { bundleOf } from '../../certificates/observed-bundle.ts';
 import { phaseOf, phases, type Phase, type RotationRequest } from '../../certificates/plan.ts';
@@ -35,7 +35,7 @@ export interface CertsFacts extends Pick<Installation, 'namespace' | 'namespaceE
 export function factsOf(installation: Installation): CertsFacts {
   const { namespace, namespaceExists, nowMs, configuration, secret, lease } = installation;
   const reads = [configuration, secret, installation.replicas, lease];
-  const entries = parse(configuration, (object) => arrayAt(object, 'webhooks').map(entryOf));
+  const entries = parse(configuration, (object) => listAt(object, 'webhooks').map(entryOf));
   const replicas = parse(installation.replicas, readReplicas);
   const alive = living(replicas ?? [], nowMs);
   const leader = parse(lease, (object) => leaderOf(object, nowMs));
@@ -82,9 +82,9 @@ function entryOf(entry: unknown): Entry {
   const clientConfig = objectAt(entry, 'clientConfig');
   const service = objectAt(clientConfig, 'service');
   const host =
-    URL.parse(stringAt(clientConfig, 'url'))?.hostname.replace(/^\[(.*)\]$/u, '$1') ??
-    `${stringAt(service, 'name')}.${stringAt(service, 'namespace')}.svc`;
-  return { name: stringAt(entry, 'name'), bundle: bundleOf(entry), host };
+    URL.parse(textAt(clientConfig, 'url'))?.hostname.replace(/^\[(.*)\]$/u, '$1') ??
+    `${textAt(service, 'name')}.${textAt(service, 'namespace')}.svc`;
+  return { name: textAt(entry, 'name'), bundle: bundleOf(entry), host };
 }
 
 /** LIMIT: the API server reports its time in whole seconds, and a renewal takes a moment to be written. */
@@ -93,7 +93,7 @@ const lateMs = 2_000;
 /** The holder of the election Lease. It `leads` if it has renewed in time. */
 function leaderOf(lease: JsonObject | null, nowMs: number) {
   const spec = objectAt(lease, 'spec');
-  const identity = stringAt(spec, 'holderIdentity') || null;
+  const identity = textAt(spec, 'holderIdentity') || null;
   const ownsRenewal = (entry: unknown) => 'f:renewTime' in objectAt(entry, 'fieldsV1', 'f:spec');
   const renewedAtMs = stampedAtMs(lease, ownsRenewal) ?? timeAt(spec, 'renewTime');
   const durationMs = Number(spec['leaseDurationSeconds'] ?? 0) * 1_000;
@@ -102,18 +102,18 @@ function leaderOf(lease: JsonObject | null, nowMs: number) {
 }
 
 function writtenAtMs(secret: JsonObject | null): number | null {
-  const stamp = stampedAtMs(secret, (entry) => stringAt(entry, 'manager') === 'lockwarden');
+  const stamp = stampedAtMs(secret, (entry) => textAt(entry, 'manager') === 'lockwarden');
   return stamp ?? timeAt(objectAt(secret, 'metadata'), 'creationTimestamp');
 }
 
 /** The newest time among the matching `managedFields` entries. The API server sets these times. */
 function stampedAtMs(object: JsonObject | null, matches: (entry: unknown) => boolean): number | null {
-  const entries = arrayAt(object, 'metadata', 'managedFields').filter(matches);
+  const entries = listAt(object, 'metadata', 'managedFields').filter(matches);
   const stamps = entries.flatMap((entry) => timeAt(entry, 'time') ?? []);
   return stamps.length === 0 ? null : Math.max(...stamps);
 }
 
 function timeAt(value: unknown, key: string): number | null {
-  const ms = Date.parse(stringAt(value, key));
+  const ms = Date.parse(textAt(value, key));
   return Number.isNaN(ms) ? null : ms;
 }

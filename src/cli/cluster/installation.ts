@@ -1,13 +1,12 @@
 /** Reads the objects that hold the state of an installation. If RBAC denies a read, the reason is returned instead. */
 import type { KubeClient } from '../../api-server/client.ts';
 import { isKind, KubeError } from '../../api-server/errors.ts';
-import type { JsonObject } from '../../api-server/json.ts';
-import { collectionOf, isPolicy, pathOf } from '../../cel/admission-paths.ts';
-import { guardLeaseName, inertObjects, isInert } from '../../cel/switch-policies.ts';
+import { listAt, textAt, type JsonObject } from '../../locks/json.ts';
+import { collectionOf } from '../../cel/admission-paths.ts';
+import { heartbeatLeaseName } from '../../stand-in/policies.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
 import { authoritySecretName, secretsOf } from '../../certificates/secret-store.ts';
 import { describeLock } from '../../core/lock.ts';
-import { listAt, textAt } from '../../locks/json.ts';
 import { electionName } from '../../serve/leadership.ts';
 import { presenceName } from '../../serve/presence.ts';
 import { getObject } from './read.ts';
@@ -44,7 +43,7 @@ export async function readInstallation(client: KubeClient, namespace: string): P
     readObject(client, `${secretsOf(namespace)}/${authoritySecretName}`),
     readObject(client, `${core}/configmaps/${presenceName}`),
     readObject(client, `${leases}/${electionName}`),
-    readObject(client, `${leases}/${guardLeaseName}`),
+    readObject(client, `${leases}/${heartbeatLeaseName}`),
   ]);
   const isEmpty = [secret, replicas, lease, heartbeat].every(({ kind }) => kind === 'missing');
   const namespaceExists = !isEmpty || (await readObject(client, core)).kind !== 'missing';
@@ -63,24 +62,11 @@ export async function readObject(client: KubeClient, path: string): Promise<Obje
 }
 
 /** Every user may read `/version`, and its answer has a date. */
-async function timeOf(client: KubeClient): Promise<number> {
+export async function timeOf(client: KubeClient): Promise<number> {
   const { dateMs } = await client.request({ method: 'GET', path: '/version' });
   if (dateMs === null)
     throw new KubeError('malformed', 'the API server sends no `Date` header, so its time is not known');
   return dateMs;
-}
-
-/** Whether the switch, which guards Leases while lockwarden is down, is installed and filled in. Null if RBAC denies a read. */
-export async function switchStandsIn(client: KubeClient, ownNamespace: string): Promise<boolean | null> {
-  const lease = `/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases/${guardLeaseName}`;
-  const answers = await Promise.all(
-    [lease, ...inertObjects.map(pathOf)].map((path) => readObject(client, path)),
-  );
-  if (answers.some(({ kind }) => kind === 'missing')) return false;
-  if (answers.some(({ kind }) => kind === 'refused')) return null;
-  return answers.every(
-    (answer) => answer.kind === 'found' && !(isPolicy(answer.object) && isInert([answer.object])),
-  );
 }
 
 /** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. Null if RBAC denies the read. @throws KubeError */

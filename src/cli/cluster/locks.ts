@@ -1,7 +1,7 @@
-/** Lists or watches the locks of a cluster into a `LockStore`. A kind that cannot be read becomes a limit, unless no kind can. */
+/** Lists or watches the locks of a cluster into a `LockStore`. A kind that cannot be read becomes a caveat, unless no kind can. */
 import { KubeError } from '../../api-server/errors.ts';
 import { listPages } from '../../api-server/list.ts';
-import type { Logger } from '../../api-server/ports.ts';
+import { timerSleep, type Logger } from '../../api-server/ports.ts';
 import { scopedToNamespace, type WatchedObject } from '../../api-server/resource.ts';
 import { sampleServerTime, ServerTimeSamples } from '../../api-server/server-time.ts';
 import { Watch, type WatchSink } from '../../api-server/watch.ts';
@@ -21,7 +21,7 @@ function leftOut(kind: LockKind, why: string): string {
   return `${plurals[kind]} are left out: ${why}`;
 }
 
-/** Resolves to the limits. @throws KubeError if no kind of lock can be listed */
+/** Resolves to the caveats. @throws KubeError if no kind of lock can be listed */
 export async function listLocks(scope: ClusterScope, locks: LockStore): Promise<readonly string[]> {
   const results = await Promise.all(lockKinds.map((kind) => listKind(kind, scope, locks)));
   const failures = results.filter((failure) => failure !== null);
@@ -73,18 +73,19 @@ export interface LockReceiver {
   /** Receives each write, and must pass it on to `locks`. */
   wrote(seen: SeenWrite): void;
   /** Called as soon as a kind can no longer be watched. */
-  onLimit?(limit: string): void;
+  onCaveat?(caveat: string): void;
 }
 
-/** Watches until `until` resolves. Resolves to the kinds that were watched, and the limits. @throws KubeError if no kind can be watched */
+/** Watches until `until` resolves. Resolves to the kinds that were watched, and the caveats. @throws KubeError if no kind can be watched */
 export async function watchLocks(
   scope: ClusterScope,
   receiver: LockReceiver,
   until: Promise<unknown>,
-): Promise<{ readonly kinds: readonly LockKind[]; readonly limits: readonly string[] }> {
+): Promise<{ readonly kinds: readonly LockKind[]; readonly caveats: readonly string[] }> {
   const { client, clock } = scope;
   const samples = new ServerTimeSamples(client, {
     clock,
+    sleep: timerSleep,
     onSample: (each) => receiver.locks.addClockSample(each),
   });
   samples.start();
@@ -95,7 +96,7 @@ export async function watchLocks(
     if (failure !== undefined) throw failure;
     return {
       kinds: watches.filter(({ whyLeftOut }) => whyLeftOut === null).map(({ kind }) => kind),
-      limits: watches.flatMap((each) => each.limit() ?? []),
+      caveats: watches.flatMap((each) => each.caveat() ?? []),
     };
   } finally {
     await Promise.all([samples.stop(), ...watches.map(({ watch }) => watch.stop())]);
@@ -113,11 +114,15 @@ class KindWatch {
   constructor(kind: LockKind, { client, clock, namespace }: ClusterScope, receiver: LockReceiver) {
     this.kind = kind;
     const resource = scopedToNamespace(lockResources[kind], namespace);
-    this.watch = new Watch(client, resource, this.#sink(kind, clock, receiver), { clock, logger: silent });
+    this.watch = new Watch(client, resource, this.#sink(kind, clock, receiver), {
+      clock,
+      sleep: timerSleep,
+      logger: silent,
+    });
     this.watch.start();
   }
 
-  limit(): string | null {
+  caveat(): string | null {
     if (this.whyLeftOut !== null) return leftOut(this.kind, this.whyLeftOut);
     if (this.#interruptions === 0) return null;
     return `the watch on ${plurals[this.kind]} was interrupted (${counted(this.#interruptions, 'attempt')} failed): what was written to one lock meanwhile may count as one change, unjudged`;
@@ -145,7 +150,7 @@ class KindWatch {
         this.#interruptions += 1;
         if (this.whyLeftOut === null && error.kind !== 'forbidden') return;
         this.whyLeftOut = error.message;
-        receiver.onLimit?.(leftOut(kind, error.message));
+        receiver.onCaveat?.(leftOut(kind, error.message));
         this.failed.resolve(error);
         // A watch cannot be awaited from its own sink.
         void this.watch.stop();

@@ -1,26 +1,34 @@
 /** Reads the policies of a cluster, and the labels of namespaces, by which policies select locks. */
 import type { KubeClient } from '../../api-server/client.ts';
 import { labelsOf, scopedToNamespace } from '../../api-server/resource.ts';
+import { configurationPath, enforcementFlagOf } from '../../cel/webhook-configuration.ts';
+import { listAt, textAt } from '../../locks/json.ts';
 import { apiVersion, clusterLockPolicy, lockPolicy } from '../../policy/api.ts';
-import type { PolicyRef } from '../../policy/policy-ref.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { PolicyStore } from '../../policy/store.ts';
+import { policyObjectOf } from '../../policy/stored-object.ts';
 import { readObject } from './installation.ts';
-import { limitIfDenied, listEach } from './read.ts';
+import { caveatIfDenied, listEach } from './read.ts';
 
-/** Reads as much as RBAC allows. `limits` describes the rest. */
+/** Reads as much as RBAC allows. `caveats` describes the rest. */
 export async function readPolicies(
   client: KubeClient,
   namespace: string | null,
   ownNamespace: string,
-): Promise<{ readonly store: PolicyStore; readonly limits: readonly string[] }> {
-  const store = new PolicyStore(ownNamespace);
+): Promise<{
+  readonly store: PolicyStore;
+  readonly risky: readonly RiskyPolicy[];
+  readonly caveats: readonly string[];
+}> {
+  const store = await emptyStore(client, ownNamespace);
   const namespaces = { path: '/api/v1/namespaces', metadataOnly: true };
+  const risky: RiskyPolicy[] = [];
   const reads = [
-    ...listPolicies(client, namespace, store),
+    ...listPolicies(client, namespace, store, risky),
     listEach(client, namespaces, ({ name, object }) => store.putNamespace(name, labelsOf(object))),
   ];
-  const limits = reads.map((read) => limitIfDenied('what policies say is not complete', read));
-  return { store, limits: (await Promise.all(limits)).flat() };
+  const caveats = reads.map((read) => caveatIfDenied('what policies say is not complete', read));
+  return { store, risky, caveats: (await Promise.all(caveats)).flat() };
 }
 
 /** Reads all policies that may cover one namespace. It needs no permission to list namespaces. @throws KubeError */
@@ -29,7 +37,7 @@ export async function requirePolicies(
   namespace: string,
   ownNamespace: string,
 ): Promise<PolicyStore> {
-  const store = new PolicyStore(ownNamespace);
+  const store = await emptyStore(client, ownNamespace);
   const [, { body }, own] = await Promise.all([
     Promise.all(listPolicies(client, namespace, store)),
     client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}` }),
@@ -41,11 +49,31 @@ export async function requirePolicies(
   return store;
 }
 
-function listPolicies(client: KubeClient, namespace: string | null, store: PolicyStore): Promise<void>[] {
+/** A store with the default enforcement that the replicas were started with. */
+async function emptyStore(client: KubeClient, ownNamespace: string): Promise<PolicyStore> {
+  const read = await readObject(client, configurationPath);
+  return new PolicyStore(ownNamespace, enforcementFlagOf(read.kind === 'found' ? read.object : null));
+}
+
+/** A policy whose condition `LocksOut` says that a holder could not take its lock again. */
+export interface RiskyPolicy {
+  readonly policy: string;
+  readonly message: string;
+}
+
+function listPolicies(
+  client: KubeClient,
+  namespace: string | null,
+  store: PolicyStore,
+  risky: RiskyPolicy[] = [],
+): Promise<void>[] {
   const list = (kind: PolicyRef['kind'], plural: string, scope: string | null): Promise<void> =>
     listEach(client, scopedToNamespace({ path: `/apis/${apiVersion}/${plural}` }, scope), (policy) => {
       const ref = { kind, namespace: policy.namespace, name: policy.name };
-      store.put({ ref, generation: 0, spec: policy.object['spec'] });
+      store.put(policyObjectOf(ref, policy.object));
+      for (const condition of listAt(policy.object, 'status', 'conditions'))
+        if (textAt(condition, 'type') === 'LocksOut' && textAt(condition, 'status') === 'True')
+          risky.push({ policy: describePolicy(ref), message: textAt(condition, 'message') });
     });
   return [
     list('LockPolicy', lockPolicy.plural, namespace),

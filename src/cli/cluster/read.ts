@@ -1,7 +1,7 @@
-/** Reads from a cluster for a user who may lack permissions. A denied read becomes a limit: a sentence about what is not known. */
+/** Reads from a cluster for a user who may lack permissions. A denied read becomes a caveat: a sentence about what is not known. */
 import type { KubeClient } from '../../api-server/client.ts';
 import { isKind, KubeError, nullIf } from '../../api-server/errors.ts';
-import { isObject, type JsonObject } from '../../api-server/json.ts';
+import { isObject, type JsonObject } from '../../locks/json.ts';
 import { listPages } from '../../api-server/list.ts';
 import type { WatchedObject, WatchedResource } from '../../api-server/resource.ts';
 import type { Clock } from '../../clock.ts';
@@ -38,8 +38,11 @@ export async function listEach(
   }
 }
 
-/** Resolves to one limit that starts with `consequence` if RBAC denies the read, else to none. */
-export async function limitIfDenied(consequence: string, read: Promise<unknown>): Promise<readonly string[]> {
+/** Resolves to one caveat that starts with `consequence` if RBAC denies the read, else to none. */
+export async function caveatIfDenied(
+  consequence: string,
+  read: Promise<unknown>,
+): Promise<readonly string[]> {
   try {
     await read;
     return [];

@@ -1,14 +1,16 @@
 /** `lockwarden explain`: shows the settings of a lock, their sources, and how a takeover would be judged now. */
 import { createKubeClient } from '../../api-server/client.ts';
-import { protectionOf } from '../../cel/switch-protection.ts';
-import { switchScope } from '../../cel/switch-terms.ts';
+import { protectionOf } from '../../stand-in/protection.ts';
+import { standInScope } from '../../stand-in/terms.ts';
 import { describeLock } from '../../core/lock.ts';
 import { readStopReason } from '../../failover/stop.ts';
-import { readFences, switchStandsIn } from '../cluster/installation.ts';
-import { findLock } from '../cluster/one-lock.ts';
+import { readGuard } from '../cluster/guard.ts';
+import { readFences } from '../cluster/installation.ts';
+import { findLock, findOlderKind } from '../cluster/one-lock.ts';
 import { requirePolicies } from '../cluster/policies.ts';
 import { processIo, type Io } from '../io.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
+import { faultsOf } from './cluster-faults.ts';
 import { explanationOf } from './explanation.ts';
 import { render, type OutputFormat } from './render.ts';
 
@@ -24,22 +26,37 @@ export async function explain(options: ExplainOptions, io: Io = processIo()): Pr
   const client = createKubeClient(config);
   try {
     const ownNamespace = options.lockwardenNamespace;
-    const [store, found, standsIn, allFences, releaseObstacle] = await Promise.all([
+    const [store, found, allFences, releaseObstacle] = await Promise.all([
       requirePolicies(client, lock.namespace, ownNamespace),
       findLock({ client, clock: io.clock, namespace: lock.namespace, ownNamespace }, lock),
-      switchStandsIn(client, ownNamespace),
       readFences(client),
       // If this cannot be read, assume that nothing stops early releases.
-      readStopReason(client, ownNamespace).catch(() => null),
+      readStopReason(client, ownNamespace, lock.namespace).catch(() => null),
     ]);
     const fences = allFences === null ? null : (allFences.get(describeLock(lock)) ?? []);
     const effective = store.effectiveFor(lock);
-    const scope = standsIn === true ? switchScope(store, ownNamespace) : null;
-    const protection = protectionOf(lock, effective, scope);
-    // Report `Unknown` only if the answer depends on the switch and that could not be read.
-    const isUnknown = standsIn === null && lock.kind === 'Lease' && protection === 'Nothing';
-    const whileDown = isUnknown ? 'Unknown' : protection;
-    const explanation = explanationOf({ ...found, lock, effective, whileDown, fences, releaseObstacle });
+    const { guard, standIn, doubt, suspension } = await readGuard(client, ownNamespace, store);
+    const scope = standIn === 'Ready' || standIn === 'Awake' ? standInScope(store, ownNamespace) : null;
+    const protection = protectionOf(lock, effective, scope, guard);
+    // Report `Unknown` only if the answer depends on the stand-in and that could not be read.
+    const isUnknown = standIn === 'Unknown' && lock.kind === 'Lease' && protection === 'Nothing';
+    const explanation = explanationOf({
+      ...found,
+      lock,
+      effective,
+      whileDown: isUnknown ? 'Unknown' : protection,
+      fences,
+      faults: await faultsOf(client, lock, {
+        found,
+        store,
+        hasFences: (fences?.length ?? 0) > 0,
+        isSuspended: suspension !== null,
+      }),
+      olderKind:
+        effective?.deadHolder.action === 'Wait' ? null : await findOlderKind(client, lock, found.state),
+      releaseObstacle: suspension === null ? releaseObstacle : 'lockwarden is suspended',
+      ...(doubt === null && { guard }),
+    });
     io.stdout.write(render(explanation, options.output));
     return 0;
   } finally {

@@ -1,7 +1,14 @@
 /** Builds the report of `lockwarden explain`: the settings of a lock, their sources, and how a takeover would be judged now. Pure. */
 import { decide } from '../../core/decide.ts';
 import { nothingKnown } from '../../core/facts.ts';
-import { describeLock, emptyRecord, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
+import {
+  describeLock,
+  emptyRecord,
+  type LockRef,
+  type LockState,
+  type LockWrite,
+  type LockKind,
+} from '../../core/lock.ts';
 import { releaseCommand } from '../../core/message.ts';
 import type { ProcessState } from '../../core/process.ts';
 import type { Enforcement, Reason } from '../../core/reasons.ts';
@@ -9,10 +16,12 @@ import type { Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
 import { serverMs } from '../../core/time.ts';
 import { outlookOf, type Outlook } from '../../failover/outlook.ts';
-import { waiting } from '../../policy/policy.ts';
+import { protectionStateOf, type Guard, type ProtectionState } from '../../judge/protection.ts';
+import { suspendedSettings } from '../../judge/suspension.ts';
+import { waiting, type SingleField } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Effective, Field } from '../../policy/effective.ts';
-import type { Protection } from '../../cel/switch-protection.ts';
+import type { Protection } from '../../stand-in/protection.ts';
 import type { FoundLock } from '../cluster/one-lock.ts';
 
 /** One value, and what set it. */
@@ -50,6 +59,8 @@ export interface Explanation {
   readonly rules: readonly ExplainedRule[];
   readonly conflicts: readonly string[];
   readonly takeover: ExplainedTakeover | null;
+  /** The lock's protection now. `Unknown` if the state of the installation may not be read. */
+  readonly protection: ProtectionState | 'Unknown';
   /** The state of the holder's process, according to the cluster. */
   readonly holderProcess: ProcessState;
   /** What would happen if its holder died now, and why; null: nobody holds it. */
@@ -60,24 +71,36 @@ export interface Explanation {
   readonly whileDown: Protection | 'Unknown';
   /** The fences that refuse late writes of an old leader; null: they may not be read. */
   readonly fences: readonly string[] | null;
+  /** Problems of the configuration: fences with gaps, policies that are not in force, a holder that is locked out. */
+  readonly faults: readonly string[];
   /** A message about data that could not be read, or null. */
   readonly limit: string | null;
 }
 
 export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'whileDown' | 'fences'> {
   readonly lock: LockRef;
+  readonly faults?: readonly string[];
   /** Null if the lock is not judged. */
   readonly effective: Effective | null;
   /** Why lockwarden currently releases no locks early, or null if no obstacle is known. */
   readonly releaseObstacle: string | null;
+  /** The kind of another lock that the holder has under this name, if one is known. */
+  readonly olderKind?: LockKind | null;
+  /** The state of the installation, if it is known. */
+  readonly guard?: Guard;
 }
 
 const builtIn = 'built-in defaults';
 
 export function explanationOf(subject: Subject): Explanation {
   const { lock, state, effective, holderPod: pod, releaseObstacle: obstacle } = subject;
+  const { holderReport: report = null, olderKind = null } = subject;
   const { deadHolder = waiting, policies = [], conflicts = [] } = effective ?? {};
   const holder = recordOf(state)?.holder ?? null;
+  const { guard } = subject;
+  const protection = guard === undefined ? 'Unknown' : protectionStateOf(guard, lock, effective, state);
+  const passesUnjudged =
+    protection === 'Suspended' || (protection === 'Nothing' && guard?.webhook !== 'called');
   return {
     lock: describeLock(lock),
     exists: state !== null,
@@ -86,10 +109,12 @@ export function explanationOf(subject: Subject): Explanation {
     whileDown: subject.whileDown,
     holderProcess: subject.holderProcess,
     fences: subject.fences,
-    ifHolderDies: holder === null ? null : outlookOf({ kind: lock.kind, holder, pod, deadHolder, obstacle }),
+    faults: subject.faults ?? [],
+    ifHolderDies:
+      state && outlookOf({ kind: lock.kind, state, pod, report, deadHolder, obstacle, olderKind }),
     releaseCommand: releaseCommand(lock),
     // The shared facts do not affect the takeover of a held lock.
-    limit: holder === null ? subject.limit : null,
+    limit: holder === null ? subject.caveat : null,
     guarded: effective !== null,
     policies: policies.map(describePolicy),
     values: effective === null ? [] : valuesOf(effective),
@@ -98,26 +123,34 @@ export function explanationOf(subject: Subject): Explanation {
       ({ field, between, winner }) =>
         `${field}: ${between.map(describePolicy).join(' and ')} disagree; what ${describePolicy(winner)} says holds`,
     ),
-    takeover: effective && takeoverOf(subject, effective.settings),
+    takeover:
+      effective &&
+      takeoverOf(subject, passesUnjudged ? suspendedSettings(effective.settings) : effective.settings),
+    protection,
   };
 }
 
 function valuesOf({ settings, renewals, failurePolicy, deadHolder, sources }: Effective): ExplainedValue[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
   const container = deadHolder.container === null ? '' : `, container ${deadHolder.container}`;
-  const from = (field: Field): string => sources.get(field) ?? builtIn;
-  return [
-    { name: 'tolerance', value: seconds(settings.toleranceMs), from: from('tolerance') },
-    { name: 'leaseDuration', value: boundsOf(leaseDurationMs), from: from('leaseDuration') },
-    { name: 'candidates', value: candidatesOf(candidates), from: from('candidates') },
-    { name: 'deletion', value: settings.deletion, from: from('deletion') },
-    { name: 'exempt', value: listOf([...exempt.usernames, ...exempt.groups]), from: from('exempt') },
-    { name: 'conditions', value: listOf(conditions.map(({ name }) => name)), from: from('conditions') },
-    { name: 'renewals', value: renewals, from: from('inspectRenewals') },
-    { name: 'failurePolicy', value: failurePolicy, from: from('failurePolicy') },
-    { name: 'deadHolder', value: `${deadHolder.action}${container}`, from: from('deadHolder') },
-    { name: 'message', value: note === '' ? 'none' : note, from: from('message') },
-  ];
+  // `profile` and `enforcement` are shown with the rules.
+  const values: Record<Exclude<SingleField, 'profile' | 'enforcement'> | 'conditions', string> = {
+    tolerance: seconds(settings.toleranceMs),
+    leaseDuration: boundsOf(leaseDurationMs),
+    candidates: candidatesOf(candidates),
+    deletion: settings.deletion,
+    exempt: listOf([...exempt.usernames, ...exempt.groups]),
+    conditions: listOf(conditions.map(({ name }) => name)),
+    inspectRenewals: renewals,
+    failurePolicy,
+    deadHolder: `${deadHolder.action}${container}`,
+    message: note === '' ? 'none' : note,
+  };
+  return Object.entries(values).map(([field, value]) => ({
+    name: field === 'inspectRenewals' ? 'renewals' : field,
+    value,
+    from: sources.get(field as Field) ?? builtIn,
+  }));
 }
 
 function rulesOf({ settings, sources }: Effective): readonly ExplainedRule[] {
@@ -131,9 +164,9 @@ function rulesOf({ settings, sources }: Effective): readonly ExplainedRule[] {
 
 /** Judges a takeover like a replica that has observed no renewals, and knows only the object, tombstone and holder process. */
 function takeoverOf(subject: Subject, settings: Settings): ExplainedTakeover {
-  const { now, tombstone, holderProcess } = subject;
+  const { now, tombstone, holderProcess, holderPod } = subject;
   const write = simulatedTakeover(subject);
-  const bindings = { ...nothingKnown.bindings, holderProcess };
+  const bindings = { ...nothingKnown.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...nothingKnown, serverNow: now, tombstone, bindings };
   const { outcome, violations } = decide(write, facts, { ...settings, ...noRequirements });
   const warns = violations[0]?.enforcement === 'Warn';

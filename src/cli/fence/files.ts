@@ -1,9 +1,12 @@
 /** Files that hold fences. */
 import { usageError } from '../../errors.ts';
-import type { LockFence } from '../../fence/api.ts';
+import { lockFence, type LockFence } from '../../fence/api.ts';
 import { readFences } from '../../fence/parse.ts';
 import type { StandardInput } from '../../input/files.ts';
-import type { SourceFile } from '../../input/manifests.ts';
+import { readManifests, type SourceFile } from '../../input/manifests.ts';
+import { textAt } from '../../locks/json.ts';
+import { apiGroup, clusterLockPolicy, lockPolicy } from '../../policy/api.ts';
+import { printable } from '../../print/text.ts';
 import { policyFiles } from '../policies/files.ts';
 
 /**
@@ -27,9 +30,26 @@ function fencesIn(file: SourceFile): readonly LockFence[] {
     const { line = 1, message = '' } = read.faults[0] ?? {};
     throw usageError(`${file.name}:${line}: ${message}`);
   }
+  refuseUnknownKinds(file);
   return read.fences.map(({ manifest, parsed }) => {
     if ('fence' in parsed) return parsed.fence;
     const { path = [], message = '' } = parsed.faults[0] ?? {};
     throw usageError(`${file.name}:${manifest.placeOf(path).line}: \`${path.join('.')}\`: ${message}`);
   });
+}
+
+const ownKinds = [lockFence.kind, lockPolicy.kind, clusterLockPolicy.kind, 'LockTest'];
+
+/** Skipping a misspelled fence would leave its writes open without a word. */
+function refuseUnknownKinds(file: SourceFile): void {
+  const read = readManifests(file);
+  for (const { value, placeOf } of 'manifests' in read ? read.manifests : []) {
+    const kind = textAt(value, 'kind');
+    const isOurs =
+      textAt(value, 'apiVersion').startsWith(`${apiGroup}/`) || kind.toLowerCase() === 'lockfence';
+    if (isOurs && !ownKinds.includes(kind))
+      throw usageError(
+        `${file.name}:${placeOf(['kind']).line}: \`${printable(kind)}\` is no kind of ${apiGroup}; a fence is a \`LockFence\``,
+      );
+  }
 }

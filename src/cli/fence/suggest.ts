@@ -1,20 +1,22 @@
 /** `lockwarden fence suggest`: derives a fence for a lock from its holder's pod and that pod's writes in an audit log. */
-import { createReadStream } from 'node:fs';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
+import { podNamedBy } from '../../api-server/holder-requester.ts';
 import { describeLock } from '../../core/lock.ts';
 import { usageError } from '../../errors.ts';
 import { lockFence } from '../../fence/api.ts';
-import { identityPattern, isIdentityOf, workloadsOf } from '../../fence/pods.ts';
-import { suggestedEntries, type PodWrite } from '../../fence/suggest.ts';
-import { isAuditEvent } from '../../history/audit-event.ts';
-import { readLog } from '../../input/files.ts';
-import { piecesByChunk, type Piece } from '../../input/log-pieces.ts';
-import { recordsIn } from '../../input/log-records.ts';
-import { at, listAt, textAt, type JsonObject } from '../../locks/json.ts';
+import { quote } from '../../core/message.ts';
+import { identityPattern, isIdentityOf, podNameMax, workloadNameMax, workloadsOf } from '../../fence/pods.ts';
+import { leftOpen, suggestedEntries } from '../../fence/suggest.ts';
+import { eventsOfUser, ReadCounts } from '../../history/audit-reader.ts';
+import { damagedEvents } from '../../history/caveats.ts';
+import { listAt, textAt } from '../../locks/json.ts';
 import { apiVersion } from '../../policy/api.ts';
 import { printData } from '../../print/data.ts';
+import { printable } from '../../print/text.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
 import { processIo, type Io } from '../io.ts';
+import { auditEvents, unusable } from '../replay/audit-logs.ts';
+import { PodWrites } from './pod-writes.ts';
 
 export interface FenceSuggestOptions extends LockOptions {
   /** A file, or `-` for standard input. */
@@ -30,11 +32,13 @@ export async function fenceSuggest(options: FenceSuggestOptions, io: Io = proces
   try {
     const { pod, serviceAccount, workload, since } = await holderOf(client, namespace, name);
     const user = `system:serviceaccount:${namespace}:${serviceAccount}`;
-    const writes = suggestedEntries(pod, await writesIn(options.auditLog, user, since));
-    if (writes.length === 0) {
-      const why = `the audit log has no writes of \`${pod}\` since it took the lock that no other pod made as well`;
-      throw unfenceable(describeLock(lock), why);
-    }
+    const log = new PodWrites({ namespace, lock: name, pod, sinceMs: Date.parse(since) });
+    await readInto(log, options.auditLog, user, io);
+    const writes = suggestedEntries(pod, log.writes);
+    const open = [...leftOpen(pod, log.writes)].map(([resource, why]) => `${resource} is left out: ${why}`);
+    if (writes.length === 0) throw unfenceable(describeLock(lock), whyNothing(log, user, pod, open));
+    for (const note of [...open, ...(log.missesStart ? [missedStart] : [])])
+      io.stderr.write(`lockwarden: ${printable(note)}\n`);
     const candidates = { serviceAccount, ...(workload !== serviceAccount && { workload }) };
     // The name must be a DNS label, which cannot end with `-`.
     const metadata = { name: name.replaceAll('.', '-').slice(0, 63).replace(/-+$/, ''), namespace };
@@ -44,6 +48,17 @@ export async function fenceSuggest(options: FenceSuggestOptions, io: Io = proces
   } finally {
     client.close();
   }
+}
+
+const missedStart =
+  'the audit log begins after the holder took the lock, so it does not show what a new pod writes first: watch the warnings during a rollout before you set Deny';
+
+function whyNothing(log: PodWrites, user: string, pod: string, open: readonly string[]): string {
+  if (log.events === 0) return `the audit log has no requests of \`${user}\``;
+  if (log.eventsOfPods === 0)
+    return 'the audit log does not say which pod made a request, so the leader’s writes cannot be told from the others';
+  const none = `the audit log has no writes that only \`${pod}\` has made since it took the lock`;
+  return printable([none, ...open].join('; '));
 }
 
 function unfenceable(lock: string, why: string): Error {
@@ -72,47 +87,49 @@ async function holderOf(client: KubeClient, namespace: string, name: string): Pr
   const lock = `lease/${name}`;
   const own = holders.find((each) => each.lock === name);
   if (own === undefined) throw unfenceable(lock, 'it does not exist');
-  const found = listAt(pods.body, 'items').find((pod) =>
-    isIdentityOf(textAt(pod, 'metadata', 'name'), own.identity),
-  );
-  if (found === undefined) throw unfenceable(lock, `its holder \`${own.identity}\` is not named after a pod`);
-  const pod = textAt(found, 'metadata', 'name');
+  if (own.identity === '') throw unfenceable(lock, 'nobody holds it');
+  const nameOf = (each: unknown): string => textAt(each, 'metadata', 'name');
+  // `operator-0-backup-0` also begins with the name of `operator-0`.
+  const [found] = listAt(pods.body, 'items')
+    .filter((each) => isIdentityOf(nameOf(each), own.identity))
+    .sort((a, b) => nameOf(b).length - nameOf(a).length);
+  if (found === undefined)
+    throw unfenceable(lock, whyNoPod(own.identity, namespace, listAt(pods.body, 'items')));
+  const pod = nameOf(found);
   const [workload] = workloadsOf(pod);
-  if (workload === undefined)
-    throw unfenceable(lock, `\`${pod}\` belongs to no Deployment, StatefulSet or DaemonSet`);
+  if (workload === undefined) throw unfenceable(lock, whyNoWorkload(pod));
   const isOfWorkload = new RegExp(identityPattern(workload));
+  if (!isOfWorkload.test(own.identity))
+    throw unfenceable(
+      lock,
+      `a fence cannot tell ${quote(own.identity)} from a pod of another workload, because a \`-\` follows the name of its pod`,
+    );
   const other = holders.find((each) => each.lock !== name && isOfWorkload.test(each.identity));
   if (other !== undefined)
     throw unfenceable(lock, `pods of \`${workload}\` hold lease/${other.lock} as well, and may share work`);
   return { pod, workload, serviceAccount: textAt(found, 'spec', 'serviceAccountName'), since: own.since };
 }
 
-async function writesIn(file: string, user: string, since: string): Promise<readonly PodWrite[]> {
-  const writes = new Map<string, PodWrite>();
-  const chunks: AsyncIterable<Buffer> = file === '-' ? process.stdin : createReadStream(file);
-  for await (const pieces of piecesByChunk(readLog(file, chunks)))
-    for (const event of pieces.flatMap((piece) => eventsIn(piece, user))) {
-      const write = writeIn(event, user, since);
-      if (write !== null) writes.set(JSON.stringify(write), write);
-    }
-  return [...writes.values()];
+function whyNoPod(identity: string, namespace: string, pods: readonly unknown[]): string {
+  const holder = `its holder ${quote(identity)}`;
+  const nodes = pods.map((pod) => textAt(pod, 'spec', 'nodeName')).filter((name) => name !== '');
+  // A host name is often the first label of the node's name.
+  const node = nodes.find((name) => isIdentityOf(name.split('.')[0] ?? name, identity));
+  if (node !== undefined)
+    return `${holder} is named after the node \`${node}\`, and a fence recognises only the names of pods`;
+  if (podNamedBy(identity, namespace) === null) return `${holder} is not named after a pod`;
+  return `${holder} is not named after a pod in the namespace \`${namespace}\`: the pod is gone, or runs in another namespace, and a fence covers only pods in the namespace of their lock`;
 }
 
-/** Most of the log is about other users, and is skipped without parsing. */
-function eventsIn(piece: Piece, user: string): readonly JsonObject[] {
-  if ('tooLong' in piece || !piece.bytes.includes(user)) return [];
-  const found = recordsIn(piece.bytes.toString('utf8'), isAuditEvent);
-  return typeof found === 'string' ? [] : found.map(({ value }) => value);
+function whyNoWorkload(pod: string): string {
+  return pod.length < podNameMax
+    ? `\`${pod}\` belongs to no Deployment, StatefulSet or DaemonSet`
+    : `the name of \`${pod}\` is shortened so much that it cannot be told from other workloads: a Deployment’s name may have ${workloadNameMax} characters`;
 }
 
-const verbs = ['create', 'update', 'patch', 'delete', 'deletecollection'];
-
-function writeIn(event: JsonObject, user: string, since: string): PodWrite | null {
-  const [pod] = listAt(event, 'user', 'extra', 'authentication.kubernetes.io/pod-name');
-  const status = Number(at(event, 'responseStatus', 'code') ?? NaN);
-  const isWrite = verbs.includes(textAt(event, 'verb')) && status < 300;
-  const isOurs = textAt(event, 'user', 'username') === user && typeof pod === 'string';
-  if (!isWrite || !isOurs || textAt(event, 'requestReceivedTimestamp') < since) return null;
-  const textOf = (field: string): string => textAt(event, 'objectRef', field);
-  return { pod, apiGroup: textOf('apiGroup'), resource: textOf('resource'), namespace: textOf('namespace') };
+async function readInto(log: PodWrites, file: string, user: string, io: Io): Promise<void> {
+  const counts = new ReadCounts();
+  for await (const events of auditEvents([file], io, { counts, filter: eventsOfUser(user) }))
+    for (const event of events) log.add(event);
+  if (counts.damaged.count > 0) throw unusable([file], damagedEvents(counts));
 }

@@ -1,14 +1,16 @@
-/** The locks of a cluster with their policies and pods, for `locks`, `status` and `ui`. Denied reads become limits, and the rest is shown. */
+/** The locks of a cluster with their policies and pods, for `locks`, `status` and `ui`. Denied reads become caveats, and the rest is shown. */
 import { scopedToNamespace, type WatchedResource } from '../../api-server/resource.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
+import type { Diagnosed } from '../../history/lock-findings.ts';
+import { briefOf } from '../diagnose/brief.ts';
 import { rowsAt, type LockRow, type RowSources } from '../../history/lock-rows.ts';
 import { LockStore } from '../../history/lock-store.ts';
 import { PodIndex } from '../../history/pods.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { readFences, readObject } from '../cluster/installation.ts';
 import { listLocks, readFacts } from '../cluster/locks.ts';
-import { readPolicies } from '../cluster/policies.ts';
-import { limitIfDenied, listEach, type ClusterScope } from '../cluster/read.ts';
+import { readPolicies, type RiskyPolicy } from '../cluster/policies.ts';
+import { caveatIfDenied, listEach, type ClusterScope } from '../cluster/read.ts';
 
 /**
  * Excludes finished pods. Their objects remain, but they hold no locks.
@@ -20,6 +22,9 @@ const runningPods: WatchedResource = {
   fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
 };
 
+/** LIMIT: it lists Events, which is too much for every redraw. */
+const diagnoseEveryMs = 30_000;
+
 export class ClusterView implements RowSources {
   readonly scope: ClusterScope;
   readonly ownNamespace: string;
@@ -29,10 +34,15 @@ export class ClusterView implements RowSources {
   /** The collection that `pods` was listed from; null if RBAC denied that. */
   podResource: WatchedResource | null = null;
   registered: boolean | null = null;
+  /** Why `store` may lack policies or labels; null if all could be read. */
+  policyDoubt: string | null = null;
+  riskyPolicies: readonly RiskyPolicy[] = [];
   fences: RowSources['fences'] = null;
-  #limits: string[] = [];
+  diagnosed = new Map<string, Diagnosed>();
+  #diagnosedAt = -Infinity;
+  #caveats: string[] = [];
   /** Limits that remain when the context is reloaded. */
-  readonly #lastingLimits: string[] = [];
+  readonly #lastingCaveats: string[] = [];
 
   constructor(scope: ClusterScope) {
     this.scope = scope;
@@ -40,8 +50,8 @@ export class ClusterView implements RowSources {
     this.store = new PolicyStore(scope.ownNamespace);
   }
 
-  get limits(): readonly string[] {
-    return [...this.#limits, ...this.#lastingLimits];
+  get caveats(): readonly string[] {
+    return [...this.#caveats, ...this.#lastingCaveats];
   }
 
   rows(): readonly LockRow[] {
@@ -50,31 +60,48 @@ export class ClusterView implements RowSources {
 
   /** @throws KubeError if no kind of lock can be listed */
   async load(): Promise<void> {
-    const limits = await listLocks(this.scope, this.locks);
+    const caveats = await listLocks(this.scope, this.locks);
     await this.reloadContext();
-    this.#limits.unshift(...limits);
+    this.#caveats.unshift(...caveats);
     if (this.locks.evictions > 0)
-      this.#lastingLimits.push('there are more locks than are looked at: give -n');
+      this.#lastingCaveats.push('there are more locks than are looked at: give -n');
     // Pods come after locks, so that the pod of a new holder is already in the list.
     const pods = this.#listPods(this.scope.namespace);
-    this.#lastingLimits.push(...(await limitIfDenied('whether pods run is not known', pods)));
+    this.#lastingCaveats.push(...(await caveatIfDenied('whether pods run is not known', pods)));
   }
 
   /** Reloads the policies, shared facts, fences and webhook registration. */
   async reloadContext(): Promise<void> {
     const { client, namespace, ownNamespace } = this.scope;
-    const [policies, factLimits, configuration, fences] = await Promise.all([
+    const [policies, factCaveats, configuration, fences] = await Promise.all([
       readPolicies(client, namespace, ownNamespace),
-      limitIfDenied('which pods took locks is not known but from identities', this.#loadFacts()),
+      caveatIfDenied('which pods took locks is not known but from identities', this.#loadFacts()),
       readObject(client, configurationPath),
       readFences(client),
     ]);
     this.store = policies.store;
+    this.policyDoubt = policies.caveats[0] ?? null;
+    this.riskyPolicies = policies.risky;
     this.fences = fences;
     this.registered = configuration.kind === 'refused' ? null : configuration.kind === 'found';
-    this.#limits = [...policies.limits, ...factLimits];
+    this.#caveats = [...policies.caveats, ...factCaveats];
     if (configuration.kind === 'refused')
-      this.#limits.push(`whether lockwarden is registered is not known: ${configuration.why}`);
+      this.#caveats.push(`whether lockwarden is registered is not known: ${configuration.why}`);
+  }
+
+  /** Finds out why locks have lost their leaders, unless it has just done so. */
+  async diagnose(): Promise<void> {
+    const at = this.scope.clock.monotonicMs();
+    if (at - this.#diagnosedAt < diagnoseEveryMs) return;
+    this.#diagnosedAt = at;
+    const { incidents, restarts } = await briefOf(this.scope, this.locks);
+    const entries = [...Map.groupBy(incidents, ({ lock }) => lock)].map(
+      ([lock, all]): [string, Diagnosed] => [
+        lock,
+        { open: all.filter(({ ongoing }) => ongoing), restarts: restarts.get(lock) ?? null },
+      ],
+    );
+    this.diagnosed = new Map(entries);
   }
 
   async #loadFacts(): Promise<void> {

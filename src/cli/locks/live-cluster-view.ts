@@ -1,4 +1,5 @@
 /** Keeps the view of a cluster's locks and pods up to date. */
+import { timerSleep } from '../../api-server/ports.ts';
 import { KubeError } from '../../api-server/errors.ts';
 import { Watch, type WatchSink } from '../../api-server/watch.ts';
 import type { PodRef } from '../../core/facts.ts';
@@ -15,45 +16,49 @@ export class LiveClusterView {
   readonly #view: ClusterView;
   readonly #podWatch: Watch | null;
   readonly #stopped = Promise.withResolvers<undefined>();
-  readonly #lockLimits: string[] = [];
-  #reloadLimits: readonly string[] = [];
-  #podLimits: readonly string[] = [];
+  readonly #lockCaveats: string[] = [];
+  #reloadCaveats: readonly string[] = [];
+  #podCaveats: readonly string[] = [];
   #reloadedAt: number;
 
   /** `view` must already be loaded. `wrote` must store each write. `report` is called as soon as a kind cannot be watched. */
-  constructor(view: ClusterView, wrote: (seen: SeenWrite) => void, report?: (limit: string) => void) {
+  constructor(view: ClusterView, wrote: (seen: SeenWrite) => void, report?: (caveat: string) => void) {
     const { locks, podResource } = view;
     const { client, clock } = view.scope;
     this.#view = view;
     this.#reloadedAt = clock.monotonicMs();
     this.#podWatch =
-      podResource && new Watch(client, podResource, this.#podSink(), { clock, logger: silent });
+      podResource &&
+      new Watch(client, podResource, this.#podSink(), { clock, sleep: timerSleep, logger: silent });
     this.#podWatch?.start();
-    const onLimit = (limit: string): void => {
-      this.#lockLimits.push(limit);
-      report?.(limit);
+    const onCaveat = (caveat: string): void => {
+      this.#lockCaveats.push(caveat);
+      report?.(caveat);
     };
-    this.watching = watchLocks(view.scope, { locks, wrote, onLimit }, this.#stopped.promise);
+    this.watching = watchLocks(view.scope, { locks, wrote, onCaveat }, this.#stopped.promise);
     // Prevent an unhandled rejection: `stop` may be called before anybody awaits this promise.
     this.watching.catch(() => undefined);
   }
 
   /** Sentences about facts that cannot be read at present. */
-  get limits(): readonly string[] {
-    return [...new Set([this.#lockLimits, this.#view.limits, this.#reloadLimits, this.#podLimits].flat())];
+  get caveats(): readonly string[] {
+    return [
+      ...new Set([this.#lockCaveats, this.#view.caveats, this.#reloadCaveats, this.#podCaveats].flat()),
+    ];
   }
 
-  /** Reloads the data that is not watched, if it is due. An API error is added to `limits` instead of thrown. */
+  /** Reloads the data that is not watched, if it is due. An API error is added to `caveats` instead of thrown. */
   async refresh(): Promise<void> {
     const now = this.#view.scope.clock.monotonicMs();
     if (now - this.#reloadedAt < reloadIntervalMs) return;
     this.#reloadedAt = now;
     try {
       await this.#view.reloadContext();
-      this.#reloadLimits = [];
+      await this.#view.diagnose();
+      this.#reloadCaveats = [];
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      this.#reloadLimits = [`policies may be out of date: ${error.message}`];
+      this.#reloadCaveats = [`policies may be out of date: ${error.message}`];
     }
   }
 
@@ -81,8 +86,8 @@ export class LiveClusterView {
       modified: (pod) => pods.put(pod),
       deleted: (pod) => pods.remove(pod),
       deletedUnseen: (pod) => pods.remove(pod),
-      connected: () => (this.#podLimits = []),
-      disconnected: ({ message }) => (this.#podLimits = [`pods may be out of date: ${message}`]),
+      connected: () => (this.#podCaveats = []),
+      disconnected: ({ message }) => (this.#podCaveats = [`pods may be out of date: ${message}`]),
     };
   }
 }

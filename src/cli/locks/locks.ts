@@ -41,9 +41,10 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
   try {
     const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
     await view.load();
+    await view.diagnose();
     const rows = view.rows();
     const printer = new LocksPrinter(options, io);
-    printer.printAll(rows, view.limits, namespace);
+    printer.printAll(rows, view.caveats, namespace);
     if (hasFinding(rows, failOn)) return exitFound;
     return options.watch ? await follow(view, printer, failOn, io) : 0;
   } finally {
@@ -58,8 +59,8 @@ async function follow(
   failOn: readonly FindingCode[],
   io: Io,
 ): Promise<number> {
-  const printLimit = (limit: string): void => printer.printLimit(limit);
-  const live = new LiveClusterView(view, (seen) => view.locks.wrote(seen), printLimit);
+  const printCaveat = (caveat: string): void => printer.printCaveat(caveat);
+  const live = new LiveClusterView(view, (seen) => view.locks.wrote(seen), printCaveat);
   const timer = new AbortController();
   const interrupted = io.interrupted().then(() => 'interrupted');
   try {
@@ -67,7 +68,7 @@ async function follow(
       const event = await Promise.race([io.sleep(tickMs, timer.signal), interrupted, live.watching]);
       if (event === 'interrupted') return 0;
       await live.refresh();
-      live.limits.forEach(printLimit);
+      live.caveats.forEach(printCaveat);
       const rows = view.rows();
       printer.printChanges(rows);
       if (hasFinding(rows, failOn)) return exitFound;

@@ -80,7 +80,7 @@ export class LocksPrinter {
   readonly #io: Io;
   readonly #table: Table<RowChange>;
   readonly #paint: Paint;
-  readonly #printedLimits = new Set<string>();
+  readonly #printedCaveats = new Set<string>();
   #printedRows: ReadonlyMap<string, LockRow> = new Map();
 
   constructor(options: PrintOptions, io: Io) {
@@ -91,12 +91,12 @@ export class LocksPrinter {
     this.#table = new Table(columnsOf(options), { colour });
   }
 
-  printAll(rows: readonly LockRow[], limits: readonly string[], namespace: string | null): void {
+  printAll(rows: readonly LockRow[], caveats: readonly string[], namespace: string | null): void {
     const { output, watch } = this.#options;
     const { stdout, stderr } = this.#io;
     const locks = this.#sorted(rows);
     if (!watch && (output === 'json' || output === 'yaml')) {
-      stdout.write(printData({ locks, limits }, output));
+      stdout.write(printData({ locks, limits: caveats }, output));
       return;
     }
     if (output === 'table' || output === 'wide') {
@@ -106,7 +106,7 @@ export class LocksPrinter {
     } else this.printChanges(locks);
     if (locks.length === 0)
       stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
-    for (const limit of limits) this.printLimit(limit);
+    for (const caveat of caveats) this.printCaveat(caveat);
   }
 
   /** Prints the rows that changed since they were last printed. */
@@ -120,10 +120,10 @@ export class LocksPrinter {
     this.#printedRows = current;
   }
 
-  /** Prints each limit only once. */
-  printLimit(limit: string): void {
-    if (!this.#printedLimits.has(limit)) this.#io.stderr.write(`lockwarden: ${printable(limit)}\n`);
-    this.#printedLimits.add(limit);
+  /** Prints each caveat only once. */
+  printCaveat(caveat: string): void {
+    if (!this.#printedCaveats.has(caveat)) this.#io.stderr.write(`lockwarden: ${printable(caveat)}\n`);
+    this.#printedCaveats.add(caveat);
   }
 
   #sorted(rows: readonly LockRow[]): readonly LockRow[] {
@@ -169,7 +169,7 @@ export class LocksPrinter {
 
 function styleOf(code: FindingCode): Style | null {
   if (code === 'unguarded') return null;
-  return code === 'expired' || code === 'pod-gone' ? 'red' : 'yellow';
+  return ['expired', 'no-candidate', 'pod-gone'].includes(code) ? 'red' : 'yellow';
 }
 
 function byLock(rows: readonly LockRow[]): ReadonlyMap<string, LockRow> {

@@ -3,7 +3,8 @@ import { glob, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { usageError } from '../../errors.ts';
 import { readText, type StandardInput } from '../../input/files.ts';
-import type { SourceFile } from '../../input/manifests.ts';
+import { readManifests, type SourceFile } from '../../input/manifests.ts';
+import { textAt } from '../../locks/json.ts';
 
 /**
  * Recognises policy files in a folder by `apiVersion` or `kind`. Either is enough, because the other may be misspelled. A
@@ -28,7 +29,19 @@ export async function policyFiles(paths: readonly string[], stdin: StandardInput
   return [...new Map(files.map((file) => [file.name, file])).values()];
 }
 
-/** The files of a folder that hold policies; not its policy tests, which `lockwarden test` reads. */
+/** The kinds that commands read, in any case. */
+const kindPattern = /^(?:Namespace|(?:Cluster)?Lock(?:Policy|Fence))$/i;
+
+/** Other files are parsed to find Namespaces. They may be anything, so their errors count only if they are plainly meant as one. */
+function isOfInterest(file: SourceFile): boolean {
+  if (policyPattern.test(file.text)) return true;
+  if (!/\bkind["']?\s*:\s*["']?(?:N|(?:Cluster)?Lock)/i.test(file.text)) return false;
+  const read = readManifests(file);
+  if ('faults' in read) return /^kind: *["']?Nam/im.test(file.text) && !file.text.includes('{{');
+  return read.manifests.some(({ value }) => kindPattern.test(textAt(value, 'kind')));
+}
+
+/** The files of a folder that hold policies, fences or Namespaces; not its policy tests, which `lockwarden test` reads. */
 async function filesIn(folder: string, stdin: StandardInput): Promise<readonly SourceFile[]> {
   const exclude = (name: string): boolean => name === 'node_modules';
   const files: SourceFile[] = [];
@@ -36,7 +49,7 @@ async function filesIn(folder: string, stdin: StandardInput): Promise<readonly S
     if (/\.locktest\.ya?ml$/.test(path)) continue;
     const name = join(folder, path);
     const text = await readText(name, stdin);
-    if (policyPattern.test(text)) files.push({ name, text });
+    if (isOfInterest({ name, text })) files.push({ name, text });
   }
   if (files.length > 0) return files.sort((a, b) => (a.name < b.name ? -1 : 1));
   throw usageError(`\`${folder}\` holds no policies: name files, or another folder`);

@@ -4,7 +4,7 @@ import { lintFences } from '../../fence/lint.ts';
 import { refuseWithoutPolicies } from '../../input/looks-like.ts';
 import { lint as lintFiles } from '../../lint/lint.ts';
 import { printData } from '../../print/data.ts';
-import { printable } from '../../print/text.ts';
+import { printable, withoutCommands } from '../../print/text.ts';
 import { counted } from '../../print/words.ts';
 import { choiceOf } from '../choice.ts';
 import { processIo, type Io } from '../io.ts';
@@ -40,7 +40,7 @@ export async function lint(options: LintOptions, io: Io = processIo()): Promise<
   } else {
     for (const { file, line, column, severity, rule, message, suggestion } of findings) {
       const title = `${file}:${line}:${column}: ${severity}: ${message} [${rule}]`;
-      io.stdout.write(`${printable(title)}\n  ${printable(suggestion)}\n`);
+      for (const line of [title, `  ${suggestion}`]) io.stdout.write(`${withoutCommands(printable(line))}\n`);
     }
     const andFences = fences === 0 ? '' : ` and ${counted(fences, 'fence')}`;
     const checked = `${counted(policies, 'policy', 'policies')}${andFences} in ${counted(files.length, 'file')}`;

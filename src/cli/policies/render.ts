@@ -1,14 +1,14 @@
 /** `lockwarden render`: prints the admission policies that stand in for lockwarden, for users who apply them with GitOps. */
 import { LockwardenError, usageError } from '../../errors.ts';
 import { createKubeClient } from '../../api-server/client.ts';
-import type { JsonObject } from '../../api-server/json.ts';
+import type { JsonObject } from '../../locks/json.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { refuseWithoutPolicies } from '../../input/looks-like.ts';
 import { policiesOf } from '../../lint/lint.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { switchObjects } from '../../cel/switch-policies.ts';
-import { switchScope } from '../../cel/switch-terms.ts';
+import { standInObjects } from '../../stand-in/policies.ts';
+import { standInScope } from '../../stand-in/terms.ts';
 import { printData, yaml } from '../../print/data.ts';
 import { printable } from '../../print/text.ts';
 import { choiceOf } from '../choice.ts';
@@ -34,7 +34,7 @@ export async function render(options: RenderOptions, io: Io = processIo()): Prom
   const print = printers[choiceOf('--output', options.output, ['yaml', 'json'])];
   const store = await (options.files.length > 0 ? storeOfFiles(options, io) : storeOfCluster(options));
   const username = `system:serviceaccount:${ownNamespace}:${serviceAccount}`;
-  const objects = switchObjects({ scope: switchScope(store, ownNamespace), ownNamespace, username });
+  const objects = standInObjects({ scope: standInScope(store, ownNamespace), ownNamespace, username });
   io.stdout.write(print(objects));
   return 0;
 }
@@ -58,9 +58,9 @@ async function storeOfFiles({ files, namespace }: RenderOptions, io: Io): Promis
 async function storeOfCluster({ kubeconfig, context, namespace }: RenderOptions): Promise<PolicyStore> {
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig, context }));
   try {
-    const { store, limits } = await readPolicies(client, null, namespace);
+    const { store, caveats } = await readPolicies(client, null, namespace);
     // The output will be applied, so it must not be based on an incomplete set of policies.
-    const [first] = limits;
+    const [first] = caveats;
     if (first !== undefined) throw new LockwardenError('PermissionMissing', first);
     return store;
   } finally {

@@ -2,10 +2,11 @@
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseAllDocuments, stringify } from 'yaml';
+import { parseAllDocuments } from 'yaml';
 import { usageError } from '../../errors.ts';
 import type { PreflightReport } from '../../history/preflight-report.ts';
 import { apiVersion, type ClusterLockPolicySpec } from '../../policy/api.ts';
+import { yaml } from '../../print/data.ts';
 
 const folder = 'lockwarden-policies';
 const policyFile = 'policy.yaml';
@@ -40,7 +41,7 @@ function basePolicy(isAuditOnly: boolean): string {
     : 'The built-in defaults, stated explicitly.';
   const spec = isAuditOnly ? { enforcement: 'Audit' } : { profile: 'Compatible' };
   const policy = { apiVersion, kind: 'ClusterLockPolicy', metadata: { name: 'preflight' }, spec };
-  return `# ${comment}\n${stringify(policy)}`;
+  return `# ${comment}\n${yaml(policy)}`;
 }
 
 interface Policy {
@@ -66,5 +67,5 @@ function suiteFor(policies: string, isAuditOnly: boolean): string {
     };
   });
   const lock = { start: { holder: 'leader' } };
-  return stringify({ apiVersion, kind: 'LockTest', policies: [policyFile], lock, tests }, { lineWidth: 0 });
+  return yaml({ apiVersion, kind: 'LockTest', policies: [policyFile], lock, tests });
 }

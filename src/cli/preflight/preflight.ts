@@ -8,7 +8,7 @@ import { namespaceOf } from '../../config.ts';
 import { span } from '../../core/span.ts';
 import { usageError } from '../../errors.ts';
 import { History, type HistoryOptions } from '../../history/history.ts';
-import { limitsOf, limitsOfAuditLog } from '../../history/limits.ts';
+import { caveatsOf, caveatsOfAuditLog } from '../../history/caveats.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
 import { nameOf } from '../../input/files.ts';
 import { durationMs } from '../../policy/duration.ts';
@@ -19,7 +19,9 @@ import { watchLocks } from '../cluster/locks.ts';
 import { readPolicies } from '../cluster/policies.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
 import { Progress } from '../progress.ts';
-import { judgeAuditLogs } from '../replay/audit-logs.ts';
+import { judgeAndDiagnose } from '../diagnose/audit.ts';
+import { briefOf } from '../diagnose/brief.ts';
+import { printLeftOut, refuseUnjudged } from '../replay/audit-logs.ts';
 import { refuseExisting, writePolicies } from './policy-files.ts';
 import { preflightTable } from './table.ts';
 
@@ -30,8 +32,8 @@ export interface PreflightOptions {
   readonly namespace?: string;
   /** How long to watch: a duration such as `1m`. */
   readonly for: string;
-  /** A file, or `-` for standard input. If set, no cluster is contacted. */
-  readonly auditLog?: string;
+  /** Files, or `-` for standard input. If set, no cluster is contacted. */
+  readonly auditLog?: string | readonly string[];
   readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'policies';
   /** lockwarden's own namespace, whose locks are not judged. */
   readonly lockwardenNamespace: string;
@@ -39,9 +41,9 @@ export interface PreflightOptions {
 
 type Namespaces = Pick<HistoryOptions, 'namespace' | 'ownNamespace'>;
 
-const limitOfWatch =
+const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was refused, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';
-const limitOfPolicies = 'policies of a cluster were not asked for: the built-in defaults were judged by';
+const caveatOfPolicies = 'policies of a cluster were not asked for: the built-in defaults were judged by';
 
 /**
  * Prints the report. Resolves to the exit code: 0 if nothing would be denied, 3 if something would be.
@@ -55,7 +57,7 @@ export async function preflight(options: PreflightOptions, io: Io = processIo())
   const scope = { namespace, ownNamespace: namespaceOf(options.lockwardenNamespace) };
   const report = await (auditLog === undefined
     ? fromCluster(options, scope, io)
-    : fromLog(auditLog, scope, io));
+    : fromLogs([auditLog].flat(), output, scope, io));
   if (output === 'policies') io.stdout.write(await writePolicies(report));
   else if (output === 'json' || output === 'yaml') io.stdout.write(printData(report, output));
   else io.stdout.write(preflightTable(report, output === 'wide', takesColour(io.stdout, io.env)));
@@ -77,12 +79,15 @@ async function fromCluster(options: PreflightOptions, scope: Namespaces, io: Io)
     progress.begin(() => {
       return `${span(elapsedMs())} of ${span(forMs)}, ${history.locks.size} locks, ${history.counts.writes} writes; Ctrl-C ends it early`;
     });
-    const { kinds, limits } = await watchLocks({ ...scope, client, clock: io.clock }, history, until);
-    return preflightReport(
+    const { kinds, caveats } = await watchLocks({ ...scope, client, clock: io.clock }, history, until);
+    const watchedMs = elapsedMs();
+    const { incidents } = await briefOf({ ...scope, client, clock: io.clock }, history.locks, watchedMs);
+    const report = preflightReport(
       history,
-      { kind: 'watch', server: client.server, namespace, watchedMs: elapsedMs(), kinds },
-      [limitOfWatch, ...policies.limits, ...limits, ...limitsOf(history)],
+      { kind: 'watch', server: client.server, namespace, watchedMs, kinds },
+      [caveatOfWatch, ...policies.caveats, ...caveats, ...caveatsOf(history)],
     );
+    return { ...report, incidents };
   } finally {
     timer.abort();
     progress.end();
@@ -90,14 +95,29 @@ async function fromCluster(options: PreflightOptions, scope: Namespaces, io: Io)
   }
 }
 
-async function fromLog(file: string, scope: Namespaces, io: Io): Promise<PreflightReport> {
+async function fromLogs(
+  files: readonly string[],
+  output: string,
+  scope: Namespaces,
+  io: Io,
+): Promise<PreflightReport> {
   const history = new History({ ...scope, store: new PolicyStore(scope.ownNamespace) });
-  const read = await judgeAuditLogs([file], history, io);
-  return preflightReport(
+  const { read, incidents } = await judgeAndDiagnose(files, history, io);
+  // The conclusion itself says so if only other namespaces had writes.
+  if (history.counts.writes > 0 || history.counts.elsewhere === 0) refuseUnjudged(files, read, history);
+  printLeftOut(read, history, output, io);
+  const report = preflightReport(
     history,
-    { kind: 'audit-log', name: nameOf(file), namespace: scope.namespace, lines: read.lines, ...history.span },
-    [limitOfPolicies, ...limitsOfAuditLog(read, history)],
+    {
+      kind: 'audit-log',
+      name: files.map(nameOf).join(', '),
+      namespace: scope.namespace,
+      lines: read.lines,
+      ...history.span,
+    },
+    [caveatOfPolicies, ...caveatsOfAuditLog(read, history)],
   );
+  return { ...report, incidents };
 }
 
 /** LIMIT: three weeks fit into a timer. For longer periods, use `Audit` and the log. */

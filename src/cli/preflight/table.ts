@@ -9,20 +9,22 @@ import { countWarnings, type Offence } from '../../history/verdicts.ts';
 import type { PreflightReport } from '../../history/preflight-report.ts';
 import { printable } from '../../print/text.ts';
 import { painter, type Paint } from '../../print/terminal.ts';
+import { lostLeaders } from '../diagnose/text.ts';
 import { shortUsername } from '../review/records/rejections.ts';
-import { limitsParagraph, paragraphs, seenInLog, wholeSeconds } from '../replay/report-text.ts';
+import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../replay/report-text.ts';
 
 /** A `wide` table also has the unguarded locks, and more columns. */
 export function preflightTable(report: PreflightReport, wide: boolean, colour: boolean): string {
   const paint = painter(colour);
-  const { locks, limits, suggestedPolicies, strictPolicies } = report;
+  const { locks, limits: caveats, suggestedPolicies, strictPolicies } = report;
   const guarded = locks.filter((lock) => lock.guarded);
   return paragraphs([
     summary(report, paint),
     wide ? new Table([...columns, ...wideColumns]).print(locks) : new Table(columns).print(guarded),
     guarded.flatMap((lock) => findings(lock, paint)).join('\n'),
     wide ? '' : unguardedCounts(locks),
-    limitsParagraph(limits),
+    ...lostLeaders(report.incidents, colour),
+    caveatsParagraph(caveats),
     suggestedPolicies && suggestion('Policies for a start', suggestedPolicies),
     strictPolicies && strictSuggestion(strictPolicies, wide),
   ]);

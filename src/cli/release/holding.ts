@@ -5,7 +5,7 @@ import { quote, seconds } from '../../core/message.ts';
 import type { ProcessState } from '../../core/process.ts';
 import { span } from '../../core/span.ts';
 import { recordOf } from '../../core/stamps.ts';
-import { leaseOf, type LockView } from '../../history/lock-view.ts';
+import { leaseOf, type LockView } from '../../judge/lock-view.ts';
 import type { FoundLock } from '../cluster/one-lock.ts';
 
 /** A held lock. Unknown or absent values are null. */
@@ -52,6 +52,7 @@ const processes: Readonly<Record<ProcessState, string>> = {
   running: 'is not known to have ended',
   ended: 'has ended',
   abandoned: 'may still run: its pod was deleted before the kubelet reported its end',
+  outlived: 'has ended, but another one has renewed the lock since',
   unknown: 'is not known',
 };
 

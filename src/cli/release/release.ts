@@ -1,7 +1,7 @@
 /** `lockwarden release`: frees a lock by hand, once it has shown who holds it. */
 import { createKubeClient } from '../../api-server/client.ts';
 import { isKind, KubeError } from '../../api-server/errors.ts';
-import type { JsonObject } from '../../api-server/json.ts';
+import type { JsonObject } from '../../locks/json.ts';
 import { ownUser } from '../../api-server/own-user.ts';
 import { releasersGroup } from '../../core/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';

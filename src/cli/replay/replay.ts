@@ -15,10 +15,10 @@ import { replayReport } from '../../history/replay-report.ts';
 import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
 import { policyFiles } from '../policies/files.ts';
-import { judgeAuditLogs } from './audit-logs.ts';
+import { judgeAndDiagnose } from '../diagnose/audit.ts';
+import { printLeftOut, refuseUnjudged } from './audit-logs.ts';
 import { logLine, renderReplay } from './table.ts';
 import type { ReviewFormat } from '../review/table.ts';
-import { printable } from '../../print/text.ts';
 import { takesColour } from '../../print/terminal.ts';
 
 export interface ReplayOptions {
@@ -40,7 +40,7 @@ export interface ReplayOptions {
 /**
  * Prints the report. Resolves to the exit code: 3 if `--fail-on` found something, 0 otherwise.
  *
- * @throws LockwardenError for logs and policies that cannot be used
+ * @throws LockwardenError for logs and policies that cannot be used, and if `--fail-on` had no write to judge
  */
 export async function replay(options: ReplayOptions, io: Io = processIo()): Promise<number> {
   const failOn = choicesOf('--fail-on', options.failOn, [...enforcements, 'any'], enforcements);
@@ -50,13 +50,13 @@ export async function replay(options: ReplayOptions, io: Io = processIo()): Prom
     throw usageError('standard input cannot be both the log and the policies: give one of them as a file');
   const store = await loadPolicies(options.policies, ownNamespace, io);
   const history = new History({ store, ownNamespace, namespace });
-  const read = await judgeAuditLogs(options.files, history, io);
-  const report = replayReport(history, options.files.map(nameOf), read);
-  const { stdout, stderr, env } = io;
-  if (options.records) {
-    stdout.write(report.records.map(logLine).join(''));
-    for (const limit of report.limits) stderr.write(`lockwarden: ${printable(limit)}\n`);
-  } else stdout.write(renderReplay(report, options.output, takesColour(stdout, env)));
+  const { read, incidents } = await judgeAndDiagnose(options.files, history, io);
+  if (failOn.length > 0) refuseUnjudged(options.files, read, history);
+  const report = { ...replayReport(history, options.files.map(nameOf), read), incidents };
+  const { stdout, env } = io;
+  if (options.records) stdout.write(report.records.map(logLine).join(''));
+  else stdout.write(renderReplay(report, options.output, takesColour(stdout, env)));
+  printLeftOut(read, history, options.records ? 'records' : options.output, io);
   return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitFound : 0;
 }
 

@@ -6,8 +6,10 @@ export function paragraphs(texts: readonly string[]): string {
   return texts.flatMap((text) => (text === '' ? [] : `${text.trimEnd()}\n`)).join('\n');
 }
 
-export function limitsParagraph(limits: readonly string[]): string {
-  return limits.length === 0 ? '' : ['Bear in mind:', ...limits.map((limit) => `  * ${limit}.`)].join('\n');
+export function caveatsParagraph(caveats: readonly string[]): string {
+  return caveats.length === 0
+    ? ''
+    : ['Bear in mind:', ...caveats.map((caveat) => `  * ${caveat}.`)].join('\n');
 }
 
 interface LogExtent {

@@ -2,8 +2,10 @@
 import { printData } from '../../print/data.ts';
 import { counted } from '../../print/words.ts';
 import { Table, type Column } from '../../print/table.ts';
+import { notJudgedReasons } from '../../history/caveats.ts';
 import type { ReplayReport } from '../../history/replay-report.ts';
 import type { PastRecord } from '../../history/past-records.ts';
+import { lostLeaders } from '../diagnose/text.ts';
 import type { Rejection } from '../review/records/entry.ts';
 import { outcomeOf, writerOf } from '../review/records/rejections.ts';
 import { recordMessages } from '../../records/record.ts';
@@ -11,13 +13,13 @@ import { printable } from '../../print/text.ts';
 import { cellMax, nothing } from '../../print/cells.ts';
 import { bounds, lockCell, outcomeStyle, renderRejections, type ReviewFormat } from '../review/table.ts';
 import { painter } from '../../print/terminal.ts';
-import { limitsParagraph, paragraphs, seenInLog, wholeSeconds } from './report-text.ts';
+import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from './report-text.ts';
 
 type NotJudged = ReplayReport['notJudged'];
 
 /** Prints a report, with a final newline. */
 export function renderReplay(report: ReplayReport, format: ReviewFormat, colour: boolean): string {
-  const { records, fenced, notJudged, limits } = report;
+  const { records, fenced, notJudged, limits: caveats } = report;
   if (format === 'json' || format === 'yaml') return printData(report, format);
   if (format === 'csv')
     return renderRejections({ rejections: records.map(rejectionOf), leftOut: 0, none: '' }, 'csv', false);
@@ -25,8 +27,9 @@ export function renderReplay(report: ReplayReport, format: ReviewFormat, colour:
     summary(report, colour),
     new Table(format === 'wide' ? [...columns, ...wideColumns] : columns, { colour }).print(records),
     fenced === 0 ? '' : `Fences met ${counted(fenced, 'late write')} of old leaders.`,
+    ...lostLeaders(report.incidents, colour),
     notJudgedParagraph(notJudged),
-    limitsParagraph(limits),
+    caveatsParagraph(caveats),
   ]);
 }
 
@@ -53,21 +56,10 @@ function summary({ judged, wouldBe, dryRuns, source, policies }: ReplayReport, c
   return `${painter(colour)(style, sentence)}\n${seenInLog(files, source)}; judged by ${by}.`;
 }
 
-const reasons: Readonly<Record<keyof NotJudged, string>> = {
-  firstSeen: 'that came first for their lock, so the log lacks the state before them',
-  gap: 'that followed a write that is not in the log',
-  late: 'that were logged out of order',
-  unguarded: 'to locks that are not guarded',
-  withoutObjects: 'that were logged without their objects (locks or not)',
-  conflict: 'that failed because of a conflict or a missing object',
-  refusedByLockwarden: 'that lockwarden had refused already',
-  refusedByOthers: 'that the API server or another webhook had refused',
-};
-
 function notJudgedParagraph(counts: NotJudged): string {
-  const lines = (Object.keys(reasons) as (keyof NotJudged)[])
+  const lines = (Object.keys(notJudgedReasons) as (keyof NotJudged)[])
     .filter((reason) => counts[reason] > 0)
-    .map((reason) => `  ${counts[reason]} ${reasons[reason]}`);
+    .map((reason) => `  ${counts[reason]} ${notJudgedReasons[reason]}`);
   return lines.length === 0 ? '' : ['Not judged:', ...lines].join('\n');
 }
 

@@ -41,7 +41,7 @@ function withSources(command: CliCommand): CliCommand {
     .option('--previous', 'with --cluster: also read the logs from before a container restart', false)
     .option('--since <duration>', 'only entries newer than this: 30m, 12h, 7d')
     .clusterFlags('with --cluster: ')
-    .lockwardenNamespaceFlag('with --cluster: ');
+    .lockwardenNamespaceFlag('with --cluster: ', ({ cluster, live }) => cluster === true || live === true);
 }
 
 export function withLive(command: CliCommand): CliCommand {

@@ -7,7 +7,9 @@ import { lockOrName } from '../lock-name.ts';
 import { drawHtml } from './drawing/html.ts';
 import { drawText } from './drawing/text.ts';
 import { parseSince, processReviewIo, type ReviewSourceOptions } from './io.ts';
-import { lockKey } from './records/entry.ts';
+import type { Observed } from '../../diagnosis/incident-record.ts';
+import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
+import { lockKey, type Entry } from './records/entry.ts';
 import { NewestEntries } from './records/newest.ts';
 import { timelineOf, type Timeline } from './records/timeline.ts';
 import { readEntries } from './sources/read-entries.ts';
@@ -26,20 +28,24 @@ export async function reviewTimeline(options: TimelineOptions, io = processRevie
   const lock = { lockKind: kind ?? 'Lease', namespace: namespaceOf(options.namespace), name };
   const sinceMs = parseSince(options.since);
   const newest = new NewestEntries();
-  const read = await readEntries(options, io, (entry) => {
+  const observed: Observed[] = [];
+  const onEntry = (entry: Entry): void => {
     if (lockKey(entry.record) === lockKey(lock)) newest.add(entry);
+  };
+  const read = await readEntries(options, io, onEntry, undefined, (incident) => {
+    if (incident.observed.loss.lock === lockOfRecord(lock)) observed.push(incident.observed);
   });
   io.stderr.write(read.warning);
 
   const entries = newest.entries();
-  if (entries.length === 0)
+  if (entries.length + observed.length === 0)
     throw new LockwardenError(
       'StorageFailed',
       `the logs do not mention \`${options.lock}\` in the namespace \`${lock.namespace}\`, and ${counted(read.rejections, 'rejection is', 'rejections are')} about other locks or times: check -n, --since, and which logs these are`,
     );
   const toMs = io.clock.wallMs();
   const period = sinceMs === null ? undefined : { fromMs: toMs - sinceMs, toMs };
-  io.stdout.write(renderers[options.output](timelineOf(lock, entries, period), io));
+  io.stdout.write(renderers[options.output](timelineOf(lock, entries, period, undefined, observed), io));
   return 0;
 }
 
@@ -53,6 +59,6 @@ function printJson(timeline: Timeline): string {
     durationMs: toMs - fromMs,
   }));
   const rejections = timeline.rejections.map(({ record }) => record);
-  const { lock, fromMs, toMs } = timeline;
-  return printData({ lock, from: time(fromMs), to: time(toMs), spans, rejections }, 'json');
+  const { lock, fromMs, toMs, incidents } = timeline;
+  return printData({ lock, from: time(fromMs), to: time(toMs), spans, rejections, incidents }, 'json');
 }

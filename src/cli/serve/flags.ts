@@ -1,15 +1,20 @@
 /** The flags of `serve` and `start`. */
+import { enforcements } from '../../core/reasons.ts';
 import { logLevels } from '../../records/log-level.ts';
-import { booleanFlag, flag, withWords, type CliCommand } from '../command.ts';
+import { booleanFlag, defaultOwnNamespace, flag, withWords, type CliCommand } from '../command.ts';
 
 /** Defaults that are only mentioned in a description are applied in src/config.ts. */
-export function withServeFlags(command: CliCommand): CliCommand {
+function withServeFlags(command: CliCommand): CliCommand {
   const general = [
     flag('--port <port>', 'HTTPS port for reviews').default('9443'),
     flag('--health-port <port>', 'HTTP port for /livez, /readyz and /metrics').default('8080'),
     flag('--read-port <port>', 'HTTPS port of the read API for rejections and locks; off by default'),
     flag('--bind-address <ip>', 'address to listen on').default('0.0.0.0'),
     flag('--webhook-url <url>', 'register this URL instead of the Service, to run outside the cluster'),
+    withWords(
+      flag('--enforcement <enforcement>', 'for violations, if no policy or namespace label sets it; Deny'),
+      enforcements,
+    ),
     booleanFlag('--inspect-renewals', 'review plain renewals too').default(false),
     booleanFlag(
       '--stand-in',
@@ -42,7 +47,39 @@ export function withServeFlags(command: CliCommand): CliCommand {
     flag('--tls-dir <folder>', 'use these files from a folder, such as a mounted Secret'),
   ].map((option) => option.helpGroup('Certificates (durations such as 720h):'));
 
-  command.clusterFlags().ownNamespaceFlag();
+  command.clusterFlags();
+  command.addOption(
+    flag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultOwnNamespace),
+  );
   for (const option of [...general, ...replicas, ...certificates]) command.addOption(option);
   return command;
+}
+
+const serveHelp = `
+Examples:
+  lockwarden serve --kubeconfig ~/.kube/config --context dev --port 9443 --webhook-url https://127.0.0.1:9443
+  LOCKWARDEN_LOG_LEVEL=debug lockwarden serve
+
+Replicas behind the Service \`lockwarden\` elect a leader, which rotates certificates and maintains the
+ValidatingWebhookConfiguration \`lockwarden\`. It remains after they stop. A standalone process (--webhook-url) deletes
+it on exit; if that process was killed, run: kubectl delete validatingwebhookconfiguration lockwarden`;
+
+const startHelp = `
+Examples:
+  lockwarden start                      run a short demo on an embedded kube-apiserver, and keep it running
+  lockwarden start --once               exit after the demo, with 0 only if every step succeeded
+  lockwarden start --kubeconfig F --webhook-url https://10.0.0.7:9443
+                                        guard that cluster`;
+
+export function addServing(program: CliCommand): void {
+  withServeFlags(program.command('serve'))
+    .description('Serve the admission webhook and register it with the cluster.')
+    .addHelpText('after', serveHelp)
+    .runs(async () => (await import('./serve.ts')).serve);
+
+  withServeFlags(program.command('start'))
+    .description('Guard the cluster of --kubeconfig, or try lockwarden on an embedded one.')
+    .option('--once', 'exit after the demo on the embedded control plane', false)
+    .addHelpText('after', startHelp)
+    .runs(async () => (await import('./start.ts')).start);
 }

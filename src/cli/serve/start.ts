@@ -2,16 +2,18 @@
  * `lockwarden start`: guards the given cluster, or else an embedded one. `KUBECONFIG` and the home directory are ignored, so that no
  * cluster is changed by accident.
  */
-import { PassThrough, type Writable } from 'node:stream';
+import { Readable } from 'node:stream';
+import { until } from '../../api-server/until.ts';
 import { systemClock } from '../../clock.ts';
 import type { ServeOptions } from '../../config.ts';
 import { misusedFlag } from '../../errors.ts';
 import { localAddress } from '../../api-server/local-address.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
-import { logLevels, type LogLevel } from '../../records/log-level.ts';
-import { createLogging, type Log } from '../../records/logger.ts';
 import { showProgress } from '../../print/progress.ts';
+import { DemoLog } from '../../sandbox/demo/demo-log.ts';
 import { runDemo } from '../../sandbox/demo/embedded.ts';
+import { diagnose } from '../diagnose/diagnose.ts';
+import { processIo } from '../io.ts';
 import { processReviewIo } from '../review/io.ts';
 import { serveUi } from '../ui/ui.ts';
 import { serve } from './serve.ts';
@@ -20,8 +22,6 @@ import { untilSignalled } from '../signals.ts';
 export interface StartOptions extends ServeOptions {
   readonly once: boolean;
 }
-
-const standardError = 2;
 
 /** Resolves to the exit code, after Ctrl-C or, with `--once`, after the demonstration. */
 export async function start(options: StartOptions): Promise<number> {
@@ -51,19 +51,20 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
   void first.then(() => interrupted.abort());
   // Anything still running ends with this process.
   void second.then(() => process.exit(1));
-  const logging = createLogging({ level: 'warn', fd: standardError, pretty: process.stderr.isTTY });
-  const lines = new PassThrough();
+  const demoLog = new DemoLog(console.error);
   try {
     await runDemo({
       print: console.log,
       progress: showProgress(process.stderr),
-      log: teeLog(lines, logging.log),
+      log: demoLog.log,
       clock: systemClock(),
       signal: interrupted.signal,
+      diagnose: (lostLeaders) => diagnoseDemo(demoLog, lostLeaders, interrupted.signal),
       afterwards: async (kubeconfig) => {
         if (once) return;
+        demoLog.showRefusals();
         const options = { kubeconfig, files: ['-'], lockwardenNamespace: 'lockwarden-system', port: '0' };
-        const page = await serveUi(options, { ...processReviewIo(), stdin: () => lines });
+        const page = await serveUi(options, { ...processReviewIo(), stdin: () => demoLog.lines });
         console.log(`See its locks, and what was refused, at ${page.url}?for=5m`);
         console.log('lockwarden goes on guarding it until Ctrl-C.');
         await first;
@@ -75,19 +76,17 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
     if (!interrupted.signal.aborted) throw error;
     console.error('lockwarden: interrupted before the demonstration ended');
     return once ? 1 : 0;
-  } finally {
-    await logging.close();
   }
 }
 
-/** Copies log lines to a stream in the format that `lockwarden review` reads. The demonstration has no pod logs. */
-function teeLog(lines: Writable, log: Log): Log {
-  const both = (level: LogLevel) => [
-    level,
-    (fields: object, msg: string) => {
-      log[level](fields, msg);
-      lines.write(`${JSON.stringify({ level, time: new Date().toISOString(), ...fields, msg })}\n`);
-    },
-  ];
-  return Object.fromEntries(logLevels.map(both)) as Log;
+/** LIMIT: a replica reports a lost leader within seconds, also on a busy machine. */
+const incidentTimeoutMs = 60_000;
+
+async function diagnoseDemo({ incidents }: DemoLog, count: number, signal: AbortSignal): Promise<void> {
+  const what = 'lockwarden logs each lost leader';
+  await until(() => incidents.length >= count || null, { what, timeoutMs: incidentTimeoutMs, signal });
+  console.log('\nThe next morning, `lockwarden diagnose` says from lockwarden’s log what has happened:\n');
+  const sources = { log: ['-'], auditLog: [], allNamespaces: true, lockwardenNamespace: 'lockwarden-system' };
+  const stdin = () => Readable.from([Buffer.from(incidents.join(''))]);
+  await diagnose({ ...sources, output: 'text' }, { ...processIo(), stdin });
 }

@@ -1,16 +1,19 @@
-/** `lockwarden status`: whether a cluster is protected, and what is wrong. It writes nothing. */
+/** `lockwarden status`: whether a cluster is protected, and what is wrong. It stores nothing. */
 import { createKubeClient } from '../../api-server/client.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
+import { PolicyStore } from '../../policy/store.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { takesColour } from '../../print/terminal.ts';
 import { showProgress } from '../../print/progress.ts';
-import { readInstallation, switchStandsIn } from '../cluster/installation.ts';
-import { limitIfDenied, type ClusterScope } from '../cluster/read.ts';
+import { readGuard } from '../cluster/guard.ts';
+import { readInstallation } from '../cluster/installation.ts';
+import { readLockoutReports } from '../cluster/lockouts.ts';
+import { caveatIfDenied, type ClusterScope } from '../cluster/read.ts';
 import { processIo, type Io } from '../io.ts';
 import { ClusterView } from '../locks/cluster-view.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
-import { clusterStatus, whyUnprotected, type ClusterStatus } from './report.ts';
+import { clusterStatus, type ClusterStatus } from './report.ts';
 import { statusTable } from './table.ts';
 
 export interface StatusOptions {
@@ -19,42 +22,61 @@ export interface StatusOptions {
   /** lockwarden's own namespace. */
   readonly namespace: string;
   readonly output: 'table' | DataFormat;
-  /** Wait until the cluster is protected. */
+  /** Wait until an API server asks lockwarden, and with `enforcing` until thefts are refused. */
   readonly wait: boolean;
+  /** Fail unless thefts are refused. */
+  readonly enforcing?: boolean;
   readonly timeout: string;
 }
 
-/** Prints the status. Resolves to the exit code: 0 if the cluster is protected, 1 if it is not. */
+/** Prints the status. Resolves to the exit code: 0 if lockwarden works as it is configured, else 1. */
 export async function status(options: StatusOptions, io: Io = processIo()): Promise<number> {
-  const { output } = options;
+  const { output, enforcing = false } = options;
   const timeoutMs = timeoutOf(options.timeout);
-  const namespace = namespaceOf(options.namespace);
+  const ownNamespace = namespaceOf(options.namespace);
   const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
   try {
+    const scope = { client, clock: io.clock, namespace: null, ownNamespace };
     if (options.wait) {
       const shown = showProgress(io.stderr);
-      const check = async (): Promise<string | null> =>
-        whyUnprotected(await readInstallation(client, namespace));
-      await waitUntil(check, { ...io, shown, timeoutMs }).finally(shown.done);
+      await waitUntil(() => awaited(scope, enforcing), { ...io, shown, timeoutMs }).finally(shown.done);
     }
-    const report = await readStatus({ client, clock: io.clock, namespace: null, ownNamespace: namespace });
+    const report = await readStatus(scope);
     const colour = takesColour(io.stdout, io.env);
     io.stdout.write(output === 'table' ? statusTable(report, colour) : printData(report, output));
-    return report.protected ? 0 : 1;
+    const works = report.called && report.suspension === null && report.lockedOut.length === 0;
+    return works && (report.protected || !enforcing) ? 0 : 1;
   } finally {
     client.close();
   }
 }
 
-async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
+/** Locks and policies are listed only once the webhook is called, because that is costly in a large cluster. */
+async function awaited(scope: ClusterScope, enforcing: boolean): Promise<string | null> {
+  const { client, ownNamespace } = scope;
+  const { obstacle, lastProof } = await readGuard(client, ownNamespace, new PolicyStore(ownNamespace));
+  if (obstacle !== null) return obstacle.awaited;
+  // The stand-in refuses until a replica has made its own first proof.
+  if (lastProof?.replica === '') return 'the first heartbeat of a replica';
+  const why = enforcing ? (await readStatus(scope)).why : null;
+  return why && `enforcement (${why})`;
+}
+
+/** @throws KubeError */
+export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   const { client, ownNamespace } = scope;
   const view = new ClusterView(scope);
-  const [standsIn, lockLimits] = await Promise.all([
-    switchStandsIn(client, ownNamespace),
-    limitIfDenied('locks are left out', view.load()),
-  ]);
-  if (lockLimits.length > 0) await view.reloadContext();
+  const unlisted = await caveatIfDenied('locks are left out', view.load());
+  if (unlisted.length > 0) await view.reloadContext();
   // Read last, because a proof is out of date after ten seconds.
-  const installation = await readInstallation(client, ownNamespace);
-  return { ...clusterStatus(installation, standsIn, view), limits: [...view.limits, ...lockLimits] };
+  const [installation, reading, lockouts] = await Promise.all([
+    readInstallation(client, ownNamespace),
+    readGuard(client, ownNamespace, view.store),
+    readLockoutReports(view),
+  ]);
+  const unread = lockouts.kind === 'refused' ? [`lockouts are not known: ${lockouts.why}`] : [];
+  return {
+    ...clusterStatus({ installation, reading, lockouts, view }),
+    limits: [...view.caveats, ...unlisted, ...unread],
+  };
 }

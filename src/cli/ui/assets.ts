@@ -10,6 +10,9 @@ header a { color: var(--ink); font-weight: 600; font-size: 15px; display: flex; 
 .context { flex: 1; overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
 #status::before { content: ''; display: inline-block; width: 8px; height: 8px; border-radius: 4px; margin-right: 6px; background: var(--held); } #status:empty::before { display: none; } #status.lost::before { background: var(--deny); }
  main { max-width: 1280px; padding: 20px 24px 60px; }
+#protection p { margin: 0 0 12px; padding: 10px 14px; border-left: 4px solid var(--tone); border-radius: 4px; background: var(--stripe); color: var(--ink); overflow-wrap: anywhere; }
+#protection b { color: var(--tone); margin-right: 6px; } #protection small { display: block; } .good { --tone: var(--held); } .doubtful { --tone: var(--warn); } .bad { --tone: var(--deny); }
+.narrow { display: none; } .narrow small { display: block; overflow-wrap: anywhere; } .narrow .strip { background: var(--stripe); } .narrow p { display: flex; justify-content: space-between; font-size: 12px; }
 h1 { font-size: 24px; font-weight: 600; margin: 24px 0 4px; } h1 small { color: var(--soft); font-size: 15px; font-weight: 400; }
 small { color: var(--soft); font-size: 12.5px; } .none { color: var(--soft); } .empty { padding: 40px 0; text-align: center; } b { font-weight: 600; }
 form { display: flex; flex-wrap: wrap; gap: 12px; align-items: end; } label { display: grid; gap: 4px; color: var(--soft); font-size: 12.5px; flex: 1 1 150px; }
@@ -41,8 +44,9 @@ footer { color: var(--soft); font-size: 12px; margin-top: 24px; } kbd { font: in
 b.Deny, b.Warn, b.Audit { background: none; } article { min-width: 0; } article h2 { margin: 4px 0 14px; overflow-wrap: anywhere; }
 dl { display: grid; grid-template-columns: 84px 1fr; gap: 10px 16px; margin: 0; } dt { color: var(--soft); } dd { margin: 0; min-width: 0; overflow-wrap: anywhere; }
 code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); border-radius: 4px; } code { padding: 1px 4px; } pre { margin: 6px 0 0; padding: 6px 10px; overflow-x: auto; }
-@media (max-width: 760px) {
-  header, main { padding-left: 16px; padding-right: 16px; } label { flex-basis: 40%; } label:first-child { flex-basis: 100%; } .scale { display: block; } .scale p { margin: 0 0 6px; } .scroll table { min-width: 720px; } footer { display: none; }
+@media (max-width: 850px) {
+  header, main { padding-left: 16px; padding-right: 16px; } label { flex-basis: 40%; } label:first-child { flex-basis: 100%; } .scale { display: block; } .scale p { margin: 0 0 6px; } footer, .wide { display: none; } .narrow { display: block; }
+  tr > :nth-child(2), tr > :nth-child(5) { display: none; } td.time:first-child { white-space: normal; width: 96px; } .key span { display: inline-block; }
   .locks a { grid-template-columns: 1fr auto; gap: 2px 8px; padding: 10px 0; } .locks .name { grid-column: 1; } .locks .chips { grid-column: 2; grid-row: 1; padding: 0; justify-content: end; }
   .locks .holder { grid-column: 1 / -1; } svg.strip { grid-column: 1 / -1; } .refusals, dl { grid-template-columns: minmax(0, 1fr); } dl { gap: 2px; } dd { margin-bottom: 10px; }
 }
@@ -53,14 +57,17 @@ code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); b
  * copied. Without the script, the page works but does not update.
  */
 export const script = `
-const [live, status, form] = ['#live', '#status', 'form'].map((each) => document.querySelector(each));
+const [live, status, protection, form] = ['#live', '#status', '#protection', 'form'].map((each) => document.querySelector(each));
 let answeredAt = new Date();
 async function refresh() {
   try {
     const url = location.href;
     const response = await fetch(url);
     if (!response.ok) throw new Error(response.statusText);
-    const next = new DOMParser().parseFromString(await response.text(), 'text/html').querySelector('#live');
+    const page = new DOMParser().parseFromString(await response.text(), 'text/html');
+    const next = page.querySelector('#live');
+    const banner = page.querySelector('#protection');
+    if (banner.innerHTML !== protection.innerHTML) protection.replaceChildren(...banner.childNodes);
     answeredAt = new Date();
     status.textContent = 'live';
     status.className = '';
@@ -69,12 +76,13 @@ async function refresh() {
     next.querySelector('details')?.toggleAttribute('open', isOpen);
     if (next.innerHTML === live.innerHTML) return;
     const focused = live.contains(document.activeElement) ? document.activeElement.getAttribute('href') : null;
-    const scrolled = [...live.querySelectorAll('figure, .refusals ol')].map((each) => [each.scrollLeft, each.scrollTop]);
+    const scrolled = [...live.querySelectorAll('.refusals ol')].map((each) => [each.scrollLeft, each.scrollTop]);
     live.replaceChildren(...next.childNodes);
-    live.querySelectorAll('figure, .refusals ol').forEach((each, index) => each.scrollTo(...(scrolled[index] ?? [0, 0])));
+    live.querySelectorAll('.refusals ol').forEach((each, index) => each.scrollTo(...(scrolled[index] ?? [0, 0])));
     if (focused !== null) [...live.querySelectorAll('a')].find((each) => each.getAttribute('href') === focused)?.focus({ preventScroll: true });
   } catch {
     status.className = 'lost';
+    protection.innerHTML = '<p class="doubtful"><b>Protection not known</b> this page gets no answer</p>';
     status.textContent = 'no answer since ' + answeredAt.toLocaleTimeString();
   }
 }
@@ -86,8 +94,6 @@ if (live !== null) {
   document.body.classList.add('live');
   void poll();
 }
-// On a small screen the newest part comes first.
-document.querySelector("figure")?.scrollTo(9999, 0);
 let debounce;
 function filter() {
   clearTimeout(debounce);

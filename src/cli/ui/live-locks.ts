@@ -9,6 +9,12 @@ import type { LockRow } from '../../history/lock-rows.ts';
 import type { SeenWrite } from '../../history/seen-write.ts';
 import { printable } from '../../print/text.ts';
 import { textMaxLength } from '../../records/record-schema.ts';
+import { readGuard, type GuardReading } from '../cluster/guard.ts';
+import type { ObjectReadResult } from '../cluster/installation.ts';
+import { lockedOut, readLockoutReports } from '../cluster/lockouts.ts';
+import { verdictOf } from '../cluster/verdict.ts';
+import type { Observed } from '../../diagnosis/incident-record.ts';
+import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
 import { LiveClusterView } from '../locks/live-cluster-view.ts';
 import { ClusterView } from '../locks/cluster-view.ts';
 import type { ReviewIo, ReviewSourceOptions } from '../review/io.ts';
@@ -16,13 +22,18 @@ import { lockKey, parseChange, type Change, type Entry, type LockName } from '..
 import { NewestEntries } from '../review/records/newest.ts';
 import type { CurrentHolder } from '../review/records/timeline.ts';
 import { readEntries } from '../review/sources/read-entries.ts';
+import type { ShownProtection } from './banner.ts';
 
 /** A lock that exists, or that appears in the logs. */
 export interface ShownLock extends LockName {
   /** Null: it does not exist any more. */
   readonly row: LockRow | null;
   readonly now: CurrentHolder;
+  /** When its object was created, if that is known. */
+  readonly createdMs?: number | null;
   readonly entries: readonly Entry[];
+  /** The replicas' log entries about its lost leaders. */
+  readonly observed?: readonly Observed[] | undefined;
 }
 
 export interface Snapshot {
@@ -31,8 +42,9 @@ export interface Snapshot {
   /** By the API server's clock, in Unix milliseconds. */
   readonly nowMs: number;
   readonly locks: readonly ShownLock[];
+  readonly protection: ShownProtection;
   /** Sentences about facts that cannot be read. */
-  readonly limits: readonly string[];
+  readonly caveats: readonly string[];
 }
 
 /** LIMIT: a second feels immediate. Snapshots may use a tenth of the CPU time, since 10,000 locks take half a second. */
@@ -45,6 +57,9 @@ const changesMax = 10_000;
 /** LIMIT: the retry interval for logs. lockwarden may be installed, or a permission granted, while the page is open. */
 const logRetryMs = 15_000;
 
+/** LIMIT: the state of protection takes ten small requests. A suspension takes effect within the same time. */
+const guardMs = 3_000;
+
 export class LiveLocks {
   readonly #context: string;
   readonly #view: ClusterView;
@@ -52,8 +67,10 @@ export class LiveLocks {
   readonly #io: ReviewIo;
   readonly #stopping = new AbortController();
   readonly #logs = new NewestEntries();
+  readonly #observed: Observed[] = [];
   #watchedChanges: readonly Change[] = [];
   readonly #logErrors = new Map<ReviewSourceOptions, string>();
+  #guard: { readonly read: Promise<[GuardReading, ObjectReadResult]>; readonly atMs: number } | null = null;
   #snapshot: (Snapshot & { readonly untilMs: number }) | null = null;
 
   /** @throws KubeError if no kind of lock can be listed */
@@ -65,6 +82,7 @@ export class LiveLocks {
     const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
     try {
       await view.load();
+      await view.diagnose();
     } catch (error) {
       client.close();
       throw error;
@@ -91,9 +109,17 @@ export class LiveLocks {
     const { clock } = this.#io;
     if (this.#snapshot !== null && clock.monotonicMs() < this.#snapshot.untilMs) return this.#snapshot;
     await this.#live.refresh();
+    const protectionOf = await this.#readProtection();
     const atMs = clock.monotonicMs();
-    const limits = [...this.#live.limits, ...this.#logErrors.values()];
-    const snapshot = { context: this.#context, nowMs: this.#nowMs(), locks: this.#locks(), limits };
+    const rows = this.#view.rows();
+    const caveats = [...this.#live.caveats, ...this.#logErrors.values()];
+    const snapshot = {
+      context: this.#context,
+      nowMs: this.#nowMs(),
+      locks: this.#locks(rows),
+      protection: protectionOf(rows),
+      caveats,
+    };
     const tookMs = clock.monotonicMs() - atMs;
     this.#snapshot = { ...snapshot, untilMs: atMs + Math.max(snapshotMs, tookMs / snapshotPart) };
     return this.#snapshot;
@@ -105,15 +131,44 @@ export class LiveLocks {
     this.#view.scope.client.close();
   }
 
-  #locks(): readonly ShownLock[] {
+  /** A read that fails is shown as such, never as the last state that was known. */
+  async #readProtection(): Promise<(rows: readonly LockRow[]) => ShownProtection> {
+    const view = this.#view;
+    const atMs = this.#io.clock.monotonicMs();
+    if (this.#guard === null || atMs - this.#guard.atMs >= guardMs) {
+      const reading = readGuard(view.scope.client, view.ownNamespace, view.store);
+      this.#guard = { read: Promise.all([reading, readLockoutReports(view)]), atMs };
+    }
+    try {
+      const [reading, reports] = await this.#guard.read;
+      return (rows) => ({
+        verdict: verdictOf(reading, view),
+        lockedOut: lockedOut(reports, reading, view, rows),
+      });
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      return () => ({ verdict: { answer: 'not known', sentence: error.message }, lockedOut: [] });
+    }
+  }
+
+  #locks(rows: readonly LockRow[]): readonly ShownLock[] {
     const byLock = Map.groupBy([...this.#logs.entries(), ...this.#watchedChanges], ({ record }) =>
       lockKey(record),
     );
-    const existing = this.#view.rows().map((row): ShownLock => {
+    const observed = Map.groupBy(this.#observed, ({ loss }) => loss.lock);
+    const existing = rows.map((row): ShownLock => {
       const lock = { lockKind: row.kind, namespace: row.namespace, name: row.name };
       const entries = withoutDuplicateChanges(byLock.get(lockKey(lock)) ?? []);
       byLock.delete(lockKey(lock));
-      return { ...lock, row, now: { ...this.#holderOf(row), expiredMs: this.#expiredMs(row) }, entries };
+      const createdMs = this.#view.locks.get(row)?.last?.state.createdAt ?? null;
+      return {
+        ...lock,
+        row,
+        createdMs,
+        now: { ...this.#holderOf(row), expiredMs: this.#expiredMs(row) },
+        entries,
+        observed: observed.get(lockOfRecord(lock)),
+      };
     });
     const now = { holder: null, sinceMs: null, expiredMs: null };
     const deleted = [...byLock.values()].map((entries): ShownLock => {
@@ -159,7 +214,9 @@ export class LiveLocks {
       try {
         this.#logErrors.delete(options);
         const since = `${pastMs / 60_000}m`;
-        await readEntries({ ...options, since }, this.#io, onEntry, signal);
+        await readEntries({ ...options, since }, this.#io, onEntry, signal, ({ observed }) => {
+          if (this.#observed.push(observed) > changesMax) this.#observed.shift();
+        });
         return;
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;

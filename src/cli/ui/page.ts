@@ -5,33 +5,25 @@
  */
 import { span } from '../../core/span.ts';
 import { findingCodes } from '../../history/lock-findings.ts';
+import { problemsOf as seriousFindings } from '../../history/lock-rows.ts';
 import { counted, instant } from '../../print/words.ts';
 import { drawFigure, drawLegend, drawStrip, escape, spanTable } from '../review/drawing/html.ts';
+import { lanesOf, visibleRejections } from '../review/drawing/layout.ts';
 import type { LockName, Rejection } from '../review/records/entry.ts';
 import { outcomeOf, outcomes, writerOf } from '../review/records/rejections.ts';
 import { storyOf } from '../review/records/story.ts';
-import { timelineOf, type Timeline } from '../review/records/timeline.ts';
-import { pastMs, type ShownLock, type Snapshot } from './live-locks.ts';
+import type { Period, Timeline } from '../review/records/timeline.ts';
+import { banner, withCode } from './banner.ts';
+import type { ShownLock, Snapshot } from './live-locks.ts';
+import { periodOf, timelineIn, windowDefault, windowMs, windows } from './period.ts';
 
 /** LIMIT: a few screens; the next page has more. */
 const pageLength = 50;
 /** LIMIT: `lockwarden review` shows the remaining refusals of a lock. */
 const refusalsMax = 100;
-/** LIMIT: a drawing that moves more often is distracting. */
-const redrawEveryMs = 5_000;
 
 /** LIMIT: pods of one application have names that differ in the last 5 characters: these are never cut off. */
 const tailLength = 8;
-
-const windows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
-  '5m': [300_000, '5 minutes'],
-  '15m': [900_000, '15 minutes'],
-  '1h': [3_600_000, 'hour'],
-  '6h': [21_600_000, '6 hours'],
-  '24h': [pastMs, '24 hours'],
-};
-const windowMs = ({ window }: Query): number => windows[window]?.[0] ?? pastMs;
-const windowDefault = '1h';
 
 /** The filters in the page's address. Unknown values are ignored. */
 interface Query {
@@ -65,14 +57,9 @@ function pathOf({ lockKind, namespace, name }: LockName): string {
   return `/${[lockKind.toLowerCase(), namespace, name].map(encodeURIComponent).join('/')}`;
 }
 
-function timelineInWindow({ entries, now, ...lock }: ShownLock, { nowMs }: Snapshot, query: Query): Timeline {
-  const toMs = Math.ceil(nowMs / redrawEveryMs) * redrawEveryMs;
-  return timelineOf(lock, entries, { fromMs: toMs - windowMs(query), toMs }, now);
-}
-
 /** The names of a lock's problems: the outcomes of violations in the time window, and the finding codes. */
 function problemsOf({ row, entries }: ShownLock, { nowMs }: Snapshot, query: Query): readonly string[] {
-  const sinceMs = nowMs - windowMs(query);
+  const sinceMs = nowMs - windowMs(query.window);
   const found = entries.map(
     (each) => each.kind === 'rejection' && each.lastMs >= sinceMs && outcomes[each.record.enforcement],
   );
@@ -80,8 +67,11 @@ function problemsOf({ row, entries }: ShownLock, { nowMs }: Snapshot, query: Que
   return [...violations, ...(row?.findings.map(({ code }) => code) ?? [])];
 }
 
-/** Being unguarded does not count as a problem. */
-const isSerious = (problem: string): boolean => problem !== 'unguarded';
+/** The number of problems, as `lockwarden status` counts them. A refusal is none: it shows that protection works. */
+const countProblems = ({ lock: { row } }: LockWithProblems): number =>
+  row === null ? 0 : seriousFindings(row).length;
+
+const isNoteworthy = (problem: string): boolean => problem !== 'unguarded';
 
 interface LockWithProblems {
   readonly lock: ShownLock;
@@ -96,11 +86,20 @@ export function locksPage(snapshot: Snapshot, params: URLSearchParams): string {
     .map((lock): LockWithProblems => ({ lock, problems: problemsOf(lock, snapshot, query) }));
   const matching = searched
     .filter((found) => hasProblem(found, query.problem))
-    .sort((a, b) => b.problems.filter(isSerious).length - a.problems.filter(isSerious).length);
+    .sort(
+      (a, b) =>
+        countProblems(b) - countProblems(a) ||
+        b.problems.filter(isNoteworthy).length - a.problems.filter(isNoteworthy).length,
+    );
   const pages = Math.max(1, Math.ceil(matching.length / pageLength));
   const page = Math.min(query.page, pages);
   const shown = matching.slice((page - 1) * pageLength, page * pageLength);
-  const rows = shown.map(({ lock, problems }) => lockRow(lock, problems, snapshot, query)).join('\n');
+  const period = periodOf(
+    shown.map(({ lock }) => lock),
+    query.window,
+    snapshot.nowMs,
+  );
+  const rows = shown.map(({ lock, problems }) => lockRow(lock, problems, period, query)).join('\n');
   const title = titleOf(searched);
   return document(
     title,
@@ -110,7 +109,7 @@ export function locksPage(snapshot: Snapshot, params: URLSearchParams): string {
 <h1>${title}</h1>
 ${problemLinks(searched, query)}
 ${notes(snapshot)}
-<div class="scale">${drawLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${query.window} ago</span><span>now</span></p></div>
+<div class="scale">${drawLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${span(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
 <ol class="locks">
 ${rows}
 </ol>
@@ -122,10 +121,10 @@ ${pager(matching.length, page, pages, query)}
 }
 
 function titleOf(found: readonly LockWithProblems[]): string {
-  const affected = found.filter((each) => hasProblem(each, 'any')).length;
-  const all = counted(found.length, 'lock');
-  if (affected === 0) return found.length === 0 ? 'No locks' : `${all}, no problems`;
-  return `${affected} of ${all} ${affected === 1 ? 'has' : 'have'} a problem`;
+  const locks = found.filter(({ lock }) => lock.row !== null).length;
+  const problems = found.reduce((sum, each) => sum + countProblems(each), 0);
+  if (locks === 0) return 'No locks';
+  return `${counted(locks, 'lock')}, ${problems === 0 ? 'no problems' : counted(problems, 'problem')}`;
 }
 
 function matchesSearch({ namespace, name, now, entries }: ShownLock, query: Query): boolean {
@@ -138,16 +137,16 @@ function matchesSearch({ namespace, name, now, entries }: ShownLock, query: Quer
   return [now.holder, ...holders].some((each) => each?.toLowerCase().includes(query.holder));
 }
 
-function hasProblem({ problems }: LockWithProblems, problem: string): boolean {
+function hasProblem(found: LockWithProblems, problem: string): boolean {
   if (problem === '') return true;
-  return problem === 'any' ? problems.some(isSerious) : problems.includes(problem);
+  return problem === 'any' ? countProblems(found) > 0 : found.problems.includes(problem);
 }
 
 function filters({ lock, holder, problem, window }: Query): string {
   const input = (label: string, name: string, value: string, example: string): string =>
     `<label>${label} <input name="${name}" type="search" value="${escape(value)}" placeholder="${example}" autocomplete="off" spellcheck="false"></label>`;
   const times = Object.entries(windows).map(
-    ([key, [, name]]) => `<option value="${key}"${key === window ? ' selected' : ''}>Last ${name}</option>`,
+    ([key, [, name]]) => `<option value="${key}"${key === window ? ' selected' : ''}>${name}</option>`,
   );
   return `<form role="search">
 ${input('Namespace or lock', 'lock', lock, 'team/orders')}
@@ -171,13 +170,13 @@ function problemLinks(found: readonly LockWithProblems[], query: Query): string 
   return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
 }
 
-function notes({ limits }: Snapshot): string {
-  if (limits.length === 0) return '';
-  const items = limits.map((limit) => `<li>${escape(limit)}</li>`).join('');
+function notes({ caveats }: Snapshot): string {
+  if (caveats.length === 0) return '';
+  const items = caveats.map((caveat) => `<li>${escape(caveat)}</li>`).join('');
   return `<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
 }
 
-function lockRow(lock: ShownLock, problems: readonly string[], snapshot: Snapshot, query: Query): string {
+function lockRow(lock: ShownLock, problems: readonly string[], period: Period, query: Query): string {
   const { lockKind, namespace, name, now, row } = lock;
   const holder = now.holder ?? (row === null ? 'deleted' : 'nobody');
   const chips = problems.map((each) => `<i class="${each}">${each}</i>`).join(' ');
@@ -185,7 +184,7 @@ function lockRow(lock: ShownLock, problems: readonly string[], snapshot: Snapsho
 <span class="name"><b>${escape(name)}</b><small>${escape(lockKind.toLowerCase())} in ${escape(namespace)}</small></span>
 <span class="holder${now.holder === null ? ' none' : ''}" title="${escape(holder)}"><span>${escape(holder.slice(0, -tailLength))}</span><span>${escape(holder.slice(-tailLength))}</span></span>
 <span class="chips">${chips}</span>
-${drawStrip(timelineInWindow(lock, snapshot, query))}</a></li>`;
+${drawStrip(timelineIn(lock, period))}</a></li>`;
 }
 
 function pager(count: number, page: number, pages: number, query: Query): string {
@@ -204,7 +203,7 @@ export function lockPage(snapshot: Snapshot, path: string, params: URLSearchPara
   const lock = snapshot.locks.find((each) => pathOf(each) === path);
   if (lock === undefined) return null;
   const query = parseQuery(params);
-  const history = timelineInWindow(lock, snapshot, query);
+  const history = timelineIn(lock, periodOf([lock], query.window, snapshot.nowMs));
   const linkTo = (refusal: string): string => `${urlOf(path, query, { refusal })}#story`;
   const refusals = history.rejections.toReversed();
   const selected = refusals.find(({ record }) => record.reviewUid === params.get('refusal')) ?? refusals[0];
@@ -217,12 +216,27 @@ export function lockPage(snapshot: Snapshot, path: string, params: URLSearchPara
 <p class="state">${stateOf(lock, snapshot)}</p>
 ${findings(lock)}
 ${notes(snapshot)}
-${drawFigure(history, linkTo)}
+<div class="wide">${drawFigure(history, linkTo)}</div>
+${narrowFigure(history)}
 ${selected === undefined ? '<p class="none">No refusals are known of the last day.</p>' : refusalSection(refusals, selected, lock, linkTo)}
 <h2>Holders</h2>
 ${spanTable(history)}
 </div>`,
   );
+}
+
+/** The drawing for a phone: each lane has its label above it, so nothing scrolls out of view. */
+function narrowFigure(history: Timeline): string {
+  const lanes = lanesOf(history).map(
+    ({ label, spans }) => [label, { ...history, spans, rejections: [] }] as const,
+  );
+  const refusals =
+    visibleRejections(history).length === 0 ? [] : [['rejections', { ...history, spans: [] }] as const];
+  const items = [...lanes, ...refusals].map(
+    ([label, lane]) => `<li><small>${escape(label)}</small>${drawStrip(lane)}</li>`,
+  );
+  const scale = `<p><span>${span(history.toMs - history.fromMs)} ago</span><span>now</span></p>`;
+  return `<div class="narrow"><ol>${items.join('')}</ol>${scale}</div>`;
 }
 
 function stateOf({ now: { holder, sinceMs }, row }: ShownLock, { nowMs }: Snapshot): string {
@@ -254,24 +268,23 @@ function refusalSection(
     return `<li><a href="${escape(linkTo(record.reviewUid))}"${current}><b class="${record.enforcement}">${escape(record.reason)}</b><small>${instant(atMs)}<br>${escape(`${outcomeOf(each)}${times}, by ${writerOf(record)}`)}</small></a></li>`;
   });
   const { chapters } = storyOf(selected, entries);
-  const definitions = chapters.map(
-    ({ title, sentences, lines = [] }) =>
-      `<dt>${title}</dt><dd>${sentences.map(withCode).join(' ')}${lines.map((line) => `<pre>${escape(line)}</pre>`).join('')}</dd>`,
-  );
+  const definitions = chapters.map(({ title, sentences, lines = [] }) => {
+    // The first sentence of the rule is enough. The others quote the specification, and repeat the chapters before it.
+    const text =
+      title === 'Rule'
+        ? `${withCode(sentences[0] ?? '')} (${escape(selected.record.rule)})`
+        : sentences.map(withCode).join(' ');
+    return `<dt>${title}</dt><dd>${text}${lines.map((line) => `<pre>${escape(line)}</pre>`).join('')}</dd>`;
+  });
   return `<section class="refusals"><ol>${items.join('')}</ol>
 <article id="story"><h2>${escape(selected.record.reason)} <small>${outcomeOf(selected)}, ${instant(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;
-}
-
-/** Shows quoted words as code. */
-function withCode(sentence: string): string {
-  return escape(sentence).replace(/`([^`]+)`/g, '<code>$1</code>');
 }
 
 /** A padlock. */
 const logo =
   '<svg xmlns="http://www.w3.org/2000/svg" class="logo" viewBox="0 0 24 24" aria-hidden="true"><path d="M7 11V8a5 5 0 0 1 10 0v3" fill="none" stroke="#2f7d5b" stroke-width="2.6"/><rect x="4" y="10.5" width="16" height="11" rx="2.5" fill="#2f7d5b"/></svg>';
 
-function document(title: string, { context }: Snapshot, body: string): string {
+function document(title: string, { context, protection }: Snapshot, body: string): string {
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -286,6 +299,7 @@ function document(title: string, { context }: Snapshot, body: string): string {
 <body>
 <header><a href="/">${logo}lockwarden</a><span class="context">${escape(context)}</span><span id="status" role="status"></span></header>
 <main>
+${banner(protection)}
 ${body}
 </main>
 </body>

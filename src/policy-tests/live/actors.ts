@@ -9,7 +9,7 @@ import {
   withToken,
   type Subject,
 } from '../../api-server/identity.ts';
-import { kinds } from '../lock-object.ts';
+import { kinds } from '../../locks/lock-object.ts';
 import type { Actor, Principal, Test } from '../test-case.ts';
 import { CreatedObjects } from './created.ts';
 import type { Session } from './session.ts';

@@ -4,7 +4,7 @@ import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { JsonObject } from '../../locks/json.ts';
-import { apiVersionOf, kinds, releasedLock, storedRecordOf } from '../lock-object.ts';
+import { apiVersionOf, kinds, releasedLock, storedRecordOf } from '../../locks/lock-object.ts';
 import type { LockRequest } from '../model/api-server.ts';
 import type { Answer } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';

@@ -6,12 +6,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { secondTime } from '../../api-server/times.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { at, isObject, listAt, type JsonObject } from '../../locks/json.ts';
-import type { AdmissionReviewResponse } from '../../webhook/response.ts';
-import { apiVersionOf, kinds } from '../lock-object.ts';
+import type { AdmissionReviewResponse } from '../../judge/response.ts';
+import { apiVersionOf, kinds } from '../../locks/lock-object.ts';
 import type { Answer } from '../outcome.ts';
 import { withMetadata } from './json.ts';
 import { managedFieldsFor } from './managed-fields.ts';
-import { mergePatch } from './merge-patch.ts';
+import { mergePatch } from '../../locks/merge-patch.ts';
 import { ApiRejection, typedObject } from './typed.ts';
 
 /** The body of a PATCH is a JSON merge patch. */

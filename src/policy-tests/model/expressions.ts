@@ -14,7 +14,11 @@ interface Optional {
   orValue(value: unknown): unknown;
 }
 
-const environment = new Environment({ unlistedVariablesAreDyn: true, enableOptionalTypes: true, limits })
+export const environment = new Environment({
+  unlistedVariablesAreDyn: true,
+  enableOptionalTypes: true,
+  limits,
+})
   .registerFunction('string(google.protobuf.Timestamp): string', (time: Date) =>
     time.toISOString().replace('.000Z', 'Z'),
   )
@@ -33,13 +37,17 @@ const environment = new Environment({ unlistedVariablesAreDyn: true, enableOptio
     (a: Optional, b: Optional) => a.orValue(null) === b.orValue(null),
   );
 
+/** The model has no authorizer. lockwarden asks it only one question, which the variable `isSuspended` answers instead. */
+export const suspensionCheck = /\[authorizer\.[^\]]*\]\.exists\(d, .*?contains\('[^']*'\)\)/gu;
+
 const programs = new Map<string, (variables: JsonObject) => unknown>();
 
 /** Throws if the evaluation fails, which must never happen for lockwarden's expressions. */
 export function evaluate(expression: string, variables: JsonObject): unknown {
-  const program = programs.get(expression) ?? environment.parse(expression);
+  const program =
+    programs.get(expression) ?? environment.parse(expression.replace(suspensionCheck, 'isSuspended'));
   programs.set(expression, program);
-  return program(variables);
+  return program({ isSuspended: false, ...variables });
 }
 
 export function holds(expression: string, variables: JsonObject): boolean {

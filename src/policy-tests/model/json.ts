@@ -1,6 +1,5 @@
 /** Changed copies of JSON values. */
-import { objectAt } from '../../api-server/json.ts';
-import { isObject, type JsonObject } from '../../locks/json.ts';
+import { isObject, objectAt, type JsonObject } from '../../locks/json.ts';
 
 export function mapScalars(value: unknown, change: (scalar: unknown) => unknown): unknown {
   if (Array.isArray(value)) return value.map((item) => mapScalars(item, change));

@@ -7,7 +7,7 @@
  * SOURCE: https://github.com/kubernetes/apimachinery/tree/v0.36.3/pkg/util/managedfields/internal
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isObject, listAt, textAt, at, type JsonObject } from '../../locks/json.ts';
+import { at, isObject, listAt, textAt, type JsonObject } from '../../locks/json.ts';
 import { instantOf } from '../../locks/recorded-time.ts';
 import { secondTime } from '../../api-server/times.ts';
 

@@ -1,7 +1,7 @@
 /** Selects the webhooks that an API server would call for a request. */
-import { objectAt } from '../../api-server/json.ts';
+import { recordKinds } from '../../core/lock.ts';
+import { at, listAt, objectAt, type JsonObject } from '../../locks/json.ts';
 import { desiredConfiguration } from '../../cel/webhook-configuration.ts';
-import { at, listAt, type JsonObject } from '../../locks/json.ts';
 import { callClasses, unnamedNotLocks } from '../../policy/classes.ts';
 import { selects, type Labels } from '../../policy/selector.ts';
 import type { PolicyStore } from '../../policy/store.ts';
@@ -14,7 +14,7 @@ export function webhooksFor(store: PolicyStore, ownNamespace: string): readonly 
     caBundle: '',
     ownNamespace,
     leases: { renewals: 'skip', ...callClasses(store, ['Lease'], ownNamespace) },
-    records: { renewals: 'skip', ...callClasses(store, ['ConfigMap', 'Endpoints'], ownNamespace) },
+    records: { renewals: 'skip', ...callClasses(store, recordKinds, ownNamespace) },
     notLocks: unnamedNotLocks(store),
   }).webhooks;
 }

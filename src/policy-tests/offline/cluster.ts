@@ -3,14 +3,15 @@
  * webhook code, from parsing a review to building the response.
  */
 import { secondTime } from '../../api-server/times.ts';
-import { createHandler } from '../../webhook/handler.ts';
-import { answered, Judge } from '../../webhook/judge.ts';
-import { LockMemories } from '../../webhook/lock-memories.ts';
-import { parseReview } from '../../webhook/review.ts';
+import { createHandler } from '../../judge/handler.ts';
+import { answered, Judge } from '../../judge/judge.ts';
+import { LockMemories } from '../../judge/lock-memories.ts';
+import { parseReview } from '../../judge/review.ts';
 import type { LockRef } from '../../core/lock.ts';
+import { processState, type PodReport } from '../../core/process.ts';
 import { samePair } from '../../core/stored.ts';
 import { monotonicMs, serverMs, type MonotonicMs } from '../../core/time.ts';
-import { renewedAt, type Renewals } from '../../failover/late.ts';
+import { afterRenewal, renewalOf, type Rhythm } from '../../failover/rhythm.ts';
 import { fenceObjects } from '../../fence/objects.ts';
 import type { JsonObject } from '../../locks/json.ts';
 import { mayBeLock, readLock } from '../../locks/registry.ts';
@@ -22,7 +23,7 @@ import type { Answer } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';
 import type { Suite } from '../suite.ts';
 import type { Actor, Principal } from '../test-case.ts';
-import { dueRelease, type DueRelease } from './early-release.ts';
+import { crashed, dueRelease, type DueRelease } from './early-release.ts';
 
 /** The timing and routing of one run of a test. The result must not depend on them. */
 export interface Variation {
@@ -63,7 +64,9 @@ export class OfflineCluster implements TestCluster {
   #isWatched = false;
   /** The pending early release after a leader's crash. */
   #release: DueRelease | null = null;
-  #renewals: Renewals | null = null;
+  /** The pods of the leaders that have crashed, by uid. */
+  readonly #crashed = new Map<string, PodReport>();
+  #rhythm: Rhythm | null = null;
 
   constructor(lock: LockRef, suite: Suite, variation: Variation) {
     this.#lock = lock;
@@ -75,8 +78,8 @@ export class OfflineCluster implements TestCluster {
     this.#replicas = [this.#createReplica(), ...others];
     this.#replicas[0].memories.onShown((_, before, after) => {
       if (before !== null && after !== null && samePair(before, after)) return;
-      const earlier = before?.holder === after?.holder ? this.#renewals : null;
-      this.#renewals = renewedAt(earlier, monotonicMs(this.#nowMs));
+      const earlier = before?.holder === after?.holder ? this.#rhythm : null;
+      this.#rhythm = after && afterRenewal(earlier, { ...renewalOf(after), shownAt: this.#nowMs });
     });
     this.#apiServer = new ApiServerModel(lock, {
       nowMs: () => this.#nowMs,
@@ -110,9 +113,10 @@ export class OfflineCluster implements TestCluster {
     const deadHolder = this.#suite.store.effectiveFor(this.#lock)?.deadHolder ?? waiting;
     const pod = memories.holderPod(this.#lock);
     const { kind } = this.#lock;
-    const renewals = this.#renewals;
-    if (state === null || renewals === null || pod?.uid !== podUidOf(as)) return;
-    this.#release = dueRelease(state, { kind, pod, deadHolder, renewals, nowMs: this.#nowMs, clockMs });
+    const rhythm = this.#rhythm;
+    if (pod?.uid === podUidOf(as)) this.#crashed.set(pod.uid, crashed(pod, 'main', this.#nowMs + clockMs));
+    if (state === null || rhythm === null || pod?.uid !== podUidOf(as)) return;
+    this.#release = dueRelease(state, { kind, pod, deadHolder, rhythm, nowMs: this.#nowMs, clockMs });
   }
 
   read(): Promise<JsonObject | null> {
@@ -165,7 +169,10 @@ export class OfflineCluster implements TestCluster {
       monotonicNow: () => this.#monotonicMs(),
       settingsFor: (lock) => store.effectiveFor(lock)?.settings ?? null,
       // The pods of a test exist for its whole duration.
-      processOf: () => answered('running'),
+      processOf: ({ pod, tenancy }) => {
+        const report = this.#crashed.get(pod.uid);
+        return answered(report === undefined ? 'running' : processState(report, tenancy));
+      },
       isReleaser: ({ requester }) => requester.username === releaser.username,
     });
     return { memories, review: createHandler(judge) };

@@ -1,12 +1,11 @@
 /** Computes when lockwarden releases the lock of a crashed leader, and with which patch. Pure. */
-import { tenancyOf } from '../../core/decide.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { LockKind, LockState } from '../../core/lock.ts';
-import { processEnd } from '../../core/process.ts';
+import { processEnd, tenancyOf, type PodReport } from '../../core/process.ts';
 import { recordOf } from '../../core/stamps.ts';
-import { isRare, lateAt, type Renewals } from '../../failover/late.ts';
-import { outlookOf } from '../../failover/outlook.ts';
+import { noEvidence, planRelease } from '../../failover/plan.ts';
 import { releasePatch } from '../../failover/release.ts';
+import type { Rhythm } from '../../failover/rhythm.ts';
 import type { JsonObject } from '../../locks/json.ts';
 import type { DeadHolder } from '../../policy/policy.ts';
 
@@ -21,7 +20,7 @@ interface Crash {
   readonly pod: PodRef;
   readonly deadHolder: DeadHolder;
   /** The holder's renewals so far, by the API server's clock. */
-  readonly renewals: Renewals;
+  readonly rhythm: Rhythm;
   /** The API server's time, and how far the clock of the holder's node is ahead. */
   readonly nowMs: number;
   readonly clockMs: number;
@@ -32,16 +31,30 @@ const kubeletMs = 1_000;
 
 /** Null if the lease runs out instead. Assumes that the kubelet restarts the container, as it does after a crash. */
 export function dueRelease(state: LockState, crash: Crash): DueRelease | null {
-  const { kind, pod, deadHolder, renewals, nowMs, clockMs } = crash;
+  const { kind, pod, deadHolder, rhythm, nowMs, clockMs } = crash;
   const tenancy = tenancyOf(state);
-  const record = recordOf(state);
-  if (tenancy === null || record?.renewTime?.at == null || state.version === null) return null;
-  const { action } = outlookOf({ kind, holder: tenancy.holder, pod, deadHolder, obstacle: null });
-  const name = deadHolder.container ?? 'main';
-  const containers = [{ name, endedAt: nowMs + clockMs, isOver: true, runningSince: null }];
-  const report = { uid: pod.uid, isDeleted: false, isLast: false, isScheduled: true, uuids: [], containers };
-  if (!action.startsWith('Release') || processEnd(report, tenancy).proof === null) return null;
-  const leaseMs = record.leaseDurationMs ?? 0;
-  const atMs = Math.max(nowMs + kubeletMs, isRare(renewals) ? 0 : lateAt(renewals, leaseMs));
-  return atMs < renewals.lastAt + leaseMs ? { atMs, patch: releasePatch(state.version, atMs) } : null;
+  if (
+    kind !== 'Lease' ||
+    !deadHolder.action.startsWith('Release') ||
+    tenancy === null ||
+    state.version === null
+  )
+    return null;
+  const report = crashed(pod, deadHolder.container ?? 'main', nowMs + clockMs);
+  if (processEnd(report, tenancy).proof === null) return null;
+  const leaseMs = recordOf(state)?.leaseDurationMs ?? 0;
+  const situation = { ...noEvidence, report, deadHolder, pod, tenancy, leaseMs, rhythm };
+  for (let atMs = nowMs + kubeletMs; ;) {
+    const step = planRelease(situation, atMs);
+    if (step.kind === 'expired') return null;
+    if (step.kind === 'release') return { atMs, patch: releasePatch(state.version, atMs) };
+    atMs = step.until;
+  }
+}
+
+/** The kubelet's report about a pod whose container has crashed. */
+export function crashed({ name, uid }: PodRef, container: string, endedAt: number): PodReport {
+  const containers = [{ name: container, endedAt, isOver: true, runningSince: null }];
+  const flags = { isDeleted: false, isLast: false, isScheduled: true, restartsAll: false };
+  return { name, uid, createdAt: null, ...flags, containers, uuids: [], hostNames: [] };
 }

@@ -25,7 +25,9 @@ function* suiteLines(suite: SuiteResult): Generator<string> {
     yield `    <testcase${attributes(values)}${passed ? '/' : ''}>`;
     if (passed) continue;
     const [message = '', ...details] = failureOf(result, file);
-    yield `      <failure${attributes({ message })}>${escaped(details.join('\n'))}</failure>`;
+    // Only the last detail is sure to begin with our own words, so only it starts a line.
+    const lines = [details.slice(0, -1).join('\n'), ...details.slice(-1)].filter((line) => line !== '');
+    yield `      <failure${attributes({ message })}>${lines.map(escaped).join('\n')}</failure>`;
     yield '    </testcase>';
   }
   yield '  </testsuite>';
@@ -55,12 +57,16 @@ function attributes(values: Readonly<Record<string, string | number>>): string {
 
 const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
 
-/** XML forbids most control characters, even if they are escaped. */
+/**
+ * XML forbids most control characters, even if they are escaped. The others become references, so that no text starts a line, which a
+ * CI system would search for commands. Some also obey `##[` in the middle of a line.
+ */
 function escaped(text: string): string {
   return text
     .toWellFormed()
     .replaceAll(/[^\t\n\r\x20-\uFFFD\u{10000}-\u{10FFFF}]/gu, '�')
-    .replaceAll(/[&<>"]/g, (character) => entities[character] ?? '');
+    .replaceAll(/[&<>"]/g, (character) => entities[character] ?? '')
+    .replaceAll(/[\p{C}\u2028\u2029]|(?<=#)#/gu, (character) => `&#${character.codePointAt(0) ?? 0};`);
 }
 
 function secondsOf(ms: number): string {

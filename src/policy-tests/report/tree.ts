@@ -1,6 +1,6 @@
 /** Results as a tree for people. */
 import type { Paint } from '../../print/terminal.ts';
-import { printable } from '../../print/text.ts';
+import { printable, withoutCommands } from '../../print/text.ts';
 import { describeVerdict } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
 import { countOf, type SuiteResult, type TestResult } from '../result.ts';
@@ -17,21 +17,22 @@ export function treeOf(suites: readonly SuiteResult[], tookMs: number, paint: Pa
       ? paint('green', `${passed} passed`)
       : `${paint('red', `${failed} failed`)}, ${passed} passed`;
   const took = tookMs < 1_000 ? `${Math.round(tookMs)} ms` : `${(tookMs / 1_000).toFixed(1)} s`;
-  return [...lines, `${counts} in ${took}\n`].join('\n');
+  return [...lines.map(withoutCommands), `${counts} in ${took}\n`].join('\n');
 }
 
 function* suiteLines({ name, path, tests }: SuiteResult, paint: Paint): Generator<string> {
-  yield `${paint('bold', printable(name, textMax))} ${paint('dim', printable(path, textMax))}`;
+  yield `${paint('bold', withoutCommands(printable(name, textMax)))} ${paint('dim', printable(path, textMax))}`;
   for (const test of tests) {
     const isLast = test === tests.at(-1);
     yield `${isLast ? '└─' : '├─'} ${titleOf(test, paint)}`;
-    for (const line of testLines(test, path, paint)) yield `${isLast ? '  ' : '│ '} ${line}`.trimEnd();
+    for (const line of testLines(test, printable(path, textMax), paint))
+      yield `${isLast ? '  ' : '│ '} ${line}`.trimEnd();
   }
 }
 
 function titleOf({ test, passed, coveredBy, scale }: TestResult, paint: Paint): string {
   const title = `${passed ? paint('green', 'ok') : paint('red', 'FAILED')} ${printable(test.name, textMax)}`;
-  const notes = [...(coveredBy ?? ['not guarded'])];
+  const notes = (coveredBy ?? ['not guarded']).map((note) => printable(note, textMax));
   if (scale !== 1) notes.push(`in ${scale.toFixed(2)} of its time`);
   return notes.length === 0 ? title : `${title}${paint('dim', ` (${notes.join(', ')})`)}`;
 }

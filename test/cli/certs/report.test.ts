@@ -7,7 +7,7 @@ import { factsOf } from '../../../src/cli/certs/facts.ts';
 import { RotationTracker } from '../../../src/cli/certs/rotation.ts';
 import { statusOf } from '../../../src/cli/certs/report.ts';
 import { renderCerts } from '../../../src/cli/certs/table.ts';
-import type { JsonObject } from '../../../src/api-server/json.ts';
+import type { JsonObject } from '../../../src/locks/json.ts';
 import {
   configuration,
   day,

@@ -21,9 +21,9 @@ it('reads the lock and its facts in one round trip, and reports facts that it ma
 
   const finding = findLock({ client, clock: systemClock(), namespace: 'team', ownNamespace: 'own' }, orders);
   const sentAtOnce = request.mock.calls.map(([{ path }]) => path);
-  const { state, limit } = await finding;
+  const { state, caveat } = await finding;
 
   expect(sentAtOnce).toEqual(expect.arrayContaining([pathOfLock(orders), shards]));
   expect(state?.uid).toBe('uid-orders');
-  expect(limit).toContain('what lockwarden has seen of this lock is not known: ');
+  expect(caveat).toContain('what lockwarden has seen of this lock is not known: ');
 });

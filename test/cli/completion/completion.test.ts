@@ -15,7 +15,7 @@ function candidates(line: string): readonly string[] {
 describe('completion', () => {
   it('offers the commands that the help shows', () =>
     expect(candidates('').join(' ')).toBe(
-      'serve start status preflight replay locks ui explain release lint test render fence review certs completion version help',
+      'serve start status suspend resume preflight replay locks diagnose ui explain release lint test render fence review certs completion version help',
     ));
 
   it.each([
@@ -31,7 +31,7 @@ describe('completion', () => {
     ['certs rotate le', ['leaf']],
     ['certs rotate leaf ', []],
     ['completion ', ['bash', 'zsh', 'fish']],
-    ['help re', ['replay', 'release', 'render', 'review']],
+    ['help re', ['resume', 'replay', 'release', 'render', 'review']],
     ['help help', []],
     ['help -', []],
     ['help lint ', []],

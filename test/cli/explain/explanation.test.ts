@@ -22,7 +22,7 @@ function explained(policies: readonly Policy[], situation: Situation = {}): Expl
     now: at(t0 + afterMs)!,
     tombstone: null,
     holderProcess: 'unknown',
-    limit: null,
+    caveat: null,
     whileDown: 'Switch',
     fences: [],
     holderPod: { namespace: 'team', name: 'a', uid: 'uid-a' },
@@ -45,7 +45,7 @@ describe('explain', () => {
     ['While lockwarden is down: Nothing, whoever may', { whileDown: 'Nothing' }],
     ['While lockwarden is down: Unknown.', { whileDown: 'Unknown' }],
     ['its record cannot be read (it is not JSON)', { state: unreadable }],
-    ['Not known: denied.', { state: null, limit: 'denied' }],
+    ['Not known: denied.', { state: null, caveat: 'denied' }],
     [`\nIf its holder is dead: ${command}\n`, {}],
     [`\nIts holder’s process has ended, so free it: ${command}\n`, { holderProcess: 'ended' }],
   ])('says %j', (text, situation) => expect(render(explained([], situation), 'table')).toContain(text));
@@ -53,7 +53,7 @@ describe('explain', () => {
   it.each<[RegExp | string, Situation]>([
     ['Fences', {}],
     [/nobody holds it|anybody may acquire/, { state: unreadable }],
-    ['Not known', { limit: 'denied' }],
+    ['Not known', { caveat: 'denied' }],
     [command, { afterMs: 20_000 }],
   ])('omits %s', (text, situation) => expect(render(explained([], situation), 'table')).not.toMatch(text));
 

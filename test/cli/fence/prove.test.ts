@@ -70,6 +70,44 @@ describe('fence prove', () => {
     expect(await prove()).toBe(3);
   });
 
+  it('tries a made-up standby if the workload has one pod, so a fence that was never applied fails', async () => {
+    cluster.objects.delete(`/api/v1/namespaces/team/pods/${standby}`);
+    refuse([]);
+    expect(await prove()).toBe(3);
+    expect(io.text).toContain('lockfence/team/operator is not proven');
+    refuse(['operator-7d4b9c8f6d-x2x42']);
+    expect(await prove()).toBe(0);
+  });
+
+  it('does not count the refusal of another fence', async () => {
+    const message =
+      "ValidatingAdmissionPolicy 'lockwarden-fence-team.other' denied request: [lockwarden F1 NotTheHolder]";
+    cluster.answer = ({ method, headers }) => {
+      if (method !== 'PATCH') return null;
+      return JSON.stringify(headers).includes(standby)
+        ? { status: 403, body: failure(403, 'Forbidden', message) }
+        : { status: 200, body: {} };
+    };
+    expect(await prove()).toBe(3);
+  });
+
+  it('fails if one of the resources does not exist, although another is refused', async () => {
+    refuse([standby]);
+    io = testIo({
+      input: JSON.stringify(manifestWith({ writes: [{ resources: ['configmaps', 'secret'] }] })),
+    });
+    expect(await prove()).toBe(3);
+    expect(io.text).toContain('`secret`, which does not exist');
+  });
+
+  it.each([
+    ['kind', { kind: 'Lockfence' }, '`Lockfence` is no kind'],
+    ['group', { apiVersion: 'lockwarden.io/v1alpha1' }, 'the version must be'],
+  ])('does not skip a fence with a misspelled %s', async (_, mistake, message) => {
+    io = testIo({ input: `${manifest}\n---\n${JSON.stringify({ ...manifestWith(), ...mistake })}` });
+    await expect(prove()).rejects.toThrow(message);
+  });
+
   it('says why nothing can be proven', async () => {
     cluster.objects.set(lease, { metadata: {}, spec: { holderIdentity: '' } });
     await expect(prove()).rejects.toThrow('held by nobody');
@@ -110,6 +148,35 @@ describe('fence suggest', () => {
         enforcement: 'Warn',
       },
     });
+  });
+
+  it('leaves out what a pod writes before it stands for election', async () => {
+    const read = JSON.stringify({
+      ...(JSON.parse(event(standby, 'leases', { second: 4 })) as object),
+      verb: 'get',
+      objectRef: { apiGroup: 'coordination.k8s.io', resource: 'leases', namespace: 'team', name: 'operator' },
+    });
+    const early = [event(leader, 'secrets', { second: 9 }), event(standby, 'services', { second: 3 }), read];
+    const asFormerLeader = event(standby, 'configmaps', { second: 5 });
+    const asLeader = ['secrets', 'services', 'configmaps'].map((resource) => event(leader, resource));
+    expect(await suggest(...asLeader, asFormerLeader, ...early)).toBe(0);
+    expect(parse(io.text)).toMatchObject({ spec: { writes: [{ resources: ['configmaps'] }] } });
+    await expect(suggest(...early, event(leader, 'secrets'))).rejects.toThrow('would block the next rollout');
+  });
+
+  it.each([
+    ['', 'nobody holds it'],
+    ['node-a_1', 'named after the node `node-a.example.com`'],
+    ['issuer-7d4b9c8f6d-x2x4z-external-controller', 'runs in another namespace'],
+    [`${'w'.repeat(58)}x2x4z_1`, 'is shortened so much'],
+  ])('gives the true reason for the holder `%s`', async (holderIdentity, reason) => {
+    const name = `${'w'.repeat(58)}x2x4z`;
+    cluster.objects.set(`/api/v1/namespaces/team/pods/${name}`, {
+      metadata: { name },
+      spec: { nodeName: 'node-a.example.com' },
+    });
+    cluster.objects.set(lease, { metadata: { name: 'operator' }, spec: { holderIdentity } });
+    await expect(suggest(event(leader, 'configmaps'))).rejects.toThrow(reason);
   });
 
   it('shortens the name of a lock to one that a fence can have', async () => {

@@ -170,7 +170,7 @@ describe('lockwarden locks', () => {
     const view = new ClusterView({ client: cluster.server.client, clock, namespace: null, ownNamespace });
     await view.load();
     await view.reloadContext();
-    expect(view.limits).toEqual([expect.stringMatching(/^whether pods run is not known: /)]);
+    expect(view.caveats).toEqual([expect.stringMatching(/^whether pods run is not known: /)]);
   });
 
   it('ends with the missing permission if it may list no kind of lock', async () => {

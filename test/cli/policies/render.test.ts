@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { render, type RenderOptions } from '../../../src/cli/policies/render.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
-import { inertObjects, switchObjects } from '../../../src/cel/switch-policies.ts';
-import { switchScope } from '../../../src/cel/switch-terms.ts';
+import { inertObjects, standInObjects } from '../../../src/stand-in/policies.ts';
+import { standInScope } from '../../../src/stand-in/terms.ts';
 import { folder, policy, put } from '../../policy-tests/suites.ts';
 import { testIo, type Output } from '../support/io.ts';
 
@@ -25,8 +25,8 @@ describe('lockwarden render', () => {
     store.put({ ref, generation: 1, spec: { tolerance: '5s' } });
     const output = await run(policy('{ tolerance: 5s }'), { namespace: 'own', serviceAccount: 'guard' });
     expect(objectsIn(output)).toEqual(
-      switchObjects({
-        scope: switchScope(store, ownNamespace),
+      standInObjects({
+        scope: standInScope(store, ownNamespace),
         ownNamespace,
         username: 'system:serviceaccount:own:guard',
       }),

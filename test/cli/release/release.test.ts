@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { release, type ReleaseOptions } from '../../../src/cli/release/release.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
-import { objectAt } from '../../../src/api-server/json.ts';
+import { objectAt } from '../../../src/locks/json.ts';
 import { failure, type Asked } from '../../api-server/support/fake-api-server.ts';
 import { lease, orders, type Written } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';

@@ -51,6 +51,15 @@ describe('lockwarden review', () => {
     expect(await list(options, [first, recent])).toMatchObject({ uids, leftOut });
   });
 
+  it('says that its input is empty, and succeeds unless another file is wrong', async () => {
+    expect(await run({ output: 'table' }, [])).toEqual({
+      out: 'No rejections in 0 lines.\n',
+      err: 'lockwarden: standard input is empty\n',
+    });
+    expect((await list({ files: [tempFile()] }, [])).rejections).toEqual([]);
+    await expect(run({ files: ['-', tempFile('text')] }, [])).rejects.toThrow('looks like plain text');
+  });
+
   it('explains an empty result', async () => {
     const ready = JSON.stringify({ level: 'info', time: at('03:00:00'), msg: 'lockwarden is ready' });
     expect((await run({ output: 'table' }, [ready])).out).toBe('No rejections in 1 line.\n');

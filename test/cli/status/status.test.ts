@@ -1,7 +1,8 @@
 /** `lockwarden status` as it is called, against an API server that answers what each test says. */
 import { describe, expect, it } from 'vitest';
 import { pathOf } from '../../../src/cel/admission-paths.ts';
-import { inertObjects } from '../../../src/cel/switch-policies.ts';
+import { suspensionPlace } from '../../../src/judge/suspension.ts';
+import { inertObjects } from '../../../src/stand-in/policies.ts';
 import { status, type StatusOptions } from '../../../src/cli/status/status.ts';
 import type { ClusterStatus } from '../../../src/cli/status/report.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
@@ -89,6 +90,19 @@ describe('lockwarden status', () => {
     expect(isProtected).toBe(true);
     expect(invalidPolicies).toMatchObject([{ policy: 'clusterlockpolicy/wrong' }]);
     expect(locks).toMatchObject({ count: 1, problems: [{ lock: 'lease/team/orders', code: 'expired' }] });
+  });
+
+  it('names a policy that would lock out a holder, before that happens', async () => {
+    const conditions = [{ type: 'LocksOut', status: 'True', message: 'team/shced does not exist' }];
+    cluster.lists.set(clusterPolicies, [{ ...wrongPolicy, spec: {}, status: { conditions } }]);
+    expect((await run()).text).toMatch(
+      /^policies +clusterlockpolicy\/wrong can lock out: team\/shced does not exist$/m,
+    );
+  });
+
+  it('counts no states for somebody who may not read the suspension', async () => {
+    cluster.forbidden.add(suspensionPlace('lockwarden-system').path);
+    expect((await run()).text).toMatch(/^protected +not known: .*\na theft meets +not known$/m);
   });
 
   it('shows the rest to somebody who may not list locks', async () => {

@@ -7,69 +7,61 @@ import {
   kubeconfigText,
   startFakeApiServer,
   type Asked,
-  type FakeApiServer,
 } from '../../api-server/support/fake-api-server.ts';
 import { lease, orders, t0, type Written } from '../../history/support/leases.ts';
+import { ServedModel } from '../../simulation/api-server/http.ts';
 import { temporaryFiles } from './files.ts';
 
-export type Stream = ReturnType<Asked['stream']>;
+export type { Stream } from '../../simulation/api-server/http.ts';
 
-/** A cluster: what its API server lists by path, and the watches on it. */
-export class Cluster {
-  readonly server: FakeApiServer;
-  readonly lists = new Map<string, readonly JsonObject[]>();
+/** The model of an API server at the time `t0`, with paths that the user may not read. */
+export class Cluster extends ServedModel {
   readonly forbidden = new Set<string>();
   readonly unwatchable = new Set<string>();
+  /** `GET /version` and so on, in order. */
   readonly asked: string[] = [];
+  /** The last Accept header for each path. */
   readonly accepted = new Map<string, string>();
-  readonly watches = new Map<string, Stream>();
-  /** Single objects by path. */
-  readonly objects = new Map<string, JsonObject>([
-    ['/version', {}],
-    [configurationPath, {}],
-  ]);
+  /** The collections that a test has filled. Those of lockwarden's CRDs exist only then. */
+  readonly #listed = new Set<string>();
+  readonly lists = {
+    get: (path: string): readonly JsonObject[] => this.objects.list(path),
+    set: (path: string, items: readonly JsonObject[]): void => {
+      this.#listed.add(path);
+      this.objects.setList(path, items);
+    },
+    clear: (): void => this.#listed.forEach((path) => this.objects.setList(path, [])),
+  };
   /** Answers all requests other than GET. */
   onWrite = (asked: Asked): void => asked.reply(500, {});
 
-  private constructor(server: FakeApiServer) {
-    this.server = server;
-  }
-
-  static async start(): Promise<Cluster> {
-    const cluster = new Cluster(await startFakeApiServer());
-    void (async () => {
-      for (;;) cluster.#answer(await cluster.server.next());
-    })();
+  static override async start(): Promise<Cluster> {
+    const cluster = new Cluster(await startFakeApiServer(), { nowMs: () => t0 });
+    cluster.objects.set(configurationPath, {});
     return cluster;
   }
 
   leases(namespace: string, written: Readonly<Record<string, Written>>): void {
     const items = Object.entries(written).map(([name, each]) => lease({ ...orders, namespace, name }, each));
     this.lists.set(`/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`, items);
-    this.lists.set('/apis/coordination.k8s.io/v1/leases', items);
   }
 
-  #answer(asked: Asked): void {
+  override intercept = (asked: Asked): boolean => {
     const { pathname, searchParams } = asked.url;
-    const date = { date: new Date(t0).toUTCString() };
-    const body = this.objects.get(pathname) ?? this.#list(pathname);
+    const isInstalled =
+      !pathname.startsWith('/apis/lockwarden.dev/') ||
+      this.#listed.has(pathname) ||
+      this.objects.has(pathname);
     this.asked.push(`${asked.method} ${pathname}`);
     this.accepted.set(pathname, asked.headers.accept ?? '');
     if (asked.method !== 'GET') this.onWrite(asked);
     else if (this.forbidden.has(pathname)) asked.reply(403, refusal(pathname));
-    else if (searchParams.get('watch') === 'true' && this.unwatchable.has(pathname))
+    else if (searchParams.has('watch') && this.unwatchable.has(pathname))
       asked.reply(403, refusal(pathname, 'watch'));
-    else if (searchParams.get('watch') === 'true') this.watches.set(pathname, asked.stream());
-    else if (body === undefined) asked.reply(404, failure(404, 'NotFound'));
-    else asked.reply(200, body, date);
-  }
-
-  /** Built-in collections are empty by default. Everything else is missing. */
-  #list(path: string): JsonObject | undefined {
-    const isBuiltIn = /(leases|configmaps|endpoints|pods|namespaces|bindings)$/.test(path);
-    const items = this.lists.get(path) ?? (isBuiltIn ? [] : undefined);
-    return items && { metadata: { resourceVersion: '1' }, items };
-  }
+    else if (isInstalled) return false;
+    else asked.reply(404, '404 page not found');
+    return true;
+  };
 }
 
 /** Starts a new cluster before each test. The context of its kubeconfig has the namespace `team`. */

@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { processReviewIo } from '../../../src/cli/review/io.ts';
 import { lockPage, locksPage } from '../../../src/cli/ui/page.ts';
+import { periodOf, timelineIn } from '../../../src/cli/ui/period.ts';
 import { serveUi, type ServedUi } from '../../../src/cli/ui/ui.ts';
 import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';
 import { lease, t0 } from '../../history/support/leases.ts';
@@ -34,7 +35,7 @@ beforeAll(async () => {
   const others = Array.from({ length: 998 }, (_, index) =>
     lease({ kind: 'Lease', namespace: `n${index % 100}`, name: `l${index}` }),
   );
-  cluster.lists.set(leases, [...(cluster.lists.get(leases) ?? []), ...others]);
+  cluster.lists.set(leases, [...cluster.lists.get(leases), ...others]);
   const refusal = { reviewUid: 'review-1', wouldBeHolder: '<script>alert(1)</script>' };
   const log = [
     changeLine('00:00:00', 'a-0', 'c-0', { time: minutesAgo(30) }),
@@ -72,7 +73,7 @@ describe('lockwarden ui', () => {
   it('shows many locks by pages, those with problems first', async () => {
     const { status, body } = await get('/');
     expect(status).toBe(200);
-    expect(body).toContain('<h1>3 of 1001 locks have a problem</h1>');
+    expect(body).toContain('<h1>1000 locks, 1 problem</h1>');
     expect(body).toContain('problem=refused">refused <b>2</b>');
     expect(rows(body)).toHaveLength(50);
     expect(rows(body).slice(0, 3).toSorted()).toEqual([
@@ -114,6 +115,32 @@ describe('lockwarden ui', () => {
     expect(body).toMatch(/<rect class="free"[^>]*><title>\(nobody\)/);
   });
 
+  it('says at the top of each page that nothing protects the locks', async () => {
+    for (const path of ['/', '/lease/team/orders'])
+      expect((await get(path)).body).toMatch(
+        /<main>\n<section id="protection".*Not protected.*A theft meets: nothing for 1000/,
+      );
+  });
+
+  it('fits the time range to a young lock, and draws nothing before its creation', () => {
+    const createdMs = t0 - 120_000;
+    const now = { holder: 'a-0', sinceMs: null, expiredMs: null };
+    const lock = {
+      lockKind: 'Lease',
+      namespace: 'team',
+      name: 'young',
+      row: null,
+      entries: [],
+      createdMs,
+      now,
+    };
+    const fitted = periodOf([lock], 'auto', t0);
+    expect(fitted.toMs - fitted.fromMs).toBe(150_000);
+    const { fromMs, spans } = timelineIn(lock, periodOf([lock], '1h', t0));
+    expect(t0 - fromMs).toBeGreaterThan(3_590_000);
+    expect(spans).toMatchObject([{ holder: 'a-0', fromMs: createdMs }]);
+  });
+
   it('escapes identities and filters', async () => {
     for (const path of [
       '/?lock=team/',
@@ -130,7 +157,16 @@ describe('lockwarden ui', () => {
   it('escapes the kind of a lock, which may come from a log file', () => {
     const lock = { lockKind: '<script>', namespace: 'team', name: 'orders', row: null, entries: [] };
     const now = { holder: null, sinceMs: null, expiredMs: null };
-    const snapshot = { context: 'test', nowMs: t0, locks: [{ ...lock, now }], limits: [] };
+    const snapshot = {
+      context: 'test',
+      nowMs: t0,
+      locks: [{ ...lock, now }],
+      protection: {
+        verdict: { answer: 'no', sentence: '<script>' } as const,
+        lockedOut: [{ lock: '<script>', message: '<script>' }],
+      },
+      caveats: [],
+    };
     const none = new URLSearchParams();
     for (const body of [
       locksPage(snapshot, none),

@@ -13,7 +13,7 @@ import { holderOf, lanesOf, positionOf, summaryOf, ticksOf, timesOf, visibleReje
 
 const width = 1160;
 const left = 220;
-const right = 24;
+const right = 32;
 const laneHeight = 34;
 const barHeight = 20;
 const top = 14;
@@ -170,14 +170,23 @@ function tooltip({ record, atMs }: Rejection): string {
   return `<title>${escape(`${what}\n${who}\n${record.reviewUid}`)}</title>`;
 }
 
+/** The holders, and below them the incidents if there are any. */
 export function spanTable(timeline: Timeline): string {
-  return table(timeline.spans, {
+  const holders = table(timeline.spans, {
     From: (span) => cell(timesOf(span, timeline).from, 'time'),
     To: (span) => cell(timesOf(span, timeline).to, 'time'),
     For: (span) => cell(timesOf(span, timeline).length, 'time'),
     Holder: (span) => cell(holderOf(span)),
     'Written by': (span) => cell(span.pod ?? shortUsername(span.requester ?? '')),
   });
+  if (timeline.incidents.length === 0) return holders;
+  const incidents = table(timeline.incidents, {
+    Time: ({ time }) => cell(instant(Date.parse(time)), 'time'),
+    Cause: ({ cause }) => cell(cause, 'time'),
+    Evidence: ({ evidence }) => cell(evidence.join(' ')),
+    'What to do': ({ advice }) => cell(advice),
+  });
+  return `${holders}\n<h2>Lost leaders</h2>\n${incidents}`;
 }
 
 function rejectionTable({ rejections }: Timeline): string {

@@ -76,7 +76,8 @@ export function timesOf(span: Span, timeline: Timeline): Record<'from' | 'to' | 
   };
 }
 
-export function holderOf({ kind, holder }: Span): string {
+export function holderOf({ kind, holder, cause }: Span): string {
+  if (cause !== undefined) return `(nobody: not renewed, ${cause})`;
   return kind === 'unknown' ? '(not known)' : (holder ?? '(nobody)');
 }
 

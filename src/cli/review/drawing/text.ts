@@ -3,6 +3,7 @@ import { Table } from '../../../print/table.ts';
 import { painter, takesColour, type Paint } from '../../../print/terminal.ts';
 import { printable } from '../../../print/text.ts';
 import { instant } from '../../../print/words.ts';
+import { incidentParagraphs } from '../../diagnose/text.ts';
 import type { ReviewIo } from '../io.ts';
 import { lockTitle } from '../records/entry.ts';
 import { enforcements, outcomes, outcomeStyles, shortUsername } from '../records/rejections.ts';
@@ -38,7 +39,7 @@ export function drawText(timeline: Timeline, { stdout, env }: ReviewIo): string 
     paint('bold', `${lockTitle(timeline.lock)}: ${summaryOf(timeline)}`),
     `${instant(timeline.fromMs)} to ${instant(timeline.toMs)} (UTC)\n`,
     ...chart(timeline, width, isUtf8, paint),
-    `\n${tables(timeline)}\n`,
+    `\n${[tables(timeline), ...incidentParagraphs(timeline.incidents, takesColour(stdout, env))].join('\n\n')}\n`,
   ].join('\n');
   return isUtf8 ? text : text.replaceAll('…', '...').replaceAll('’', "'");
 }

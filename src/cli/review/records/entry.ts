@@ -2,7 +2,14 @@
  * Log entries about a lock: violations, and allowed changes of holder. Logs are untrusted and may come from other versions. So parsing
  * never throws, all text is made printable, missing keys get defaults, and unknown keys are kept.
  */
-import { arrayAt, stringAt, type JsonObject } from '../../../api-server/json.ts';
+import {
+  incidentMessage,
+  parseObserved,
+  recoveryMessage,
+  type Observed,
+} from '../../../diagnosis/incident-record.ts';
+import { numberOf, timeOf } from '../../../input/spellings.ts';
+import { listAt, parseJson, textAt, type JsonObject } from '../../../locks/json.ts';
 import type { Enforcement } from '../../../core/reasons.ts';
 import { recordsIn } from '../../../input/log-records.ts';
 import { printable } from '../../../print/text.ts';
@@ -20,10 +27,15 @@ interface EntryOf<Kind, Fields> {
 export type Rejection = EntryOf<'rejection', ReturnType<typeof rejectionFields>>;
 export type Change = EntryOf<'change', ReturnType<typeof changeFields>>;
 export type Entry = Rejection | Change;
+/** A line about a lost lock, with the evidence that the replica had. */
+export interface LoggedIncident {
+  readonly kind: 'incident';
+  readonly observed: Observed;
+}
 export type LockName = Pick<Entry['record'], 'lockKind' | 'namespace' | 'name'>;
 
 /** `other`: from lockwarden, but not about a lock. `incomplete`: truncated, or without required keys. `foreign`: from another program. */
-export type ParsedRecord = Entry | 'other' | 'incomplete' | 'foreign';
+export type ParsedRecord = Entry | LoggedIncident | 'other' | 'incomplete' | 'foreign';
 
 /** The last two messages are from version 0.1.0, whose lines have fewer keys. */
 const enforcementByMessage = new Map<unknown, Enforcement>([
@@ -46,11 +58,17 @@ export function parseLine(line: string): readonly ParsedRecord[] {
   const found = recordsIn(line, ({ msg }) => typeof msg === 'string' && !msg.includes('{"'));
   if (typeof found === 'string') return [found === 'torn' ? 'incomplete' : 'foreign'];
   return found.map(({ value, writtenAt }) => {
-    const loggedMs = parseTime(text(value, 'time')) ?? parseTime(writtenAt);
+    const loggedMs = parseTime(value['time']) ?? parseTime(writtenAt);
     const enforcement = enforcementByMessage.get(value['msg']);
     if (enforcement !== undefined) return parseRejection(value, enforcement, loggedMs) ?? 'incomplete';
     if (value['msg'] === changeMessage) return parseChange(value, loggedMs) ?? 'incomplete';
-    return loggedMs !== null && logLevels.some((level) => level === value['level']) ? 'other' : 'foreign';
+    if (value['msg'] === incidentMessage || value['msg'] === recoveryMessage) {
+      const observed = parseObserved(parseJson(textAt(value, 'observed')) ?? value['observed']);
+      return observed === null ? 'incomplete' : { kind: 'incident', observed };
+    }
+    return loggedMs !== null && logLevels.some((level) => level === textAt(value, 'level').toLowerCase())
+      ? 'other'
+      : 'foreign';
   });
 }
 
@@ -60,9 +78,9 @@ export function parseRejection(
   enforcement: Enforcement,
   loggedMs: number | null,
 ): Rejection | null {
-  const atMs = parseTime(text(raw, 'firstSeen')) ?? loggedMs;
+  const atMs = parseTime(raw['firstSeen']) ?? loggedMs;
   if (atMs === null || !namesLock(raw) || text(raw, 'reason') === '') return null;
-  const lastMs = Math.max(atMs, parseTime(text(raw, 'lastSeen')) ?? atMs);
+  const lastMs = Math.max(atMs, parseTime(raw['lastSeen']) ?? atMs);
   const record = withUnknownKeys(rejectionFields(raw, enforcement, atMs, lastMs), raw);
   return { kind: 'rejection', atMs, lastMs, record };
 }
@@ -73,7 +91,7 @@ export function parseChange(raw: JsonObject, atMs: number | null): Change | null
   return { kind: 'change', atMs, lastMs: atMs, record: withUnknownKeys(changeFields(raw), raw) };
 }
 
-/** docs/review-record.md describes the keys. */
+/** docs/review.md describes the keys. */
 function commonFields(raw: JsonObject) {
   return {
     lockKind: text(raw, 'lockKind'),
@@ -95,7 +113,7 @@ function commonFields(raw: JsonObject) {
 }
 
 function rejectionFields(raw: JsonObject, enforcement: Enforcement, atMs: number, lastMs: number) {
-  const alsoViolated = arrayAt(raw, 'alsoViolated').filter((reason) => typeof reason === 'string');
+  const alsoViolated = listAt(raw, 'alsoViolated').filter((reason) => typeof reason === 'string');
   return {
     recordVersion: number(raw, 'recordVersion') ?? 1,
     ...commonFields(raw),
@@ -109,7 +127,7 @@ function rejectionFields(raw: JsonObject, enforcement: Enforcement, atMs: number
     detail: text(raw, 'detail'),
     remainingMinMs: number(raw, 'remainingMinMs'),
     remainingMaxMs: number(raw, 'remainingMaxMs'),
-    dryRun: raw['dryRun'] === true,
+    dryRun: raw['dryRun'] === true || raw['dryRun'] === 'true',
     count: Math.max(1, Math.floor(number(raw, 'count') ?? 1)),
     firstSeen: new Date(atMs).toISOString(),
     lastSeen: new Date(lastMs).toISOString(),
@@ -142,21 +160,20 @@ function printableValue(value: unknown, depth: number): unknown {
 }
 
 function namesLock(raw: JsonObject): boolean {
-  return ['lockKind', 'namespace', 'name'].every((key) => stringAt(raw, key) !== '');
+  return ['lockKind', 'namespace', 'name'].every((key) => textAt(raw, key) !== '');
 }
 
 function text(raw: JsonObject, key: string): string {
-  return printable(stringAt(raw, key), textMax);
+  return printable(textAt(raw, key), textMax);
 }
 
 function number(raw: JsonObject, key: string): number | null {
-  const value = raw[key];
-  return typeof value === 'number' && Number.isFinite(value) ? value : null;
+  return numberOf(raw[key]);
 }
 
-function parseTime(time: string): number | null {
-  const ms = /^\d{4}-\d\d-\d\dT/.test(time) ? Date.parse(time) : NaN;
-  return Number.isNaN(ms) ? null : ms;
+function parseTime(value: unknown): number | null {
+  const time = timeOf(value);
+  return time && Date.parse(time.text);
 }
 
 /** A unique key for a lock. Kubernetes names cannot contain slashes. */

@@ -1,5 +1,5 @@
 /** Explains one refusal to an on-call engineer, from its record and the other log entries about the lock. Pure. */
-import { stringAt } from '../../../api-server/json.ts';
+import { textAt } from '../../../locks/json.ts';
 import { quote, seconds } from '../../../core/message.ts';
 import { reasons } from '../../../core/reasons.ts';
 import { span as duration } from '../../../core/span.ts';
@@ -95,7 +95,7 @@ const replayedEndings = {
 
 function* attempt({ record }: Rejection, changes: readonly Change[]): Iterable<string> {
   const { transition, operation, wouldBeHolder, reviewUid } = record;
-  const action = stringAt(attempts, transition) || `${operation || 'write'} the lock`;
+  const action = textAt(attempts, transition) || `${operation || 'write'} the lock`;
   yield `It tried to ${action}${wouldBeHolder === null ? '' : `, with ${quote(wouldBeHolder)} as its holder`}.`;
   const releaseReason = changes.find((change) => change.record.reviewUid === reviewUid)?.record.releaseReason;
   if (releaseReason != null) yield `It was \`lockwarden release\`, for this reason: ${quote(releaseReason)}.`;
@@ -130,7 +130,7 @@ const evidenceSources = {
 
 function evidence({ record }: Rejection): readonly string[] {
   const { elapsedMinMs, elapsedMaxMs, leaseDurationMs, remainingMinMs, remainingMaxMs } = record;
-  const source = stringAt(evidenceSources, record.evidence);
+  const source = textAt(evidenceSources, record.evidence);
   if (source === '' || elapsedMinMs === null) return ['No promise with a time stood in the way.'];
   const lease = leaseDurationMs === null ? '' : `, of a lease of ${seconds(leaseDurationMs)}`;
   const age = `${source}: ${range(elapsedMinMs, elapsedMaxMs)} before the write${lease}.`;
@@ -147,8 +147,8 @@ function range(min: number, max: number | null): string {
 
 function* rule({ record }: Rejection): Iterable<string> {
   const { reason, alsoViolated, detail } = record;
-  yield `${reason}: ${stringAt(reasons, reason) || 'not known to this version'}.`;
-  const clause = stringAt(clauses, record.rule);
+  yield `${reason}: ${textAt(reasons, reason) || 'not known to this version'}.`;
+  const clause = textAt(clauses, record.rule);
   if (clause !== '') yield `docs/semantics.md, ${record.rule}: “${clause}”`;
   if (alsoViolated.length > 0) yield `It also broke ${alsoViolated.join(', ')}.`;
   if (detail !== '') yield `The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`;
@@ -183,7 +183,7 @@ const thefts = ['PrematureTakeover', 'PrematureRecreation'];
 
 function* advice(rejection: Rejection): Iterable<string> {
   const { reason, policy } = rejection.record;
-  if (Object.hasOwn(fieldAdvice, reason)) yield stringAt(fieldAdvice, reason);
+  if (Object.hasOwn(fieldAdvice, reason)) yield textAt(fieldAdvice, reason);
   const setting = `rules: [{ reason: ${/^\w+$/.test(reason) ? reason : 'REASON'}, enforcement: Warn }]`;
   const target = hasPolicy(rejection) ? `\`${policy}\`` : 'a LockPolicy for this lock';
   yield `To let such writes through while you look, say \`${setting}\` in ${target}.`;

@@ -2,6 +2,10 @@
  * Reconstructs from logs who held a lock when. Changes of holder give start and end times, and a refusal shows the holder at that moment.
  * Periods without evidence are marked unknown, never guessed.
  */
+import type { Cause } from '../../../diagnosis/evidence.ts';
+import type { Observed } from '../../../diagnosis/incident-record.ts';
+import type { Incident } from '../../../diagnosis/incident.ts';
+import { incidentsOfLog, observedChanges } from './lost-leaders.ts';
 import type { Entry, LockName, Rejection } from './entry.ts';
 import { groupRejections, isReplayed } from './rejections.ts';
 
@@ -21,6 +25,8 @@ export interface Span extends Period {
   /** The user who acquired or released the lock, if that was logged. */
   readonly pod: string | null;
   readonly requester: string | null;
+  /** Why the leader was lost, if nobody led because of that. */
+  readonly cause?: Cause;
 }
 
 export interface Timeline extends Period {
@@ -30,6 +36,7 @@ export interface Timeline extends Period {
   /** Contiguous, in time order. */
   readonly spans: readonly Span[];
   readonly rejections: readonly Rejection[];
+  readonly incidents: readonly Incident[];
 }
 
 /** The holder that the lock itself names. */
@@ -58,19 +65,29 @@ const raceMs = 2_000;
 const clausesAfterDeletion = ['C3', 'U3'];
 const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'delete'];
 
-/** All `entries` must be about `lock`. `now` is the holder at the end of the period. */
+/** All `entries` and `observed` must be about `lock`. `now` is the holder at the end of the period. */
 export function timelineOf(
   lock: LockName,
   entries: readonly Entry[],
-  period = periodAround(entries),
+  asked?: Period,
   now?: CurrentHolder,
+  observed: readonly Observed[] = [],
 ): Timeline {
+  const incidents = incidentsOfLog(entries, observed);
+  const known = entries.some(({ kind }) => kind === 'change')
+    ? entries
+    : [...entries, ...observedChanges(lock, observed)];
+  const vacancies = incidents.flatMap((each) => vacancyOf(each) ?? []);
+  const period =
+    asked ??
+    periodAround([...known, ...vacancies.map(({ fromMs, toMs }) => ({ atMs: fromMs, lastMs: toMs }))]);
   const { fromMs } = period;
   const toMs = Math.max(fromMs + 1, period.toMs);
-  const all = spansOf(withoutLostRaces(stepsOf(entries), now), fromMs);
+  const all = spansOf(withoutLostRaces(stepsOf(known), now), fromMs);
   if (now === undefined) extendLast(all, toMs, false);
   else addCurrentHolder(all, now, period);
-  const spans = all
+  const spans = vacancies
+    .reduce<readonly Span[]>(withVacancy, all)
     // An empty span stays if its start is known, so that its holder still appears.
     .filter((span) => span.toMs > span.fromMs || span.isFromKnown)
     .filter((span) => span.toMs >= fromMs && span.fromMs <= toMs)
@@ -81,10 +98,40 @@ export function timelineOf(
       isFromKnown: span.isFromKnown && span.fromMs >= fromMs,
       isToKnown: span.isToKnown && span.toMs <= toMs,
     }));
-  return { lock, fromMs, toMs, isLive: now !== undefined, spans, rejections: groupRejections(entries) };
+  return {
+    lock,
+    fromMs,
+    toMs,
+    isLive: now !== undefined,
+    spans,
+    rejections: groupRejections(entries),
+    incidents: incidents.filter(({ time, ledAgain }) => Date.parse(ledAgain ?? time) >= fromMs),
+  };
 }
 
-function periodAround(entries: readonly Entry[]): Period {
+function vacancyOf({ time, leaderlessMs, cause, ongoing }: Incident): Span | null {
+  if (leaderlessMs === null || leaderlessMs === 0) return null;
+  const fromMs = Date.parse(time);
+  return { ...newSpan(null, fromMs, true), toMs: fromMs + leaderlessMs, isToKnown: !ongoing, cause };
+}
+
+/** Puts a time without a leader in the place of what the lock's record said about it. */
+function withVacancy(spans: readonly Span[], lost: Span): readonly Span[] {
+  // Without a next holder, nothing shows that the last one has come back. The log dates a takeover a little differently.
+  const next = spans.find((each) => each.kind === 'held' && each.fromMs > lost.fromMs && each.isFromKnown);
+  const isOpen = !lost.isToKnown;
+  const isNear = next !== undefined && Math.abs(next.fromMs - lost.toMs) < raceMs;
+  const toMs = isOpen || isNear ? (next?.fromMs ?? Math.max(lost.toMs, spans.at(-1)?.toMs ?? 0)) : lost.toMs;
+  const before = spans
+    .filter((each) => each.fromMs < lost.fromMs)
+    .map((each) => (each.toMs > lost.fromMs ? { ...each, toMs: lost.fromMs, isToKnown: true } : each));
+  const after = spans
+    .filter((each) => each.toMs > toMs || each.fromMs >= toMs)
+    .map((each) => (each.fromMs < toMs ? { ...each, fromMs: toMs, isFromKnown: true } : each));
+  return [...before, { ...lost, toMs, isToKnown: !isOpen || next !== undefined }, ...after];
+}
+
+function periodAround(entries: readonly Pick<Entry, 'atMs' | 'lastMs'>[]): Period {
   // `Math.min(...list)` overflows the stack for long lists.
   const first = entries.reduce((ms, { atMs }) => Math.min(ms, atMs), Infinity);
   const last = entries.reduce((ms, { lastMs }) => Math.max(ms, lastMs), -Infinity);

@@ -1,7 +1,7 @@
 import { piecesByChunk } from '../../../input/log-pieces.ts';
 import { FormatDetector } from '../../../input/looks-like.ts';
 import { counted } from '../../../print/words.ts';
-import { parseLine, type Entry } from '../records/entry.ts';
+import { parseLine, type Entry, type LoggedIncident } from '../records/entry.ts';
 
 /** Receives the entries of all sources, and counts what was read. */
 export class Collector {
@@ -10,9 +10,14 @@ export class Collector {
   rejections = 0;
   #incomplete = 0;
   readonly #onEntry: (entry: Entry) => void;
+  readonly #onIncident: (incident: LoggedIncident) => void;
 
-  constructor(onEntry: (entry: Entry) => void) {
+  constructor(
+    onEntry: (entry: Entry) => void,
+    onIncident: (incident: LoggedIncident) => void = () => undefined,
+  ) {
     this.#onEntry = onEntry;
+    this.#onIncident = onIncident;
   }
 
   /** A line about incomplete records, or an empty string if there were none. */
@@ -44,7 +49,8 @@ export class Collector {
     if (line.trim() === '') return;
     this.lines += 1;
     for (const record of parseLine(line)) {
-      if (typeof record === 'object') this.add(record);
+      if (typeof record === 'object' && record.kind === 'incident') this.#onIncident(record);
+      else if (typeof record === 'object') this.add(record);
       if (record === 'incomplete') this.#incomplete += 1;
       if (record === 'incomplete' || record === 'foreign') detector.foundNothingIn(line);
       else detector.found();

@@ -1,6 +1,6 @@
 /** `--cluster`: the logs of all replicas, as `kubectl logs` reads them. */
 import { isKind, KubeError } from '../../../api-server/errors.ts';
-import { arrayAt, isObject, objectAt, stringAt } from '../../../api-server/json.ts';
+import { isObject, listAt, objectAt, textAt } from '../../../locks/json.ts';
 import { LockwardenError } from '../../../errors.ts';
 import { printable } from '../../../print/text.ts';
 import { parseSince, type ReviewIo, type ReviewSourceOptions } from '../io.ts';
@@ -85,12 +85,12 @@ export function podLogSource(
 
 function parsePod(pod: unknown): Pod {
   const metadata = objectAt(pod, 'metadata');
-  const containers = arrayAt(objectAt(pod, 'spec'), 'containers').map((each) => stringAt(each, 'name'));
+  const containers = listAt(objectAt(pod, 'spec'), 'containers').map((each) => textAt(each, 'name'));
   const container = containers.find((name) => name === 'lockwarden') ?? containers[0] ?? '';
-  const hasRestarted = arrayAt(objectAt(pod, 'status'), 'containerStatuses')
+  const hasRestarted = listAt(objectAt(pod, 'status'), 'containerStatuses')
     .filter(isObject)
     .some(({ name, restartCount }) => name === container && Number(restartCount) > 0);
-  return { id: stringAt(metadata, 'uid'), name: stringAt(metadata, 'name'), container, hasRestarted };
+  return { id: textAt(metadata, 'uid'), name: textAt(metadata, 'name'), container, hasRestarted };
 }
 
 /** Passes the chunks through, and sets `pod.sinceTime` to the timestamp of the last line that starts in each. */

@@ -1,6 +1,6 @@
 /** Finds the endpoints of the read API, the CAs to trust and the token to send. */
 import { readFile } from 'node:fs/promises';
-import { arrayAt, isObject, objectAt, stringAt } from '../../../api-server/json.ts';
+import { isObject, listAt, objectAt, textAt } from '../../../locks/json.ts';
 import { forwardTo } from '../../../api-server/port-forward.ts';
 import { configurationPath } from '../../../cel/webhook-configuration.ts';
 import { namespaceOf } from '../../../config.ts';
@@ -35,9 +35,9 @@ export async function findEndpoints(
   const serverName = options.serverName ?? host ?? `lockwarden.${namespace}.svc`;
   return (await cluster.replicaPods(signal)).filter(isReady).map((pod) => {
     const metadata = objectAt(pod, 'metadata');
-    const target = { namespace, pod: stringAt(metadata, 'name'), port: readPortOf(pod, readPort) };
+    const target = { namespace, pod: textAt(metadata, 'name'), port: readPortOf(pod, readPort) };
     const transport = async () => ({ socket: await forwardTo(cluster.config, target) });
-    return { id: stringAt(metadata, 'uid'), name: target.pod, ca, serverName, transport };
+    return { id: textAt(metadata, 'uid'), name: target.pod, ca, serverName, transport };
   });
 }
 
@@ -53,30 +53,30 @@ export async function fetchToken(cluster: Cluster, options: ReviewSourceOptions)
     path: `/api/v1/namespaces/${namespace}/serviceaccounts/${encodeURIComponent(name)}/token`,
     body: { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec },
   });
-  return stringAt(objectAt(body, 'status'), 'token');
+  return textAt(objectAt(body, 'status'), 'token');
 }
 
 /** The CA bundle and the host name in the webhook configuration. */
 async function registration({ client }: Cluster): Promise<{ ca: string; host?: string }> {
   const { body } = await client.request({ method: 'GET', path: configurationPath });
-  const { caBundle, service, url } = objectAt(arrayAt(body, 'webhooks')[0], 'clientConfig');
+  const { caBundle, service, url } = objectAt(listAt(body, 'webhooks')[0], 'clientConfig');
   if (typeof caBundle !== 'string' || caBundle === '') {
     const advice = 'wait until lockwarden is registered, or give --ca-file';
     throw new LockwardenError('CertificateInvalid', `the webhook configuration has no CA yet: ${advice}`);
   }
   const ca = Buffer.from(caBundle, 'base64').toString('utf8');
   if (isObject(service))
-    return { ca, host: `${stringAt(service, 'name')}.${stringAt(service, 'namespace')}.svc` };
+    return { ca, host: `${textAt(service, 'name')}.${textAt(service, 'namespace')}.svc` };
   return typeof url === 'string' && URL.canParse(url) ? { ca, host: hostOf(new URL(url)) } : { ca };
 }
 
 function isReady(pod: unknown): boolean {
-  const conditions = arrayAt(objectAt(pod, 'status'), 'conditions').filter(isObject);
+  const conditions = listAt(objectAt(pod, 'status'), 'conditions').filter(isObject);
   return conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
 }
 
 function readPortOf(pod: unknown, fallback: string): number {
-  const ports = arrayAt(objectAt(pod, 'spec'), 'containers').flatMap((each) => arrayAt(each, 'ports'));
+  const ports = listAt(objectAt(pod, 'spec'), 'containers').flatMap((each) => listAt(each, 'ports'));
   const named = ports.filter(isObject).find(({ name }) => name === portName)?.['containerPort'];
   if (typeof named === 'number') return named;
   const port = /^\d{1,5}$/.test(fallback) ? Number(fallback) : 0;

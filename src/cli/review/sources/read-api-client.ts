@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import type { Writable } from 'node:stream';
 import { checkServerIdentity, connect, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import { jsonLines } from '../../../api-server/json-lines.ts';
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../../api-server/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../../locks/json.ts';
 import { LockwardenError, messageOf } from '../../../errors.ts';
 import { reviewRoot } from '../../../read-api/query.ts';
 import type { Replica } from './replicas.ts';
@@ -63,8 +63,8 @@ export async function listRecords(endpoint: Endpoint, query: Query, onRecord: On
           const page = await readJson(
             await get({ limit: pageLength, ...(next !== '' && { continue: next }) }),
           );
-          arrayAt(page, 'items').filter(isObject).forEach(onRecord);
-          next = stringAt(objectAt(page, 'metadata'), 'continue');
+          listAt(page, 'items').filter(isObject).forEach(onRecord);
+          next = textAt(objectAt(page, 'metadata'), 'continue');
         } while (next !== '');
       });
       return;
@@ -86,7 +86,7 @@ export function watchRecords(
     const response = await get({ watch: 'true' });
     onAccepted();
     for await (const event of jsonLines(response, lineBytesMax)) {
-      const type = stringAt(event, 'type');
+      const type = textAt(event, 'type');
       if (type === 'ERROR') throw statusError(endpoint, objectAt(event, 'object'));
       if (type === 'ADDED' || type === 'MODIFIED') onRecord(objectAt(event, 'object'));
     }
@@ -166,5 +166,5 @@ async function readJson(response: AsyncIterable<Buffer>): Promise<unknown> {
 
 function statusError({ name }: Endpoint, status: unknown): ReadApiError {
   const code = isObject(status) && typeof status['code'] === 'number' ? status['code'] : 1;
-  return new ReadApiError(`${name} refuses: ${stringAt(status, 'message') || 'it did not say why'}`, code);
+  return new ReadApiError(`${name} refuses: ${textAt(status, 'message') || 'it did not say why'}`, code);
 }

@@ -1,6 +1,6 @@
 /** `--live`: rejections from the read API. All replicas are asked, because each knows only its own. */
 import { KubeError } from '../../../api-server/errors.ts';
-import type { JsonObject } from '../../../api-server/json.ts';
+import type { JsonObject } from '../../../locks/json.ts';
 import { LockwardenError, messageOf, usageError } from '../../../errors.ts';
 import { printable } from '../../../print/text.ts';
 import { setNewest } from '../../../records/lru.ts';

@@ -3,8 +3,10 @@ import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../../errors.ts';
 import { nameOf, readLog } from '../../../input/files.ts';
+import { emptyInput } from '../../../input/looks-like.ts';
+import { printable } from '../../../print/text.ts';
 import type { ReviewIo, ReviewSourceOptions } from '../io.ts';
-import type { Entry } from '../records/entry.ts';
+import type { Entry, LoggedIncident } from '../records/entry.ts';
 import { Collector } from './collector.ts';
 import { podLogSource } from './pod-logs.ts';
 import { readApiSource } from './read-api.ts';
@@ -24,13 +26,14 @@ export async function readEntries(
   io: ReviewIo,
   onEntry: (entry: Entry) => void,
   until?: AbortSignal,
+  onIncident?: (incident: LoggedIncident) => void,
 ): Promise<Collector> {
   const { live = false, files } = options;
   if (live && (options.cluster || files.length > 0))
     throw usageError('--live reads no logs: give neither files nor --cluster');
   if (options.cluster && files.length > 0) throw usageError('give files or --cluster, not both');
 
-  const collector = new Collector(onEntry);
+  const collector = new Collector(onEntry, onIncident);
   if (live || options.cluster) {
     const cluster = new Cluster(options);
     const source = (live ? readApiSource : podLogSource)(cluster, options, io, collector);
@@ -55,12 +58,19 @@ function filesOf({ files }: ReviewSourceOptions, { stdinIsTerminal }: ReviewIo):
 
 async function readFiles(files: readonly string[], io: ReviewIo, collector: Collector): Promise<void> {
   const skipped: string[] = [];
+  let empty = 0;
   for (const file of files) {
     const chunks = file === '-' ? io.stdin(new AbortController().signal) : createReadStream(file);
     const why = await collector.addLog(readLog(file, chunks));
-    if (why !== null) skipped.push(`\`${nameOf(file)}\` holds nothing that lockwarden has logged: ${why}`);
+    // A quiet day, a `grep` without a match and a clean replay all give empty input.
+    if (why === emptyInput) {
+      empty += 1;
+      io.stderr.write(`lockwarden: ${printable(nameOf(file))} is empty\n`);
+    } else if (why !== null)
+      skipped.push(`\`${nameOf(file)}\` holds nothing that lockwarden has logged: ${why}`);
   }
-  if (skipped.length === files.length) throw new LockwardenError('StorageFailed', skipped.join('; '));
+  if (skipped.length > 0 && skipped.length + empty === files.length)
+    throw new LockwardenError('StorageFailed', skipped.join('; '));
   for (const message of skipped) io.stderr.write(`lockwarden: left out: ${message}\n`);
 }
 

@@ -2,7 +2,7 @@
 import type { KubeConfig } from '@kubernetes/client-node';
 import { Backoff } from '../../../api-server/backoff.ts';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
-import { arrayAt } from '../../../api-server/json.ts';
+import { listAt } from '../../../locks/json.ts';
 import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../../config.ts';
 import { messageOf } from '../../../errors.ts';
@@ -10,7 +10,7 @@ import { printable } from '../../../print/text.ts';
 import type { ReviewIo, ReviewSourceOptions } from '../io.ts';
 
 /** The labels that all lockwarden manifests put on their pods. */
-const labelSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';
+export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';
 /** LIMIT: a new replica gets no reviews until it is ready, which takes about this long. */
 const findEveryMs = 5_000;
 
@@ -35,8 +35,13 @@ export class Cluster {
 
   async replicaPods(signal: AbortSignal): Promise<readonly unknown[]> {
     const path = `/api/v1/namespaces/${namespaceOf(this.#options.lockwardenNamespace)}/pods`;
-    const { body } = await this.client.request({ method: 'GET', path, query: { labelSelector }, signal });
-    return arrayAt(body, 'items');
+    const { body } = await this.client.request({
+      method: 'GET',
+      path,
+      query: { labelSelector: replicaSelector },
+      signal,
+    });
+    return listAt(body, 'items');
   }
 
   close(): void {

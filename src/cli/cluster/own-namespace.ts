@@ -1,0 +1,79 @@
+/** Finds the namespace in which lockwarden is installed. */
+import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
+import { KubeError, nullIf } from '../../api-server/errors.ts';
+import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
+import { canaryEntryName, configurationPath } from '../../cel/webhook-configuration.ts';
+import { LockwardenError, usageError } from '../../errors.ts';
+import { listAt, textAt, type JsonObject } from '../../locks/json.ts';
+import { getObject } from './read.ts';
+
+export const bindingPath = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/lockwarden';
+
+/**
+ * Resolves to null if lockwarden is not installed, or the user may not read where.
+ *
+ * INVARIANT: only objects that tenants cannot write are trusted. A search for Deployments or Services by label would let a tenant attract
+ * the commands, and the tokens that `review --live` sends.
+ *
+ * @throws KubeError if the API server does not answer
+ */
+export async function findOwnNamespace(client: KubeClient): Promise<string | null> {
+  const read = (path: string): Promise<JsonObject | null> =>
+    getObject(client, path).catch(nullIf('forbidden'));
+  // The binding exists before the first replica starts, and after the webhook configuration is deleted in an emergency.
+  return namespaceOfAccount(await read(bindingPath)) ?? namespaceOfCanary(await read(configurationPath));
+}
+
+function namespaceOfAccount(binding: JsonObject | null): string | null {
+  const accounts = listAt(binding, 'subjects').filter((each) => textAt(each, 'kind') === 'ServiceAccount');
+  return textAt(accounts[0], 'namespace') || null;
+}
+
+/** A process that serves outside the cluster has no binding, but it has a canary in its namespace. */
+export function namespaceOfCanary(configuration: JsonObject | null): string | null {
+  const entry = listAt(configuration, 'webhooks').find((each) => textAt(each, 'name') === canaryEntryName);
+  const [namespace] = listAt(listAt(entry, 'namespaceSelector', 'matchExpressions')[0], 'values');
+  return typeof namespace === 'string' ? namespace : null;
+}
+
+export interface ClusterFlags {
+  readonly kubeconfig?: string;
+  readonly context?: string;
+}
+
+/**
+ * `findOwnNamespace` before a command starts. Without a usable cluster it resolves to null, so that the command checks its usage first and
+ * reports the failure in its own way.
+ *
+ * @throws KubeError if the API server is overloaded: the command's next request may succeed, and must not go to a guessed namespace
+ */
+export async function ownNamespaceFor({ kubeconfig, context }: ClusterFlags): Promise<string | null> {
+  let client: KubeClient | undefined;
+  try {
+    client = createKubeClient(loadKubeconfig({ file: kubeconfig, context }));
+    return await findOwnNamespace(client);
+  } catch (error) {
+    const isOverload = error instanceof KubeError && overloads.includes(error.kind);
+    if (!isOverload && (error instanceof KubeError || error instanceof LockwardenError)) return null;
+    throw error;
+  } finally {
+    client?.close();
+  }
+}
+
+const overloads: readonly KubeError['kind'][] = ['timeout', 'throttled', 'server-error'];
+
+/**
+ * For commands that write into lockwarden's namespace. Elsewhere, `-n` names the namespace of a lock, so it is easily given by mistake.
+ *
+ * @throws LockwardenError `UsageInvalid` if lockwarden is known to be installed in another namespace
+ */
+export async function requireOwnNamespace(client: KubeClient, namespace: string): Promise<void> {
+  // The running replicas have the last word, because nothing must keep somebody from stopping them.
+  const configuration = await getObject(client, configurationPath).catch(nullIf('forbidden'));
+  const found = namespaceOfCanary(configuration) ?? (await findOwnNamespace(client));
+  if (found !== null && found !== namespace)
+    throw usageError(
+      `lockwarden is installed in \`${found}\`, not in \`${namespace}\`, so nothing was changed. This command is for the whole cluster: leave out -n`,
+    );
+}

@@ -1,0 +1,112 @@
+/** Finds what does not work as its author meant for one lock: fences with gaps, policies that are not in force, and a holder that is locked out. */
+import type { KubeClient } from '../../api-server/client.ts';
+import { nullIf } from '../../api-server/errors.ts';
+import { podNamedBy, requesterOf } from '../../api-server/holder-requester.ts';
+import { collectionOf } from '../../cel/admission-paths.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { recordOf } from '../../core/stamps.ts';
+import { describeFence } from '../../fence/api.ts';
+import { fenceHolderOf, gapsOf } from '../../fence/gaps.ts';
+import { fenceSelector, installedFences } from '../../fence/installed.ts';
+import { readServed } from '../../fence/served.ts';
+import { comebackOf, mayLockOut, type Holding } from '../../lint/lock-out.ts';
+import { listAt, textAt } from '../../locks/json.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import { whyNotInForce } from '../../policy/status.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { readObject } from '../cluster/installation.ts';
+import type { FoundLock } from '../cluster/one-lock.ts';
+
+interface Known {
+  readonly found: FoundLock;
+  readonly store: PolicyStore;
+  readonly hasFences: boolean;
+  readonly isSuspended: boolean;
+}
+
+/** One clause for each. @throws KubeError */
+export async function faultsOf(
+  client: KubeClient,
+  lock: LockRef,
+  { found, store, hasFences, isSuspended }: Known,
+): Promise<readonly string[]> {
+  const effective = store.effectiveFor(lock);
+  const isRestricted = effective !== null && mayLockOut(effective.settings);
+  const holding = isRestricted || hasFences ? await holdingOf(client, lock, found) : null;
+  const comeback = isRestricted && holding !== null ? comebackOf(lock, holding, effective) : null;
+  return [
+    ...(comeback?.kind === 'refused' ? [comeback.why] : []),
+    ...policyFaults(store, lock),
+    ...(hasFences && isSuspended
+      ? ['while lockwarden is suspended, only fences that were applied by hand refuse anything']
+      : []),
+    ...(hasFences ? await fenceFaults(client, lock, holding) : []),
+  ];
+}
+
+async function holdingOf(
+  client: KubeClient,
+  lock: LockRef,
+  { state, holderPod }: FoundLock,
+): Promise<Holding | null> {
+  const record = recordOf(state);
+  if (record?.holder == null) return null;
+  const pod = holderPod ?? podNamedBy(record.holder, lock.namespace);
+  return { record, requester: pod && (await requesterOf(client, pod).catch(nullIf('forbidden'))) };
+}
+
+/** LIMIT: a namespace may have any number of policies beyond its limits. */
+const policiesMax = 5;
+
+/** Nobody knows which locks a policy without a valid version was meant for, so all of them are named. */
+function policyFaults(store: PolicyStore, lock: LockRef): readonly string[] {
+  const labels = store.labelsOf(lock.namespace);
+  const faults = [...store.policies]
+    .filter(({ inForce }) => inForce?.scope.lockRank(lock, labels) !== null)
+    .flatMap((policy) => {
+      const why = whyNotInForce(policy);
+      return why === null ? [] : `${describePolicy(policy.ref)}: ${why}`;
+    });
+  const more =
+    faults.length > policiesMax ? [`${faults.length - policiesMax} more policies are not in force`] : [];
+  return [...faults.slice(0, policiesMax), ...more];
+}
+
+async function fenceFaults(
+  client: KubeClient,
+  lock: LockRef,
+  holding: Holding | null,
+): Promise<readonly string[]> {
+  const list = async (kind: string): Promise<readonly unknown[] | null> => {
+    const read = await readObject(
+      client,
+      `${collectionOf({ kind })}?labelSelector=${encodeURIComponent(fenceSelector)}`,
+    );
+    return read.kind === 'found' ? listAt(read.object, 'items') : null;
+  };
+  const [policies, allBindings] = await Promise.all([
+    list('ValidatingAdmissionPolicy'),
+    list('ValidatingAdmissionPolicyBinding'),
+  ]);
+  if (policies === null || allBindings === null)
+    return ['whether its fences work is not known, because you may not list ValidatingAdmissionPolicies'];
+  const bindings = allBindings.filter(
+    (binding) =>
+      textAt(binding, 'spec', 'paramRef', 'namespace') === lock.namespace &&
+      textAt(binding, 'spec', 'paramRef', 'name') === lock.name,
+  );
+  const fences = installedFences(policies, bindings);
+  const facts = { served: await readServed(client, fences), holder: holding && fenceHolderOf(holding) };
+  const unbacked = bindings.filter((binding) => installedFences(policies, [binding]).length === 0);
+  return [
+    ...new Set(
+      unbacked.map(
+        (binding) =>
+          `${textAt(binding, 'spec', 'policyName')} refuses nobody: its ValidatingAdmissionPolicy is missing, or is not that of a fence`,
+      ),
+    ),
+    ...fences.flatMap((fence) =>
+      gapsOf(fence, facts).map(({ why, suggestion }) => `${describeFence(fence)}: ${why} (${suggestion})`),
+    ),
+  ];
+}

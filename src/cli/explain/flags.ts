@@ -1,0 +1,21 @@
+/** The flags and help of `lockwarden explain`. */
+import type { CliCommand } from '../command.ts';
+
+const explainHelp = `
+Examples:
+  lockwarden explain lease/my-operator -n team
+  lockwarden explain lease/team/my-operator            as lockwarden prints it
+  lockwarden explain cm/legacy-lock -n team -o yaml`;
+
+export function addExplain(program: CliCommand): void {
+  program
+    .command('explain')
+    .description('Show the settings of a lock, their origin, and whether a takeover would pass now.')
+    .lockArguments()
+    .clusterFlags()
+    .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
+    .outputFlag('table', 'json', 'yaml')
+    .lockwardenNamespaceFlag()
+    .addHelpText('after', explainHelp)
+    .runs(async () => (await import('./explain.ts')).explain);
+}

@@ -1,0 +1,49 @@
+/** The flags and help of `lockwarden locks`. */
+import { Option } from 'commander';
+import { findingCodes } from '../../history/lock-findings.ts';
+import { failOn, type CliCommand } from '../command.ts';
+
+const locksHelp = `
+Examples:
+  lockwarden locks                                      in the context’s namespace
+  lockwarden locks -A -o wide --sort-by age             in all namespaces, the oldest renewal first
+  lockwarden locks -n team -w                           then print each change
+  lockwarden locks -A --fail-on expired,pod-gone        for scripts: exit code 3 if one is found
+  lockwarden locks -A -w --fail-on flapping -o json     exit at the first finding; one JSON object per line
+
+Findings:
+  expired        its lease has expired, and nobody has taken it
+  no-candidate   nobody stands for it, although its last holder’s pod runs
+  pod-gone       its holder’s pod does not run any more
+  restarts       its holder restarts again and again
+  flapping       its holder changes often
+  clock-off      its holder’s clock is off
+  durations      its durations cannot work, or leave it unprotected
+  untimed        it is held without an expiry time
+  unreadable     its record cannot be read
+  own-namespace  another program’s lock in lockwarden’s namespace, where nothing is judged
+  unguarded      lockwarden does not judge it
+
+Nothing is written to the cluster. Ages are by the API server’s clock. Missing permissions are reported on standard error, and
+the rest is shown. The exit code is 0, 3 if --fail-on has found something (\`any\`: everything but unguarded), 1 if no
+lock can be listed, 2 for wrong usage.`;
+
+export function addLocks(program: CliCommand): void {
+  program
+    .command('locks')
+    .description('List the locks of a cluster with their holders, ages, policies and problems.')
+    .clusterFlags()
+    .option('-n, --namespace <name>', 'list one namespace; by default the context’s')
+    .option('-A, --all-namespaces', 'list all namespaces', false)
+    .option('-w, --watch', 'then print each lock that changes, until Ctrl-C', false)
+    .addOption(
+      new Option('--sort-by <key>', 'sort order')
+        .choices(['name', 'age', 'lease', 'changes', 'findings'])
+        .default('name'),
+    )
+    .addOption(failOn('findings', ['any', ...findingCodes]))
+    .outputFlag('table', 'wide', 'json', 'yaml', 'name')
+    .lockwardenNamespaceFlag()
+    .addHelpText('after', locksHelp)
+    .runs(async () => (await import('./locks.ts')).locks);
+}

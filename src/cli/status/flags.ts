@@ -1,0 +1,27 @@
+/** The flags and help of `lockwarden status`. */
+import type { CliCommand } from '../command.ts';
+
+const statusHelp = `
+Examples:
+  lockwarden status
+  lockwarden status --wait --timeout 2m              after an installation or an upgrade
+  lockwarden status --wait --enforcing               after the step from audit to enforcement
+  lockwarden status -o json | jq .protected
+
+A cluster is protected while the theft of a lock is refused. This command stores nothing. The exit code is 0 if an API server asks
+lockwarden, also if that only audits or warns. It is 1 if none does, if lockwarden is suspended, if a lock has no leader because of
+lockwarden, or if --enforcing is not met. It is 2 for wrong usage.`;
+
+export function addStatus(program: CliCommand): void {
+  program
+    .command('status')
+    .description('Show whether a cluster is protected, by which replicas, and what is wrong.')
+    .clusterFlags()
+    .ownNamespaceFlag()
+    .outputFlag('table', 'json', 'yaml')
+    .option('--wait', 'wait until an API server asks lockwarden', false)
+    .option('--enforcing', 'fail unless thefts are refused; with --wait, wait for that', false)
+    .option('--timeout <duration>', 'with --wait: give up after this time', '5m')
+    .addHelpText('after', statusHelp)
+    .runs(async () => (await import('./status.ts')).status);
+}

@@ -1,0 +1,88 @@
+/** `explain` says what does not work, and puts the same version of a policy in force as the replicas. */
+import { expect, it } from 'vitest';
+import { collectionOf } from '../../../src/cel/admission-paths.ts';
+import { explain } from '../../../src/cli/explain/explain.ts';
+import type { Explanation } from '../../../src/cli/explain/explanation.ts';
+import type { LockFence } from '../../../src/fence/api.ts';
+import { fenceObjects } from '../../../src/fence/objects.ts';
+import { fence } from '../../fence/support/fence.ts';
+import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { resultOf } from '../support/io.ts';
+
+const pod = 'operator-7d4b9c8f6d-x2x4z';
+const metadata = { namespace: 'team', name: 'operator', uid: 'u', resourceVersion: '1' };
+
+let cluster: Cluster;
+const { kubeconfig } = clusterPerTest((started) => {
+  cluster = started;
+  hold(`${pod}_1`);
+  cluster.objects.set('/api/v1/namespaces/team', {});
+  cluster.objects.set(`/api/v1/namespaces/team/pods/${pod}`, { spec: { serviceAccountName: 'operator' } });
+  cluster.objects.set('/api/v1', {
+    resources: ['configmaps', 'pods', 'pods/eviction'].map((name) => ({ name })),
+  });
+});
+
+function hold(holderIdentity: string): void {
+  const spec = { holderIdentity, leaseDurationSeconds: 15 };
+  cluster.objects.set('/apis/coordination.k8s.io/v1/namespaces/team/leases/operator', { metadata, spec });
+}
+
+function install(changes: Partial<LockFence> = {}): void {
+  for (const object of fenceObjects({ ...fence, ...changes }))
+    cluster.lists.set(collectionOf(object), [object]);
+}
+
+function apply(spec: object, status = {}): void {
+  const policy = { metadata: { ...metadata, generation: 2 }, spec, status };
+  cluster.lists.set('/apis/lockwarden.dev/v1alpha1/namespaces/team/lockpolicies', [policy]);
+}
+
+async function explained(output: 'table' | 'json' = 'table'): Promise<string> {
+  const options = { lock: 'lease/operator', kubeconfig, lockwardenNamespace: 'lockwarden-system', output };
+  return (await resultOf((io) => explain(options, io))).text;
+}
+
+it('warns of nothing if the fence and the policy work', async () => {
+  install();
+  apply({ candidates: { serviceAccounts: ['operator'] } });
+  const text = await explained();
+  expect(text).toContain('Fences: lockfence/team/operator (Deny).');
+  expect(text).not.toContain('Warning:');
+});
+
+it.each<[string, Partial<LockFence>]>([
+  ['`configmap`, which does not exist', { writes: [{ resources: ['configmap'] }] }],
+  ['pods/eviction', { writes: [{ resources: ['pods'], objects: { app: 'a' } }] }],
+  ['not the ServiceAccount `other`', { candidates: { serviceAccount: 'other', workload: 'operator' } }],
+  ['the name of a pod of `other`', { candidates: { serviceAccount: 'operator', workload: 'other' } }],
+])('names the gap of a fence: %s', async (gap, changes) => {
+  install(changes);
+  expect(await explained()).toMatch(new RegExp(`^Warning: lockfence/team/operator: .*${gap}`, 'm'));
+});
+
+it('says that a fence refuses nobody if the holder is named after its node, or if its policy is gone', async () => {
+  install();
+  hold('node-a_1');
+  expect(await explained()).toContain('it refuses nobody: the holder `node-a_1`');
+  cluster.lists.set(collectionOf({ kind: 'ValidatingAdmissionPolicy' }), []);
+  expect(await explained()).toContain('refuses nobody: its ValidatingAdmissionPolicy is missing');
+});
+
+it('says that the holder could not take its lock again', async () => {
+  apply({ candidates: { serviceAccounts: ['opertaor'] } });
+  expect(await explained()).toContain('Warning: lease/team/operator may have no leader after a failover');
+});
+
+it('uses the last valid version of a broken policy, and says so', async () => {
+  const broken = {
+    enforcement: 'Audit',
+    conditions: [{ name: 'typo', expression: 'requester.role == "x"' }],
+  };
+  apply(broken, { lastValid: { generation: 1, spec: '{"enforcement":"Audit"}' } });
+  const { rules, faults } = JSON.parse(await explained('json')) as Explanation;
+  expect(rules.find(({ reason }) => reason === 'PrematureTakeover')?.enforcement).toBe('Audit');
+  expect(faults).toEqual([expect.stringMatching(/No such key: role.*generation 1 stays in force/)]);
+  apply(broken);
+  expect(await explained()).toContain('the policy has no say until it is corrected');
+});
