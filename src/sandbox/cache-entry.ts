@@ -11,7 +11,7 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 
-import { objectAt } from '../api-server/json.ts';
+import { objectAt } from '../locks/json.ts';
 import { LockwardenError, messageOf } from '../errors.ts';
 import { withCacheLock, type CacheLockOptions } from './cache-lock.ts';
 
@@ -31,6 +31,15 @@ export function cacheFolder(env: NodeJS.ProcessEnv): string {
   return resolve(configured ?? join(homedir(), '.cache'), 'lockwarden');
 }
 
+/** Returns the path for the log of a program that fills the cache, and removes the log of its last run. */
+export async function newLogFile(env: NodeJS.ProcessEnv, name: string): Promise<string> {
+  const folder = join(cacheFolder(env), 'logs');
+  await fs.mkdir(folder, { recursive: true });
+  const path = join(folder, `${name}.log`);
+  await fs.rm(path, { force: true });
+  return path;
+}
+
 /**
  * Returns the folder of an entry. A missing entry is first created under its lock.
  *
@@ -44,6 +53,15 @@ export async function ensureEntry(root: string, entry: CacheEntry, lock: CacheLo
     if (!(await isIntact(folder, entry))) await createEntry(root, entry);
   });
   return folder;
+}
+
+/** Returns the folder of an entry if it is complete, and otherwise null. */
+export async function findEntry(
+  root: string,
+  entry: Pick<CacheEntry, 'name' | 'files'>,
+): Promise<string | null> {
+  const folder = join(root, entry.name);
+  return (await isIntact(folder, entry)) ? folder : null;
 }
 
 /** Returns the digest in hexadecimal. */
@@ -82,7 +100,7 @@ async function createEntry(root: string, { name, files, make }: CacheEntry): Pro
   }
 }
 
-async function isIntact(folder: string, { files }: CacheEntry): Promise<boolean> {
+async function isIntact(folder: string, { files }: Pick<CacheEntry, 'files'>): Promise<boolean> {
   try {
     const expected = objectAt(JSON.parse(await fs.readFile(join(folder, manifestName), 'utf8')), 'sha256');
     for (const file of files) {

@@ -111,7 +111,8 @@ async function configure(
     cwd: folder,
     // etcd treats every `ETCD_*` variable as a flag.
     env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_'))),
-    isReady: () => answersOk(`${etcdUrl}/readyz`, credentials),
+    // etcd 3.4, which conda-forge has, does not serve `/readyz`.
+    isReady: () => answersOk(`${etcdUrl}/health`, credentials),
   });
   const apiserver = createComponent({
     name: 'kube-apiserver',

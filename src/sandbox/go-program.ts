@@ -1,10 +1,10 @@
 /** Builds programs from Go modules that are committed with their go.sum. */
 import { createHash } from 'node:crypto';
-import { mkdir, readFile, readdir, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { readFile, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
 
 import { LockwardenError, messageOf } from '../errors.ts';
-import { cacheFolder, ensureEntry } from './cache-entry.ts';
+import { cacheFolder, ensureEntry, newLogFile } from './cache-entry.ts';
 import { installGo, oldestGo } from './pins.ts';
 import { withElapsed, type ProgressOptions } from '../print/progress.ts';
 import { runCommand, type CommandResult } from './run-command.ts';
@@ -81,9 +81,7 @@ export async function goBuild(
   folder: string,
   { env = process.env, signal, advice = installGo }: BuildOptions,
 ): Promise<void> {
-  const logFile = join(cacheFolder(env), 'logs', `${name}.log`);
-  await mkdir(dirname(logFile), { recursive: true });
-  await rm(logFile, { force: true });
+  const logFile = await newLogFile(env, name);
   const flags = ['-mod=readonly', '-trimpath', '-buildvcs=false', `-ldflags=${linkerFlags}`];
   const inModule = { env: { ...env, ...hostSettings }, cwd: moduleDir, signal, logFile };
   const result = await runCommand('go', ['build', ...flags, '-o', join(folder, name), packagePath], inModule);

@@ -13,6 +13,9 @@ export const etcdVersion = '3.6.16';
 /** Version of the official envtest release that is downloaded: the newest of the minor version of `kubernetesVersion`. */
 export const envtestVersion = '1.36.2';
 
+/** Versions of conda-forge's packages `kubernetes-server` and `etcd`, which lag behind the releases. */
+export const condaVersions = { kubernetes: '1.34.3', etcd: '3.4.16' } as const;
+
 /** Oldest Go that builds them: the `go` line of k8s.io/kubernetes's own go.mod. */
 export const oldestGo = { major: 1, minor: 26 } as const;
 
@@ -25,7 +28,7 @@ export const oldestKubernetes = { major: 1, minor: 30 } as const;
 export const installGo = `install Go >= ${oldestGo.major}.${oldestGo.minor}`;
 
 /** The advice at the end of an error message if the binaries cannot be obtained. */
-export const installAdvice = `${installGo}, or set \`KUBEBUILDER_ASSETS\` to a folder with kube-apiserver and etcd`;
+export const installAdvice = `${installGo}, or set \`KUBEBUILDER_ASSETS\` to a folder with kube-apiserver and etcd, or install micromamba, mamba or conda, or allow downloads from github.com`;
 
 /** Folder of the committed Go module `name`. */
 export function moduleFolder(name: 'kube-apiserver' | 'etcd'): string {

@@ -40,6 +40,7 @@ function ensure({
   signal = new AbortController().signal,
   connectTimeoutMs = 9_000,
   stallTimeoutMs = 9_000,
+  needsNewest = false,
 } = {}) {
   const source = {
     indexUrl: `${releaseUrl}/index`,
@@ -47,7 +48,7 @@ function ensure({
     connectTimeoutMs,
     stallTimeoutMs,
   };
-  return ensureControlPlane({ env: machine.env, progress: machine.progress, source, signal });
+  return ensureControlPlane({ env: machine.env, progress: machine.progress, source, signal, needsNewest });
 }
 
 async function expectFailure(code: string, message: string | RegExp): Promise<void> {
@@ -165,6 +166,48 @@ describe('a build', () => {
   });
 });
 
+describe('conda-forge', () => {
+  it.each(['micromamba', 'mamba', 'conda'])('is used once through %s, and needs no Go', async (client) => {
+    machine.installConda(client);
+    await fs.rm(join(machine.home, 'bin/go'));
+    const { etcd, version } = await ensure();
+    expect(version).toBe('1.34.3');
+    expect(machine.lines[1]).toMatch(/^no download: .*; using conda-forge instead$/);
+    expect((await fs.readdir(dirname(etcd))).sort()).toEqual(['etcd', 'kube-apiserver', 'manifest.json']);
+    machine.lines.length = 0;
+    expect(await ensure()).toMatchObject({ etcd });
+    expect(machine.lines).toEqual([]);
+    const command = `^${client} create .*--override-channels --channel conda-forge .* kubernetes-server==1.34.3 etcd==3.4.16$`;
+    expect(machine.installations).toEqual([expect.stringMatching(command)]);
+  });
+
+  it('is left out if the newest Kubernetes is needed, which is preferred from then on', async () => {
+    machine.installConda('micromamba');
+    const runs = [await ensure(), await ensure({ needsNewest: true }), await ensure()];
+    expect(runs.map(({ version }) => version)).toEqual(['1.34.3', '1.36.3', '1.36.3']);
+    expect(machine.installations).toHaveLength(1);
+  });
+
+  it.each([
+    ['1.34.3', 'Error: no etcd\nPlease report it', '`conda create` failed (Error: no etcd; log in `'],
+    ['1.33.0', '', 'has version `1.33.0` instead of `1.34.3`'],
+  ])('is replaced by a build if it has %s and the error `%s`', async (version, failure, reason) => {
+    machine.installConda('conda', version);
+    machine.env['FAKE_CONDA_FAILURE'] = failure;
+    expect(await ensure()).toMatchObject({ version: '1.36.3' });
+    expect(machine.lines.find((line) => line.startsWith('nothing from conda-forge'))).toContain(reason);
+    expect((await fs.readdir(machine.cache)).filter((name) => name.includes('conda'))).toEqual([]);
+  });
+});
+
+it('one message lists the ways out if no source works', async () => {
+  await fs.rm(join(machine.home, 'bin/go'));
+  await expectFailure(
+    'ToolMissing',
+    `kube-apiserver and etcd could be neither downloaded nor built: Go was not found (spawn go ENOENT); ${advice}, or install micromamba, mamba or conda, or allow downloads from github.com`,
+  );
+});
+
 describe('a download', () => {
   function publish({ version = '1.36.2', digest = '', arch = 'amd64' }): void {
     writeBinaries('controller-tools/envtest', version);
@@ -177,10 +220,12 @@ describe('a download', () => {
 
   it('is used and cached if it has the published digest', async () => {
     publish({});
+    machine.installConda('micromamba');
     expect(await ensure()).toMatchObject({ version: '1.36.2' });
     answer = ({ socket }) => socket.destroy();
     expect(await ensure()).toMatchObject({ version: '1.36.2' });
     expect(machine.builds).toBe(0);
+    expect(machine.installations).toEqual([]);
   });
 
   it.each([

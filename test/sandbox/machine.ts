@@ -15,12 +15,20 @@ if [ -n "$FAKE_GO_FAILURE" ]; then echo "$FAKE_GO_FAILURE" >&2; exit 1; fi
 while [ "$1" != -o ]; do shift; done
 cp "$HOME/compiled" "$2"`;
 
+const fakeConda = `
+if [ "$1" = --version ]; then exit 0; fi
+echo "\${0##*/} $*" >> "$HOME/installations"
+if [ -n "$FAKE_CONDA_FAILURE" ]; then echo "$FAKE_CONDA_FAILURE" >&2; exit 1; fi
+while [ "$1" != --prefix ]; do shift; done
+mkdir -p "$2/bin" "$CONDA_PKGS_DIRS"
+for name in etcd kube-apiserver kube-scheduler; do cp "$HOME/packaged" "$2/bin/$name"; done`;
+
 /** A home folder for one test, with an empty cache and a fake `go` in its `PATH`. It can be passed as build options. */
 export class Machine {
   readonly home = mkdtempSync(join(tmpdir(), 'lockwarden-test-'));
   readonly cache = join(this.home, 'lockwarden');
   readonly env: NodeJS.ProcessEnv = {
-    PATH: `${this.home}/bin:/usr/bin:/bin`,
+    PATH: `${this.home}/bin`,
     HOME: this.home,
     LOCKWARDEN_CACHE: this.home,
   };
@@ -30,6 +38,9 @@ export class Machine {
   constructor() {
     onTestFinished(() => rmSync(this.home, { recursive: true, force: true }));
     this.write('builds', '');
+    // Only these, so that the Go or conda of this machine is never found.
+    for (const name of ['cp', 'gzip', 'mkdir', 'sleep', 'tar'])
+      this.script(`bin/${name}`, `PATH=/usr/bin:/bin exec ${name} "$@"`);
     this.script('bin/go', fakeGo);
     this.script('compiled', versionScript('1.36.3'));
   }
@@ -37,6 +48,18 @@ export class Machine {
   /** How often `go build` ran. */
   get builds(): number {
     return this.read('builds').length;
+  }
+
+  /** Adds a fake conda client, whose packages have this version of Kubernetes. */
+  installConda(name: string, kubernetes = '1.34.3'): void {
+    this.write('installations', '');
+    this.script(`bin/${name}`, fakeConda);
+    this.script('packaged', versionScript(kubernetes));
+  }
+
+  /** The command lines with which conda clients were asked to install something. */
+  get installations(): string[] {
+    return this.read('installations').split('\n').slice(0, -1);
   }
 
   read(path: string): string {

@@ -6,7 +6,7 @@ import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
 import * as identity from '../../api-server/identity.ts';
-import { arrayAt, stringAt } from '../../api-server/json.ts';
+import { listAt, textAt } from '../../locks/json.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { until } from '../../api-server/until.ts';
 import { collectionOf } from '../../cel/admission-paths.ts';
@@ -81,15 +81,23 @@ export function connect(kubeconfig: string): KubeClient {
   return createKubeClient(loadKubeconfig({ file: kubeconfig }));
 }
 
-/** Reports that the pod has ended, as the kubelet of its node would: there are no nodes here. */
-export async function reportPodEnded(admin: KubeClient, pod: string): Promise<void> {
+export function reportPodRunning(admin: KubeClient, pod: string): Promise<void> {
+  return reportStatus(admin, pod, 'Running', { running: { startedAt: new Date().toISOString() } });
+}
+
+export function reportPodEnded(admin: KubeClient, pod: string): Promise<void> {
   const terminated = { containerID: 'demo://1', exitCode: 137, finishedAt: new Date().toISOString() };
+  return reportStatus(admin, pod, 'Failed', { terminated });
+}
+
+/** Does what the kubelet of the pod's node would: there are no nodes here. */
+async function reportStatus(admin: KubeClient, pod: string, phase: string, state: object): Promise<void> {
   const container = { name: 'main', image: 'none', imageID: '', ready: false, restartCount: 0 };
   await admin.request({
     method: 'PATCH',
     path: `/api/v1/namespaces/${namespace}/pods/${pod}/status`,
     contentType: 'application/merge-patch+json',
-    body: { status: { phase: 'Failed', containerStatuses: [{ ...container, state: { terminated } }] } },
+    body: { status: { phase, containerStatuses: [{ ...container, state }] } },
   });
 }
 
@@ -102,8 +110,8 @@ export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal
   await admin.request({ method: 'POST', path, body });
   const isReady = async (): Promise<true | null> => {
     const policy = await admin.request({ method: 'GET', path: `${path}/${metadata.name}` });
-    const conditions = arrayAt(policy.body, 'status', 'conditions');
-    return conditions.some((each) => stringAt(each, 'type') === 'Ready') ? true : null;
+    const conditions = listAt(policy.body, 'status', 'conditions');
+    return conditions.some((each) => textAt(each, 'type') === 'Ready') ? true : null;
   };
   await until(isReady, { what: `policy ${metadata.name} is in force`, timeoutMs: policyTimeoutMs, signal });
 }

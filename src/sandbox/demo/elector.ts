@@ -17,6 +17,8 @@ export interface ElectorEvent {
 export interface ElectorOptions {
   /** Path of the program. */
   readonly binary: string;
+  /** Its arguments before the flags. */
+  readonly command?: readonly string[];
   readonly kubeconfig: string;
   readonly namespace: string;
   /** Name of the Lease. */
@@ -37,7 +39,10 @@ export interface ElectorOptions {
 /** LIMIT: several times the longest lease duration in the demo and the tests. */
 const eventTimeoutMs = 30_000;
 
-/** A candidate of a client-go leader election (test/client-go/elector). It exits with 0 if it is stopped, and with 1 if it loses the lock. */
+/**
+ * A candidate of a leader election: the demo's (candidate.ts), or client-go's (test/client-go/elector). It exits with 0 if it is
+ * stopped, and with 1 if it loses the lock.
+ */
 export class Elector extends Subprocess {
   readonly identity: string;
   /** All events so far. */
@@ -45,7 +50,7 @@ export class Elector extends Subprocess {
   readonly #lines = createInterface({ input: this.child.stdout });
 
   constructor(options: ElectorOptions) {
-    super(options.binary, flagsOf(options));
+    super(options.binary, [...(options.command ?? []), ...flagsOf(options)]);
     this.identity = options.identity;
     this.#lines.on('line', (line) => this.events.push(JSON.parse(line) as ElectorEvent));
   }
@@ -81,9 +86,11 @@ export class Elector extends Subprocess {
     return this.until('new-leader', (event) => event.leader === leader);
   }
 
-  /** Resolves to the API server's error once a fence refuses one of the candidate's writes. */
-  async untilRefused(): Promise<string> {
-    return (await this.until('error', ({ error = '' }) => error.includes('NotTheHolder'))).error ?? '';
+  /** Resolves to the API server's error once a fence refuses one of the candidate's writes. The first `skipped` events do not count. */
+  async untilRefused(skipped = 0): Promise<string> {
+    const isRefusal = (event: ElectorEvent): boolean =>
+      event.error?.includes('NotTheHolder') === true && this.events.indexOf(event) >= skipped;
+    return (await this.until('error', isRefusal)).error ?? '';
   }
 }
 

@@ -1,5 +1,6 @@
 /** Runs the demo on a throwaway cluster: an embedded control plane that lockwarden guards. */
 import { existsSync } from 'node:fs';
+import { isSea } from 'node:sea';
 import type { KubeClient } from '../../api-server/client.ts';
 import type { Clock } from '../../clock.ts';
 import { serveConfigOf } from '../../config.ts';
@@ -10,11 +11,11 @@ import { shippedPath } from '../../version.ts';
 import { ensureControlPlane, type ControlPlaneBinaries } from '../control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../control-plane.ts';
 import { loopback } from '../free-port.ts';
-import { ensureGoProgram } from '../go-program.ts';
+import { moduleFolder } from '../pins.ts';
 import type { ShownProgress } from '../../print/progress.ts';
 import * as cluster from './cluster.ts';
-import { Elector } from './elector.ts';
-import { durations, Scenario } from './scenario.ts';
+import { Elector, type ElectorOptions } from './elector.ts';
+import { durations, lostLeaders, Scenario } from './scenario.ts';
 
 export interface DemoOptions {
   /** Prints one line of the demo's narration. */
@@ -25,6 +26,8 @@ export interface DemoOptions {
   readonly log: Log;
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  /** Ends the scene with a diagnosis of the leaders that it has cost. */
+  readonly diagnose: (lostLeaders: number) => Promise<void>;
   /** Runs after the demo, before the shutdown. Receives the path of the administrator's kubeconfig. */
   readonly afterwards: (kubeconfig: string) => Promise<void>;
 }
@@ -37,33 +40,34 @@ const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
  * @throws LockwardenError if the demo is not installed, or the startup or a step fails; the reason of `signal` if it aborts
  */
 export async function runDemo(options: DemoOptions): Promise<void> {
-  const { binaries, elector } = await ensurePrograms(options).finally(options.progress.done);
+  const binaries = await ensureBinaries(options).finally(options.progress.done);
   const plane = await startControlPlane({ binaries });
   const admin = cluster.connect(plane.kubeconfig);
   try {
     await cluster.createObjects(admin);
     options.signal.throwIfAborted();
-    await withLockwarden(plane, options, () => runScenario(plane, admin, elector, options));
+    await withLockwarden(plane, options, () => runScenario(plane, admin, options));
   } finally {
     admin.close();
     await plane.stop();
   }
 }
 
-async function ensurePrograms(
-  options: DemoOptions,
-): Promise<{ binaries: ControlPlaneBinaries; elector: string }> {
-  const moduleDir = shippedPath('test/client-go');
+async function ensureBinaries({ progress, signal }: DemoOptions): Promise<ControlPlaneBinaries> {
   // The container image has only what is needed to guard a cluster.
-  if (!existsSync(moduleDir)) {
+  if (!existsSync(moduleFolder('kube-apiserver'))) {
     const advice = 'install the npm package or use a checkout, or name a cluster with --kubeconfig';
     throw new LockwardenError('ToolMissing', `the embedded control plane is not part of an image: ${advice}`);
   }
-  const build = { ...options.progress, signal: options.signal };
-  const binaries = await ensureControlPlane(build);
-  const elector = await ensureGoProgram({ name: 'elector', moduleDir, packagePath: './elector' }, build);
-  build.progress(`starting kube-apiserver ${binaries.version} and etcd`);
-  return { binaries, elector };
+  const binaries = await ensureControlPlane({ ...progress, signal });
+  progress.progress(`starting kube-apiserver ${binaries.version} and etcd`);
+  return binaries;
+}
+
+/** This program again, as a candidate (see main.ts). A single executable has its script built in. */
+function candidateProgram(): Pick<ElectorOptions, 'binary' | 'command'> {
+  const script = isSea() ? [] : [shippedPath('bin/lockwarden.js')];
+  return { binary: process.execPath, command: [...script, 'demo-candidate'] };
 }
 
 async function withLockwarden(
@@ -100,8 +104,7 @@ async function withLockwarden(
 async function runScenario(
   plane: ControlPlane,
   admin: KubeClient,
-  binary: string,
-  { print, clock, signal, afterwards }: DemoOptions,
+  { print, clock, signal, diagnose, afterwards }: DemoOptions,
 ): Promise<void> {
   const { namespace, lock, numbers, rogueName } = cluster;
   const podOf = (name: string, account: string) => cluster.createPod(plane, admin, { name, account, signal });
@@ -112,9 +115,11 @@ async function runScenario(
   try {
     await scenario.untilGuarded();
     electors = pods.map(
-      (pod) => new Elector({ ...pod, ...durations, binary, namespace, name: lock, numbers }),
+      (pod) => new Elector({ ...pod, ...durations, ...candidateProgram(), namespace, name: lock, numbers }),
     );
+    for (const name of candidateNames) await cluster.reportPodRunning(admin, name);
     await scenario.run(electors);
+    await diagnose(lostLeaders);
 
     const kubectl = `kubectl --kubeconfig ${plane.kubeconfig} -n ${namespace}`;
     print('');

@@ -1,10 +1,10 @@
 /**
- * The demo scenario: real client-go candidates and a rogue client compete for a guarded lock. Each result is printed only after it
+ * The demo scenario: four candidates and a rogue client compete for a guarded lock. Each result is printed only after it
  * was observed, so a demo that finishes has verified its own claims.
  */
 import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
 import { isKind, KubeError, nullIf } from '../../api-server/errors.ts';
-import { stringAt } from '../../api-server/json.ts';
+import { textAt } from '../../locks/json.ts';
 import { microTime } from '../../api-server/times.ts';
 import { until } from '../../api-server/until.ts';
 import type { Clock } from '../../clock.ts';
@@ -27,6 +27,8 @@ type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
 
 /** LIMIT: long enough to see what happens, short enough to wait for; client-go's defaults are 15, 10 and 2 s. */
 export const durations = { leaseDurationMs: 6_000, renewDeadlineMs: 4_000, retryPeriodMs: 1_000 };
+/** Two are killed, and one is frozen. */
+export const lostLeaders = 3;
 /** LIMIT: with lockwarden's default tolerance, a takeover may be one second early. */
 const earliestTakeoverMs = durations.leaseDurationMs - 1_000;
 /** LIMIT: a takeover and the first renewal after it need little more than one lease. */
@@ -78,7 +80,7 @@ export class Scenario {
     for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
     const names = listed(candidates.map(({ identity }) => identity));
     this.#print(
-      `1. ${names}, four client-go processes, compete for lease/${lock} in namespace ${namespace}. ${leader.identity} is elected; the others wait.`,
+      `1. ${names}, four processes that use lockwarden's own elector, compete for lease/${lock} in namespace ${namespace}. ${leader.identity} is elected; the others wait.`,
     );
     return leader;
   }
@@ -95,6 +97,7 @@ export class Scenario {
 
   async #crash(leader: Elector, candidates: readonly Elector[]): Promise<Elector> {
     const last = await this.#kill(leader);
+    await reportPodEnded(this.#options.admin, leader.identity);
     const duration = seconds(durations.leaseDurationMs);
     this.#print(`3. ${leader.identity} is killed. The others wait until its lease of ${duration} expires.`);
     const { successor, gapMs } = await this.#takeover(last, candidates);
@@ -134,10 +137,14 @@ export class Scenario {
 
   async #freeze(leader: Elector): Promise<void> {
     const { identity } = leader;
+    // The lock is new, and lockwarden can tell that a renewal is late only once it knows the rhythm.
+    await this.#stillLeads(leader, 'a second time');
+    await this.#stillLeads(leader, 'a third time');
     leader.pause();
     const next = await this.#nextRenewal('the frozen leader is replaced', (holder) => holder !== identity);
+    const eventsBefore = leader.events.length;
     leader.resume();
-    const refusal = await leader.untilRefused();
+    const refusal = await leader.untilRefused(eventsBefore);
     this.#print(
       `7. ${identity} is frozen past its lease, and ${next.holder} leads. Then ${identity} resumes, and writes as if it still led. A fence makes the API server refuse that:`,
     );
@@ -191,7 +198,7 @@ export class Scenario {
 async function readLease(client: KubeClient): Promise<Lease | null> {
   const found = await client.request({ method: 'GET', path: `${leases}/${lock}` }).catch(nullIf('not-found'));
   if (found === null) return null;
-  const field = (name: string): string => stringAt(found.body, 'spec', name);
+  const field = (name: string): string => textAt(found.body, 'spec', name);
   return {
     holder: field('holderIdentity'),
     acquireTime: field('acquireTime'),

@@ -1,0 +1,57 @@
+/** Takes programs from packages of conda-forge, with the user's own conda client and its settings for mirrors and proxies. */
+import { copyFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+
+import { newLogFile } from './cache-entry.ts';
+import { runCommand, type CommandOptions } from './run-command.ts';
+
+type Options = Pick<CommandOptions, 'env' | 'signal'>;
+
+export interface CondaRequest {
+  /** Such as `etcd==3.4.16`. Their dependencies are not installed, so the programs must be linked statically. */
+  readonly packages: readonly string[];
+  readonly programs: readonly string[];
+  /** Receives the programs. */
+  readonly folder: string;
+}
+
+/** From the quickest to the slowest. */
+const clients = ['micromamba', 'mamba', 'conda'];
+
+/** Returns the name of a conda client that is on the path and runs, or null. */
+export async function findConda(options: Options): Promise<string | null> {
+  for (const client of clients) {
+    const result = await runCommand(client, ['--version'], options).catch(() => null);
+    if (result?.exitCode === 0) return client;
+  }
+  return null;
+}
+
+/** Installs the packages into a temporary environment, keeps the programs, and removes everything else. */
+export async function installFromConda(
+  client: string,
+  { packages, programs, folder }: CondaRequest,
+  { env = process.env, signal }: Options,
+): Promise<void> {
+  const scratch = join(folder, 'conda');
+  const prefix = join(scratch, 'environment');
+  const flags = ['--yes', '--quiet', '--no-deps', '--override-channels', '--channel', 'conda-forge'];
+  // The packages have many more programs, which would otherwise stay in the user's package cache.
+  const settings = { CONDA_PKGS_DIRS: join(scratch, 'packages'), CONDA_REGISTER_ENVS: 'false' };
+  try {
+    const args = ['create', ...flags, '--prefix', prefix, ...packages];
+    const logFile = await newLogFile(env, client);
+    const options = { env: { ...env, ...settings }, signal, logFile };
+    const { exitCode, lastLines } = await runCommand(client, args, options);
+    if (exitCode !== 0)
+      throw new Error(`\`${client} create\` failed (${causeIn(lastLines)}; log in \`${logFile}\`)`);
+    for (const name of programs) await copyFile(join(prefix, 'bin', name), join(folder, name));
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+/** The last lines of a failed client are general advice. The cause is in the first line that speaks of an error. */
+function causeIn(lines: readonly string[]): string {
+  return (lines.find((line) => /error/i.test(line)) ?? lines.at(-1) ?? '').trim();
+}
