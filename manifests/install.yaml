@@ -25,7 +25,7 @@ metadata:
   namespace: lockwarden-system
 spec:
   hard:
-    pods: "20"
+    pods: 1M
   scopeSelector:
     matchExpressions:
     - operator: In
@@ -36,6 +36,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
@@ -268,6 +272,9 @@ spec:
                           enum:
                           - PrematureTakeover
                           - PrematureRecreation
+                          - HandedOn
+                          - DeadHolderTakeover
+                          - LockOfAnotherKind
                           - StaleRenewTime
                           - StrippedTiming
                           - StrippedRecord
@@ -470,6 +477,9 @@ spec:
                       enum:
                       - PrematureTakeover
                       - PrematureRecreation
+                      - HandedOn
+                      - DeadHolderTakeover
+                      - LockOfAnotherKind
                       - StaleRenewTime
                       - StrippedTiming
                       - StrippedRecord
@@ -554,7 +564,8 @@ spec:
                       - Unknown
                       type: string
                     type:
-                      description: Ready, Conflicted, Invalid, StandIn or EarlyRelease.
+                      description: Ready, Conflicted, Invalid, StandIn, EarlyRelease,
+                        Enforcing, LocksOut or Mistaken.
                       maxLength: 316
                       type: string
                   required:
@@ -569,6 +580,22 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              lastValid:
+                description: The last valid version. It stays in force while the policy
+                  is invalid, also after a restart.
+                properties:
+                  generation:
+                    description: The generation of that version.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  spec:
+                    description: Its `spec`, as JSON.
+                    type: string
+                required:
+                - generation
+                - spec
+                type: object
               locksMatched:
                 description: The number of locks that the policy applies to.
                 format: int64
@@ -596,6 +623,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
@@ -886,6 +917,9 @@ spec:
                       enum:
                       - PrematureTakeover
                       - PrematureRecreation
+                      - HandedOn
+                      - DeadHolderTakeover
+                      - LockOfAnotherKind
                       - StaleRenewTime
                       - StrippedTiming
                       - StrippedRecord
@@ -961,7 +995,8 @@ spec:
                       - Unknown
                       type: string
                     type:
-                      description: Ready, Conflicted, Invalid, StandIn or EarlyRelease.
+                      description: Ready, Conflicted, Invalid, StandIn, EarlyRelease,
+                        Enforcing, LocksOut or Mistaken.
                       maxLength: 316
                       type: string
                   required:
@@ -976,6 +1011,22 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              lastValid:
+                description: The last valid version. It stays in force while the policy
+                  is invalid, also after a restart.
+                properties:
+                  generation:
+                    description: The generation of that version.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  spec:
+                    description: Its `spec`, as JSON.
+                    type: string
+                required:
+                - generation
+                - spec
+                type: object
               locksMatched:
                 description: The number of locks that the policy applies to.
                 format: int64
@@ -1080,11 +1131,38 @@ rules:
   - watch
   - update
 - apiGroups:
+  - rbac.authorization.k8s.io
+  resourceNames:
+  - lockwarden-suspended
+  resources:
+  - rolebindings
+  verbs:
+  - list
+  - watch
+  - delete
+- apiGroups:
   - coordination.k8s.io
   resources:
   - leases
   verbs:
   - create
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-suspended
+  namespace: lockwarden-system
+rules:
+- apiGroups:
+  - lockwarden.dev
+  resources:
+  - suspensions
+  verbs:
+  - use
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -1146,6 +1224,13 @@ rules:
   - ""
   resources:
   - namespaces
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - ""
+  resources:
+  - serviceaccounts
   verbs:
   - list
   - watch
@@ -1212,6 +1297,14 @@ rules:
   - get
   - list
   - watch
+- apiGroups:
+  - rbac.authorization.k8s.io
+  resourceNames:
+  - lockwarden
+  resources:
+  - clusterrolebindings
+  verbs:
+  - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -1427,6 +1520,10 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/component: anchor
     app.kubernetes.io/managed-by: lockwarden
@@ -1528,6 +1625,10 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/component: anchor
     app.kubernetes.io/managed-by: lockwarden
@@ -1573,6 +1674,122 @@ spec:
   policyName: lockwarden-switch
   validationActions:
   - Deny
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-facts
+spec:
+  matchingPrecedence: 300
+  priorityLevelConfiguration:
+    name: lockwarden
+  rules:
+  - resourceRules:
+    - apiGroups:
+      - ""
+      namespaces:
+      - '*'
+      resources:
+      - configmaps
+      verbs:
+      - get
+      - create
+      - update
+      - patch
+    subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: lockwarden
+        namespace: lockwarden-system
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-leases
+spec:
+  matchingPrecedence: 300
+  priorityLevelConfiguration:
+    name: lockwarden
+  rules:
+  - nonResourceRules:
+    - nonResourceURLs:
+      - /version
+      verbs:
+      - get
+    resourceRules:
+    - apiGroups:
+      - coordination.k8s.io
+      namespaces:
+      - '*'
+      resources:
+      - leases
+      verbs:
+      - get
+      - create
+      - update
+      - delete
+    subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: lockwarden
+        namespace: lockwarden-system
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-lookups
+spec:
+  matchingPrecedence: 300
+  priorityLevelConfiguration:
+    name: lockwarden
+  rules:
+  - resourceRules:
+    - apiGroups:
+      - ""
+      namespaces:
+      - '*'
+      resources:
+      - pods
+      verbs:
+      - get
+      - watch
+    subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: lockwarden
+        namespace: lockwarden-system
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: PriorityLevelConfiguration
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden
+spec:
+  limited:
+    lendablePercent: 0
+    limitResponse:
+      queuing:
+        handSize: 4
+        queueLengthLimit: 50
+        queues: 16
+      type: Queue
+    nominalConcurrencyShares: 10
+  type: Limited
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -1,14 +1,15 @@
 /** Generates the Helm chart from the kustomize base. Each component's changes to the base become `if` blocks that a value enables. */
 import { globSync } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { objectAt, stringAt } from '../src/api-server/json.ts';
+import { textAt, type JsonObject } from '../src/locks/json.ts';
 import { version } from '../src/version.ts';
+import { withValues } from './chart-values.ts';
 import { changesOf, type Change } from './line-diff.ts';
 import { objectsWith, root } from './render.ts';
 
-/** Components by the value that enables them. `kube-system` is missing: it is a policy, whose CRD does not exist before the installation. */
+/** Components by the value that enables them. `kube-system` is missing: it is a policy, and goes into the value `policies`. */
 export const switches: Readonly<Record<string, string>> = {
   auditOnly: 'audit-only',
   ha: 'ha',
@@ -24,25 +25,43 @@ export const switches: Readonly<Record<string, string>> = {
 
 const header = 'Generated from manifests/ by `npm run render`. Do not edit.';
 const folder = 'charts/lockwarden';
+const preamble = `{{- /* ${header} */ -}}\n{{- $namespace := include "lockwarden.namespace" . }}\n`;
+
+/** The lines of each object, by kind and name. */
+type Lines = ReadonlyMap<string, readonly string[]>;
 
 /** The generated files: their texts by path in the checkout. */
 export async function renderedChart(): Promise<ReadonlyMap<string, string>> {
   const base = await linesWith([]);
-  const variants = new Map<string, ReadonlyMap<string, readonly string[]>>();
+  const variants = new Map<string, Lines>();
   for (const [value, component] of Object.entries(switches))
-    variants.set(value, await linesWith([component]));
+    variants.set(conditionOf(value), await linesWith([component]));
+  // One component holds both the alerts and the dashboard.
+  const monitoring = [...(await linesWith(['../monitoring']))];
+  for (const [value, kind] of Object.entries({ prometheusRule: 'PrometheusRule/', dashboard: 'ConfigMap/' }))
+    variants.set(
+      `(.Values.${value}).enabled`,
+      new Map([...base, ...monitoring.filter(([key]) => key.startsWith(kind))]),
+    );
+
   const files = new Map([
     [`${folder}/Chart.yaml`, `# ${header}\n` + stringify(description(), { singleQuote: true })],
   ]);
   for (const key of new Set([base, ...variants.values()].flatMap((objects) => [...objects.keys()]))) {
     const [kind = ''] = key.split('/');
     const own = base.get(key) ?? [];
-    const objectVariants = new Map([...variants].map(([value, objects]) => [value, objects.get(key) ?? []]));
-    const changes = conditionalChanges(own, objectVariants);
+    const objectVariants = new Map([...variants].map(([when, objects]) => [when, objects.get(key) ?? []]));
+    const text = withValues(key, template(own, conditionalChanges(own, objectVariants)));
     const path = `${folder}/templates/${kind.replace(/\B[A-Z]/g, '-$&').toLowerCase()}.yaml`;
-    files.set(path, (files.get(path) ?? `{{- /* ${header} */ -}}\n`) + forHelm(kind, template(own, changes)));
+    files.set(path, (files.get(path) ?? preamble) + text);
   }
   return files;
+}
+
+function conditionOf(value: string): string {
+  return value === 'serviceMonitor'
+    ? '(include "lockwarden.serviceMonitor" . | fromYaml).enabled'
+    : `.Values.${value}`;
 }
 
 function description(): object {
@@ -57,20 +76,31 @@ function description(): object {
   };
 }
 
-/** The YAML of each object, by kind and name. */
-async function linesWith(components: readonly string[]): Promise<ReadonlyMap<string, readonly string[]>> {
+async function linesWith(components: readonly string[]): Promise<Lines> {
   const objects = await objectsWith(components);
   return new Map(
-    objects.map((object) => {
-      const text = stringify(object, { lineWidth: 0, aliasDuplicateObjects: false, sortMapEntries: true });
-      if (text.includes('{{')) throw new Error('the manifests contain `{{`, which Helm would expand');
-      const key = `${stringAt(object, 'kind')}/${stringAt(objectAt(object, 'metadata'), 'name')}`;
-      return [key, `---\n${text}`.trimEnd().split('\n')];
-    }),
+    objects.map((each) => [`${textAt(each, 'kind')}/${textAt(each, 'metadata', 'name')}`, linesOf(each)]),
   );
 }
 
-/** A change, and the values that switch it on. */
+const knownLines = new WeakMap<JsonObject, readonly string[]>();
+
+function linesOf(object: JsonObject): readonly string[] {
+  const known = knownLines.get(object);
+  if (known !== undefined) return known;
+  // Helm reads YAML 1.1, in which more words need quotes. The `{{` of alerts and dashboards are not meant for Helm.
+  const options = {
+    lineWidth: 0,
+    aliasDuplicateObjects: false,
+    sortMapEntries: true,
+    version: '1.1',
+  } as const;
+  const lines = `---\n${stringify(object, options)}`.replaceAll('{{', '{{ "{{" }}').trimEnd().split('\n');
+  knownLines.set(object, lines);
+  return lines;
+}
+
+/** A change, and the conditions that switch it on. */
 interface ConditionalChange extends Change {
   readonly values: string[];
 }
@@ -82,10 +112,10 @@ function conditionalChanges(
 ): readonly ConditionalChange[] {
   const changes = new Map<string, ConditionalChange>();
   for (const [value, lines] of variants) {
-    for (const change of changesOf(base, lines)) {
+    for (const change of lines === base ? [] : changesOf(base, lines)) {
       const key = JSON.stringify(change);
       const conditional = changes.get(key) ?? { ...change, values: [] };
-      conditional.values.push(`.Values.${value}`);
+      conditional.values.push(value);
       changes.set(key, conditional);
     }
   }
@@ -114,52 +144,10 @@ function template(base: readonly string[], changes: readonly ConditionalChange[]
   return [...text, ...base.slice(at), ''].join('\n');
 }
 
-/** Adds Helm's annotations and the user's values. Each replacement must match, so that a change of the manifests cannot drop a value. */
-function forHelm(kind: string, text: string): string {
-  const replace = (from: RegExp | string, to: string): void => {
-    const changed = text.replace(from, () => to);
-    if (changed === text) throw new Error(`the chart finds no ${String(from)} in the ${kind}`);
-    text = changed;
-  };
-  // `helm uninstall` must not delete policies of users with their CRDs, nor the anchor (docs/decisions/0012-dead-mans-switch.md).
-  if (kind === 'CustomResourceDefinition' || text.includes('component: anchor')) {
-    if (!text.includes('  annotations:\n')) replace('metadata:\n', 'metadata:\n  annotations:\n');
-    replace('  annotations:\n', '  annotations:\n    helm.sh/resource-policy: keep\n');
-  }
-  if (kind === 'Namespace') {
-    // A release in lockwarden's own namespace cannot own it.
-    text = `{{- if ne .Release.Namespace "lockwarden-system" }}
-${text}{{- else if .Values.auditOnly }}
-{{- fail "auditOnly is a label of the namespace: install into another one, such as default, or label lockwarden-system yourself (docs/install.md)" }}
-{{- end }}
-`;
-  }
-  if (kind === 'Deployment') {
-    replace(/image: .*/, 'image: {{ include "lockwarden.image" . }}');
-    replace(
-      /^ {10}env:\n/m,
-      `          env:
-            {{- range $name, $value := .Values.env }}
-            - name: {{ $name }}
-              value: {{ $value | quote }}
-            {{- end }}
-`,
-    );
-    replace(
-      /^ {6}containers:\n/m,
-      `      {{- with pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
-      {{- toYaml . | nindent 6 }}
-      {{- end }}
-      containers:
-`,
-    );
-  }
-  return text;
-}
-
 if (import.meta.main) {
   const files = await renderedChart();
-  for (const old of globSync(`${folder}/templates/*.yaml`, { cwd: root })) await rm(join(root, old));
+  for (const old of globSync(join(root, folder, 'templates/*.yaml')))
+    if ((await readFile(old, 'utf8')).includes(header)) await rm(old);
   for (const [path, text] of files) await writeFile(join(root, path), text);
   console.log(`${folder}: ${files.size} files`);
 }

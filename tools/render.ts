@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { parseAllDocuments, stringify } from 'yaml';
-import type { JsonObject } from '../src/api-server/json.ts';
+import { parse } from 'yaml';
+import type { JsonObject } from '../src/locks/json.ts';
 import { ensureGoProgram } from '../src/sandbox/go-program.ts';
 import { version } from '../src/version.ts';
 
@@ -37,8 +37,18 @@ export async function renderedInstall(): Promise<string> {
   return header + (await rendered(join(root, 'manifests/base')));
 }
 
-/** The objects of the base with these components, as a user's kustomization would combine them. */
-export async function objectsWith(components: readonly string[]): Promise<readonly JsonObject[]> {
+/** The components that a user may add to the base. */
+export interface Overlay {
+  readonly components: readonly string[];
+  readonly namespace?: string;
+  readonly image?: { readonly newName: string; readonly newTag: string };
+}
+
+/** The YAML of the base with an overlay, as a user's kustomization would combine them. */
+export async function renderedWith(
+  { components, namespace, image }: Overlay,
+  build = rendered,
+): Promise<string> {
   const folder = await realpath(await mkdtemp(join(tmpdir(), 'lockwarden-')));
   try {
     const path = (part: string): string => relative(folder, join(root, 'manifests', part));
@@ -47,16 +57,34 @@ export async function objectsWith(components: readonly string[]): Promise<readon
       kind: 'Kustomization',
       resources: [path('base')],
       components: components.map((each) => path(`components/${each}`)),
+      ...(namespace !== undefined && { namespace, transformers: [path('transformers/certificate-names')] }),
+      ...(image !== undefined && { images: [{ name: 'ghcr.io/lockwarden/lockwarden', ...image }] }),
     };
-    await writeFile(join(folder, 'kustomization.yaml'), stringify(kustomization));
-    return objectsIn(await rendered(folder));
+    await writeFile(join(folder, 'kustomization.yaml'), JSON.stringify(kustomization));
+    return await build(folder);
   } finally {
     await rm(folder, { recursive: true });
   }
 }
 
+/** The objects of the base with these components. */
+export async function objectsWith(
+  components: readonly string[],
+  namespace?: string,
+): Promise<readonly JsonObject[]> {
+  return objectsIn(await renderedWith({ components, ...(namespace !== undefined && { namespace }) }));
+}
+
+/** By text. Parsing the CRDs takes most of the time of a rendering, and they are the same in each. */
+const parsed = new Map<string, JsonObject | null>();
+
+/** The objects of a YAML stream. Equal documents give the same object, so do not change it. */
 export function objectsIn(text: string): readonly JsonObject[] {
-  return parseAllDocuments(text).map((document) => document.toJS() as JsonObject);
+  return text.split(/^---\n/m).flatMap((document) => {
+    if (!parsed.has(document)) parsed.set(document, parse(document) as JsonObject | null);
+    const object = parsed.get(document);
+    return object == null ? [] : [object];
+  });
 }
 
 /** Puts the version of package.json into the files of the base that name it. */

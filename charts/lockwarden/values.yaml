@@ -1,37 +1,71 @@
-# docs/install.md explains each component and when to use it.
+# README.md explains each value.
+
+global:
+  imageRegistry: ''
+
+namespaceOverride: ''
 
 image:
   repository: ghcr.io/lockwarden/lockwarden
-  # Default: the version of the chart.
   tag: ''
-  # Pins the image by digest (sha256:...) instead of by tag, which can be moved.
   digest: ''
-
-# Settings of lockwarden (`lockwarden serve --help`), such as LOCKWARDEN_LOG_LEVEL: debug
-env: {}
-
-# Standard pod spec fields. Not set by default.
+  pullPolicy: IfNotPresent
 # imagePullSecrets: [{ name: registry }]
+
+# 2, or 3 with `ha`.
+replicaCount: null
+resources:
+  requests:
+    cpu: 100m
+    memory: 128Mi
+  # No CPU limit: a throttled replica answers late, and after two seconds the write passes unchecked.
+  limits:
+    memory: 512Mi
+priorityClassName: system-cluster-critical
+podAnnotations: {}
+podLabels: {}
+# If these two are empty, the replicas prefer different nodes and zones.
+affinity: {}
+topologySpreadConstraints: []
 # nodeSelector: {}
 # tolerations: []
 
-# Records what would be refused, and refuses nothing. Start with it in a cluster that is in use.
+# Settings of lockwarden (`lockwarden serve --help`).
+env: {}
+extraArgs: []
+
 auditOnly: false
-# Runs three replicas on three nodes. Recommended for clusters with three or more nodes.
+policies: []
+# - name: reviewed-teams
+#   spec:
+#     match: { namespaces: [team-*] }
+#     enforcement: Deny
+
+crds:
+  enabled: true
+
+networkPolicy:
+  enabled: true
+  apiServerPorts: [443, 6443, 8443, 16443]
+  webhookFrom: []
+
+# It has no default here, so that Helm accepts both `serviceMonitor: true` and this:
+# serviceMonitor:
+#   enabled: true
+#   labels: { release: prometheus }
+prometheusRule:
+  enabled: false
+  labels: {}
+dashboard:
+  enabled: false
+  # If empty: grafana_dashboard: '1'
+  labels: {}
+
 ha: false
-# Uses the host network, for clusters whose API servers cannot reach pods.
 hostNetwork: false
-# Lets OpenShift assign the user ID.
 openshift: false
-# Gets the serving certificate from cert-manager, which must be installed.
 certManager: false
-# Adds the role that lockwarden needs to release the locks of crashed leaders.
 failover: false
-# Enables LockFences, which refuse late writes of old leaders.
 fences: false
-# Enables the read API, which shows each caller the refusals and locks that RBAC allows.
 readApi: false
-# Adds a ServiceMonitor for the Prometheus Operator, which must be installed.
-serviceMonitor: false
-# Enable on Kubernetes 1.36 and later if MutatingAdmissionPolicies use Leases as parameters.
 mutatingAnchor: false

@@ -8,6 +8,10 @@ metadata:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/component: anchor
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   policyName: lockwarden-anchor
   validationActions:
@@ -25,6 +29,10 @@ metadata:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/component: anchor
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   failurePolicy: Ignore
   paramKind:

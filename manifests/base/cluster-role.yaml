@@ -35,6 +35,10 @@ rules:
   - apiGroups: ['']
     resources: [namespaces]
     verbs: [list, watch]
+  # To warn of a policy that names a ServiceAccount that does not exist. lockwarden requests only metadata, and keeps only the names.
+  - apiGroups: ['']
+    resources: [serviceaccounts]
+    verbs: [list, watch]
   # Events for refusals (in the lock's namespace), elections and rotation steps. No Event is read or deleted.
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -1,6 +1,5 @@
 # Installs lockwarden cluster-wide: two replicas protect all but the system namespaces with the built-in defaults. docs/install.md explains
-# each part. To add `manifests/components`, write your own kustomization. Each object sets its own namespace, because kustomize would also
-# set one on the cluster-scoped ValidatingAdmissionPolicies.
+# each part. To add `manifests/components` or to choose another `namespace:`, write your own kustomization.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -11,6 +10,7 @@ resources:
   - cluster-role.yaml
   - policy-roles.yaml
   - resource-quota.yaml
+  - flow-control.yaml
   - service.yaml
   - deployment.yaml
   - pod-disruption-budget.yaml
@@ -18,6 +18,8 @@ resources:
   - switch.yaml
   - anchor.yaml
   - webhook-configuration.yaml
+configurations:
+  - kustomize-config.yaml
 labels:
   - pairs:
       app.kubernetes.io/name: lockwarden

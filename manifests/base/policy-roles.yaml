@@ -10,6 +10,11 @@ rules:
   - apiGroups: [lockwarden.dev]
     resources: [clusterlockpolicies, lockpolicies]
     verbs: [get, list, watch]
+  # lockwarden's commands read from this binding in which namespace it is installed.
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterrolebindings]
+    resourceNames: [lockwarden]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -7,8 +7,8 @@ metadata:
   namespace: lockwarden-system
 spec:
   hard:
-    # LIMIT: three replicas, three more during a rollout, and room for terminating ones.
-    pods: '20'
+    # LIMIT: only the existence of the quota matters. A real limit would also hit other critical pods, if the namespace is shared.
+    pods: 1M
   scopeSelector:
     matchExpressions:
       - scopeName: PriorityClass

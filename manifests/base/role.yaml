@@ -34,6 +34,11 @@ rules:
     resources: [leases]
     resourceNames: [lockwarden-guard]
     verbs: [get, list, watch, update]
+  # The RoleBinding that suspends lockwarden. Each replica watches it, and deletes it when its time is over. None can create it.
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    resourceNames: [lockwarden-suspended]
+    verbs: [list, watch, delete]
   # To create these Leases.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -52,3 +57,14 @@ subjects:
   - kind: ServiceAccount
     name: lockwarden
     namespace: lockwarden-system
+---
+# Binding this Role suspends lockwarden (docs/troubleshooting.md). The permission is for a resource that does not exist.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: lockwarden-suspended
+  namespace: lockwarden-system
+rules:
+  - apiGroups: [lockwarden.dev]
+    resources: [suspensions]
+    verbs: [use]

@@ -2,6 +2,10 @@
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/part-of: lockwarden
   name: lockpolicies.lockwarden.dev
@@ -280,6 +284,9 @@ spec:
                         enum:
                           - PrematureTakeover
                           - PrematureRecreation
+                          - HandedOn
+                          - DeadHolderTakeover
+                          - LockOfAnotherKind
                           - StaleRenewTime
                           - StrippedTiming
                           - StrippedRecord
@@ -355,7 +362,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn or EarlyRelease.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
                         maxLength: 316
                         type: string
                     required:
@@ -370,6 +377,21 @@ spec:
                   x-kubernetes-list-map-keys:
                     - type
                   x-kubernetes-list-type: map
+                lastValid:
+                  description: The last valid version. It stays in force while the policy is invalid, also after a restart.
+                  properties:
+                    generation:
+                      description: The generation of that version.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    spec:
+                      description: Its `spec`, as JSON.
+                      type: string
+                  required:
+                    - generation
+                    - spec
+                  type: object
                 locksMatched:
                   description: The number of locks that the policy applies to.
                   format: int64

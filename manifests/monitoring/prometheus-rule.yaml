@@ -16,12 +16,33 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: The API server does not ask lockwarden, so no takeover is refused.
+            summary: The API server does not ask lockwarden, so at most the stand-in protects locks.
             description:
               '{{ $labels.instance }} has not had its canary refused for two minutes: locks change hands
               unjudged. Look for `canary not proven` in its log, whose `remedy` says what to do. Electors go
               on working, so nothing of yours is down because of it.'
             runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennotcalled
+        - alert: LockwardenLockedOut
+          expr: max by (cluster) (lockwarden_locked_out_locks) > 0
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: A lock has no leader, because lockwarden refuses its candidates.
+            description:
+              The programs of {{ $value }} locks do no work. The first line of `lockwarden status` names the
+              lock and the policy. Correct the policy, or run `lockwarden suspend`.
+            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockedout
+        - alert: LockwardenSuspended
+          expr: max by (cluster, user, reason, until) (lockwarden_suspension_info) == 1
+          labels:
+            severity: warning
+          annotations:
+            summary: lockwarden is suspended, so no takeover is refused.
+            description:
+              '{{ $labels.user }} has suspended it until {{ $labels.until }}: {{ $labels.reason }}. Run
+              `lockwarden resume` when that reason no longer holds.'
+            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardensuspended
         - alert: LockwardenAbsent
           expr:
             group by (cluster) (last_over_time(lockwarden_ready[1d])) unless group by (cluster) (lockwarden_ready ==
@@ -33,8 +54,8 @@ spec:
             summary: No replica of lockwarden is ready, or none is scraped.
             description:
               Locks change hands unjudged, and where a policy fails closed nobody takes a lock. Look at the
-              pods (`kubectl -n lockwarden-system get pods`); if they are healthy, check that Prometheus can
-              reach their port 8080.
+              pods (`kubectl get pods -A -l app.kubernetes.io/name=lockwarden`); if they are healthy, check
+              that Prometheus can reach their port 8080.
             runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenabsent
         - alert: LockwardenReplicaNotReady
           expr: lockwarden_ready == 0
@@ -97,8 +118,7 @@ spec:
             summary: No replica of lockwarden leads.
             description:
               Reviews are answered, but nobody renews certificates or repairs the webhook configuration. Look
-              for `election` in the logs; the Lease is `lockwarden-system/lockwarden`. It can wait for the
-              morning.
+              for `election` in the logs; the Lease is named `lockwarden`. It can wait for the morning.
             runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennoleader
         - alert: LockwardenTwoLeaders
           expr: sum by (cluster) (leader_election_master_status{name="lockwarden"}) > 1
@@ -139,6 +159,17 @@ spec:
               minutes: their programs lead in turns and get little done. Look at the candidates: crash loops,
               API servers that are slow to answer, leases that are too short.'
             runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockflapping
+        - alert: LockwardenLockWithoutLeader
+          expr: max by (cluster) (lockwarden_leaderless_locks) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: A lock has lost its leader, and nobody takes it.
+            description:
+              '{{ $value }} locks have had no leader for five minutes, so their programs do no work.
+              `lockwarden diagnose -A` says which locks, why, and what to change.'
+            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockwithoutleader
         - alert: LockwardenWatchLag
           expr: |-
             histogram_quantile(0.9,

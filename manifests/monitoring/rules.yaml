@@ -12,11 +12,33 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The API server does not ask lockwarden, so no takeover is refused.
+          summary: The API server does not ask lockwarden, so at most the stand-in protects locks.
           description: >-
             {{ $labels.instance }} has not had its canary refused for two minutes: locks change hands unjudged. Look for `canary not proven`
             in its log, whose `remedy` says what to do. Electors go on working, so nothing of yours is down because of it.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennotcalled
+      - alert: LockwardenLockedOut
+        # LIMIT: longer than the 90 s for which one refusal counts, so a single refused write does not wake anybody.
+        expr: max by (cluster) (lockwarden_locked_out_locks) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A lock has no leader, because lockwarden refuses its candidates.
+          description: >-
+            The programs of {{ $value }} locks do no work. The first line of `lockwarden status` names the lock and the policy. Correct the
+            policy, or run `lockwarden suspend`.
+          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockedout
+      - alert: LockwardenSuspended
+        expr: max by (cluster, user, reason, until) (lockwarden_suspension_info) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: lockwarden is suspended, so no takeover is refused.
+          description: >-
+            {{ $labels.user }} has suspended it until {{ $labels.until }}: {{ $labels.reason }}. Run `lockwarden resume` when that reason no
+            longer holds.
+          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardensuspended
       - alert: LockwardenAbsent
         # A cluster counts for a day after its last sample. `absent` is for a lockwarden that was never scraped, or not for longer.
         expr: >-
@@ -29,7 +51,7 @@ groups:
           summary: No replica of lockwarden is ready, or none is scraped.
           description: >-
             Locks change hands unjudged, and where a policy fails closed nobody takes a lock. Look at the pods
-            (`kubectl -n lockwarden-system get pods`); if they are healthy, check that Prometheus can reach their port 8080.
+            (`kubectl get pods -A -l app.kubernetes.io/name=lockwarden`); if they are healthy, check that Prometheus can reach their port 8080.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenabsent
       - alert: LockwardenReplicaNotReady
         expr: lockwarden_ready == 0
@@ -93,7 +115,7 @@ groups:
           summary: No replica of lockwarden leads.
           description: >-
             Reviews are answered, but nobody renews certificates or repairs the webhook configuration. Look for `election` in the logs; the
-            Lease is `lockwarden-system/lockwarden`. It can wait for the morning.
+            Lease is named `lockwarden`. It can wait for the morning.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennoleader
       - alert: LockwardenTwoLeaders
         # LIMIT: replicas are scraped at different times, so two leaders may appear for one interval after an election.
@@ -133,6 +155,17 @@ groups:
             {{ $value }} locks of kind {{ $labels.kind }} changed hands four times or more within ten minutes: their programs lead in turns
             and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockflapping
+      - alert: LockwardenLockWithoutLeader
+        expr: max by (cluster) (lockwarden_leaderless_locks) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A lock has lost its leader, and nobody takes it.
+          description: >-
+            {{ $value }} locks have had no leader for five minutes, so their programs do no work. `lockwarden diagnose -A` says which
+            locks, why, and what to change.
+          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockwithoutleader
       - alert: LockwardenWatchLag
         # LIMIT: the tolerance is one second. If the watch lags more, expiry becomes uncertain, and uncertain takeovers are allowed.
         expr: |-

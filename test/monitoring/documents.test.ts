@@ -1,9 +1,11 @@
-/** docs/metrics.md has every metric that the program exports, with its type and labels, and no other. */
+/** docs/metrics.md has each of lockwarden’s own metrics, with its type and labels, and no other. */
 import { describe, expect, it } from 'vitest';
 import { files, read } from '../style/tree.ts';
 import { exported } from './exported.ts';
 
 const metrics = await exported();
+/** The others come from prom-client, which documents them. */
+const own = metrics.filter(({ name }) => !/^(process|nodejs)_/u.test(name));
 const rows = read('docs/metrics.md')
   .split('\n')
   .map((line) => line.split('|').map((cell) => cell.trim()))
@@ -11,12 +13,12 @@ const rows = read('docs/metrics.md')
 const unquoted = (text = ''): string[] => [...text.matchAll(/`(\w+)`/gu)].map(([, word]) => word ?? '');
 
 describe('docs/metrics.md', () => {
-  it('has every metric with its type and labels, once, and no other', () => {
+  it('has each of lockwarden’s own metrics with its type and labels, once, and no other', () => {
     const documented = rows.map(
       ([, name, type, labels]) => `${unquoted(name).join()} ${type ?? ''} ${unquoted(labels).sort().join()}`,
     );
-    const real = metrics.map(({ name, type, labels }) => `${name} ${type} ${[...labels].sort().join()}`);
-    expect(documented.length).toBeGreaterThan(60);
+    const real = own.map(({ name, type, labels }) => `${name} ${type} ${[...labels].sort().join()}`);
+    expect(documented.length).toBeGreaterThan(45);
     expect(documented.sort()).toEqual(real.sort());
   });
 
@@ -29,9 +31,7 @@ describe('docs/metrics.md', () => {
 
   it('says what values each label of lockwarden’s own metrics has', () => {
     const [, values = ''] = read('docs/metrics.md').split('## Values of labels');
-    const labels = metrics
-      .filter(({ name }) => /^lockwarden|^leader/u.test(name))
-      .flatMap((each) => each.labels);
+    const labels = own.flatMap((each) => each.labels);
     expect([...new Set(labels)].filter((label) => !values.includes(`| \`${label}\` |`))).toEqual([]);
   });
 });

@@ -58,6 +58,8 @@ export const healthy: Samples = {
   [refused('PrematureTakeover')]: '0+0.2x300',
   [refused('LiveLockDeleted')]: steady(0),
   'lockwarden_flapping_locks{kind="Lease", instance="a"}': steady(0),
+  'lockwarden_leaderless_locks{instance="a"}': steady(0),
+  'lockwarden_locked_out_locks{instance="a"}': steady(0),
   'lockwarden_watch_connected{kind="Lease", instance="a"}': steady(1),
   'lockwarden_watch_last_event_age_seconds{kind="Lease", instance="a"}': steady(55),
   'lockwarden_admission_unjudged_total{cause="late", instance="a"}': steady(0),
@@ -80,6 +82,30 @@ export const cases: readonly Case[] = [
     moments: [
       { at: 31, fires: [] },
       { at: 33, fires: ['LockwardenNotCalled'] },
+    ],
+  },
+  {
+    title: 'a lock whose candidates are refused again and again',
+    changed: { 'lockwarden_locked_out_locks{instance="b"}': then(0, 60, 1) },
+    moments: [
+      { at: 31, fires: [] },
+      { at: 33, fires: ['LockwardenLockedOut'] },
+    ],
+  },
+  {
+    title: 'one refused write to a free lock',
+    changed: { 'lockwarden_locked_out_locks{instance="b"}': '0x59 1x2 0x200' },
+    moments: [31, 32, 33].map((at) => ({ at, fires: [] })),
+  },
+  {
+    title: 'a suspension',
+    changed: {
+      'lockwarden_suspension_info{user="alex", reason="INC-42", until="somebody resumes", instance="a"}':
+        '_x60 1x200',
+    },
+    moments: [
+      { at: 29, fires: [] },
+      { at: 31, fires: ['LockwardenSuspended'] },
     ],
   },
   {
@@ -216,6 +242,15 @@ export const cases: readonly Case[] = [
       { at: 15, fires: [] },
       { at: 34, fires: [] },
       { at: 36, fires: ['LockwardenLockFlapping'] },
+    ],
+  },
+  {
+    title: 'a lock that is without a leader for a short time, and then for long',
+    changed: { 'lockwarden_leaderless_locks{instance="a"}': '0x19 1x6 0x32 1x200' },
+    moments: [
+      { at: 13, fires: [] },
+      { at: 34, fires: [] },
+      { at: 36, fires: ['LockwardenLockWithoutLeader'] },
     ],
   },
   {

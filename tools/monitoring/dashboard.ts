@@ -185,11 +185,12 @@ const rows: readonly Row[] = [
     panels: [
       graph(
         'Locks',
-        'Tracked locks, held locks and distinct holders.',
+        'Tracked locks, held locks, distinct holders, and what a theft would meet.',
         'short',
         query(`max by (kind) (lockwarden_tracked_locks{${selector}})`, '{{kind}}: seen'),
         query(`max by (kind) (lockwarden_held_locks{${selector}})`, '{{kind}}: held'),
         query(`max by (kind) (lockwarden_lock_holders{${selector}})`, '{{kind}}: holders'),
+        query(`max by (state) (lockwarden_locks_by_protection{${selector}}) > 0`, 'a theft meets: {{state}}'),
       ),
       graph(
         'Watch lag',
@@ -209,6 +210,16 @@ const rows: readonly Row[] = [
         'By kind.',
         'short',
         query(`max by (kind) (lockwarden_flapping_locks{${selector}})`, '{{kind}}'),
+      ),
+      graph(
+        'Lost leaders',
+        'Incidents by cause, and locks that have no leader now. `lockwarden diagnose -A` has the details.',
+        'short',
+        query(
+          `max by (cause) (increase(lockwarden_incidents_total{${selector}}[$__rate_interval])) > 0`,
+          '{{cause}}',
+        ),
+        query(`max(lockwarden_leaderless_locks{${selector}})`, 'locks without a leader'),
       ),
       graph(
         'Shared facts',

@@ -1,11 +1,12 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 {{- if .Values.certManager }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: lockwarden-ca
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   commonName: lockwarden-ca
   duration: 8760h
@@ -30,11 +31,11 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   name: lockwarden-tls
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   dnsNames:
-    - lockwarden.lockwarden-system.svc
-    - lockwarden.lockwarden-system.svc.cluster.local
+    - lockwarden.{{ $namespace }}.svc
+    - lockwarden.{{ $namespace }}.svc.cluster.local
   duration: 720h
   issuerRef:
     group: cert-manager.io

@@ -1,4 +1,5 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -15,12 +16,14 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: lockwarden
-    namespace: lockwarden-system
+    namespace: {{ $namespace | quote }}
 {{- if .Values.failover }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
+  labels:
+    app.kubernetes.io/part-of: lockwarden
   name: lockwarden-fence-reader
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -29,13 +32,15 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: lockwarden
-    namespace: lockwarden-system
+    namespace: {{ $namespace | quote }}
 {{- end }}
 {{- if .Values.fences }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
+  labels:
+    app.kubernetes.io/part-of: lockwarden
   name: lockwarden-fences
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -44,13 +49,15 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: lockwarden
-    namespace: lockwarden-system
+    namespace: {{ $namespace | quote }}
 {{- end }}
 {{- if .Values.readApi }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
+  labels:
+    app.kubernetes.io/part-of: lockwarden
   name: lockwarden-read-api
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -59,5 +66,5 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: lockwarden
-    namespace: lockwarden-system
+    namespace: {{ $namespace | quote }}
 {{- end }}

@@ -1,4 +1,5 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -60,6 +61,13 @@ rules:
       - ""
     resources:
       - namespaces
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - ""
+    resources:
+      - serviceaccounts
     verbs:
       - list
       - watch
@@ -126,11 +134,21 @@ rules:
       - get
       - list
       - watch
+  - apiGroups:
+      - rbac.authorization.k8s.io
+    resourceNames:
+      - lockwarden
+    resources:
+      - clusterrolebindings
+    verbs:
+      - get
 {{- if .Values.failover }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  labels:
+    app.kubernetes.io/part-of: lockwarden
   name: lockwarden-failover
 rules:
   - apiGroups:
@@ -145,6 +163,8 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  labels:
+    app.kubernetes.io/part-of: lockwarden
   name: lockwarden-fence-reader
 rules:
   - apiGroups:
@@ -160,6 +180,8 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  labels:
+    app.kubernetes.io/part-of: lockwarden
   name: lockwarden-fences
 rules:
   - apiGroups:
@@ -191,6 +213,8 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  labels:
+    app.kubernetes.io/part-of: lockwarden
   name: lockwarden-read-api
 rules:
   - apiGroups:
@@ -216,6 +240,8 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  labels:
+    app.kubernetes.io/part-of: lockwarden
   name: lockwarden-review-reader
 rules:
   - apiGroups:

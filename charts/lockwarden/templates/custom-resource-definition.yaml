@@ -1,10 +1,14 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
+{{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
@@ -204,6 +208,9 @@ spec:
                             enum:
                               - PrematureTakeover
                               - PrematureRecreation
+                              - HandedOn
+                              - DeadHolderTakeover
+                              - LockOfAnotherKind
                               - StaleRenewTime
                               - StrippedTiming
                               - StrippedRecord
@@ -391,6 +398,9 @@ spec:
                         enum:
                           - PrematureTakeover
                           - PrematureRecreation
+                          - HandedOn
+                          - DeadHolderTakeover
+                          - LockOfAnotherKind
                           - StaleRenewTime
                           - StrippedTiming
                           - StrippedRecord
@@ -469,7 +479,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn or EarlyRelease.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
                         maxLength: 316
                         type: string
                     required:
@@ -484,6 +494,21 @@ spec:
                   x-kubernetes-list-map-keys:
                     - type
                   x-kubernetes-list-type: map
+                lastValid:
+                  description: The last valid version. It stays in force while the policy is invalid, also after a restart.
+                  properties:
+                    generation:
+                      description: The generation of that version.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    spec:
+                      description: Its `spec`, as JSON.
+                      type: string
+                  required:
+                    - generation
+                    - spec
+                  type: object
                 locksMatched:
                   description: The number of locks that the policy applies to.
                   format: int64
@@ -507,12 +532,16 @@ spec:
       storage: true
       subresources:
         status: {}
+{{- end }}
+{{- if dig "crds" "enabled" true .Values.AsMap }}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
@@ -763,6 +792,9 @@ spec:
                         enum:
                           - PrematureTakeover
                           - PrematureRecreation
+                          - HandedOn
+                          - DeadHolderTakeover
+                          - LockOfAnotherKind
                           - StaleRenewTime
                           - StrippedTiming
                           - StrippedRecord
@@ -836,7 +868,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn or EarlyRelease.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
                         maxLength: 316
                         type: string
                     required:
@@ -851,6 +883,21 @@ spec:
                   x-kubernetes-list-map-keys:
                     - type
                   x-kubernetes-list-type: map
+                lastValid:
+                  description: The last valid version. It stays in force while the policy is invalid, also after a restart.
+                  properties:
+                    generation:
+                      description: The generation of that version.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    spec:
+                      description: Its `spec`, as JSON.
+                      type: string
+                  required:
+                    - generation
+                    - spec
+                  type: object
                 locksMatched:
                   description: The number of locks that the policy applies to.
                   format: int64
@@ -874,13 +921,17 @@ spec:
       storage: true
       subresources:
         status: {}
+{{- end }}
+{{- if dig "crds" "enabled" true .Values.AsMap }}
 {{- if .Values.fences }}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/part-of: lockwarden
   name: lockfences.lockwarden.dev
@@ -1034,7 +1085,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn or EarlyRelease.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
                         maxLength: 316
                         type: string
                     required:
@@ -1062,4 +1113,5 @@ spec:
       storage: true
       subresources:
         status: {}
+{{- end }}
 {{- end }}

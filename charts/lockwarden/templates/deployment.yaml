@@ -1,4 +1,5 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -8,9 +9,11 @@ metadata:
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
   name: lockwarden
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
-{{- if .Values.ha }}
+{{- if include "lockwarden.replicaCount" . }}
+  replicas: {{ include "lockwarden.replicaCount" . }}
+{{- else if .Values.ha }}
   replicas: 3
 {{- else }}
   replicas: 2
@@ -34,10 +37,19 @@ spec:
     metadata:
       annotations:
         kubectl.kubernetes.io/default-container: lockwarden
+{{- range $key, $value := omit (.Values.podAnnotations | default dict) "kubectl.kubernetes.io/default-container" }}
+        {{ $key | quote }}: {{ $value | quote }}
+{{- end }}
       labels:
         app.kubernetes.io/component: webhook
         app.kubernetes.io/name: lockwarden
+{{- range $key, $value := omit (.Values.podLabels | default dict) "app.kubernetes.io/component" "app.kubernetes.io/name" }}
+        {{ $key | quote }}: {{ $value | quote }}
+{{- end }}
     spec:
+{{- with .Values.affinity }}
+      affinity: {{- toYaml . | nindent 8 }}
+{{- else }}
       affinity:
         podAntiAffinity:
 {{- if .Values.ha }}
@@ -58,10 +70,14 @@ spec:
                 topologyKey: kubernetes.io/hostname
               weight: 100
 {{- end }}
+{{- end }}
       automountServiceAccountToken: true
-      {{- with pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- with .Values.imagePullSecrets | default (.Values.global).imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+{{- end }}
+{{- with pick .Values "nodeSelector" "tolerations" }}
       {{- toYaml . | nindent 6 }}
-      {{- end }}
+{{- end }}
       containers:
         - args:
             - serve
@@ -76,11 +92,17 @@ spec:
 {{- if .Values.readApi }}
             - --read-port=9444
 {{- end }}
+{{- if and .Values.auditOnly (not (include "lockwarden.ownsNamespace" .)) }}
+            - --enforcement=Audit
+{{- end }}
+{{- range .Values.extraArgs }}
+            - {{ . | quote }}
+{{- end }}
           env:
-            {{- range $name, $value := .Values.env }}
+{{- range $name, $value := .Values.env }}
             - name: {{ $name }}
               value: {{ $value | quote }}
-            {{- end }}
+{{- end }}
 {{- if .Values.hostNetwork }}
             - name: LOCKWARDEN_PORT
               value: "19443"
@@ -95,8 +117,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-          image: {{ include "lockwarden.image" . }}
-          imagePullPolicy: IfNotPresent
+          image: {{ include "lockwarden.image" . | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy | default "IfNotPresent" }}
           livenessProbe:
             failureThreshold: 6
             httpGet:
@@ -134,12 +156,16 @@ spec:
               port: health
             periodSeconds: 2
             timeoutSeconds: 2
+{{- with .Values.resources }}
+          resources: {{- toYaml . | nindent 12 }}
+{{- else }}
           resources:
             limits:
               memory: 512Mi
             requests:
               cpu: 100m
               memory: 128Mi
+{{- end }}
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -160,7 +186,9 @@ spec:
 {{- if .Values.hostNetwork }}
       hostNetwork: true
 {{- end }}
-      priorityClassName: system-cluster-critical
+{{- with (include "lockwarden.priorityClassName" .) }}
+      priorityClassName: {{ . | quote }}
+{{- end }}
       securityContext:
 {{- if not .Values.openshift }}
         runAsGroup: 65532
@@ -173,6 +201,9 @@ spec:
           type: RuntimeDefault
       serviceAccountName: lockwarden
       terminationGracePeriodSeconds: 110
+{{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{- toYaml . | nindent 8 }}
+{{- else }}
       topologySpreadConstraints:
         - labelSelector:
             matchLabels:
@@ -183,3 +214,4 @@ spec:
           maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
+{{- end }}

@@ -1,11 +1,12 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 {{- if .Values.certManager }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: lockwarden
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   ca:
     secretName: lockwarden-ca
@@ -16,7 +17,7 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   name: lockwarden-selfsigned
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   selfSigned: {}
 {{- end }}

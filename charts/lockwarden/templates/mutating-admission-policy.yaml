@@ -1,11 +1,14 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 {{- if .Values.mutatingAnchor }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
   annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/component: anchor
     app.kubernetes.io/managed-by: lockwarden

@@ -1,5 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
-{{- if ne .Release.Namespace "lockwarden-system" }}
+{{- $namespace := include "lockwarden.namespace" . }}
+{{- if include "lockwarden.ownsNamespace" . }}
 ---
 apiVersion: v1
 kind: Namespace
@@ -21,7 +22,5 @@ metadata:
     pod-security.kubernetes.io/enforce-version: v1.30
     pod-security.kubernetes.io/warn: restricted
     pod-security.kubernetes.io/warn-version: latest
-  name: lockwarden-system
-{{- else if .Values.auditOnly }}
-{{- fail "auditOnly is a label of the namespace: install into another one, such as default, or label lockwarden-system yourself (docs/install.md)" }}
+  name: {{ $namespace | quote }}
 {{- end }}

@@ -1,4 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
+{{- if dig "networkPolicy" "enabled" true .Values.AsMap }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -8,10 +10,14 @@ metadata:
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
   name: lockwarden
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   egress:
     - ports:
+{{- range (.Values.networkPolicy).apiServerPorts }}
+        - port: {{ int . }}
+          protocol: TCP
+{{- else }}
         - port: 443
           protocol: TCP
         - port: 6443
@@ -20,6 +26,7 @@ spec:
           protocol: TCP
         - port: 16443
           protocol: TCP
+{{- end }}
     - ports:
         - port: 53
           protocol: UDP
@@ -33,6 +40,9 @@ spec:
     - ports:
         - port: 9443
           protocol: TCP
+{{- with (.Values.networkPolicy).webhookFrom }}
+      from: {{- toYaml . | nindent 8 }}
+{{- end }}
     - from:
         - podSelector: {}
         - namespaceSelector:
@@ -57,3 +67,4 @@ spec:
   policyTypes:
     - Ingress
     - Egress
+{{- end }}

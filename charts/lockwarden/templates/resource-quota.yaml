@@ -1,4 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
+{{- if hasPrefix "system-" (include "lockwarden.priorityClassName" .) }}
 ---
 apiVersion: v1
 kind: ResourceQuota
@@ -8,13 +10,14 @@ metadata:
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
   name: lockwarden-critical-pods
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   hard:
-    pods: "20"
+    pods: 1M
   scopeSelector:
     matchExpressions:
       - operator: In
         scopeName: PriorityClass
         values:
-          - system-cluster-critical
+          - {{ (include "lockwarden.priorityClassName" .) }}
+{{- end }}

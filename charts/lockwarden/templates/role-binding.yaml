@@ -1,4 +1,5 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -8,7 +9,7 @@ metadata:
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
   name: lockwarden
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -16,4 +17,4 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: lockwarden
-    namespace: lockwarden-system
+    namespace: {{ $namespace | quote }}

@@ -1,4 +1,5 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -8,7 +9,7 @@ metadata:
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
   name: lockwarden
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 rules:
   - apiGroups:
       - ""
@@ -79,8 +80,35 @@ rules:
       - watch
       - update
   - apiGroups:
+      - rbac.authorization.k8s.io
+    resourceNames:
+      - lockwarden-suspended
+    resources:
+      - rolebindings
+    verbs:
+      - list
+      - watch
+      - delete
+  - apiGroups:
       - coordination.k8s.io
     resources:
       - leases
     verbs:
       - create
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-suspended
+  namespace: {{ $namespace | quote }}
+rules:
+  - apiGroups:
+      - lockwarden.dev
+    resources:
+      - suspensions
+    verbs:
+      - use

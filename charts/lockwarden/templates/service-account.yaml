@@ -1,4 +1,5 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 ---
 apiVersion: v1
 automountServiceAccountToken: false
@@ -9,4 +10,4 @@ metadata:
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
   name: lockwarden
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}

@@ -1,11 +1,17 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
-{{- if .Values.serviceMonitor }}
+{{- $namespace := include "lockwarden.namespace" . }}
+{{- if (include "lockwarden.serviceMonitor" . | fromYaml).enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+{{- range $key, $value := omit ((include "lockwarden.serviceMonitor" . | fromYaml).labels | default dict) "app.kubernetes.io/name" }}
+    {{ $key | quote }}: {{ $value | quote }}
+{{- end }}
   name: lockwarden
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   endpoints:
     - interval: 30s

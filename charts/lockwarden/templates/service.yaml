@@ -1,4 +1,5 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 ---
 apiVersion: v1
 kind: Service
@@ -8,7 +9,7 @@ metadata:
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
   name: lockwarden
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   ports:
     - name: webhook
@@ -28,7 +29,7 @@ metadata:
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
   name: lockwarden-metrics
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   clusterIP: None
   ports:
@@ -46,7 +47,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: lockwarden-review
-  namespace: lockwarden-system
+  namespace: {{ $namespace | quote }}
 spec:
   ports:
     - name: review

@@ -1,10 +1,13 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
     helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/component: anchor
     app.kubernetes.io/managed-by: lockwarden
@@ -107,11 +110,13 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  labels:
+    app.kubernetes.io/part-of: lockwarden
   name: lockwarden-release-only
 spec:
   failurePolicy: Fail
   matchConditions:
-    - expression: request.userInfo.username == 'system:serviceaccount:lockwarden-system:lockwarden' && request.namespace != 'lockwarden-system'
+    - expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':lockwarden') && request.userInfo.username != 'system:serviceaccount:' + request.namespace + ':lockwarden'
       name: lockwarden-elsewhere
   matchConstraints:
     resourceRules:

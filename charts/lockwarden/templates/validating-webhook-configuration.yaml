@@ -1,4 +1,5 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
+{{- $namespace := include "lockwarden.namespace" . }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration

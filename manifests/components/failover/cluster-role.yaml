@@ -3,6 +3,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: lockwarden-failover
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]

@@ -3,6 +3,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: lockwarden-fence-reader
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 rules:
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
@@ -12,6 +14,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: lockwarden-fence-reader
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

@@ -4,6 +4,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: lockwarden-release-only
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -14,8 +16,10 @@ spec:
         resources: [leases]
   matchConditions:
     - name: lockwarden-elsewhere
+      # No namespace is named, because kustomize could not change it here, and the policy would silently stop matching.
       expression: >-
-        request.userInfo.username == 'system:serviceaccount:lockwarden-system:lockwarden' && request.namespace != 'lockwarden-system'
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':lockwarden')
+        && request.userInfo.username != 'system:serviceaccount:' + request.namespace + ':lockwarden'
   validations:
     - message: lockwarden's account may release a held Lease, and change nothing else
       # The holder becomes empty and not null: clients for .NET take a Lease without a holder for missing, and never take it again.
@@ -31,6 +35,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: lockwarden-release-only
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 spec:
   policyName: lockwarden-release-only
   validationActions: [Deny]

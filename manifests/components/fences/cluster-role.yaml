@@ -2,6 +2,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: lockwarden-fences
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 rules:
   # RBAC cannot limit `create` and `list` to names. lockwarden changes only what it has made itself.
   - apiGroups: [admissionregistration.k8s.io]
@@ -18,6 +20,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: lockwarden-fences
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

@@ -2,6 +2,10 @@
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/part-of: lockwarden
   name: lockfences.lockwarden.dev
@@ -163,7 +167,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn or EarlyRelease.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
                         maxLength: 316
                         type: string
                     required:

@@ -4,6 +4,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: lockwarden-read-api
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 rules:
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -18,6 +20,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: lockwarden-read-api
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -33,6 +37,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: lockwarden-review-reader
+  labels:
+    app.kubernetes.io/part-of: lockwarden
 rules:
   - apiGroups: [review.lockwarden.dev]
     resources: [rejections]

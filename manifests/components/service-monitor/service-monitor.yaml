@@ -3,6 +3,8 @@ kind: ServiceMonitor
 metadata:
   name: lockwarden
   namespace: lockwarden-system
+  labels:
+    app.kubernetes.io/name: lockwarden
 spec:
   selector:
     matchLabels:

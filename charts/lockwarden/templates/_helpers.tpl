@@ -1,0 +1,75 @@
+{{- /* Not empty if the object that `lookup` found belongs to this release. The argument is (list $ OBJECT). */ -}}
+{{- define "lockwarden.isOfRelease" -}}
+{{- $release := (first .).Release -}}
+{{- $annotations := dig "metadata" "annotations" dict (last .) -}}
+{{- if and (eq (get $annotations "meta.helm.sh/release-name") $release.Name) (eq (get $annotations "meta.helm.sh/release-namespace") $release.Namespace) -}}
+true
+{{- end -}}
+{{- end -}}
+
+{{- /*
+The namespace of the replicas. An existing release stays where it is, because its certificates are there: earlier charts installed into
+lockwarden-system, whatever the namespace of the release. Locks in this namespace are not judged, so `default` is never chosen by itself.
+*/ -}}
+{{- define "lockwarden.namespace" -}}
+{{- $binding := lookup "rbac.authorization.k8s.io/v1" "ClusterRoleBinding" "" "lockwarden" -}}
+{{- $installed := "" -}}
+{{- if include "lockwarden.isOfRelease" (list . $binding) -}}
+{{- range $binding.subjects -}}
+{{- $installed = $installed | default .namespace -}}
+{{- end -}}
+{{- end -}}
+{{- $override := .Values.namespaceOverride -}}
+{{- if and $installed $override (ne $installed $override) -}}
+{{- fail (printf "lockwarden runs in the namespace %s, and an upgrade cannot move it to %s: uninstall it first (docs/install.md#uninstall)" $installed $override) -}}
+{{- end -}}
+{{- coalesce $override $installed (ternary "lockwarden-system" .Release.Namespace (eq .Release.Namespace "default")) -}}
+{{- end -}}
+
+{{- /*
+Not empty if the chart creates, labels and deletes the namespace. It never takes one that others may use. Without a cluster to ask, as under
+`helm template`, only lockwarden-system is known to be lockwarden's alone.
+*/ -}}
+{{- define "lockwarden.ownsNamespace" -}}
+{{- $namespace := include "lockwarden.namespace" . -}}
+{{- if ne $namespace .Release.Namespace -}}
+{{- $existing := lookup "v1" "Namespace" "" $namespace -}}
+{{- if $existing -}}
+{{- include "lockwarden.isOfRelease" (list . $existing) -}}
+{{- else if or (eq $namespace "lockwarden-system") (lookup "v1" "Namespace" "" "kube-system") -}}
+true
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* As in container runtimes, the first part of a repository is a registry if it has a dot or a port, or is localhost. */ -}}
+{{- define "lockwarden.image" -}}
+{{- $repository := .Values.image.repository -}}
+{{- with (.Values.global).imageRegistry -}}
+{{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") -}}
+{{- end -}}
+{{- with .Values.image -}}
+{{ $repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
+{{- end -}}
+{{- end -}}
+
+{{- /* Empty unless the value is set. Zero counts as set. */ -}}
+{{- define "lockwarden.replicaCount" -}}
+{{- if not (kindIs "invalid" .Values.replicaCount) -}}
+{{- $count := int .Values.replicaCount -}}
+{{- if and .Values.ha (has $count (list 1 2)) -}}
+{{- fail "ha needs a replicaCount of 3 or more: its PodDisruptionBudget keeps two replicas running, and would block every drain" -}}
+{{- end -}}
+{{- $count -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "lockwarden.priorityClassName" -}}
+{{- dig "priorityClassName" "system-cluster-critical" .Values.AsMap -}}
+{{- end -}}
+
+{{- /* The value as a map in YAML. `serviceMonitor: true` is short for `serviceMonitor: { enabled: true }`. */ -}}
+{{- define "lockwarden.serviceMonitor" -}}
+{{- $value := .Values.serviceMonitor -}}
+{{- toYaml (ternary $value (dict "enabled" $value) (kindIs "map" $value)) -}}
+{{- end -}}

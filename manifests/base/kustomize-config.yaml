@@ -1,0 +1,4 @@
+# Makes `namespace:` in your kustomization reach the fields that kustomize does not know by itself.
+namespace:
+  - kind: FlowSchema
+    path: spec/rules/subjects/serviceAccount/namespace

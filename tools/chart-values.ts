@@ -1,0 +1,139 @@
+/**
+ * Puts the chart's values into the templates that tools/chart.ts makes from the manifests.
+ *
+ * INVARIANT: a value that is missing leaves the manifests as they are. `helm upgrade --reuse-values` does not bring the defaults of values
+ * that the earlier chart did not have.
+ */
+
+type Edit = (text: string) => string;
+
+/** The template of the object `KIND/NAME`, with the values and the namespace. */
+export function withValues(key: string, text: string): string {
+  const [kind = ''] = key.split('/');
+  return (edits[key] ?? edits[kind] ?? [])
+    .reduce((edited, edit) => edit(edited), text)
+    .replaceAll(/(?<=: )lockwarden-system$/gm, '{{ $namespace | quote }}')
+    .replaceAll('lockwarden-system', '{{ $namespace }}');
+}
+
+/** Each replacement must match, so that a change of the manifests cannot drop a value. */
+function replacing(pattern: RegExp, replacement: (found: string) => string): Edit {
+  return (text) => {
+    if (!pattern.test(text)) throw new Error(`the chart finds no ${String(pattern)} in:\n${text}`);
+    return text.replace(pattern, replacement);
+  };
+}
+
+function onlyIf(condition: string): Edit {
+  return (text) => `{{- if ${condition} }}\n${text}{{- end }}\n`;
+}
+
+/** The line of a key and all lines below it, with the `if` blocks of components among them. */
+function block(indent: number, key: string): RegExp {
+  const deeper = ` {${indent + 1},}.*\\n`;
+  return new RegExp(
+    `^ {${indent}}${key}:\\n(?:${deeper}|\\{\\{- if .*\\n${deeper}|\\{\\{- (?:else|end).*\\n)*`,
+    'm',
+  );
+}
+
+/** Replaces a block by a value, if that is not empty. */
+function overridden(indent: number, key: string, value = `.Values.${key}`): Edit {
+  const pad = ' '.repeat(indent);
+  const own = `${pad}${key}: {{- toYaml . | nindent ${indent + 2} }}`;
+  return replacing(
+    block(indent, key),
+    (found) => `{{- with ${value} }}\n${own}\n{{- else }}\n${found}{{- end }}\n`,
+  );
+}
+
+/** Adds a value's entries to a map of texts. The entries of the manifests win, because selectors rely on them. */
+function extended(indent: number, key: string, value: string): Edit {
+  const pad = ' '.repeat(indent + 2);
+  return replacing(block(indent, key), (found) => {
+    const taken = [...found.matchAll(/^ +(\S+): /gm)].map(([, name]) => JSON.stringify(name)).join(' ');
+    const range = `{{- range $key, $value := omit (${value} | default dict) ${taken} }}`;
+    return `${found}${range}\n${pad}{{ $key | quote }}: {{ $value | quote }}\n{{- end }}\n`;
+  });
+}
+
+const priorityClass = '(include "lockwarden.priorityClassName" .)';
+
+const deployment: readonly Edit[] = [
+  replacing(
+    /^\{\{- if .Values.ha \}\}\n {2}replicas/m,
+    (found) => `{{- if include "lockwarden.replicaCount" . }}
+  replicas: {{ include "lockwarden.replicaCount" . }}
+${found.replace('if', 'else if')}`,
+  ),
+  extended(6, 'annotations', '.Values.podAnnotations'),
+  extended(6, 'labels', '.Values.podLabels'),
+  overridden(6, 'affinity'),
+  overridden(6, 'topologySpreadConstraints'),
+  overridden(10, 'resources'),
+  replacing(/image: .*/, () => 'image: {{ include "lockwarden.image" . | quote }}'),
+  replacing(/(?<=imagePullPolicy: ).*/, (found) => `{{ .Values.image.pullPolicy | default "${found}" }}`),
+  replacing(
+    /^ {6}priorityClassName: .*/m,
+    () => `{{- with ${priorityClass} }}\n      priorityClassName: {{ . | quote }}\n{{- end }}`,
+  ),
+  replacing(
+    /^ {10}env:\n/m,
+    (found) => `{{- if and .Values.auditOnly (not (include "lockwarden.ownsNamespace" .)) }}
+            - --enforcement=Audit
+{{- end }}
+{{- range .Values.extraArgs }}
+            - {{ . | quote }}
+{{- end }}
+${found}{{- range $name, $value := .Values.env }}
+            - name: {{ $name }}
+              value: {{ $value | quote }}
+{{- end }}
+`,
+  ),
+  replacing(
+    /^ {6}containers:\n/m,
+    (found) => `{{- with .Values.imagePullSecrets | default (.Values.global).imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+{{- end }}
+{{- with pick .Values "nodeSelector" "tolerations" }}
+      {{- toYaml . | nindent 6 }}
+{{- end }}
+${found}`,
+  ),
+];
+
+const networkPolicy: readonly Edit[] = [
+  replacing(
+    /(?<=^ {2}egress:\n {4}- ports:\n)(?: {8}.*\n)+/m,
+    (found) => `{{- range (.Values.networkPolicy).apiServerPorts }}
+        - port: {{ int . }}
+          protocol: TCP
+{{- else }}
+${found}{{- end }}
+`,
+  ),
+  replacing(
+    /(?<=^ {2}ingress:\n {4}- ports:\n)(?: {8}.*\n)+/m,
+    (found) => `${found}{{- with (.Values.networkPolicy).webhookFrom }}
+      from: {{- toYaml . | nindent 8 }}
+{{- end }}
+`,
+  ),
+  onlyIf('dig "networkPolicy" "enabled" true .Values.AsMap'),
+];
+
+/** By `KIND/NAME`, or by kind. */
+const edits: Readonly<Record<string, readonly Edit[]>> = {
+  Namespace: [onlyIf('include "lockwarden.ownsNamespace" .')],
+  CustomResourceDefinition: [onlyIf('dig "crds" "enabled" true .Values.AsMap')],
+  Deployment: deployment,
+  NetworkPolicy: networkPolicy,
+  ResourceQuota: [
+    replacing(/- system-cluster-critical/, () => `- {{ ${priorityClass} }}`),
+    onlyIf(`hasPrefix "system-" ${priorityClass}`),
+  ],
+  ServiceMonitor: [extended(2, 'labels', '(include "lockwarden.serviceMonitor" . | fromYaml).labels')],
+  PrometheusRule: [extended(2, 'labels', '.Values.prometheusRule.labels')],
+  'ConfigMap/lockwarden-dashboard': [overridden(2, 'labels', '.Values.dashboard.labels')],
+};

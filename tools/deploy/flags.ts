@@ -1,0 +1,66 @@
+/** The command line of `npm run deploy`. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { namespaceOf } from '../../src/config.ts';
+import { root } from '../render.ts';
+
+export interface DeployOptions {
+  /** The repository of the image, without a tag. */
+  readonly repository: string;
+  /** The kind cluster to load the image into; null: it is pushed. */
+  readonly kind: string | null;
+  readonly context: string | null;
+  /** Null: where lockwarden is installed, else lockwarden-system. */
+  readonly namespace: string | null;
+  readonly components: readonly string[];
+  readonly print: boolean;
+}
+
+interface Flags {
+  readonly registry?: string;
+  readonly kind?: string;
+  readonly context?: string;
+  readonly namespace?: string;
+  readonly component?: readonly string[];
+  readonly auditOnly?: true;
+  readonly print?: true;
+}
+
+/** @throws CommanderError after printing the help or what is wrong; LockwardenError `UsageInvalid` */
+export function deployOptionsOf(args: readonly string[]): DeployOptions {
+  const components = readdirSync(join(root, 'manifests/components'));
+  const command = new Command('npm run deploy --')
+    .description('Build the image of this checkout, bring it to a cluster, and install lockwarden with it.')
+    .option('--registry <prefix>', 'push the image as PREFIX/lockwarden', registryOf)
+    .addOption(
+      new Option('--kind [cluster]', 'load it into a kind cluster instead')
+        .preset('kind')
+        .conflicts('registry'),
+    )
+    .option('--audit-only', 'record violations, and refuse none')
+    .addOption(new Option('--component <names...>', 'folders of manifests/components').choices(components))
+    .option('-n, --namespace <name>', 'by default where lockwarden is installed, else lockwarden-system')
+    .option('--context <name>', 'by default the current one, or that of the kind cluster')
+    .option('--print', 'print the manifests instead of applying them')
+    .exitOverride()
+    .parse(args, { from: 'user' });
+  const flags = command.opts<Flags>();
+  const { registry, kind = null } = flags;
+  if (registry === undefined && kind === null) command.error('error: give --registry PREFIX or --kind');
+  const chosen = [...(flags.component ?? []), ...(flags.auditOnly ? ['audit-only'] : [])];
+  return {
+    repository: `${registry ?? 'localhost'}/lockwarden`,
+    kind,
+    context: flags.context ?? (kind === null ? null : `kind-${kind}`),
+    namespace: flags.namespace === undefined ? null : namespaceOf(flags.namespace),
+    // host-network replaces the list of ports, so it must come before read-api. The alphabet ensures that.
+    components: [...new Set(chosen)].sort(),
+    print: flags.print ?? false,
+  };
+}
+
+function registryOf(value: string): string {
+  if (/^[\w][\w.-]*(:\d+)?(\/[a-z0-9][a-z0-9._-]*)*\/?$/.test(value)) return value.replace(/\/$/, '');
+  throw new InvalidArgumentError('Give a host and a path without a tag, such as registry.example/team.');
+}
