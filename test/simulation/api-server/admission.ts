@@ -1,0 +1,142 @@
+/** Validating admission: first the stored admission policies, then the stored webhooks. Their CEL expressions are really evaluated. */
+import { labelsOf } from '../../../src/api-server/resource.ts';
+import { suspensionName } from '../../../src/cel/suspension.ts';
+import type { AdmissionReviewResponse } from '../../../src/judge/response.ts';
+import { at, listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { selects } from '../../../src/policy/selector.ts';
+import type { Admitted, Attempt } from './api-server.ts';
+import { forCel, meetsConditions, refusalBy } from './cel.ts';
+import type { Etcd } from './etcd.ts';
+import { describe, failure, type Answer } from './status.ts';
+
+/** The response of a webhook, or why the call failed, in Go's words. */
+export type CallResult = AdmissionReviewResponse['response'] | string;
+
+export type CallWebhook = (webhook: JsonObject, review: JsonObject) => Promise<CallResult>;
+
+/** The objects that configure admission. An API server gets them by watches, so they may be late. */
+export interface Configuration {
+  readonly webhooks: readonly JsonObject[];
+  readonly policies: readonly JsonObject[];
+  readonly bindings: readonly JsonObject[];
+}
+
+export interface Verdict extends Admitted {
+  /** One for each webhook that matched. */
+  readonly calls: readonly CallResult[];
+}
+
+export function configurationIn(etcd: Etcd): Configuration {
+  const webhooks = etcd.list('ValidatingWebhookConfiguration').flatMap((each) => listAt(each, 'webhooks'));
+  return {
+    webhooks: webhooks.map((each) => objectAt(each)),
+    policies: etcd.list('ValidatingAdmissionPolicy'),
+    bindings: etcd.list('ValidatingAdmissionPolicyBinding'),
+  };
+}
+
+export async function admit(
+  attempt: Attempt,
+  configuration: Configuration,
+  { etcd, call }: { readonly etcd: Etcd; readonly call: CallWebhook },
+): Promise<Verdict> {
+  const { object, oldObject } = attempt;
+  const request = requestOf(attempt);
+  // This stands for RBAC, which lockwarden's expressions ask about this one binding.
+  const isSuspended = etcd
+    .list('RoleBinding')
+    .some((each) => textAt(each, 'metadata', 'name') === suspensionName);
+  const scope = (): JsonObject => ({
+    request,
+    object: forCel(object),
+    oldObject: forCel(oldObject),
+    isSuspended,
+  });
+  const labels = labelsOf(etcd.get('Namespace', '', attempt.namespace));
+  const isSelected = (owner: unknown): boolean =>
+    attempt.namespace === '' || selects(objectAt(owner, 'namespaceSelector'), labels);
+  const covers = (owner: unknown, key: string): boolean =>
+    listAt(owner, key).some((rule) => isRuleFor(rule, attempt, request));
+  const matches = (match: unknown): boolean =>
+    (listAt(match, 'resourceRules').length === 0 || covers(match, 'resourceRules')) &&
+    !covers(match, 'excludeResourceRules') &&
+    isSelected(match);
+
+  for (const binding of configuration.bindings) {
+    const name = textAt(binding, 'spec', 'policyName');
+    const policy = configuration.policies.find((each) => textAt(each, 'metadata', 'name') === name);
+    if (policy === undefined || !listAt(binding, 'spec', 'validationActions').includes('Deny')) continue;
+    if (!matches(at(policy, 'spec', 'matchConstraints')) || !matches(at(binding, 'spec', 'matchResources')))
+      continue;
+    const params = paramsOf(policy, binding, etcd);
+    const message = params === undefined ? null : refusalBy(policy, { ...scope(), params: forCel(params) });
+    if (message === null) continue;
+    const by = `ValidatingAdmissionPolicy '${name}' with binding '${textAt(binding, 'metadata', 'name')}'`;
+    const text = `${describe(attempt.resource, attempt.name)} is forbidden: ${by} denied request: ${message}`;
+    return { refusal: failure(403, 'Forbidden', text), warnings: [], calls: [] };
+  }
+
+  const selected = configuration.webhooks.filter((each) => covers(each, 'rules') && isSelected(each));
+  const webhooks = selected.filter((each) => meetsConditions(each, scope()));
+  const calls = await Promise.all(webhooks.map((each) => call(each, { ...request, object, oldObject })));
+  const refusal = webhooks.map((each, index) => refusalOf(each, calls[index]!)).find((each) => each !== null);
+  const warnings = calls.flatMap((each) => (typeof each === 'string' ? [] : (each.warnings ?? [])));
+  return { refusal: refusal ?? null, warnings, calls };
+}
+
+function requestOf({
+  resource,
+  subresource,
+  namespace,
+  name,
+  object,
+  oldObject,
+  caller,
+  dryRun,
+}: Attempt): JsonObject {
+  const { group, version, kind, plural } = resource;
+  const verb = oldObject === null ? 'Create' : object === null ? 'Delete' : 'Update';
+  return {
+    kind: { group, version, kind },
+    resource: { group, version, resource: plural },
+    ...(subresource !== '' && { subResource: subresource }),
+    name,
+    ...(namespace !== '' && { namespace }),
+    operation: verb.toUpperCase(),
+    userInfo: caller.userInfo,
+    dryRun,
+    options: { apiVersion: 'meta.k8s.io/v1', kind: `${verb}Options` },
+  };
+}
+
+function isRuleFor(rule: unknown, { resource, subresource, name }: Attempt, request: JsonObject): boolean {
+  const has = (key: string, ...values: readonly unknown[]): boolean =>
+    listAt(rule, key).some((each) => values.includes(each));
+  const { plural } = resource;
+  const names = subresource === '' ? [plural, '*'] : [`${plural}/${subresource}`, `${plural}/*`];
+  return (
+    has('apiGroups', resource.group, '*') &&
+    has('resources', '*/*', ...names) &&
+    has('operations', request['operation'], '*') &&
+    (listAt(rule, 'resourceNames').length === 0 || has('resourceNames', name))
+  );
+}
+
+/** Undefined if the binding names a parameter that does not exist. lockwarden's bindings then allow the write. */
+function paramsOf(policy: JsonObject, binding: JsonObject, etcd: Etcd): JsonObject | null | undefined {
+  const ref = objectAt(binding, 'spec', 'paramRef');
+  const kind = textAt(policy, 'spec', 'paramKind', 'kind');
+  if (kind === '' || textAt(ref, 'name') === '') return null;
+  return etcd.get(kind, textAt(ref, 'namespace'), textAt(ref, 'name')) ?? undefined;
+}
+
+function refusalOf(webhook: JsonObject, result: CallResult): Answer | null {
+  const name = textAt(webhook, 'name');
+  if (typeof result === 'string') {
+    const message = `Internal error occurred: failed calling webhook "${name}": failed to call webhook: ${result}`;
+    return webhook['failurePolicy'] === 'Ignore' ? null : failure(500, 'InternalError', message);
+  }
+  if (result.allowed) return null;
+  const message = `admission webhook "${name}" denied the request: ${textAt(result, 'status', 'message')}`;
+  return failure(result.status?.code ?? 400, textAt(result, 'status', 'reason'), message);
+}

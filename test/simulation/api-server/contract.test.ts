@@ -1,0 +1,17 @@
+import { afterAll } from 'vitest';
+import { textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { admit, configurationIn, type CallResult } from './admission.ts';
+import { answerReview, describeContract } from './contract.ts';
+import { ServedModel } from './http.ts';
+
+const call = (webhook: JsonObject, review: JsonObject): Promise<CallResult> =>
+  Promise.resolve(textAt(webhook, 'clientConfig', 'url').endsWith('/down') ? 'EOF' : answerReview(review));
+
+const model: ServedModel = await ServedModel.start({
+  admit: (attempt) => admit(attempt, configurationIn(model.api.etcd), { etcd: model.api.etcd, call }),
+});
+afterAll(() => model.server.close());
+
+describeContract('the model of an API server', () =>
+  Promise.resolve({ client: model.server.client, webhook: { url: 'https://webhook.invalid' } }),
+);

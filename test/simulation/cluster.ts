@@ -1,0 +1,121 @@
+/** A simulated cluster: an API server, the replicas of lockwarden, and workloads that elect leaders. */
+import { configurationName } from '../../src/cel/webhook-configuration.ts';
+import type { ServeOptions } from '../../src/config.ts';
+import { inertObjects } from '../../src/stand-in/policies.ts';
+import { admit, configurationIn, type Configuration } from './api-server/admission.ts';
+import { ApiServer, type Admitted, type Attempt } from './api-server/api-server.ts';
+import { Incidents } from './incidents.ts';
+import { Invariants } from './invariants.ts';
+import { Network, type Peer } from './network.ts';
+import { epochMs, type Machine } from './process.ts';
+import { Protection } from './protection.ts';
+import { Random } from './random.ts';
+import { ownNamespace, Replica } from './replica.ts';
+import { Scheduler } from './scheduler.ts';
+import { Service } from './service.ts';
+import { Trace } from './trace.ts';
+import { Workload, type WorkloadSpec } from './workload.ts';
+
+/** Everybody who sends requests. */
+export interface Actor extends Peer {
+  readonly role: 'candidate' | 'thief' | 'lockwarden' | 'administrator';
+  readonly identity: string;
+}
+
+/** LIMIT: an API server keeps the history of a watch for 75 seconds. */
+const historyMs = 75_000;
+
+export class Cluster {
+  readonly scheduler = new Scheduler();
+  readonly trace = new Trace(this.scheduler);
+  readonly random: Random;
+  /** The clock of the API server. */
+  readonly machine: Machine = { aheadMs: 0 };
+  readonly api: ApiServer;
+  readonly network: Network;
+  readonly service: Service;
+  readonly protection: Protection;
+  readonly invariants: Invariants;
+  readonly incidents: Incidents = new Incidents(this);
+  readonly workloads: Workload[] = [];
+  /** One for each pod of lockwarden. Its process may have ended. */
+  readonly replicas: Replica[] = [];
+  flags: Partial<ServeOptions> = {};
+  /** How late the API server notices changes of its webhooks and admission policies. */
+  configurationLagMs = 20;
+  #configuration: Configuration = { webhooks: [], policies: [], bindings: [] };
+  #configuredAt = 0;
+  #pods = 0;
+
+  constructor(seed: number) {
+    const { scheduler } = this;
+    this.random = new Random(seed);
+    this.api = new ApiServer({
+      nowMs: () => epochMs + scheduler.now + this.machine.aheadMs,
+      // GKE has versions of 19 digits.
+      firstVersion: this.random.pick([1n, 1_750_000_000_000_000_000n]),
+      admit: (attempt) => this.#admit(attempt),
+      // As in the manifests, lockwarden may not create what an administrator has deleted to turn it off.
+      isForbidden: (caller, verb, { plural }) =>
+        (caller as Actor).role === 'lockwarden' && verb === 'create' && plural.startsWith('validating'),
+    });
+    this.network = new Network(scheduler, this.random, this.api);
+    this.service = new Service(this);
+    this.protection = new Protection(this);
+    this.invariants = new Invariants(this);
+    const { etcd } = this.api;
+    etcd.listen(({ kind }) => {
+      if (kind.startsWith('Validating')) this.reloadConfiguration();
+    });
+    scheduler.every(historyMs / 3, () => {
+      const { version } = etcd;
+      scheduler.after(historyMs, () => etcd.compact(version < etcd.version ? version : 0n));
+    });
+    for (const name of ['kube-system', ownNamespace])
+      this.api.store({ kind: 'Namespace', metadata: { name } });
+    this.applyManifests();
+  }
+
+  /** Creates the objects that lockwarden fills in, unless they exist. */
+  applyManifests(): void {
+    const configuration = { kind: 'ValidatingWebhookConfiguration', metadata: { name: configurationName } };
+    for (const object of [configuration, ...inertObjects] as (typeof configuration)[])
+      if (this.api.etcd.get(object.kind, '', object.metadata.name) === null) this.api.store(object);
+  }
+
+  addWorkload(spec: WorkloadSpec): Workload {
+    const workload = new Workload(this, spec);
+    this.workloads.push(workload);
+    return workload;
+  }
+
+  /** Starts a new pod, in the place of `old` if that is given. */
+  addReplica(old?: Replica): Replica {
+    const replica = new Replica(this, `lockwarden-${(this.#pods += 1)}`, this.flags);
+    if (old === undefined) this.replicas.push(replica);
+    else this.replicas[this.replicas.indexOf(old)] = replica;
+    return replica;
+  }
+
+  /** Starts the container of a replica again, after its process has ended. */
+  restartReplica(old: Replica): void {
+    const index = this.replicas.indexOf(old);
+    if (index !== -1) this.replicas[index] = new Replica(this, old.name, this.flags);
+  }
+
+  reloadConfiguration(): void {
+    const { scheduler } = this;
+    const configuration = configurationIn(this.api.etcd);
+    this.#configuredAt = Math.max(this.#configuredAt + 0.001, scheduler.now + this.configurationLagMs);
+    scheduler.after(this.#configuredAt - scheduler.now, () => (this.#configuration = configuration));
+  }
+
+  async #admit(attempt: Attempt): Promise<Admitted> {
+    const check = this.invariants.before(attempt);
+    const verdict = await admit(attempt, this.#configuration, {
+      etcd: this.api.etcd,
+      call: this.service.call,
+    });
+    return check === null ? verdict : { ...verdict, onStore: check(verdict) };
+  }
+}

@@ -1,0 +1,51 @@
+/** The replicas name the fault that cost a lock its leader. */
+import { expect, test } from 'vitest';
+import { incidentMessage } from '../../src/diagnosis/incident-record.ts';
+import type { Cluster } from './cluster.ts';
+import { inject, pause } from './faults.ts';
+import type { Pod } from './pod.ts';
+import { play } from './scenario.ts';
+import { steal } from './thief.ts';
+
+const faults: Readonly<Record<string, (cluster: Cluster, leader: Pod) => unknown>> = {
+  Crashed: (_, leader) => leader.kill(),
+  Released: (_, leader) => leader.delete(30_000),
+  PodDeleted: (_, leader) => leader.delete(10),
+  HolderStalled: (cluster, leader) => pause(cluster, leader.candidate!.process, 30_000),
+  ControlPlaneUnavailable: (cluster) => inject(cluster, 'the API server restarts', 20_000),
+  TakenEarly: (cluster) => steal(cluster, cluster.workloads[0]!, 'takes the lock'),
+};
+
+test.for(Object.entries(faults))('each replica logs the cause %s', ([cause, fault]) =>
+  play(
+    async (scenario) => {
+      const workload = await scenario.addWorkload({ policy: { enforcement: 'Warn' } });
+      await scenario.wait(11_000);
+      const leader = workload.leaders[0]!;
+      const holder = leader.candidate!.identity;
+      await fault(scenario.cluster, leader);
+      await scenario.wait(60_000);
+      const incidents = scenario.logged(incidentMessage).filter(({ fields }) => fields['holder'] === holder);
+      expect(incidents.map(({ fields }) => fields['cause'])).toEqual([cause, cause]);
+    },
+    { replicas: 2 },
+  ),
+);
+
+test('the release of a silent leader is not called a takeover', () =>
+  play(
+    async (scenario) => {
+      const policy = { enforcement: 'Deny', deadHolder: { action: 'ReleaseSilent' } };
+      const workload = await scenario.addWorkload({ isFenced: true, policy });
+      await scenario.wait(20_000);
+      const { identity, process } = workload.leaders[0]!.candidate!;
+      pause(scenario.cluster, process, 30_000);
+      await scenario.wait(60_000);
+      expect(scenario.logged('lock released for its dead holder')).toHaveLength(1);
+      const incidents = scenario
+        .logged(incidentMessage)
+        .filter(({ fields }) => fields['holder'] === identity);
+      expect(incidents.map(({ fields }) => fields['cause'])).toEqual(['Unknown', 'Unknown']);
+    },
+    { replicas: 2 },
+  ));

@@ -1,0 +1,73 @@
+/** Compares the cause that lockwarden gives for a lost leader with the faults that were injected. */
+import type { Cause } from '../../src/diagnosis/evidence.ts';
+import { textAt, type JsonObject } from '../../src/locks/json.ts';
+import type { Cluster } from './cluster.ts';
+
+interface Happening {
+  readonly causes: readonly Cause[];
+  /** The pod or the workload that was hit. Null: the whole cluster. */
+  readonly target: string | null;
+  readonly until: number;
+}
+
+const outage: readonly Cause[] = ['ControlPlaneUnavailable'];
+/** A leader whose own requests fail looks like one that is cut off. */
+const lostRequests: readonly Cause[] = ['ControlPlaneUnavailable', 'HolderStalled'];
+
+/** The causes that a fault makes right. */
+const causesOfFaults: Readonly<Record<string, readonly Cause[]>> = {
+  'a candidate crashes': ['Crashed'],
+  'a candidate is paused': ['HolderStalled', 'NoCandidate'],
+  'a candidate is cut off': ['HolderStalled', 'NoCandidate'],
+  'a pod is deleted': ['Released', 'PodDeleted'],
+  'a pod is deleted and killed': ['PodDeleted'],
+  'a pod is deleted by force': ['PodDeleted'],
+  'requests get 429': [...lostRequests, 'Throttled'],
+  'requests get 500': lostRequests,
+  'requests time out': lostRequests,
+  'writes are stored although they fail': lostRequests,
+  'etcd stalls': outage,
+  'the API server restarts': outage,
+};
+
+export class Incidents {
+  readonly #cluster: Cluster;
+  readonly #happenings: Happening[] = [];
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  injected(fault: string, pod: string | null, ms: number): void {
+    this.happened(causesOfFaults[fault] ?? [], pod, ms);
+  }
+
+  happened(causes: readonly Cause[], target: string | null, ms = 0): void {
+    this.#happenings.push({ causes, target, until: this.#cluster.scheduler.now + ms });
+  }
+
+  /** Called with the fields of each incident that a replica logs. */
+  check(fields: JsonObject): void {
+    const { trace, workloads, api, scheduler } = this.#cluster;
+    const [lock, cause, holder] = [textAt(fields, 'lock'), textAt(fields, 'cause'), textAt(fields, 'holder')];
+    const workload = workloads.find((each) => lock.endsWith(`/${each.lock.name}`));
+    if (workload === undefined || holder.startsWith('thief-')) return;
+    const { timing, identity } = workload.spec;
+    const lostAt = scheduler.now - (api.nowMs() - Date.parse(textAt(fields, 'since')));
+    const isHolder = (pod: string): boolean =>
+      identity === 'shared name' ? pod.startsWith(workload.lock.name) : holder.split('_')[0] === pod;
+    const isRight = this.#happenings.some(
+      ({ causes, target, until }) =>
+        causes.includes(cause as Cause) &&
+        until > lostAt - timing.leaseMs &&
+        (target === null || target === workload.lock.name || isHolder(target)),
+    );
+    const verdict = cause === 'Unknown' ? 'unknown' : isRight ? 'right' : 'wrong';
+    trace.count(`incidents whose cause is ${verdict}`);
+    if (verdict === 'wrong')
+      trace.note(
+        'WRONG',
+        `${holder} lost ${lock} at ${Math.round(lostAt)} ms, by ${cause}: ${textAt(fields, 'detail')}`,
+      );
+  }
+}

@@ -1,0 +1,212 @@
+/** A pod with one container that runs a candidate, and its kubelet, which reports with some delay what the container does. */
+import { withRetryAfter } from '../../src/api-server/client.ts';
+import type { JsonObject } from '../../src/locks/json.ts';
+import { secondTime } from '../../src/locks/recorded-time.ts';
+import { withMetadata } from '../../src/policy-tests/model/json.ts';
+import { Candidate } from './candidate.ts';
+import type { Actor, Cluster } from './cluster.ts';
+import type { Dialect } from './dialects.ts';
+import { DualLock } from './dual-lock.ts';
+import { LockClient } from './lock-client.ts';
+import { epochMs, Process, type Machine } from './process.ts';
+import type { Workload } from './workload.ts';
+
+export const containerName = 'manager';
+
+/** The user of a token that is bound to a pod. */
+export function podUser(
+  namespace: string,
+  account: string,
+  pod: { readonly name: string; readonly uid: string },
+): Actor['userInfo'] {
+  return {
+    username: `system:serviceaccount:${namespace}:${account}`,
+    groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'],
+    extra: {
+      'authentication.kubernetes.io/pod-name': [pod.name],
+      'authentication.kubernetes.io/pod-uid': [pod.uid],
+    },
+  };
+}
+
+export class Pod {
+  readonly name: string;
+  readonly uid: string;
+  readonly machine: Machine;
+  /** Null between two runs of the container. */
+  candidate: Candidate | null = null;
+  isTerminating = false;
+  /** When its object was deleted. */
+  removedAt = Infinity;
+  readonly #cluster: Cluster;
+  readonly #workload: Workload;
+  readonly #createdAt: string;
+  #actor: Actor | null = null;
+  #runs = 0;
+  #startedAt = '';
+  #state: JsonObject = { waiting: { reason: 'ContainerCreating' } };
+  #lastState: JsonObject = {};
+  /** The kubelet's reports arrive in order. */
+  #reportsAt = 0;
+
+  constructor(cluster: Cluster, workload: Workload, name: string, machine: Machine) {
+    this.#cluster = cluster;
+    this.#workload = workload;
+    this.name = name;
+    this.uid = cluster.random.uuid();
+    this.machine = machine;
+    this.#createdAt = secondTime(cluster.api.nowMs());
+    cluster.api.etcd.put(this.object());
+    cluster.scheduler.after(cluster.random.between(500, 3_000), () => this.#start());
+  }
+
+  /** The container ends without a chance to release its lock. */
+  kill(): void {
+    this.#exit(137);
+  }
+
+  /** Sends SIGTERM, and SIGKILL after `graceMs`. */
+  delete(graceMs: number): void {
+    if (this.isTerminating) return;
+    this.isTerminating = true;
+    this.#report(0);
+    const { candidate } = this;
+    if (candidate === null) this.#remove(0);
+    candidate?.process.receive(50, () => candidate.stop());
+    this.#cluster.scheduler.after(graceMs, () => this.kill());
+  }
+
+  /** Removes the object at once. The process goes on until the kubelet notices, and its token works for ten more seconds. */
+  deleteByForce(): void {
+    if (this.isTerminating) return;
+    const { scheduler, random } = this.#cluster;
+    this.isTerminating = true;
+    this.#remove(0);
+    scheduler.after(10_000, () => Object.assign(this.#actor ?? {}, { isRevoked: true }));
+    scheduler.after(random.between(2_000, 30_000), () => this.kill());
+  }
+
+  /** The runtime loses track of the running container for a while, and guesses that it has ended. */
+  misreport(ms: number): void {
+    const { candidate } = this;
+    if (candidate === null || this.isTerminating) return;
+    const running = { running: { startedAt: this.#startedAt } };
+    this.#state = this.#terminated(255, 'Unknown');
+    this.#report(0);
+    this.#cluster.scheduler.after(ms, () => {
+      if (this.candidate !== candidate) return;
+      this.#state = running;
+      this.#report(0);
+    });
+  }
+
+  object(): JsonObject {
+    const { name, uid, isTerminating } = this;
+    const { namespace, name: account } = this.#workload.lock;
+    const deletion = isTerminating && { deletionTimestamp: secondTime(this.#cluster.api.nowMs()) };
+    const container = { name: containerName, state: this.#state, lastState: this.#lastState };
+    return {
+      kind: 'Pod',
+      apiVersion: 'v1',
+      metadata: { namespace, name, uid, creationTimestamp: this.#createdAt, ...deletion },
+      spec: {
+        nodeName: 'node',
+        serviceAccountName: account,
+        restartPolicy: 'Always',
+        containers: [{ name: containerName, image: 'controller' }],
+      },
+      status: {
+        phase: isTerminating && 'terminated' in this.#state ? 'Failed' : 'Running',
+        containerStatuses: [
+          { ...container, restartCount: Math.max(0, this.#runs - 1), containerID: this.#containerId },
+        ],
+      },
+    };
+  }
+
+  get #containerId(): string {
+    return `containerd://${this.uid}-${this.#runs}`;
+  }
+
+  get #nodeTime(): string {
+    return secondTime(epochMs + this.#cluster.scheduler.now + this.machine.aheadMs);
+  }
+
+  #start(): void {
+    if (this.isTerminating) return;
+    const { scheduler, network, random } = this.#cluster;
+    const workload = this.#workload;
+    const { lock, dialect, timing, zoneMs } = workload.spec;
+    this.#runs += 1;
+    this.#startedAt = this.#nodeTime;
+    if ('terminated' in this.#state) this.#lastState = this.#state;
+    this.#state = { running: { startedAt: this.#startedAt } };
+    this.#report(random.between(200, 1_200));
+
+    const process = new Process(scheduler, this.name, this.machine);
+    const identity = workload.identityIn(this);
+    const userInfo = podUser(lock.namespace, lock.name, this);
+    this.#actor = { role: 'candidate', identity, process, userInfo, manager: 'controller' };
+    const client = withRetryAfter(network.clientFor(this.#actor), process);
+    const clientOf = ({ kind }: Dialect): LockClient =>
+      new LockClient(client, { ...lock, kind }, timing.deadlineMs / 2);
+    const lockClient =
+      dialect.older === undefined
+        ? clientOf(dialect)
+        : new DualLock(clientOf(dialect.older), clientOf(dialect), dialect.older, identity);
+    const candidate = new Candidate({ identity, dialect, timing, zoneMs, process, random, lock: lockClient });
+    this.candidate = candidate;
+    process.timer(random.between(50, 1_000), () => {
+      void candidate.run().then((end) => {
+        if (end === 'lost') this.#cluster.trace.note(this.name, 'exits: leader election lost');
+        this.#exit(end === 'lost' ? 1 : 0);
+      });
+    });
+  }
+
+  #exit(exitCode: number): void {
+    if (this.candidate === null) return;
+    const { scheduler, random } = this.#cluster;
+    this.candidate.process.end();
+    this.candidate = null;
+    this.#state = this.#terminated(exitCode, exitCode === 0 ? 'Completed' : 'Error');
+    this.#report(random.between(300, 2_000));
+    if (this.isTerminating) this.#remove(random.between(100, 1_000));
+    else scheduler.after(random.pick([1_000, 2_500, 12_000]), () => this.#start());
+  }
+
+  #terminated(exitCode: number, reason: string): JsonObject {
+    const times = { startedAt: this.#startedAt, finishedAt: this.#nodeTime };
+    return { terminated: { exitCode, reason, ...times, containerID: this.#containerId } };
+  }
+
+  #report(delayMs: number): void {
+    const object = this.object();
+    this.#inOrder(delayMs, () => this.#cluster.api.etcd.put(this.#stamped(object)));
+  }
+
+  #remove(delayMs: number): void {
+    const object = this.object();
+    this.#inOrder(delayMs, () => {
+      this.removedAt = this.#cluster.scheduler.now;
+      this.#cluster.api.etcd.delete(this.#stamped(object));
+      this.#workload.replace(this);
+    });
+  }
+
+  #stamped(object: JsonObject): JsonObject {
+    const time = secondTime(this.#cluster.api.nowMs());
+    const fieldsV1 = { 'f:status': { 'f:containerStatuses': {} } };
+    return withMetadata(object, {
+      managedFields: [{ manager: 'kubelet', subresource: 'status', time, fieldsV1 }],
+    });
+  }
+
+  #inOrder(delayMs: number, write: () => void): void {
+    const { scheduler, network } = this.#cluster;
+    this.#reportsAt = Math.max(this.#reportsAt + 1, scheduler.now + delayMs, network.stalledUntil);
+    scheduler.after(this.#reportsAt - scheduler.now, () => {
+      if (this.removedAt === Infinity) write();
+    });
+  }
+}

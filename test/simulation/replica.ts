@@ -1,0 +1,172 @@
+/** The real `Server`, on a simulated platform. */
+import { withRetryAfter } from '../../src/api-server/client.ts';
+import { KubeError } from '../../src/api-server/errors.ts';
+import { webCryptoIssuer } from '../../src/certificates/issuer.ts';
+import { serveConfigOf, type ServeOptions } from '../../src/config.ts';
+import { incidentMessage } from '../../src/diagnosis/incident-record.ts';
+import type { AdmissionReviewResponse } from '../../src/judge/response.ts';
+import { parseReview } from '../../src/judge/review.ts';
+import { at, type JsonObject } from '../../src/locks/json.ts';
+import { Metrics } from '../../src/metrics/metrics.ts';
+import type { Log } from '../../src/records/logger.ts';
+import type { Platform, WebhookListener } from '../../src/serve/platform.ts';
+import { Server } from '../../src/serve/server.ts';
+import type { AppOptions } from '../../src/webhook/app.ts';
+import type { Readiness } from '../../src/webhook/readiness.ts';
+import type { Cluster } from './cluster.ts';
+import { podUser } from './pod.ts';
+import { Process, type Machine } from './process.ts';
+
+export const ownNamespace = 'lockwarden-system';
+export const webhookHost = 'lockwarden.invalid';
+
+/** The lifetimes are so short that each run sees the certificate and its CA replaced. */
+const flags: ServeOptions = {
+  namespace: ownNamespace,
+  port: '9443',
+  healthPort: '8081',
+  bindAddress: '127.0.0.1',
+  webhookUrl: `https://${webhookHost}:9443`,
+  leaderElect: true,
+  inspectRenewals: false,
+  logLevel: 'info',
+  caValidity: '9m',
+  certificateValidity: '6m',
+  publishDwell: '10s',
+  retireAfter: '90s',
+};
+
+export interface LogLine {
+  readonly at: number;
+  readonly message: string;
+  readonly fields: JsonObject;
+}
+
+/** The fields of log lines that the trace shows. */
+const shownFields = [
+  'lock',
+  'name',
+  'holder',
+  'newHolder',
+  'policy',
+  'lockKind',
+  'object',
+  'step',
+  'cause',
+  'proof',
+  'clause',
+  'why',
+  'reason',
+  'detail',
+];
+
+export class Replica {
+  readonly name: string;
+  readonly process: Process;
+  readonly machine: Machine = { aheadMs: 0 };
+  readonly server: Server;
+  readonly metrics: Metrics;
+  readonly log: LogLine[] = [];
+  /** The chain that it serves; null: it turns connections away. */
+  certPem: string | null = null;
+  isListening = false;
+  isStopping = false;
+  readonly #cluster: Cluster;
+  #judge: AppOptions['judge'] | null = null;
+
+  constructor(cluster: Cluster, name: string, options: Partial<ServeOptions>) {
+    this.#cluster = cluster;
+    this.name = name;
+    this.process = new Process(cluster.scheduler, name, this.machine);
+    const { clock } = this.process;
+    const config = serveConfigOf({ ...flags, ...options, replicaName: name });
+    this.metrics = new Metrics(clock);
+    this.server = new Server(config, {
+      log: this.#logger(),
+      clock,
+      metrics: this.metrics,
+      platform: this.#platform(),
+    });
+    void this.server.start();
+  }
+
+  get leads(): boolean {
+    return this.server.readiness.details().some(({ why }) => why === 'this replica leads');
+  }
+
+  /** SIGTERM. */
+  stop(): void {
+    this.isStopping = true;
+    this.process.receive(1, () => void this.server.stop().then(() => this.process.end()));
+  }
+
+  async review(request: JsonObject): Promise<AdmissionReviewResponse['response']> {
+    const parsed = parseReview(
+      JSON.stringify({ apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request }),
+    );
+    if (!parsed.ok) throw new Error(`a review was not understood: ${parsed.message}`);
+    return (await this.#judge!(parsed.request)).response;
+  }
+
+  #platform(): Platform {
+    const { process, name } = this;
+    const { network, random } = this.#cluster;
+    const userInfo = podUser(ownNamespace, 'lockwarden', { name, uid: random.uuid() });
+    const actor = { role: 'lockwarden', identity: name, process, userInfo, manager: 'lockwarden' } as const;
+    return {
+      createClient: () => withRetryAfter(network.clientFor(actor), process),
+      createWebhookListener: ({ judge }, readiness) => {
+        this.#judge = judge;
+        return this.#listener(readiness);
+      },
+      createHealthServer: () => ({ listen: (port) => Promise.resolve(port), close: () => Promise.resolve() }),
+      sleep: process.sleep,
+      issuer: {
+        carryOut: (...given) => process.compute(webCryptoIssuer.carryOut(...given), 20),
+        newLeaf: (...given) => process.compute(webCryptoIssuer.newLeaf(...given), 10),
+      },
+    };
+  }
+
+  #listener(readiness: Readiness): WebhookListener {
+    return {
+      listen: (port) => {
+        this.isListening = true;
+        readiness.set('serving', true);
+        return Promise.resolve(port);
+      },
+      reload: ({ certPem }) => void (this.certPem = certPem),
+      withhold: () => void (this.certPem = null),
+      drain: async ({ settleMs }) => {
+        readiness.set('serving', false, 'draining');
+        await this.process.wait(settleMs);
+        this.isListening = false;
+      },
+    };
+  }
+
+  #logger(): Log {
+    const { trace, scheduler } = this.#cluster;
+    const write = (fields: JsonObject, message: string): void => {
+      this.log.push({ at: scheduler.now, message, fields });
+      trace.count(`log: ${message}`);
+      const shown = shownFields.flatMap((key) =>
+        typeof fields[key] === 'string' ? `${key}: ${fields[key]}` : [],
+      );
+      trace.note(this.name, [message, ...shown].join('; '));
+      if (message === incidentMessage) this.#cluster.incidents.check(fields);
+      const error = at(fields, 'err');
+      const isDefect = error instanceof Error && !(error instanceof KubeError);
+      if (isDefect) trace.fail('no replica meets an unhandled error', `${message}: ${error.stack ?? ''}`);
+    };
+    const ignore = (): void => undefined;
+    return {
+      trace: ignore,
+      debug: ignore,
+      info: write,
+      warn: write,
+      error: write,
+      fatal: write,
+    } as unknown as Log;
+  }
+}

@@ -1,0 +1,125 @@
+/** Tests that play a script in a simulated cluster. The invariants are checked throughout. */
+import { expect } from 'vitest';
+import type { AuthorityState } from '../../src/certificates/authority-state.ts';
+import { splitBundle } from '../../src/certificates/bundle.ts';
+import { chainOf } from '../../src/certificates/certificate.ts';
+import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
+import { readAuthority } from '../../src/certificates/read-authority.ts';
+import { authoritySecretName } from '../../src/certificates/secret-store.ts';
+import type { ServeOptions } from '../../src/config.ts';
+import { objectAt, type JsonObject } from '../../src/locks/json.ts';
+import type { Cluster } from './cluster.ts';
+import { leaseDialects } from './dialects.ts';
+import { ownNamespace, type LogLine, type Replica } from './replica.ts';
+import { describeFailure, simulate } from './run.ts';
+import { clientGoTiming, type Workload, type WorkloadSpec } from './workload.ts';
+
+export class Scenario {
+  readonly cluster: Cluster;
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+  }
+
+  get now(): number {
+    return this.cluster.scheduler.now;
+  }
+
+  get leader(): Replica {
+    return this.cluster.replicas.find(({ leads, process }) => leads && process.state === 'running')!;
+  }
+
+  get secret(): JsonObject {
+    return this.own('Secret', authoritySecretName) ?? {};
+  }
+
+  get authority(): AuthorityState | null {
+    const reading = readAuthority(objectAt(this.secret, 'data'), this.cluster.api.nowMs());
+    return reading.kind === 'state' ? reading.state : null;
+  }
+
+  own(kind: string, name: string): JsonObject | null {
+    return this.cluster.api.etcd.get(kind, ownNamespace, name);
+  }
+
+  wait(ms: number): Promise<void> {
+    return this.cluster.scheduler.wait(ms);
+  }
+
+  /** Fails unless `condition` comes true within `ms`. */
+  async within(ms: number, what: string, condition: () => boolean): Promise<void> {
+    const endsAt = this.now + ms;
+    while (!condition()) {
+      if (this.now > endsAt) throw new Error(`not within ${ms} ms: ${what}`);
+      await this.wait(50);
+    }
+  }
+
+  /** Waits until there is one CA, all trust it, and every replica serves its leaf and has no complaint. */
+  untilAllIsWell(ms: number): Promise<void> {
+    const { api, replicas, protection } = this.cluster;
+    return this.within(ms, 'all is well', () => {
+      const { current, next, retired = [], leaf, confirmedAtMs } = this.authority ?? {};
+      if (leaf == null || next !== null || retired.length > 0 || confirmedAtMs === null) return false;
+      const bundles = bundlesIn(api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden')) ?? [''];
+      const trusted = bundles.map((bundle) =>
+        splitBundle(bundle)
+          .map(({ pem }) => pem)
+          .join(''),
+      );
+      const isServed = replicas.every(({ certPem }) => certPem === chainOf(leaf));
+      return (
+        isServed &&
+        trusted.every((pem) => pem === current?.certificate.pem) &&
+        protection.complaints().length === 0
+      );
+    });
+  }
+
+  /** The lines of the present replicas with this message, from `since` on. */
+  logged(message: string, since = 0): readonly LogLine[] {
+    return this.cluster.replicas.flatMap(({ log }) =>
+      log.filter((line) => line.message === message && line.at >= since),
+    );
+  }
+
+  /** By default, a controller-runtime Deployment. Resolves once it has a leader. */
+  async addWorkload(spec: Partial<WorkloadSpec> = {}): Promise<Workload> {
+    const workload = this.cluster.addWorkload({
+      lock: { kind: 'Lease', namespace: 'orders', name: 'orders' },
+      dialect: leaseDialects[0]!,
+      timing: clientGoTiming,
+      identity: 'pod name and UUID',
+      kind: 'Deployment',
+      zoneMs: 0,
+      skewMs: 0,
+      isFenced: false,
+      policy: { enforcement: 'Deny' },
+      ...spec,
+    });
+    await this.within(10_000, 'the workload has a leader', () => workload.leaders.length > 0);
+    return workload;
+  }
+}
+
+interface Setting {
+  readonly replicas?: number;
+  readonly flags?: Partial<ServeOptions>;
+  readonly seed?: number;
+}
+
+/** Starts lockwarden with certificates that outlast the script, waits until all is well, and plays `script`. */
+export async function play(
+  script: (scenario: Scenario) => Promise<void>,
+  setting: Setting = {},
+): Promise<void> {
+  const { replicas = 3, flags, seed = 1 } = setting;
+  const result = await simulate(seed, async (cluster) => {
+    cluster.flags = { caValidity: '8760h', certificateValidity: '720h', retireAfter: '20s', ...flags };
+    for (let count = 0; count < replicas; count += 1) cluster.addReplica();
+    const scenario = new Scenario(cluster);
+    await scenario.within(15_000, 'lockwarden protects', () => cluster.protection.calmAt > 0);
+    await script(scenario);
+  });
+  expect(result.violation, describeFailure(result)).toBeNull();
+}

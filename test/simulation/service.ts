@@ -1,0 +1,107 @@
+/** The way from the API server to the replicas: a Service whose endpoints follow the readiness probes, and the TLS handshake. */
+import { X509Certificate } from 'node:crypto';
+import { textAt, type JsonObject } from '../../src/locks/json.ts';
+import type { CallResult } from './api-server/admission.ts';
+import type { Cluster } from './cluster.ts';
+import { webhookHost, type Replica } from './replica.ts';
+
+const probeMs = 1_000;
+/** A replica that answers no probe stays an endpoint for this long. */
+const probesFailMs = { paused: 10_000, ended: 2_000 };
+
+export class Service {
+  /** A NetworkPolicy drops the calls. */
+  isBlocked = false;
+  /** When a replica last answered a review. */
+  answeredAt = -Infinity;
+  readonly #cluster: Cluster;
+  /** The endpoints, and when each last passed its probe. */
+  readonly #endpoints = new Map<Replica, number>();
+  readonly #validities = new Map<string, readonly (readonly [number, number])[]>();
+  #reviews = 0;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    cluster.scheduler.every(probeMs, () => this.#probe());
+  }
+
+  readonly call = (webhook: JsonObject, review: JsonObject): Promise<CallResult> => {
+    const { scheduler, network, random } = this.#cluster;
+    if (this.#endpoints.size === 0) return Promise.resolve('no endpoints available for service "lockwarden"');
+    const replica = random.pick([...this.#endpoints.keys()]);
+    const { process } = replica;
+    if (process.state === 'ended' || !replica.isListening) return Promise.resolve('connection refused');
+    return new Promise((resolve) => {
+      const timeout = scheduler.after(Number(webhook['timeoutSeconds']) * 1000, () =>
+        resolve('context deadline exceeded'),
+      );
+      const answer = (result: CallResult): void =>
+        void scheduler.after(network.latencyMs(), () => {
+          timeout.run = null;
+          resolve(result);
+        });
+      if (this.isBlocked || process.isCutOff) return;
+      // A paused replica judges the review when it wakes up, although the API server has given up by then.
+      process.receive(network.latencyMs(), () => {
+        const failure = scheduler.now < timeout.at ? this.#shakeHands(replica, webhook) : null;
+        if (failure !== null) answer(failure);
+        else
+          void replica.review({ uid: `review-${(this.#reviews += 1)}`, ...review }).then((response) => {
+            if (scheduler.now < timeout.at) this.answeredAt = scheduler.now;
+            answer(response);
+          });
+      });
+    });
+  };
+
+  #probe(): void {
+    const { replicas, scheduler } = this.#cluster;
+    for (const replica of new Set([...replicas, ...this.#endpoints.keys()])) {
+      const { state } = replica.process;
+      if (state === 'running' && replica.server.readiness.ready) this.#endpoints.set(replica, scheduler.now);
+      else if (
+        state === 'running' ||
+        scheduler.now - (this.#endpoints.get(replica) ?? 0) > probesFailMs[state]
+      )
+        this.#endpoints.delete(replica);
+    }
+  }
+
+  /** Why the handshake fails, or null. */
+  #shakeHands({ certPem, name }: Replica, webhook: JsonObject): string | null {
+    if (certPem === null) return 'EOF';
+    const bundle = textAt(webhook, 'clientConfig', 'caBundle');
+    const key = certPem + bundle;
+    const validities = this.#validities.get(key) ?? pathsOf(certPem, atob(bundle));
+    this.#validities.set(key, validities);
+    const nowMs = this.#cluster.api.nowMs();
+    if (validities.some(([fromMs, untilMs]) => fromMs <= nowMs && nowMs <= untilMs)) return null;
+    const why =
+      validities.length === 0 ? 'certificate signed by unknown authority' : 'certificate has expired';
+    this.#cluster.invariants.untrusted(name, why);
+    return `tls: failed to verify certificate: x509: ${why}`;
+  }
+}
+
+/** From when until when each path from the leaf to a trusted CA is valid. This does not use lockwarden's own verifier. */
+function pathsOf(chainPem: string, bundlePem: string): (readonly [number, number])[] {
+  const [leaf, ...intermediates] = certificatesIn(chainPem);
+  const anchors = certificatesIn(bundlePem);
+  const extend = (path: readonly X509Certificate[]): (readonly [number, number])[] => {
+    const signs = (issuer: X509Certificate): boolean =>
+      issuer.ca && !path.includes(issuer) && path.at(-1)!.verify(issuer.publicKey);
+    const complete = anchors.filter(signs).map((anchor) => [...path, anchor]);
+    const validities = complete.map((each) => {
+      const from = Math.max(...each.map(({ validFrom }) => Date.parse(validFrom)));
+      return [from, Math.min(...each.map(({ validTo }) => Date.parse(validTo)))] as const;
+    });
+    return [...validities, ...intermediates.filter(signs).flatMap((issuer) => extend([...path, issuer]))];
+  };
+  return leaf?.checkHost(webhookHost) === undefined ? [] : extend([leaf]);
+}
+
+function certificatesIn(pem: string): X509Certificate[] {
+  return (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
+    (each) => new X509Certificate(each),
+  );
+}

@@ -1,0 +1,83 @@
+/** A pod that tries to get a live lock, with the steps of test/bypass. */
+import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
+import { secondTime } from '../../src/locks/recorded-time.ts';
+import { withMetadata } from '../../src/policy-tests/model/json.ts';
+import type { Cluster } from './cluster.ts';
+import { heldRecord, readingOf, type Dialect, type Reading } from './dialects.ts';
+import { LockClient } from './lock-client.ts';
+import { podUser } from './pod.ts';
+import { Process } from './process.ts';
+import type { Workload } from './workload.ts';
+
+interface Scene {
+  readonly lock: LockClient;
+  readonly object: JsonObject;
+  readonly reading: Reading;
+  readonly dialect: Dialect;
+  readonly nowMs: number;
+}
+
+const without = (record: JsonObject, prefix: string): JsonObject =>
+  Object.fromEntries(Object.entries(record).filter(([key]) => !key.startsWith(prefix)));
+const withStamps = ({ lock, object, reading }: Scene, managedFields: readonly unknown[]): Promise<unknown> =>
+  lock.write(withMetadata(object, { managedFields, labels: { cover: 'yes' } }), reading.record);
+
+/** A thief's steps before it takes the lock. */
+const preparations = {
+  'takes the lock': null,
+  'releases it for the holder': ({ lock, object, reading }) =>
+    lock.write(object, { ...reading.record, holderIdentity: '' }),
+  'cuts the lease to one second': ({ lock, object, reading, dialect }) =>
+    lock.write(object, { ...reading.record, ...dialect.duration(1) }),
+  'strips the renew time': ({ lock, object, reading }) =>
+    lock.write(object, without(reading.record, 'renewTime')),
+  'strips the duration': ({ lock, object, reading }) =>
+    lock.write(object, without(reading.record, 'leaseDuration')),
+  'deletes the lock': ({ lock }) => lock.delete(),
+  'deletes it and creates it without a holder': async ({ lock }) =>
+    (await lock.delete()) && lock.create({ holderIdentity: '' }),
+  'back-dates the stamps': (scene) => {
+    const time = secondTime(scene.nowMs - 3_600_000);
+    const stamps = listAt(scene.object, 'metadata', 'managedFields');
+    return withStamps(
+      scene,
+      stamps.map((stamp) => ({ ...objectAt(stamp), time })),
+    );
+  },
+  'resets the stamps': (scene) => withStamps(scene, [{}]),
+} satisfies Record<string, ((scene: Scene) => Promise<unknown>) | null>;
+
+export type Trick = keyof typeof preparations;
+export const tricks = Object.keys(preparations) as Trick[];
+
+/** Other replicas know of a step by then. The documents name this window as a limit. */
+const betweenStepsMs = 1_200;
+
+/** Resolves to whether the thief got the lock. It never renews it. */
+export async function steal(cluster: Cluster, workload: Workload, trick: Trick): Promise<boolean> {
+  const { scheduler, network, random, api } = cluster;
+  const { timing } = workload.spec;
+  const dialect = random.pick(workload.dialects);
+  const name = `thief-${random.text(5, 'bcdfghjklmnpqrstvwxz')}`;
+  const process = new Process(scheduler, name, { aheadMs: 0 });
+  const userInfo = podUser(workload.lock.namespace, 'thief', { name, uid: random.uuid() });
+  const actor = { role: 'thief', identity: name, process, userInfo, manager: 'thief' } as const;
+  const lock = new LockClient(network.clientFor(actor), { ...workload.lock, kind: dialect.kind }, 5_000);
+  cluster.trace.note(name, `makes an attempt on ${workload.lock.name}: ${trick}`);
+
+  const prepare = preparations[trick];
+  if (prepare !== null) {
+    const object = await lock.read();
+    if (object === null || object === 'missing') return false;
+    await prepare({ lock, object, reading: readingOf(object), dialect, nowMs: api.nowMs() });
+    await process.wait(betweenStepsMs);
+  }
+  const found = await lock.read();
+  if (found === null) return false;
+  const term = { holder: name, leaseMs: timing.leaseMs, nowMs: Math.floor(api.nowMs()) };
+  const taking =
+    found === 'missing'
+      ? lock.create(heldRecord(dialect, null, term))
+      : lock.write(found, heldRecord(dialect, readingOf(found), term));
+  return (await taking) !== null;
+}
