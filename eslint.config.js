@@ -2,10 +2,13 @@ import tseslint from 'typescript-eslint';
 
 const impure = 'the core is pure: time, randomness and I/O come in as data or through a port';
 
+const simulated = 'use the injected sleep, so that the simulation controls the time';
+
 export default tseslint.config(
   {
     ignores: [
       'build',
+      '.bundle-*',
       '**/dist',
       'coverage',
       'reports',
@@ -65,6 +68,27 @@ export default tseslint.config(
         { selector: "MemberExpression[object.type='MetaProperty']", message: impure },
       ],
       'no-restricted-imports': ['error', { patterns: ['node:*'] }],
+    },
+  },
+  {
+    // The code of a replica. The exceptions handle sockets and files, or make the real `sleep`.
+    files: [
+      'src/{api-server,cel,certificates,diagnosis,failover,fence,judge,metrics,policy,records,serve,stand-in}/**/*.ts',
+    ],
+    ignores: ['src/api-server/{client,deadline,ports,until}.ts', 'src/records/sink.ts'],
+    rules: {
+      'no-restricted-globals': [
+        'error',
+        ...['setTimeout', 'setInterval', 'setImmediate'].map((name) => ({ name, message: simulated })),
+      ],
+      'no-restricted-properties': [
+        'error',
+        { object: 'AbortSignal', property: 'timeout', message: simulated },
+      ],
+      'no-restricted-imports': [
+        'error',
+        { patterns: [{ group: ['node:timers', 'node:timers/*'], message: simulated }] },
+      ],
     },
   },
   {

@@ -1,21 +1,26 @@
 import { defineConfig } from 'vitest/config';
+import { listFailedFiles } from './tools/test/second-attempt.ts';
 
-// Three projects: `unit` needs nothing but Node and finishes in seconds; `integration` runs against a real kube-apiserver
+// Three projects: `unit` needs nothing but Node (the simulation is part of it); `integration` runs against a real kube-apiserver
 // and etcd, which its global set-up provides (test/support/integration-setup.ts); `alone` does too, one file at a time and
 // nothing beside it, because it counts calls that must be answered within two seconds while several replicas run.
+// tools/test/selection.ts says which files `npm test` runs.
 const alone = ['rotation', 'recovery', 'upgrade'].map((name) => `test/conformance/${name}.test.ts`);
 
 export default defineConfig({
   test: {
     // The JSON report is what .ci/totals.mjs counts.
-    reporters: ['default', ['json', { outputFile: 'reports/tests.json' }]],
+    reporters: ['default', ['json', { outputFile: 'reports/tests.json' }], listFailedFiles],
     projects: [
       {
         test: {
           name: 'unit',
           include: ['test/**/*.test.ts'],
           exclude: ['test/conformance/**', 'test/packed/**', 'test/kind/**'],
-          testTimeout: 20_000,
+          // LIMIT: only a test that hangs should reach this, also on a busy machine and beside ESLint.
+          testTimeout: 60_000,
+          // By default vitest leaves one core idle, which is half of a small machine.
+          maxWorkers: '100%',
         },
       },
       {
@@ -24,9 +29,12 @@ export default defineConfig({
           include: ['test/conformance/**/*.test.ts', 'test/packed/**/*.test.ts'],
           exclude: alone,
           globalSetup: ['test/support/integration-setup.ts'],
-          testTimeout: 60_000,
-          hookTimeout: 120_000,
+          // LIMIT: the demonstration takes 40 s, and up to 100 s on a machine that is busy ten times over.
+          testTimeout: 180_000,
+          hookTimeout: 180_000,
           maxWorkers: 3,
+          // On a machine that stalls, lockwarden fails open, as it should (test/conformance/cases/support/test-lock.ts).
+          retry: { count: 2, condition: /passed too late to have been judged/ },
           // After the unit tests: elections with real clocks should not compete with them for the processor.
           sequence: { groupOrder: 1 },
         },

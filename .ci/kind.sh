@@ -1,7 +1,6 @@
 # Sourced by .ci/run: runs the kind suite if a Docker engine or a lab is available. `kind_code` is not 0 if the suite fails or
 # the cluster does not start.
 lab=${LOCKWARDEN_KIND_LAB-../shared/kind/kind-lab}
-rm -f reports/kind.json
 if docker info >/dev/null 2>&1 || { [ -n "$lab" ] && [ -x "$lab" ]; }; then
   # Use a separate cluster, so that a developer's cluster is not changed.
   export LOCKWARDEN_KIND_CLUSTER=lockwarden-ci

@@ -1,5 +1,5 @@
 /**
- * `npm run generate`: writes the CRDs, the JSON Schemas, the admission policy manifests, the Grafana dashboard and the PrometheusRule.
+ * `npm run generate`: writes the CRDs, the JSON Schemas, the admission policy manifests, the reference pages, the Grafana dashboard and the PrometheusRule.
  * Tests check that the committed files are up to date.
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -13,18 +13,19 @@ import { crdOf, type CustomResourceDefinition } from '../src/policy/crd.ts';
 import { editorSchemaOf } from '../src/policy/json-schema.ts';
 import { recordJsonSchema } from '../src/records/json-schema.ts';
 import { suiteJsonSchema } from '../src/policy-tests/format.ts';
-import type { JsonObject } from '../src/api-server/json.ts';
+import type { JsonObject } from '../src/locks/json.ts';
 import { anchorObjects } from '../src/cel/anchors.ts';
-import { inertObjects } from '../src/cel/switch-policies.ts';
+import { inertObjects } from '../src/stand-in/policies.ts';
 import { dashboard } from './monitoring/dashboard.ts';
 import { prometheusRule } from './monitoring/prometheus-rule.ts';
+import { commandReference, fieldReference } from './reference.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const header = '# Generated from src/policy/api.ts or src/fence/api.ts by `npm run generate`. Do not edit.\n';
 
 const switchHeader = `# Admission policies that protect Leases while lockwarden is down. They refuse nothing until the leader fills them in.
 # INVARIANT: this file has no field that the leader changes, so \`kubectl apply\` never reverts the leader's writes.
-# Generated from src/cel/switch-policies.ts by \`npm run generate\`. Do not edit.
+# Generated from src/stand-in/policies.ts by \`npm run generate\`. Do not edit.
 `;
 const anchorHeader = `# This policy matches nothing. It keeps API servers watching Leases when other policies are deleted.
 # Generated from src/cel/anchors.ts by \`npm run generate\`. Do not edit.
@@ -69,10 +70,12 @@ export async function generated(): Promise<ReadonlyMap<string, string>> {
     files.set(path, await admissionManifest(anchorHeader, objects));
   files.set('manifests/schemas/locktest.json', await formatJson(suiteJsonSchema));
   files.set('docs/review-record.schema.json', await formatJson(recordJsonSchema));
+  files.set('docs/fields.md', fieldReference());
+  files.set('docs/commands.md', commandReference());
   return files;
 }
 
-/** The generated files: their texts by path in the checkout. */
+/** The generated files of manifests/monitoring. */
 export async function monitoring(): Promise<ReadonlyMap<string, string>> {
   const folder = 'manifests/monitoring';
   const rules = parse(await readFile(join(root, folder, 'rules.yaml'), 'utf8')) as { groups: unknown[] };

@@ -6,8 +6,12 @@ import { describe, expect, it } from 'vitest';
 import { readAuthority } from '../../src/certificates/read-authority.ts';
 import { anchorsOf } from '../../src/certificates/verify.ts';
 import { recordOf } from '../../src/election/record.ts';
+import { fenceObjects } from '../../src/fence/objects.ts';
+import { parseFence } from '../../src/fence/parse.ts';
+import { labelledEnforcement } from '../../src/policy/built-in.ts';
+import type { Labels } from '../../src/policy/selector.ts';
 import { readLine } from '../../src/serve/fact-entry.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { parsePolicy } from '../../src/policy/policy.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { readReplicas } from '../../src/serve/presence.ts';
@@ -16,14 +20,14 @@ import { releases } from '../support/releases.ts';
 
 /** Rotations were recorded within minutes of this. */
 function recordedAtMs(object: JsonObject): number {
-  return Date.parse(stringAt(objectAt(object, 'metadata'), 'creationTimestamp')) + 60_000;
+  return Date.parse(textAt(objectAt(object, 'metadata'), 'creationTimestamp')) + 60_000;
 }
 
-function textAt(secret: JsonObject, key: string): string {
-  return Buffer.from(stringAt(objectAt(secret, 'data'), key), 'base64').toString('utf8');
+function storedText(secret: JsonObject, key: string): string {
+  return Buffer.from(textAt(objectAt(secret, 'data'), key), 'base64').toString('utf8');
 }
 
-describe.each(releases)('objects stored by $name', ({ name: release }) => {
+describe.each(releases)('objects stored by $name', ({ name: release, format }) => {
   const objects = new Map(
     files(`test/fixtures/stored/${release}/*.json`).map((path) => [
       basename(path, '.json'),
@@ -46,8 +50,8 @@ describe.each(releases)('objects stored by $name', ({ name: release }) => {
     const reading = readAuthority(objectAt(stored, 'data'), recordedAtMs(stored));
     if (reading.kind !== 'state') throw new Error(JSON.stringify(reading));
     const { current, next, retired, leaf } = reading.state;
-    expect(current?.certificate.pem).toBe(textAt(stored, 'ca.crt'));
-    expect(textAt(stored, 'tls.crt').startsWith(leaf?.certificate.pem ?? 'none')).toBe(true);
+    expect(current?.certificate.pem).toBe(storedText(stored, 'ca.crt'));
+    expect(storedText(stored, 'tls.crt').startsWith(leaf?.certificate.pem ?? 'none')).toBe(true);
     expect({ next: next !== null, retired: retired.length }).toEqual(expected);
   });
 
@@ -55,7 +59,7 @@ describe.each(releases)('objects stored by $name', ({ name: release }) => {
     const bundles = bundlesIn(object('ValidatingWebhookConfiguration-lockwarden')) ?? [];
     expect(bundles.length).toBeGreaterThan(3);
     for (const bundle of bundles) {
-      expect(anchorsOf(textAt(secret, 'tls.crt'), bundle, recordedAtMs(secret))).toHaveLength(1);
+      expect(anchorsOf(storedText(secret, 'tls.crt'), bundle, recordedAtMs(secret))).toHaveLength(1);
     }
   });
 
@@ -68,7 +72,7 @@ describe.each(releases)('objects stored by $name', ({ name: release }) => {
   it('the shared facts', () => {
     const lines = [...objects]
       .filter(([name]) => name.startsWith('ConfigMap-lockwarden-facts-'))
-      .flatMap(([, stored]) => stringAt(objectAt(stored, 'data'), 'facts').split('\n'))
+      .flatMap(([, stored]) => textAt(objectAt(stored, 'data'), 'facts').split('\n'))
       .filter((line) => line.startsWith('lease/team-'))
       .map(readLine);
     const factsOf = (lock: string) => {
@@ -94,8 +98,36 @@ describe.each(releases)('objects stored by $name', ({ name: release }) => {
     ['ClusterLockPolicy', 'everywhere'],
   ] as const)('the %s', (kind, name) => {
     const { metadata, spec, status } = object(`${kind}-${name}`);
-    const ref = { kind, name, namespace: stringAt(metadata, 'namespace') };
+    const ref = { kind, name, namespace: textAt(metadata, 'namespace') };
     expect(parsePolicy({ ref, generation: 1, spec })).toMatchObject({ ok: true });
-    expect(arrayAt(status, 'conditions').length).toBeGreaterThan(0);
+    expect(listAt(status, 'conditions').length).toBeGreaterThan(0);
+  });
+
+  if (format < 2) return;
+
+  it('the LockFence, whose admission policies keep their names', () => {
+    const { apiVersion, kind, metadata, spec } = object('LockFence-orders');
+    const identity = { name: textAt(metadata, 'name'), namespace: textAt(metadata, 'namespace') };
+    const parsed = parseFence({ apiVersion, kind, metadata: identity, spec });
+    if ('faults' in parsed) throw new Error(JSON.stringify(parsed.faults));
+    const names = fenceObjects(parsed.fence).map(
+      (each) => `${textAt(each, 'kind')}-${textAt(each, 'metadata', 'name')}`,
+    );
+    const stored = [...objects].filter(
+      ([, each]) => textAt(each, 'metadata', 'labels', 'lockwarden.dev/kept-by') !== '',
+    );
+    expect(stored).toHaveLength(2);
+    expect(names).toEqual(expect.arrayContaining(stored.map(([name]) => name)));
+  });
+
+  it('the action for a dead holder', () => {
+    const { metadata, spec } = object('LockPolicy-team');
+    const ref = { kind: 'LockPolicy', name: 'team', namespace: textAt(metadata, 'namespace') } as const;
+    expect(JSON.stringify(parsePolicy({ ref, generation: 1, spec }))).toMatch(/"Record".*"main"/);
+  });
+
+  it('the enforcement label', () => {
+    const labels = objectAt(object('Namespace-lockwarden-system'), 'metadata', 'labels') as Labels;
+    expect(labelledEnforcement(labels)).toBe('Warn');
   });
 });

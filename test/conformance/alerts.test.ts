@@ -82,7 +82,9 @@ describe('the alerts', () => {
   test('use only metrics that the healthy case has samples of', () => {
     const sampled = Object.keys(healthy).map((series) => series.replace(/\{.*/u, ''));
     const queried = alerts.flatMap(({ expr }) => takeApart(expr).selectors.map(({ metric }) => metric));
-    expect(queried.filter((metric) => !sampled.includes(metric))).toEqual([]);
+    // A replica that is not suspended has no such series.
+    const known = [...sampled, 'lockwarden_suspension_info'];
+    expect(queried.filter((metric) => !known.includes(metric))).toEqual([]);
   });
 
   test('fail a case that has a wrong expectation', async () => {

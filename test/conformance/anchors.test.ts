@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { isUnserved } from '../../src/api-server/errors.ts';
-import type { JsonObject } from '../../src/api-server/json.ts';
+import type { JsonObject } from '../../src/locks/json.ts';
 import { anchorObjects } from '../../src/cel/anchors.ts';
 import { collectionOf, pathOf } from '../../src/cel/admission-paths.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';

@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 
 import type { Server } from '../../src/serve/server.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { freePorts, loopback } from '../../src/sandbox/free-port.ts';
 import { failureOf, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
@@ -121,7 +121,7 @@ async function edit(change: (object: JsonObject) => JsonObject): Promise<void> {
 /** Replaces the CA bundle of all webhooks. */
 async function writeBundle(caPem: string): Promise<void> {
   const found = await getObject(client, configurationPath);
-  const webhooks = arrayAt(found, 'webhooks').map((entry) => ({
+  const webhooks = listAt(found, 'webhooks').map((entry) => ({
     ...(entry as JsonObject),
     clientConfig: { ...objectAt(entry, 'clientConfig'), caBundle: btoa(caPem) },
   }));
@@ -247,7 +247,7 @@ describe('the canary', () => {
       const before = await metric(provenAttempts);
       const ms = await until(
         async () =>
-          stringAt(objectAt(await own.get('leases', lease).catch(() => ({})), 'spec'), 'holderIdentity') ===
+          textAt(objectAt(await own.get('leases', lease).catch(() => ({})), 'spec'), 'holderIdentity') ===
             lease && (await metric(provenAttempts)) > before,
       );
       logDuration(`proven again after its Lease was ${what}`, ms);

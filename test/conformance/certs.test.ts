@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';
@@ -78,17 +78,15 @@ test('with replicas, the status is healthy in every format', { timeout: 120_000 
   for (const { name } of replicas.replicas) expect(table.stdout).toMatch(new RegExp(`^${name} `, 'm'));
   const yaml = parse((await certs('status', '-o', 'yaml')).stdout) as JsonObject;
   expect(yaml).toMatchObject({ ok: true, source: 'own' });
-  expect(arrayAt(yaml, 'replicas')).toHaveLength(2);
-  expect(arrayAt(yaml, 'replicas')).toContainEqual(
-    expect.objectContaining({ leads: true, isInSecret: true }),
-  );
+  expect(listAt(yaml, 'replicas')).toHaveLength(2);
+  expect(listAt(yaml, 'replicas')).toContainEqual(expect.objectContaining({ leads: true, isInSecret: true }));
 });
 
 test('`status --wait` exits with 0 once an API server calls lockwarden', { timeout: 120_000 }, async () => {
   const { code, stdout } = await protection('--wait', '-o', 'json');
   const read = JSON.parse(stdout) as JsonObject;
   expect(read).toMatchObject({ protected: true, why: null, certificates: { ok: true }, invalidPolicies: [] });
-  expect(arrayAt(read, 'replicas')).toHaveLength(2);
+  expect(listAt(read, 'replicas')).toHaveLength(2);
   expect(code).toBe(0);
 });
 
@@ -129,7 +127,7 @@ test(
       /^lockwarden: the new authority is not confirmed within 1s: it waits for .*\n$/,
     );
     const { body } = await client.request({ method: 'GET', path: configurationPath });
-    const webhooks = arrayAt(body, 'webhooks').map((each) => ({
+    const webhooks = listAt(body, 'webhooks').map((each) => ({
       ...(each as JsonObject),
       clientConfig: { ...objectAt(each, 'clientConfig'), caBundle: '' },
     }));

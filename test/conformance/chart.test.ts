@@ -1,11 +1,12 @@
 /** The Helm chart, as Helm renders it: the same objects as the kustomize base and its components. */
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { objectAt, type JsonObject } from '../../src/api-server/json.ts';
-import { switches } from '../../tools/chart.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { version } from '../../src/version.ts';
+import { renderedChart, switches } from '../../tools/chart.ts';
 import { helm } from '../../tools/helm.ts';
 import { objectsIn, objectsWith } from '../../tools/render.ts';
-import { root } from '../style/tree.ts';
+import { read, root } from '../style/tree.ts';
 import { describeObject } from './support/manifests.ts';
 
 const chart = join(root, 'charts/lockwarden');
@@ -13,16 +14,17 @@ const chart = join(root, 'charts/lockwarden');
 const buildTimeoutMs = 900_000;
 
 async function chartWith(...settings: readonly string[]): Promise<readonly JsonObject[]> {
-  const sets = settings.flatMap((setting) => ['--set', setting]);
-  return objectsIn(await helm('template', 'lockwarden', chart, ...sets));
+  const flags = settings.map((setting) => (setting.startsWith('--') ? setting : `--set=${setting}`));
+  return objectsIn(await helm('template', 'lockwarden', chart, '--namespace=default', ...flags));
 }
 
-/** Indexes objects by name, removes Helm's annotations and sorts unordered lists. */
+function ofKind(objects: readonly JsonObject[], kind: string): readonly JsonObject[] {
+  return objects.filter((each) => each['kind'] === kind);
+}
+
+/** Indexes objects by name, and sorts unordered lists. */
 function comparable(objects: readonly JsonObject[]): JsonObject {
   const text = JSON.stringify(objects, (key, value: unknown) => {
-    if (key === 'helm.sh/resource-policy') return undefined;
-    if (key === 'annotations' && Object.keys(value as object).join() === 'helm.sh/resource-policy')
-      return undefined;
     if (key !== 'env' && key !== 'ports' && key !== 'args') return value;
     return (value as unknown[]).toSorted((one, other) =>
       JSON.stringify(one).localeCompare(JSON.stringify(other)),
@@ -32,6 +34,10 @@ function comparable(objects: readonly JsonObject[]): JsonObject {
 }
 
 describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
+  it('is up to date', async () => {
+    for (const [path, text] of await renderedChart()) expect(read(path), 'run `npm run render`').toBe(text);
+  });
+
   it('installs what kustomize does', async () =>
     expect(comparable(await chartWith())).toEqual(comparable(await objectsWith([]))));
 
@@ -65,25 +71,146 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
   it('rejects unknown values and unsupported combinations', async () => {
     await expect(chartWith('highAvailability=true')).rejects.toThrow('highAvailability');
     await expect(chartWith('ha=maybe')).rejects.toThrow('ha');
-    const own = helm(
-      'template',
-      'lockwarden',
-      chart,
-      '--namespace=lockwarden-system',
-      '--set=auditOnly=true',
-    );
-    await expect(own).rejects.toThrow('auditOnly is a label of the namespace');
+    await expect(chartWith('ha=true', 'replicaCount=2')).rejects.toThrow('would block every drain');
   });
 
-  it('keeps policies when it is uninstalled', async () => {
-    const kept = (await chartWith()).filter((each) =>
-      JSON.stringify(each).includes('"helm.sh/resource-policy":"keep"'),
+  it('keeps policies and anchors when it is uninstalled or pruned', async () => {
+    const kept = (await chartWith('fences=true', 'mutatingAnchor=true')).filter(
+      (each) => textAt(each, 'metadata', 'annotations', 'helm.sh/resource-policy') === 'keep',
     );
-    expect(kept.map(describeObject)).toEqual([
+    expect(kept.map(describeObject).toSorted()).toEqual([
       'CustomResourceDefinition/clusterlockpolicies.lockwarden.dev',
+      'CustomResourceDefinition/lockfences.lockwarden.dev',
       'CustomResourceDefinition/lockpolicies.lockwarden.dev',
+      'MutatingAdmissionPolicy/lockwarden-anchor',
+      'MutatingAdmissionPolicyBinding/lockwarden-anchor',
       'ValidatingAdmissionPolicy/lockwarden-anchor',
       'ValidatingAdmissionPolicyBinding/lockwarden-anchor',
     ]);
+    for (const each of kept) {
+      expect(objectAt(each, 'metadata', 'annotations')).toMatchObject({
+        'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false',
+        'kustomize.toolkit.fluxcd.io/prune': 'disabled',
+      });
+    }
+  });
+
+  it('explains each value in its README', () => {
+    const { properties } = JSON.parse(read('charts/lockwarden/values.schema.json')) as JsonObject;
+    const readme = read('charts/lockwarden/README.md');
+    const names = Object.keys(objectAt(properties));
+    expect(names.filter((name) => !new RegExp(`\`${name}[.\`]`).test(readme))).toEqual([]);
+  });
+});
+
+describe('another namespace', { timeout: buildTimeoutMs }, () => {
+  const values = ['certManager', 'failover', 'fences', 'readApi', 'serviceMonitor'];
+  const settings = values.map((value) => `${value}=true`);
+
+  it.each(['--namespace=platform', 'namespaceOverride=platform'])(
+    'is the same with %s as with kustomize, and is not claimed',
+    async (setting) => {
+      const components = values.map((value) => switches[value] ?? '');
+      const kustomized = await objectsWith(components, 'platform');
+      expect(JSON.stringify(kustomized)).not.toContain('lockwarden-system');
+      const expected = kustomized.filter(({ kind }) => kind !== 'Namespace').map(withoutNeedlessNamespace);
+      expect(comparable(await chartWith(...settings, setting))).toEqual(comparable(expected));
+    },
+  );
+
+  it('may have a name that looks like a number', async () =>
+    expect(ofKind(await chartWith('--namespace=123'), 'Deployment')).toMatchObject([
+      { metadata: { namespace: '123' } },
+    ]));
+
+  it.each(['platform', 'lockwarden-system'])(
+    'gets auditOnly as a flag, if it is the release’s: %s',
+    async (name) => {
+      const objects = await chartWith(`--namespace=${name}`, 'auditOnly=true');
+      expect(ofKind(objects, 'Namespace')).toEqual([]);
+      expect(JSON.stringify(ofKind(objects, 'Deployment'))).toContain('"--enforcement=Audit"');
+    },
+  );
+});
+
+/** kustomize gives a namespace to kinds that it does not know. API servers ignore it on these. */
+function withoutNeedlessNamespace(object: JsonObject): JsonObject {
+  if (!/AdmissionPolicy|FlowSchema|PriorityLevel/.test(textAt(object, 'kind'))) return object;
+  return { ...object, metadata: { ...objectAt(object, 'metadata'), namespace: undefined } };
+}
+
+describe('the usual values', { timeout: buildTimeoutMs }, () => {
+  it('reach the Deployment', async () => {
+    const objects = await chartWith(
+      'replicaCount=0,resources.limits.memory=2Gi,priorityClassName=high,extraArgs={--inspect-renewals}',
+      'image.pullPolicy=Always,global.imageRegistry=registry.example:5000,global.imagePullSecrets[0].name=mirror',
+      'podAnnotations.scrape=true,podLabels.team=a,podLabels.app\\.kubernetes\\.io/name=other',
+      '--set-json=affinity={"nodeAffinity":{}}',
+      'topologySpreadConstraints[0].topologyKey=rack',
+    );
+    const spec = objectAt(ofKind(objects, 'Deployment')[0], 'spec');
+    expect(spec).toMatchObject({
+      replicas: 0,
+      template: {
+        metadata: {
+          annotations: { scrape: 'true' },
+          labels: { team: 'a', 'app.kubernetes.io/name': 'lockwarden' },
+        },
+        spec: {
+          priorityClassName: 'high',
+          imagePullSecrets: [{ name: 'mirror' }],
+          topologySpreadConstraints: [{ topologyKey: 'rack' }],
+          containers: [
+            {
+              image: `registry.example:5000/lockwarden/lockwarden:${version()}`,
+              imagePullPolicy: 'Always',
+              args: expect.arrayContaining(['serve', '--inspect-renewals']) as unknown,
+              resources: { limits: { memory: '2Gi' }, requests: { cpu: '100m', memory: '128Mi' } },
+            },
+          ],
+        },
+      },
+    });
+    expect(objectAt(spec, 'template', 'spec', 'affinity')).toEqual({ nodeAffinity: {} });
+    expect(ofKind(objects, 'ResourceQuota')).toEqual([]);
+  });
+
+  it('leave out the CRDs and the NetworkPolicy', async () => {
+    const kinds = (await chartWith('crds.enabled=false,networkPolicy.enabled=false')).map(({ kind }) => kind);
+    expect(kinds).not.toContain('CustomResourceDefinition');
+    expect(kinds).not.toContain('NetworkPolicy');
+  });
+
+  it('change the ports and callers of the NetworkPolicy', async () => {
+    const settings =
+      'networkPolicy.apiServerPorts={7443},networkPolicy.webhookFrom[0].ipBlock.cidr=192.0.2.0/28';
+    const spec = objectAt(ofKind(await chartWith(settings), 'NetworkPolicy')[0], 'spec');
+    expect(listAt(spec, 'egress')[0]).toEqual({ ports: [{ port: 7443, protocol: 'TCP' }] });
+    expect(listAt(spec, 'ingress')[0]).toMatchObject({ from: [{ ipBlock: { cidr: '192.0.2.0/28' } }] });
+  });
+
+  it('add the alerts and the dashboard of manifests/monitoring', async () =>
+    expect(comparable(await chartWith('prometheusRule.enabled=true,dashboard.enabled=true'))).toEqual(
+      comparable(await objectsWith(['../monitoring'])),
+    ));
+
+  it('label what Prometheus and Grafana select', async () => {
+    const kinds = {
+      serviceMonitor: 'ServiceMonitor',
+      prometheusRule: 'PrometheusRule',
+      dashboard: 'ConfigMap',
+    };
+    const settings = Object.keys(kinds).map(
+      (value) => `${value}.enabled=true,${value}.labels.release=${value}`,
+    );
+    const objects = await chartWith(...settings);
+    for (const [value, kind] of Object.entries(kinds))
+      expect(ofKind(objects, kind)).toMatchObject([{ metadata: { labels: { release: value } } }]);
+  });
+
+  it('may be missing, as after --reuse-values from an earlier chart', async () => {
+    const added = ['global', 'resources', 'priorityClassName', 'podLabels', 'podAnnotations', 'crds'];
+    const missing = [...added, 'networkPolicy', 'prometheusRule', 'dashboard', 'image.pullPolicy'];
+    expect(await chartWith(...missing.map((value) => `${value}=null`))).toEqual(await chartWith());
   });
 });

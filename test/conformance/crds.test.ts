@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { readManifests, type Manifest } from '../../src/input/manifests.ts';
 import type { Finding, LintRule } from '../../src/lint/finding.ts';
 import { lint } from '../../src/lint/lint.ts';
@@ -46,8 +46,8 @@ async function until<T>(what: string, answer: () => Promise<T | null>): Promise<
 }
 
 function conditionsOf(object: unknown): ReadonlyMap<string, JsonObject> {
-  const conditions = arrayAt(objectAt(object, 'status'), 'conditions').filter(isObject);
-  return new Map(conditions.map((condition) => [stringAt(condition, 'type'), condition]));
+  const conditions = listAt(objectAt(object, 'status'), 'conditions').filter(isObject);
+  return new Map(conditions.map((condition) => [textAt(condition, 'type'), condition]));
 }
 
 async function get(path: string, accept?: string): Promise<JsonObject> {
@@ -69,7 +69,7 @@ async function dryRun(kind: string, spec: object, rest: JsonObject = {}): Promis
 }
 
 async function dryRunObject(body: JsonObject, namespace: string): Promise<JsonObject> {
-  const path = collectionOf(stringAt(body, 'kind'), namespace);
+  const path = collectionOf(textAt(body, 'kind'), namespace);
   const query = { fieldValidation: 'Strict', dryRun: 'All' };
   const answer = await client.request({ method: 'POST', path, query, body });
   return isObject(answer.body) ? answer.body : {};
@@ -86,7 +86,7 @@ beforeAll(async () => {
   for (const crd of policyCrds) {
     const path = `${crdsPath}/${nameOf(crd)}`;
     await until(`the condition Established of ${path}`, async () =>
-      stringAt(conditionsOf(await get(path)).get('Established'), 'status') === 'True' ? true : null,
+      textAt(conditionsOf(await get(path)).get('Established'), 'status') === 'True' ? true : null,
     );
   }
 });
@@ -147,18 +147,18 @@ describe('the CRDs', () => {
     '%s is established and structural, and its names are accepted',
     async (crd) => {
       const conditions = conditionsOf(await get(`${crdsPath}/${crd}`));
-      expect(stringAt(conditions.get('NamesAccepted'), 'status')).toBe('True');
-      expect(stringAt(conditions.get('Established'), 'status')).toBe('True');
+      expect(textAt(conditions.get('NamesAccepted'), 'status')).toBe('True');
+      expect(textAt(conditions.get('Established'), 'status')).toBe('True');
       expect(conditions.get('NonStructuralSchema')).toBeUndefined();
     },
   );
 
   test('are listed by discovery, with short names and a status subresource', async () => {
     const resources = await until('the kinds', async () => {
-      const found = arrayAt(await get(group), 'resources').filter(isObject);
+      const found = listAt(await get(group), 'resources').filter(isObject);
       return found.length === 4 ? found : null;
     });
-    const byName = new Map(resources.map((resource) => [stringAt(resource, 'name'), resource]));
+    const byName = new Map(resources.map((resource) => [textAt(resource, 'name'), resource]));
     expect([...byName.keys()].sort()).toEqual([
       'clusterlockpolicies',
       'clusterlockpolicies/status',
@@ -374,7 +374,7 @@ describe('lint', () => {
     // The API server sets these fields, and clients do not send them.
     const stored = { resourceVersion: undefined, uid: undefined, managedFields: undefined };
     const sent = { ...objectAt(value, 'metadata'), ...stored };
-    const creation = dryRunObject({ ...value, metadata: sent }, stringAt(sent, 'namespace') || 'default');
+    const creation = dryRunObject({ ...value, metadata: sent }, textAt(sent, 'namespace') || 'default');
     return (await failureOf(creation))?.message ?? '';
   }
 
@@ -430,10 +430,10 @@ describe('users see', () => {
 
   test.each(['LockPolicy', 'ClusterLockPolicy'])('the columns of a %s', async (kind) => {
     const table = await get(collectionOf(kind, name), 'application/json;as=Table;v=v1;g=meta.k8s.io');
-    const columns = arrayAt(table, 'columnDefinitions').map((column) => stringAt(column, 'name'));
+    const columns = listAt(table, 'columnDefinitions').map((column) => textAt(column, 'name'));
     expect(columns).toEqual(['Name', 'Enforcement', 'Locks', 'Rejections', 'Ready', 'Age']);
-    const [row] = arrayAt(table, 'rows');
-    expect(arrayAt(row, 'cells').slice(0, 5)).toEqual(['seen', 'Warn', 7, 3, 'True']);
+    const [row] = listAt(table, 'rows');
+    expect(listAt(row, 'cells').slice(0, 5)).toEqual(['seen', 'Warn', 7, 3, 'True']);
   });
 
   test('a description of every field', async () => {
@@ -447,7 +447,7 @@ describe('users see', () => {
       'spec',
     );
     const candidates = objectAt(objectAt(spec, 'properties'), 'candidates');
-    expect(stringAt(candidates, 'description')).toMatch(/^Who may take the lock\./u);
+    expect(textAt(candidates, 'description')).toMatch(/^Who may take the lock\./u);
   });
 
   test.skipIf(!hasKubectl)('with kubectl explain, what a field means', async () => {

@@ -1,10 +1,11 @@
 /** Reads Events through the core API, as `kubectl get events` and `kubectl describe` do. */
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 
+import { timerSleep } from '../../src/api-server/ports.ts';
 import { systemClock } from '../../src/clock.ts';
 import { EventRecorder } from '../../src/api-server/event-recorder.ts';
 import type { EventContent } from '../../src/api-server/event.ts';
-import { arrayAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { clientFor } from './support/requests.ts';
@@ -24,6 +25,7 @@ function createRecorder(): EventRecorder {
   return new EventRecorder(client, {
     instance: 'lockwarden-0',
     clock: systemClock(),
+    sleep: timerSleep,
     nowMs: () => Date.now(),
     logger,
     onDrop: (why) => void dropped.push(why),
@@ -36,7 +38,7 @@ async function eventsAbout(namespace: string, object: string): Promise<readonly 
     path: `/api/v1/namespaces/${namespace}/events`,
     query: { fieldSelector: `involvedObject.name=${object}` },
   });
-  return arrayAt(body, 'items') as readonly JsonObject[];
+  return listAt(body, 'items') as readonly JsonObject[];
 }
 
 const lease = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', namespace: name, name: 'lockwarden' };
@@ -88,6 +90,6 @@ test('Events with overlong fields or about cluster-scoped objects are accepted',
   await recorder.stop();
   expect([dropped, logger.lines]).toEqual([[], []]);
   const [event] = await eventsAbout('default', regarding.name);
-  expect(Buffer.byteLength(stringAt(event, 'message'))).toBeLessThanOrEqual(1_024);
+  expect(Buffer.byteLength(textAt(event, 'message'))).toBeLessThanOrEqual(1_024);
   expect(await eventsAbout(name, 'system:Odd..name-')).toHaveLength(1);
 });

@@ -10,7 +10,7 @@ import { splitBundle } from '../../src/certificates/bundle.ts';
 import { fingerprintOf, readChain } from '../../src/certificates/certificate.ts';
 import type { ServingCertificate } from '../support/serving-certificate.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, stringAt } from '../../src/api-server/json.ts';
+import { listAt, textAt } from '../../src/locks/json.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { secretsOf } from '../../src/certificates/secret-store.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
@@ -102,9 +102,7 @@ test(
       await replicas.untilReady();
       await authority.untilRegistered();
       await vi.waitFor(async () => {
-        const names = arrayAt(await authority.configuration(), 'webhooks').map((each) =>
-          stringAt(each, 'name'),
-        );
+        const names = listAt(await authority.configuration(), 'webhooks').map((each) => textAt(each, 'name'));
         expect(names).toContain('fail.leases.lockwarden.dev');
       }, patience);
       load = new Load(client, namespace, { workers: 4, pauseMs: 10 });

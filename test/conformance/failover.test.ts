@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import type { JsonObject } from '../../src/api-server/json.ts';
+import type { JsonObject } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Elector } from '../../src/sandbox/demo/elector.ts';

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { systemClock, type Clock } from '../../src/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import { rejectionMessage } from '../../src/records/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf } from '../api-server/support/cluster.ts';
@@ -304,7 +304,7 @@ describe('with minimal permissions', () => {
     async ([, path, edit]) => {
       const before = linesOf('webhook configuration put back').length;
       const object = (await registered()) ?? {};
-      const [first, ...rest] = arrayAt(object, 'webhooks') as JsonObject[];
+      const [first, ...rest] = listAt(object, 'webhooks') as JsonObject[];
       await change(object, edit, first ?? {}, rest);
       await expect
         .poll(() => linesOf('webhook configuration put back').length, { timeout: 10_000 })
@@ -314,7 +314,7 @@ describe('with minimal permissions', () => {
         configuration: 'lockwarden',
         changed: [path],
       });
-      expect(arrayAt(await registered(), 'webhooks')).toEqual(arrayAt(object, 'webhooks'));
+      expect(listAt(await registered(), 'webhooks')).toEqual(listAt(object, 'webhooks'));
       expect((await lockwarden.get('/readyz')).status).toBe(200);
     },
   );
@@ -330,8 +330,8 @@ describe('with minimal permissions', () => {
       return;
     }
     const clientConfig = { ...objectAt(first, 'clientConfig'), caBundle: btoa(controlPlane.authority) };
-    const [rule] = arrayAt(first, 'rules') as JsonObject[];
-    const operations = arrayAt(rule, 'operations').slice(0, 2);
+    const [rule] = listAt(first, 'rules') as JsonObject[];
+    const operations = listAt(rule, 'operations').slice(0, 2);
     const changed = {
       caBundle: [{ ...first, clientConfig }, ...rest],
       rule: [{ ...first, rules: [{ ...rule, operations }] }, ...rest],

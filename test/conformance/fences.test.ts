@@ -4,13 +4,16 @@ import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest'
 import { parse } from 'yaml';
 
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { fenceProve } from '../../src/cli/fence/prove.ts';
 import { fenceSuggest } from '../../src/cli/fence/suggest.ts';
 import { systemClock } from '../../src/clock.ts';
+import { gapsOf } from '../../src/fence/gaps.ts';
 import { FenceKeeper } from '../../src/fence/keeper.ts';
 import { fenceObjects } from '../../src/fence/objects.ts';
+import { alwaysServed } from '../../src/fence/resources.ts';
+import { readServed } from '../../src/fence/served.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Elector } from '../../src/sandbox/demo/elector.ts';
 import { objectsWith } from '../../tools/render.ts';
@@ -203,8 +206,12 @@ test.each([
 
 test('`fence suggest` proposes what the holder writes, and `fence prove` shows that a fence works', async () => {
   const { kubeconfig, auditLog } = controlPlane;
+  // Pods of its own: those of the other tests have written before their term, so nothing would be suggested for them.
+  const team = await createFencedTeam(kubeconfig, client, 'suggest');
+  const [leader, standby] = [await team.pod(first), await team.pod(second)];
   await team.hold(first);
   await untilRefused(standby);
+  await team.hold(first);
   expect(await work(leader)).toBeNull();
   const outputs: string[] = [];
   const { fence: installed } = team;
@@ -230,6 +237,38 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
   expect(await fenceProve({ files: ['-'], kubeconfig, server: [] }, io)).toBe(0);
   expect(outputs[1]).toMatch(new RegExp(`${first} +yes +passes +yes\n`));
   expect(outputs[1]).toMatch(new RegExp(`${second} +no +refused +yes\n`));
+});
+
+test('a fence for `*` beside a name refuses a shortened pod name, and lets only the reported writes pass', async () => {
+  const workload = 'payments-opentelemetry-operator-controller-manager';
+  const objects = { app: 'web' };
+  const long = await createFencedTeam(controlPlane.kubeconfig, client, 'gaps', {
+    candidates: { serviceAccount: 'operator', workload },
+    writes: [{ apiGroups: ['apps'], resources: ['*', 'deployments'], objects }],
+  });
+  // The API server shortens the names, as it does for a ReplicaSet.
+  const generateName = async (): Promise<string> => {
+    const body = { metadata: { generateName: `${workload}-7d4b9c8f6d-` } };
+    const created = await client.request({
+      method: 'POST',
+      path: `/api/v1/namespaces/${long.admin.name}/configmaps`,
+      body,
+    });
+    return textAt(created.body, 'metadata', 'name');
+  };
+  const other = await long.pod(await generateName());
+  await long.hold(`${await generateName()}_1`, { leaseDurationSeconds: 600 });
+  await request(long.admin, 'POST', '', { ...deployment, metadata: { name: 'web', labels: objects } });
+  let replicas = 1;
+  const scale = (rest: string): ReturnType<typeof failureOf> =>
+    failureOf(request(other, 'PATCH', rest, { spec: { replicas: (replicas += 1) } }));
+  await vi.waitFor(async () => expect((await scale('/web'))?.message).toContain('NotTheHolder'), patience);
+  expect(await scale('/web/scale')).toBeNull();
+
+  const served = await readServed(client, [long.fence, team.fence]);
+  expect(gapsOf(long.fence, { served, holder: null })).toMatchObject([{ kind: 'UnlabelledWrites' }]);
+  for (const group of ['', 'apps'])
+    expect(new Set(served.get(group)?.keys())).toEqual(new Set(alwaysServed.get(group)?.keys()));
 });
 
 test('with the component, the leader maintains the policies of LockFences, and leaves others alone', async () => {
@@ -402,7 +441,7 @@ async function freezeLeader(enforcement: 'Deny' | 'Audit'): Promise<{
 
 async function untilRenewed(admin: Namespace): Promise<void> {
   const renewTime = async (): Promise<string> =>
-    stringAt(objectAt(await admin.get('leases', 'operator'), 'spec'), 'renewTime');
+    textAt(objectAt(await admin.get('leases', 'operator'), 'spec'), 'renewTime');
   const before = await renewTime();
   await vi.waitFor(async () => expect(await renewTime()).not.toBe(before), patience);
   await sleep(200);

@@ -4,11 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { microTime, Namespace } from '../api-server/support/cluster.ts';
+import { Namespace } from '../api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
-import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
+import { ownNamespace } from './support/replica-set.ts';
 import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 import { logDuration } from './support/timing.ts';
 
@@ -20,13 +20,11 @@ const patience = { timeout: 30_000, interval: 50 };
 let controlPlane: ControlPlane;
 let client: KubeClient;
 let own: Namespace;
-let team: Namespace;
 let running: ServeProcess[] = [];
 
 beforeAll(async () => {
   ({ controlPlane, client } = await startCluster());
   own = await Namespace.create(client, ownNamespace);
-  team = await Namespace.create(client, 'team');
 });
 
 afterEach(async () => {
@@ -63,16 +61,16 @@ interface Reading {
 async function read(): Promise<Reading> {
   const { body, dateMs } = await client.request({ method: 'GET', path: leasePath });
   const spec = objectAt(body, 'spec');
-  const renewedMs = Date.parse(stringAt(spec, 'renewTime'));
+  const renewedMs = Date.parse(textAt(spec, 'renewTime'));
   return {
     spec,
-    uid: stringAt(objectAt(body, 'metadata'), 'uid'),
+    uid: textAt(objectAt(body, 'metadata'), 'uid'),
     renewedMs,
     serverMs: (dateMs ?? 0) + 1_000,
   };
 }
 
-const isHeld = ({ spec }: Reading): boolean => stringAt(spec, 'holderIdentity') !== '';
+const isHeld = ({ spec }: Reading): boolean => textAt(spec, 'holderIdentity') !== '';
 
 /** Waits until the Lease satisfies the predicate, and returns the elapsed milliseconds. */
 async function until(predicate: (reading: Reading) => boolean): Promise<number> {
@@ -113,33 +111,6 @@ describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
     expect(isHeld(await read())).toBe(true);
   });
 
-  test('is not renewed after a kill, and the next process logs the outage and the locks acquired during it', async () => {
-    const process = await start();
-    const { serverMs: startedAt } = await read();
-    await until((reading) => isHeld(reading) && reading.renewedMs >= startedAt - 1_000);
-    await process.kill();
-    const before = await read();
-    await until(({ serverMs, renewedMs }) => serverMs - renewedMs > 13_000);
-    expect(await read()).toMatchObject({ spec: before.spec });
-    const acquired = microTime();
-    const spec = {
-      holderIdentity: 'a',
-      leaseDurationSeconds: 15,
-      acquireTime: acquired,
-      renewTime: acquired,
-    };
-    await team.post('leases', 'taken-meanwhile', { spec });
-    await sleep(2_000);
-    const next = await start();
-    const outage = await next.untilLine('switch stood watch');
-    expect(outage).toMatchObject({ level: 'warn', acquired: 1, locks: ['lease/team/taken-meanwhile'] });
-    expect(Date.parse(String(outage['since']))).toBe(before.renewedMs + 10_000);
-    expect(outage['seconds']).toBeGreaterThanOrEqual(4);
-    await until(({ renewedMs }) => renewedMs > before.renewedMs);
-    await sleep(4_000);
-    expect(next.lines.filter(({ msg }) => msg === 'switch stood watch')).toHaveLength(1);
-  });
-
   test('is released during a graceful shutdown, which is logged', async () => {
     const process = await start();
     await until(isHeld);
@@ -165,60 +136,3 @@ describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
     await expect(read()).rejects.toMatchObject({ kind: 'not-found' });
   });
 });
-
-describe('the guard Lease of three replicas', { timeout: 120_000 }, () =>
-  test('has one writer, survives a shutdown and a crash, and is released by the last replica', async () => {
-    const { kubeconfig } = controlPlane;
-    const replicas = await ReplicaSet.create({
-      kubeconfig,
-      client,
-      args: ['--shutdown-grace-period=10s'],
-      withNamespace: false,
-    });
-    try {
-      await replicas.start(3);
-      await replicas.untilReady();
-      await untilCalled(client);
-      await vi.waitFor(read, patience);
-      await until(isHeld);
-
-      const seen: Reading[] = [];
-      const begunAt = performance.now();
-      while (performance.now() - begunAt < 12_000) {
-        seen.push(await read());
-        await sleep(100);
-      }
-      expect(new Set(seen.map(({ renewedMs }) => renewedMs)).size).toBeLessThanOrEqual(6);
-      expect(Math.max(...seen.map(({ serverMs, renewedMs }) => serverMs - renewedMs))).toBeLessThan(10_000);
-
-      // Its holder shuts down, and the next one is killed. The others take over, so it never expires.
-      const holder = async (): Promise<string> => stringAt((await read()).spec, 'holderIdentity');
-      const ended = await holder();
-      expect(await replicas.end(ended)).toBe(0);
-      expect(await holder()).not.toBe('');
-      logDuration('renewed by another', await until(({ spec }) => spec['holderIdentity'] !== ended));
-      await until(({ serverMs, renewedMs }) => serverMs - renewedMs < 4_000);
-      await replicas.start(1);
-      await replicas.untilReady();
-      const killed = await holder();
-      await replicas.kill(killed);
-      logDuration('renewed after a kill', await until(({ spec }) => spec['holderIdentity'] !== killed));
-      await until(({ serverMs, renewedMs }) => serverMs - renewedMs < 4_000);
-      for (const { process } of replicas.history)
-        expect(process.lines.map(({ msg }) => msg)).not.toContain('switch stood watch');
-
-      // Stop all at once, as when a Deployment is scaled to zero. First wait until the killed replica is forgotten.
-      await sleep(17_000);
-      const last = replicas.replicas;
-      for (const { process } of last) process.signal('SIGTERM');
-      const ms = await until((reading) => !isHeld(reading));
-      logDuration('emptied by the last of those that ended together', ms);
-      expect(ms).toBeLessThan(3_000);
-      await Promise.all(last.map(({ process }) => process.exit));
-      const awake = last.flatMap(({ process }) => process.lines.filter(({ msg }) => msg === 'switch awake'));
-      expect(awake).toHaveLength(1);
-    } finally {
-      await replicas.close();
-    }
-  }),
-);

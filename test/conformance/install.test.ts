@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { anchorName } from '../../src/cel/anchors.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
@@ -172,11 +172,11 @@ const collections = [
 async function emptyNamespace(): Promise<void> {
   for (const collection of collections) {
     const { body } = await client.request({ method: 'GET', path: collection });
-    for (const item of arrayAt(body, 'items')) {
+    for (const item of listAt(body, 'items')) {
       const metadata = objectAt(item, 'metadata');
       // INVARIANT: lockwarden's objects can be deleted without lockwarden.
-      expect(arrayAt(metadata, 'finalizers')).toEqual([]);
-      const path = `${collection}/${stringAt(metadata, 'name')}`;
+      expect(listAt(metadata, 'finalizers')).toEqual([]);
+      const path = `${collection}/${textAt(metadata, 'name')}`;
       const failure = await failureOf(controller.request({ method: 'DELETE', path }));
       if (failure !== null && failure.kind !== 'not-found') throw failure;
     }
@@ -235,7 +235,7 @@ describe.each([
     const { body: before } = await client.request({ method: 'GET', path: configurationPath });
     expect(await apply(applied)).toEqual([]);
     const { body: after } = await client.request({ method: 'GET', path: configurationPath });
-    expect(arrayAt(before, 'webhooks').length).toBeGreaterThan(1);
+    expect(listAt(before, 'webhooks').length).toBeGreaterThan(1);
     expect(objectAt(after, 'metadata')['resourceVersion']).toBe(
       objectAt(before, 'metadata')['resourceVersion'],
     );
@@ -281,7 +281,7 @@ describe('in an emergency', () => {
   );
 
   test('without its CRDs lockwarden uses the built-in defaults', { timeout }, async () => {
-    const without = install.filter((object) => stringAt(object, 'kind') !== 'CustomResourceDefinition');
+    const without = install.filter((object) => textAt(object, 'kind') !== 'CustomResourceDefinition');
     await apply(without);
     await untilUp();
     await expectProgress();
@@ -316,7 +316,7 @@ test('the commands of docs/first-steps.md work as shown', { timeout }, async (co
   await remove(install.toReversed());
 });
 
-test('nothing was ever blocked', () => {
-  expect(load.calls).toBeGreaterThan(500);
+test('nothing was ever blocked', { timeout }, async () => {
+  await vi.waitFor(() => expect(load.calls).toBeGreaterThan(500), patience);
   expectNothingBlocked();
 });

@@ -1,19 +1,24 @@
 /** Checks the content of the manifests, and that an API server accepts every field. */
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { writeFile } from 'node:fs/promises';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { requestToken } from '../../src/api-server/identity.ts';
+import { pathOf } from '../../src/cel/admission-paths.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { labelsOf } from '../../src/api-server/resource.ts';
 import { labelledEnforcement } from '../../src/policy/built-in.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
 import { objectsIn, objectsWith, renderedInstall } from '../../tools/render.ts';
+import { failureOf, Namespace } from '../api-server/support/cluster.ts';
 import { files, read } from '../style/tree.ts';
 import { startCluster } from './support/cluster.ts';
 import { installCrds } from './support/crds.ts';
 import { foreignCrds } from './support/foreign-crds.ts';
 import { Applier, describeObject, objectsOf } from './support/manifests.ts';
-import { createOwnNamespace } from './support/requests.ts';
+import { bindClusterRole, clientFor, createOwnNamespace } from './support/requests.ts';
 
 /** LIMIT: kustomize is built once, which takes two minutes on a busy machine. */
 const buildTimeoutMs = 600_000;
@@ -158,10 +163,17 @@ test('docs/install.md mentions every component and overlay', () => {
   for (const each of overlays) expect(text).toContain(`overlays/${each}`);
 });
 
+test('the command of docs/install.md selects every cluster-wide object', async () => {
+  const kinds = /^(ClusterRole|FlowSchema|PriorityLevel|ValidatingAdmission|CustomResource)/;
+  const objects = (await objectsWith(components)).filter((each) => kinds.test(textAt(each, 'kind')));
+  const unlabelled = objects.filter((each) => labelsOf(each)['app.kubernetes.io/part-of'] !== 'lockwarden');
+  expect(unlabelled.map(describeObject)).toEqual([]);
+});
+
 describe('the installation', () => {
   const container = (objects: readonly JsonObject[]): JsonObject => {
     const pod = objectAt(podOf(objects), 'spec');
-    const [first] = arrayAt(pod, 'containers');
+    const [first] = listAt(pod, 'containers');
     return objectAt({ first }, 'first');
   };
   const podOf = (objects: readonly JsonObject[]): JsonObject =>
@@ -191,23 +203,23 @@ describe('the installation', () => {
   });
 
   test('has Services that match the labels and ports of its pods', () => {
-    const ports = arrayAt(container(base), 'ports').map((each) => stringAt(each, 'name'));
+    const ports = listAt(container(base), 'ports').map((each) => textAt(each, 'name'));
     expect(ports).toEqual(['webhook', 'health']);
     for (const name of ['Service/lockwarden', 'Service/lockwarden-metrics']) {
       const spec = objectAt(find(base, name), 'spec');
       expect(objectAt(objectAt(podOf(base), 'metadata'), 'labels')).toMatchObject(objectAt(spec, 'selector'));
-      for (const port of arrayAt(spec, 'ports')) expect(ports).toContain(stringAt(port, 'targetPort'));
+      for (const port of listAt(spec, 'ports')) expect(ports).toContain(textAt(port, 'targetPort'));
     }
   });
 
   test('grants no wildcard and no cluster-wide access to Secrets, and binds only its two roles', () => {
-    const roles = base.filter((each) => ['Role', 'ClusterRole'].includes(stringAt(each, 'kind')));
-    const rules = roles.flatMap((role) => arrayAt(role, 'rules'));
+    const roles = base.filter((each) => ['Role', 'ClusterRole'].includes(textAt(each, 'kind')));
+    const rules = roles.flatMap((role) => listAt(role, 'rules'));
     expect(JSON.stringify(rules)).not.toContain('*');
-    const cluster = arrayAt(find(base, 'ClusterRole/lockwarden'), 'rules');
+    const cluster = listAt(find(base, 'ClusterRole/lockwarden'), 'rules');
     expect(JSON.stringify(cluster)).not.toContain('secrets');
-    const bindings = base.filter((each) => stringAt(each, 'kind').endsWith('RoleBinding'));
-    expect(bindings.map((each) => stringAt(objectAt(each, 'roleRef'), 'name'))).toEqual([
+    const bindings = base.filter((each) => textAt(each, 'kind').endsWith('RoleBinding'));
+    expect(bindings.map((each) => textAt(objectAt(each, 'roleRef'), 'name'))).toEqual([
       'lockwarden',
       'lockwarden',
     ]);
@@ -215,7 +227,7 @@ describe('the installation', () => {
 
   test('has the same version everywhere', () => {
     const { version } = JSON.parse(read('package.json')) as { readonly version: string };
-    expect(stringAt(container(base), 'image')).toBe(`ghcr.io/lockwarden/lockwarden:${version}`);
+    expect(textAt(container(base), 'image')).toBe(`ghcr.io/lockwarden/lockwarden:${version}`);
     for (const object of base) {
       expect(objectAt(objectAt(object, 'metadata'), 'labels')).toMatchObject({
         'app.kubernetes.io/name': 'lockwarden',
@@ -226,12 +238,12 @@ describe('the installation', () => {
 
   test('uses the certificate of cert-manager with that component', async () => {
     const objects = await objectsWith(['cert-manager']);
-    expect(arrayAt(container(objects), 'args')).toContain('--tls-secret=lockwarden-tls');
+    expect(listAt(container(objects), 'args')).toContain('--tls-secret=lockwarden-tls');
     expect(find(objects, 'Certificate/lockwarden-tls')).toMatchObject({
       spec: { secretName: 'lockwarden-tls' },
     });
-    const rules = arrayAt(find(objects, 'Role/lockwarden'), 'rules').filter((rule) =>
-      arrayAt(rule, 'resources').includes('secrets'),
+    const rules = listAt(find(objects, 'Role/lockwarden'), 'rules').filter((rule) =>
+      listAt(rule, 'resources').includes('secrets'),
     );
     expect(rules).toEqual([
       {
@@ -254,4 +266,35 @@ describe('the installation', () => {
     const labels = labelsOf(find(objects, 'Namespace/lockwarden-system'));
     expect(labelledEnforcement(labels)).toBe('Audit');
   });
+});
+
+test('a stolen token can do what SECURITY.md says, also in another namespace', async () => {
+  const objects = await objectsWith(['failover', 'fences'], 'platform');
+  for (const object of objects) await applier.apply(object);
+  const account = { namespace: 'platform', name: 'lockwarden' };
+  const team = await Namespace.create(client, 'team');
+  await bindClusterRole(client, { namespace: 'team', name: 'failover' }, 'lockwarden-failover', account);
+  await team.post('leases', 'lock', { spec: { holderIdentity: 'a', leaseDurationSeconds: 600 } });
+  const token = await requestToken(client, account, { pod: null, expirationSeconds: 600 });
+  const file = `${controlPlane.kubeconfig}-stolen`;
+  await writeFile(file, formatKubeconfig({ ...controlPlane, name: 'stolen', user: { token } }));
+  const stolen = clientFor(file);
+  const write = async (spec: JsonObject): Promise<string | undefined> => {
+    const request = { path: team.path('leases', 'lock'), query: { dryRun: 'All' }, body: { spec } };
+    const contentType = 'application/merge-patch+json';
+    return (await failureOf(stolen.request({ method: 'PATCH', contentType, ...request })))?.message;
+  };
+  const patience = { timeout: 30_000, interval: 250 };
+
+  await vi.waitFor(
+    async () => expect(await write({ holderIdentity: 'thief' })).toContain('lockwarden-release-only'),
+    patience,
+  );
+  expect(await write({ holderIdentity: '', leaseDurationSeconds: 1 })).toBeUndefined();
+  await stolen.request({
+    method: 'DELETE',
+    path: pathOf(find(objects, 'ValidatingAdmissionPolicyBinding/lockwarden-release-only')),
+  });
+  await vi.waitFor(async () => expect(await write({ holderIdentity: 'thief' })).toBeUndefined(), patience);
+  stolen.close();
 });

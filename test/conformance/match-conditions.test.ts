@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { desiredConfiguration } from '../../src/cel/webhook-configuration.ts';
 import {
@@ -32,26 +32,29 @@ let ns: Namespace;
 
 /** The configuration under test, for this test's namespace only: other tests share the API server. */
 function configuration(failurePolicy: 'Ignore' | 'Fail'): JsonObject {
+  // `Fail` adds the entries of a namespace that fails closed.
+  const special =
+    failurePolicy === 'Fail' ? [{ namespaces: [name], renewals: 'skip', failurePolicy } as const] : [];
   const desired = desiredConfiguration({
     address: { kind: 'url', url: webhook.url },
     caBundle: webhook.caBundle,
     ownNamespace: 'lockwarden-system',
     notLocks: [{ namespace: name, name: 'health' }],
-    leases: { unguarded: [], renewals: 'skip', special: [] },
-    records: { unguarded: [], renewals: 'skip', special: [] },
+    leases: { unguarded: [], renewals: 'skip', special },
+    records: { unguarded: [], renewals: 'skip', special },
   });
   const expression = { key: 'kubernetes.io/metadata.name', operator: 'In', values: [name] };
   const webhooks = desired.webhooks.map((each) => ({
     ...each,
     failurePolicy,
-    clientConfig: { url: `${webhook.url}/${stringAt(each, 'name')}`, caBundle: btoa(webhook.caBundle) },
+    clientConfig: { url: `${webhook.url}/${textAt(each, 'name')}`, caBundle: btoa(webhook.caBundle) },
     namespaceSelector: { matchExpressions: [expression] },
   }));
   return { ...desired, metadata: { name }, webhooks };
 }
 
 /** Writes locks until the API server calls the webhook. A new configuration takes effect within a second. */
-async function untilCalled(): Promise<void> {
+async function untilCalled(entries = 2): Promise<void> {
   for (let attempt = 0; attempt < 200; attempt += 1) {
     await ns.post('leases', 'probe');
     await ns.post('configmaps', 'probe', { metadata: { annotations: { [leaderAnnotation]: '{}' } } });
@@ -59,7 +62,7 @@ async function untilCalled(): Promise<void> {
     await ns.delete('leases', 'probe');
     await ns.delete('configmaps', 'probe');
     webhook.take();
-    if (new Set(calls.map((call) => call.path)).size === 2) return;
+    if (new Set(calls.map((call) => call.path)).size === entries) return;
   }
   throw new Error('the webhook is not called');
 }
@@ -148,7 +151,7 @@ describe('leases: plain renewals are not sent', () => {
         for (let micros = 0; micros < renewals; micros += 1) await renew(lock, microTime(0, micros));
       });
       expect(calls).toEqual([]);
-      expect(stringAt(objectAt(await ns.get('leases', lock), 'spec'), 'renewTime')).toMatch(/109Z$/u);
+      expect(textAt(objectAt(await ns.get('leases', lock), 'spec'), 'renewTime')).toMatch(/109Z$/u);
     });
   }
 });
@@ -270,7 +273,7 @@ interface JudgedWrite {
 }
 
 const stampsOf = (object: JsonObject): readonly JsonObject[] =>
-  arrayAt(objectAt(object, 'metadata'), 'managedFields').filter((each) => isObject(each));
+  listAt(objectAt(object, 'metadata'), 'managedFields').filter((each) => isObject(each));
 
 const planted = (count: number): readonly JsonObject[] =>
   Array.from({ length: count }, (_, index) => ({
@@ -551,11 +554,11 @@ async function failures(): Promise<readonly string[]> {
   return metrics
     .split('\n')
     .filter((line) => line.startsWith('apiserver_admission_match_condition_evaluation_errors_total'))
-    .filter((line) => /"(?:leases|records)\.lockwarden\.dev"/u.test(line));
+    .filter((line) => /[".](?:leases|records)\.lockwarden\.dev"/u.test(line));
 }
 
-describe('locks with many field managers', () => {
-  const managerCount = 58;
+describe.each([58, 65])('locks with %i field managers', (managerCount) => {
+  const handled = `handled-${managerCount}`;
 
   /** Server-side apply by many managers: each leaves an entry, and the API server merges none of them. */
   async function addManagers(plural: Plural, lock: string): Promise<void> {
@@ -574,17 +577,17 @@ describe('locks with many field managers', () => {
   test('are renewed without a call, within the CEL cost limit', { timeout: 60_000 }, async () => {
     const json = (renewTime: string): string =>
       `{"holderIdentity":"a","renewTime":"${renewTime}","leaseDurationSeconds":15,"x":"${'é'.repeat(3900)}"}`;
-    await ns.post('leases', 'handled', held('a'.repeat(500)));
-    await ns.post('configmaps', 'handled', setRecord(json(microTime())));
-    await addManagers('leases', 'handled');
-    await addManagers('configmaps', 'handled');
+    await ns.post('leases', handled, held('a'.repeat(500)));
+    await ns.post('configmaps', handled, setRecord(json(microTime())));
+    await addManagers('leases', handled);
+    await addManagers('configmaps', handled);
     const calls = await callsOf(async () => {
-      for (let micros = 0; micros < 20; micros += 1) {
-        await ns.put('leases', 'handled', (object) => withSpec(object, { renewTime: microTime(0, micros) }));
-        await ns.put('configmaps', 'handled', (object) => withRecord(object, json(microTime(0, micros))));
+      for (let micros = 0; micros < 4; micros += 1) {
+        await ns.put('leases', handled, (object) => withSpec(object, { renewTime: microTime(0, micros) }));
+        await ns.put('configmaps', handled, (object) => withRecord(object, json(microTime(0, micros))));
       }
     });
-    expect(stampsOf(await ns.get('leases', 'handled')).length).toBeGreaterThan(managerCount);
+    expect(stampsOf(await ns.get('leases', handled)).length).toBeGreaterThan(managerCount);
     expect(calls).toEqual([]);
     expect(await failures()).toEqual([]);
   });
@@ -595,7 +598,46 @@ describe('no expression ever fails', () => {
     const read = await client.request({ method: 'GET', path: `${configurationsPath}/${name}` });
     const body = withMetadata(configuration('Fail'), objectAt(read.body, 'metadata'));
     await client.request({ method: 'PUT', path: `${configurationsPath}/${name}`, body });
-    await untilCalled();
+    await untilCalled(4);
+  });
+
+  const hourMs = 3_600_000;
+  const entriesCalledBy = async (write: () => Promise<unknown>): Promise<readonly string[]> =>
+    (await callsOf(write)).flatMap(({ path }) => /fail[-\w]*/u.exec(path) ?? []);
+
+  test('the entry that fails closed gets no renewal of a Lease, whatever the clock says', async () => {
+    await ns.post('leases', 'clock', held());
+    const entriesFor = (change: JsonObject) => entriesCalledBy(() => spec(change)('clock'));
+    expect(await entriesFor({ renewTime: microTime() })).toEqual([]);
+    expect(await entriesFor({ renewTime: microTime(2 * hourMs) })).toEqual(['fail-untracked']);
+    expect(await entriesFor({ renewTime: microTime(-hourMs) })).toEqual(['fail-untracked']);
+    expect(await entriesFor({ renewTime: microTime(hourMs), holderIdentity: 'b' })).toEqual(['fail']);
+    expect(await entriesFor({ renewTime: microTime(), leaseDurationSeconds: 1 })).toEqual(['fail']);
+    expect(await entriesCalledBy(() => renewWithStamps(() => planted(3))('clock'))).toEqual(['fail']);
+    expect(await entriesFor({ renewTime: null })).toEqual(['fail']);
+  });
+
+  test('the entry that fails closed gets no renewal of a record, whatever the clock says', async () => {
+    await ns.post('configmaps', 'clock', setRecord(ofClientGo.json(ofClientGo.time(0))));
+    const entriesFor = (record: string) => entriesCalledBy(() => putRecord('configmaps', 'clock', record));
+    expect(await entriesFor(ofClientGo.json(ofClientGo.time(1)))).toEqual([]);
+    for (const time of [microTime(2 * hourMs), microTime(-hourMs), microTime().replace('Z', '+02:00')])
+      expect(await entriesFor(ofClientGo.json(time))).toEqual(['fail-untracked']);
+    expect(await entriesFor(ofClientGo.json(microTime()).replace('"a"', '"b"'))).toEqual(['fail']);
+  });
+
+  test('a renewal with a wrong clock and many field managers stays within the CEL cost limit', async () => {
+    for (const lock of ['handled-58', 'handled-65']) {
+      const renew = () => spec({ renewTime: microTime(hourMs) })(lock);
+      const moveYear = (object: JsonObject): JsonObject =>
+        withRecord(
+          object,
+          textAt(object, 'metadata', 'annotations', leaderAnnotation).replace(/"2\d{3}-/u, '"2099-'),
+        );
+      expect(await entriesCalledBy(renew)).toEqual(['fail-untracked']);
+      expect(await entriesCalledBy(() => ns.put('configmaps', lock, moveYear))).toEqual(['fail-untracked']);
+    }
+    expect(await failures()).toEqual([]);
   });
 
   const texts = fc.oneof(
@@ -730,7 +772,7 @@ describe('no expression ever fails', () => {
   }
 
   test('a failing expression would show as a refusal and in the metric', async () => {
-    const [leases] = arrayAt(configuration('Fail'), 'webhooks');
+    const [leases] = listAt(configuration('Fail'), 'webhooks');
     const failing = {
       ...(isObject(leases) ? leases : {}),
       name: 'failing.lockwarden.dev',

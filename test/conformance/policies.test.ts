@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { explain } from '../../src/cli/explain/explain.ts';
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { startTestCluster, type TestCluster } from './cases/support/test-cluster.ts';
 import { clientGo } from './cases/support/leases.ts';
 import type { TestLock } from './cases/support/test-lock.ts';
@@ -90,18 +90,15 @@ async function status({ collection, name }: PolicyLocation, check: (status: Stat
   await vi.waitFor(async () => {
     const { body } = await cluster.admin.send('GET', `${collection}/${name}`);
     const { locksMatched, rejections, observedGeneration, conditions } = objectAt(body, 'status');
-    const all = arrayAt({ conditions }, 'conditions').filter(isObject);
+    const all = listAt({ conditions }, 'conditions').filter(isObject);
     check({
       locksMatched,
       rejections,
       observedGeneration,
       conditions: new Map(
-        all.map((each) => [
-          stringAt(each, 'type'),
-          `${stringAt(each, 'status')} ${stringAt(each, 'reason')}`,
-        ]),
+        all.map((each) => [textAt(each, 'type'), `${textAt(each, 'status')} ${textAt(each, 'reason')}`]),
       ),
-      messages: all.map((each) => stringAt(each, 'message')).join('\n'),
+      messages: all.map((each) => textAt(each, 'message')).join('\n'),
     });
   }, eventually);
 }
@@ -282,11 +279,11 @@ describe('the status', () =>
 describe('the webhook configuration', () => {
   const entries = async (): Promise<Readonly<Record<string, string>>> => {
     const { body } = await cluster.admin.send('GET', configurationPath);
-    const all = arrayAt(body, 'webhooks').filter(isObject);
+    const all = listAt(body, 'webhooks').filter(isObject);
     return Object.fromEntries(
       all.map((each) => [
-        stringAt(each, 'name'),
-        `${stringAt(each, 'failurePolicy')} ${JSON.stringify(each['namespaceSelector'])}`,
+        textAt(each, 'name'),
+        `${textAt(each, 'failurePolicy')} ${JSON.stringify(each['namespaceSelector'])}`,
       ]),
     );
   };

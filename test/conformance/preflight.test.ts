@@ -1,6 +1,7 @@
 /* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
 /** `lockwarden preflight` on a real cluster with client-go's electors and one theft. The watch and the audit log give the same result. */
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { randomUUID } from 'node:crypto';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { preflight, type PreflightOptions } from '../../src/cli/preflight/preflight.ts';
 import { systemClock } from '../../src/clock.ts';
@@ -10,7 +11,7 @@ import type { PreflightReport } from '../../src/history/preflight-report.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { microTime, withRecord, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
-import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
+import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { ElectorGroup } from './support/pod-elector.ts';
 import { testIo } from '../cli/support/io.ts';
@@ -20,6 +21,8 @@ interface RunningPreflight {
   readonly done: Promise<number>;
   /** Resolves once it has found a lock, and so watches for the next writes. */
   untilWatching(): Promise<void>;
+  /** Resolves once its watch has shown all earlier writes to this kind of lock. */
+  untilCaughtUp(plural: 'leases' | 'configmaps'): Promise<void>;
   end(): Promise<{ readonly exitCode: number; readonly report: PreflightReport }>;
 }
 
@@ -76,6 +79,19 @@ function startPreflight(options: Partial<PreflightOptions>): RunningPreflight {
     done,
     untilWatching: async () => {
       await expect.poll(() => progress, { timeout: 20_000 }).toMatch(/looking at locks: .* [1-9]\d* locks/);
+    },
+    // A watch keeps the order of writes, so a new lock is counted after them.
+    untilCaughtUp: async (plural) => {
+      const counted = (): number => Number([...progress.matchAll(/(\d+) locks/g)].at(-1)?.[1]);
+      const shown = progress.length;
+      await expect.poll(() => progress.length, { timeout: 20_000 }).toBeGreaterThan(shown);
+      const before = counted();
+      await rogue.locks.post(
+        plural,
+        `marker-${randomUUID()}`,
+        plural === 'leases' ? {} : withRecord({}, '{}'),
+      );
+      await expect.poll(counted, { timeout: 20_000 }).toBeGreaterThan(before);
     },
     end: async () => {
       stopped.resolve(undefined);
@@ -162,7 +178,7 @@ describe('a rogue that takes a lock', () => {
       { spec: { holderIdentity: 'rogue' } },
       'kubectl-patch',
     );
-    await expect.poll(() => holderOf(rogue.locks, 'stolen')).toBe('rogue');
+    await running.untilCaughtUp('leases');
     const { exitCode, report } = await running.end();
 
     expect(exitCode).toBe(3);
@@ -198,20 +214,22 @@ describe('a rogue that takes a lock', () => {
         leaderTransitions: 0,
       });
     const { locks } = rogue;
-    await locks.post(
+    const holder = await createCandidate(namespace, 'candidate', 'a-0');
+    onTestFinished(() => holder.close());
+    await holder.locks.post(
       'configmaps',
       'legacy',
       withRecord({ data: { secret: 'x' } }, record('a-0', Date.now())),
     );
     const running = startPreflight({ kubeconfig: controlPlane.kubeconfig, namespace: namespace.name });
     await running.untilWatching();
-    await locks.put('configmaps', 'legacy', (object) =>
+    await holder.locks.put('configmaps', 'legacy', (object) =>
       withRecord(object, record('a-0', Date.now() + 1_000)),
     );
     await locks.put('configmaps', 'legacy', (object) =>
       withRecord(object, record('thief', Date.now() + 2_000)),
     );
-    await expect.poll(async () => JSON.stringify(await locks.get('configmaps', 'legacy'))).toContain('thief');
+    await running.untilCaughtUp('configmaps');
     const audited = await startPreflight({
       auditLog: controlPlane.auditLog ?? '',
       namespace: namespace.name,
@@ -233,6 +251,7 @@ describe('a client whose clock is behind by more than its lease', () =>
     await running.untilWatching();
     for (let count = 0; count < 3; count += 1)
       await locks.put('leases', 'slow', (object) => withSpec(object, { renewTime: renewTime() }));
+    await running.untilCaughtUp('leases');
     const read = await startPreflight({
       auditLog: controlPlane.auditLog ?? '',
       namespace: namespace.name,

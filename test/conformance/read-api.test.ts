@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { rejectionMessage } from '../../src/records/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -106,7 +106,7 @@ test('the API returns the logged record of a refusal, only to readers of its nam
   const token = await tokenOf(team.name, 'reader', ['lockwarden-review']);
   const reply = await get(`${rejections}?namespace=${team.name}`, token);
   expect(reply).toMatchObject({ status: 200, body: { kind: 'RejectionList', items: [record] } });
-  expect(arrayAt(reply.body, 'items')).toHaveLength(1);
+  expect(listAt(reply.body, 'items')).toHaveLength(1);
   expect(JSON.stringify(reply.body)).not.toContain('hidden');
 
   for (const query of [`?namespace=${other.name}`, '', '?namespace=kube-system']) {
@@ -120,7 +120,7 @@ test('the API lists the watched locks', async () => {
   const token = await tokenOf(team.name, 'reader', ['lockwarden-review']);
   const { status, body } = await get(`/apis/review/v1/locks?namespace=${team.name}`, token);
   expect(status).toBe(200);
-  expect(arrayAt(body, 'items')).toMatchObject([
+  expect(listAt(body, 'items')).toMatchObject([
     {
       kind: 'Lease',
       namespace: team.name,
@@ -193,8 +193,8 @@ test('`review --live` reads the API as a ServiceAccount, and shows the same as f
   ];
   expect(fromApi).toMatchObject({ code: 0, stderr: '' });
   expect(JSON.parse(fromApi.stdout)).toEqual(JSON.parse(fromLog.stdout));
-  const [record] = arrayAt(JSON.parse(fromApi.stdout), 'rejections');
-  const story = await runLockwarden(['review', 'show', stringAt(record, 'reviewUid').slice(0, 13), ...live]);
+  const [record] = listAt(JSON.parse(fromApi.stdout), 'rejections');
+  const story = await runLockwarden(['review', 'show', textAt(record, 'reviewUid').slice(0, 13), ...live]);
   expect(story).toMatchObject({ code: 0, stderr: '' });
   expect(story.stdout).toContain('refused, PrematureTakeover');
   const refused = await runLockwarden([
@@ -216,7 +216,7 @@ test('these tests needed exactly the permissions of the manifests', async () => 
   const refused = uses.filter(({ code, name }) => [401, 403].includes(code) && name !== 'lockwarden-canary');
   expect(refused).toEqual([]);
   const role = installed.find(
-    (each) => stringAt(each, 'kind') === 'ClusterRole' && nameOf(each) === 'lockwarden-read-api',
+    (each) => textAt(each, 'kind') === 'ClusterRole' && nameOf(each) === 'lockwarden-read-api',
   );
   expect(unused(grantsOf(role ?? {}), uses)).toEqual([]);
 });

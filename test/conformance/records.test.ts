@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { changeMessage, rejectionMessage } from '../../src/records/record.ts';
 import { rejectionRecordSchema, type RejectionRecord } from '../../src/records/record-schema.ts';
 import { refusalEvent } from '../../src/records/refusal-event.ts';
@@ -75,7 +75,7 @@ async function rejectionsFromApi(): Promise<readonly unknown[]> {
   const token = await issueToken(client, { namespace: namespace.name, name: 'reader', audiences });
   const api = { port: Number(readPort), ca: await publishedBundle(client) };
   const { body } = await readApi(api, `/apis/review/v1/rejections?namespace=${namespace.name}`, token);
-  return arrayAt(body, 'items');
+  return listAt(body, 'items');
 }
 
 /** Extracts the record from a log line, and validates it against its schema. */
@@ -107,7 +107,7 @@ async function eventsOn({
     path: `/api/v1/namespaces/${inNamespace}/events`,
     query: { fieldSelector },
   });
-  return arrayAt(body, 'items') as readonly JsonObject[];
+  return listAt(body, 'items') as readonly JsonObject[];
 }
 
 /** Refused decisions about Leases, as the metrics count them. */
@@ -218,7 +218,8 @@ const storm = { refusals: 10_000, locks: 1_000, writers: 8 };
 
 test(
   'ten thousand refusals keep memory flat and the log short, and do not disturb renewals',
-  { timeout: 300_000 },
+  // LIMIT: the refusals take two minutes of CPU time, most of it in the API server, and two other suites run meanwhile.
+  { timeout: 600_000 },
   async () => {
     const leader = await electors.start('steady', 'steady-0', {
       leaseDurationMs: 15_000,
@@ -264,7 +265,7 @@ test(
     const [first] = recordsOf(name(0));
     const events = await eventsOn(first!);
     expect(events.length).toBeGreaterThan(0);
-    expect(new Set(events.map((event) => stringAt(event, 'reason')))).toEqual(new Set(['PrematureTakeover']));
+    expect(new Set(events.map((event) => textAt(event, 'reason')))).toEqual(new Set(['PrematureTakeover']));
     expect(leader.events.filter(({ event }) => event === 'error' || event === 'stopped-leading')).toEqual([]);
     for (const each of [alice, rogue]) each.close();
   },

@@ -4,32 +4,19 @@
  * port is asked all the time, by a witness. What is printed at the end is how long each return took.
  */
 import { Agent, request as httpsRequest } from 'node:https';
-import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { pino } from 'pino';
 import { afterAll, beforeAll, describe, expect, inject, onTestFinished, test, vi } from 'vitest';
 
-import { secretData, type AuthorityState } from '../../src/certificates/authority-state.ts';
-import { loadAuthority } from '../../src/certificates/authority.ts';
+import { type AuthorityState } from '../../src/certificates/authority-state.ts';
 import { splitBundle } from '../../src/certificates/bundle.ts';
-import { carryOut } from '../../src/certificates/carry-out.ts';
-import { readChain } from '../../src/certificates/certificate.ts';
-import { issueLeaf } from '../../src/certificates/leaf.ts';
-import { issueServingCertificate } from '../support/serving-certificate.ts';
-import { defaultLifetimes } from '../../src/certificates/lifetimes.ts';
 import { readAuthority } from '../../src/certificates/read-authority.ts';
-import { systemClock } from '../../src/clock.ts';
-import { serveConfigOf } from '../../src/config.ts';
-import { Server } from '../../src/serve/server.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { presenceName } from '../../src/serve/presence.ts';
-import { fenceIn } from '../../src/certificates/secret-store.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { freePorts } from '../../src/sandbox/free-port.ts';
 import {
   failureOf,
   leaderAnnotation,
@@ -51,7 +38,6 @@ const leasePath = `/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/lease
 const presencePath = `/api/v1/namespaces/${ownNamespace}/configmaps/${presenceName}`;
 const policiesPath = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
 const mergePatch = 'application/merge-patch+json';
-const hour = 3_600_000;
 /** LIMIT: what takes seconds on an idle machine takes ten times that on one that runs everything else too. */
 const patience = { timeout: 90_000, interval: 50 };
 
@@ -178,16 +164,11 @@ function leaderNow(): Promise<Replica> {
   return vi.waitUntil(() => replicas.leader(), patience);
 }
 
-async function transitionsNow(): Promise<number> {
-  const { body } = await client.request({ method: 'GET', path: leasePath });
-  return Number(objectAt(body, 'spec')['leaseTransitions'] ?? 0);
-}
-
 /** Another bundle in every entry of the configuration. */
 async function writeBundle(pem: string): Promise<void> {
   await vi.waitFor(async () => {
     const found = await authority.configuration();
-    const webhooks = arrayAt(found, 'webhooks').map((entry) => ({
+    const webhooks = listAt(found, 'webhooks').map((entry) => ({
       ...(entry as JsonObject),
       clientConfig: { ...objectAt(entry, 'clientConfig'), caBundle: btoa(pem) },
     }));
@@ -221,7 +202,7 @@ async function createPolicy(
 /** Resolves once the API server fails closed for `namespace`. */
 async function untilClosed(namespace: string): Promise<void> {
   await vi.waitFor(async () => {
-    const entries = arrayAt(await authority.configuration(), 'webhooks') as readonly JsonObject[];
+    const entries = listAt(await authority.configuration(), 'webhooks') as readonly JsonObject[];
     const failing = entries.filter((entry) => entry['failurePolicy'] === 'Fail');
     expect(failing.map(({ namespaceSelector }) => namespaceSelector)).toContainEqual({
       matchExpressions: [
@@ -294,161 +275,17 @@ describe('with three replicas', () => {
     });
     afterAll(() => load.stop());
 
-    /** The Secret's keys with some changed; null removes one. */
-    async function tamper(texts: Readonly<Record<string, string | null>>): Promise<void> {
-      const data = Object.fromEntries(
-        Object.entries(texts).map(([key, text]) => [key, text === null ? null : btoa(text)]),
-      );
-      await client.request({ method: 'PATCH', path: secretPath, contentType: mergePatch, body: { data } });
-    }
-
-    /** A leaf of the cluster's own authority, from `fromMs` to `toMs` from now, which is not to be shown. */
-    async function leafOfOurs(fromMs: number, toMs: number): Promise<Record<string, string>> {
-      const ours = await loadAuthority(await authority.text('ca.crt'), await authority.text('ca.key'));
-      const validity = { notBeforeMs: Date.now() + fromMs, notAfterMs: Date.now() + toMs };
-      const { certPem, keyPem } = await issueLeaf(ours, ['127.0.0.1'], validity);
-      witness.forbid(readChain(certPem)?.[0].fingerprint ?? '', 'a leaf that is out of its time');
-      return { 'tls.crt': certPem, 'tls.key': keyPem };
-    }
-
-    async function ofAnotherCluster(): Promise<Record<string, string | null>> {
-      const action = { writes: 'secret', kind: 'create', why: '', serveAtOnce: true, token: null } as const;
-      const terms = {
-        nowMs: Date.now(),
-        hosts: ['127.0.0.1'],
-        lifetimes: defaultLifetimes,
-        cluster: 'another',
-      };
-      const created = await carryOut(action, null, terms);
-      const theirs = await carryOut({ writes: 'secret', kind: 'confirm', why: '' }, created, terms);
-      witness.forbid(theirs.leaf?.certificate.fingerprint ?? '', 'the leaf of another cluster');
-      const data = Object.entries(secretData(theirs)).map(([key, value]) => [key, atob(value)]);
-      const mine = Object.keys(objectAt(await authority.secret(), 'data')).map((key) => [key, null]);
-      return Object.fromEntries([...mine, ...data]) as Record<string, string | null>;
-    }
-
-    async function withInstants(change: (instants: JsonObject) => JsonObject): Promise<void> {
-      await tamper({ 'state.json': JSON.stringify(change(await authority.state())) });
-    }
-
-    const losses: readonly (readonly [string, RegExp, () => Promise<void>])[] = [
-      ['is deleted', /there is no authority yet/, () => remove(secretPath)],
-      [
-        'has a certificate that is cut short',
-        /`tls\.crt` is cut short/,
-        async () => tamper({ 'tls.crt': (await authority.text('tls.crt')).slice(0, 200) }),
-      ],
-      [
-        'has garbage for its instants',
-        /`state\.json` is cut short or is not JSON/,
-        () => tamper({ 'state.json': '{"version":' }),
-      ],
-      ['has lost the key of its authority', /`ca\.key` is missing/, () => tamper({ 'ca.key': null })],
-      [
-        'has the key of somebody else',
-        /`tls\.key` is not the key of `tls\.crt`/,
-        async () => {
-          const { keyPem } = await issueServingCertificate({
-            hosts: ['127.0.0.1'],
-            nowMs: Date.now(),
-            validityMs: hour,
-            backdateMs: hour,
-          });
-          await tamper({ 'tls.key': keyPem });
-        },
-      ],
-      [
-        'was confirmed in the future',
-        /says `confirmed` of .*, which is in the future/,
-        () => withInstants((state) => ({ ...state, confirmed: new Date(Date.now() + hour).toISOString() })),
-      ],
-      [
-        'has a leaf from the future',
-        /`tls\.crt` is valid only from .*, which is in the future/,
-        async () => tamper(await leafOfOurs(hour, 2 * hour)),
-      ],
-      [
-        'has a leaf that has expired',
-        /the leaf has expired/,
-        async () => tamper(await leafOfOurs(-1_000 * 3_600, -60_000)),
-      ],
-      ['is that of another cluster', /another cluster/, async () => tamper(await ofAnotherCluster())],
-    ];
-
-    /** It is repaired, with the reason told once, and no call has failed. */
-    async function expectRepair(what: string, reason: RegExp, lose: () => Promise<void>): Promise<void> {
-      const said = replicas.history.map(({ process }) => process.lines.length);
+    // test/simulation/recovery.test.ts damages it in many more ways.
+    test('is deleted: it is repaired, and no call fails', { timeout: 120_000 }, async () => {
       const leaf = await authority.leaf();
-      await lose();
-      await comesBack(
-        `the Secret ${what}`,
-        async () => {
-          expect(await authority.leaf()).not.toBe(leaf);
-          await allIsWell();
-        },
-        { load },
-      );
-      const steps = replicas.history
-        .flatMap(({ process }, index) => process.lines.slice(said[index]))
-        .filter(({ msg }) => msg === 'authority step')
-        .map((line) => stringAt(line, 'reason'));
-      expect(steps.filter((each) => reason.test(each))).toHaveLength(1);
+      await remove(secretPath);
+      const isRepaired = async (): Promise<void> => {
+        expect(await authority.leaf()).not.toBe(leaf);
+        await allIsWell();
+      };
+      await comesBack('the Secret is deleted', isRepaired, { load });
       expect(load.failures).toEqual([]);
-    }
-
-    test.for(losses)('%s: it is repaired, and no call fails', { timeout: 120_000 }, ([what, reason, lose]) =>
-      expectRepair(what, reason, lose),
-    );
-
-    test.for([
-      ['prepare', losses[0]!],
-      ['switch', losses[2]!],
-    ] as const)(
-      'in a rotation, after its step %s, as well',
-      { timeout: 120_000 },
-      async ([step, [what, reason, lose]]) => {
-        const leader = await leaderNow();
-        const isDone = nextLine(leader, 'authority step', (line) => line['step'] === step);
-        await authority.rotate('authority');
-        await isDone();
-        await expectRepair(`${what}, after ${step}`, reason, lose);
-      },
-    );
-  });
-
-  describe('the Lease of the election', () => {
-    test('is deleted: somebody leads within seconds, and rotates', { timeout: 120_000 }, async () => {
-      await remove(leasePath);
-      await comesBack('the Lease is deleted', async () =>
-        expect((await replicas.leader())?.name).toBeDefined(),
-      );
-      await (await authority.rotate('leaf')).untilDone();
-      await untilAllIsWell();
     });
-
-    test(
-      'is gone when all return: the fence counts from zero, and rotations go on',
-      { timeout: 120_000 },
-      async () => {
-        // So that the fence in the Secret is more than nothing.
-        await replicas.kill((await leaderNow()).name);
-        await remove(presencePath);
-        await replicas.start(1);
-        await vi.waitFor(async () => {
-          expect(await transitionsNow()).toBeGreaterThan(0);
-          await leaderNow();
-        }, patience);
-        await (await authority.rotate('leaf')).untilDone();
-        await killAll();
-        await remove(leasePath);
-        const fence = fenceIn(await authority.secret());
-        expect(fence).toBeGreaterThan(0);
-        await replicas.start(3);
-        await comesBack('the Lease is gone when all start', allIsWell);
-        await (await authority.rotate('authority')).untilDone();
-        expect(fenceIn(await authority.secret())).toBeLessThan(fence);
-      },
-    );
   });
 
   describe('the registration', () => {
@@ -515,43 +352,6 @@ describe('with three replicas', () => {
       },
     );
   });
-
-  describe('a leader', () =>
-    test.for(['prepare', 'switch'])(
-      'that is frozen after its step %s, for longer than its lease, writes nothing when it goes on',
-      { timeout: 120_000 },
-      async (step) => {
-        const leader = await leaderNow();
-        const before = await authority.text('ca.crt');
-        const isDone = nextLine(leader, 'authority step', (line) => line['step'] === step);
-        const rotation = await authority.rotate('authority');
-        await isDone();
-        leader.process.signal('SIGSTOP');
-        onTestFinished(() => leader.process.signal('SIGCONT'));
-        const next = await vi.waitUntil(async () => {
-          const found = await replicas.leader();
-          return found !== null && found.name !== leader.name && found;
-        }, patience);
-        await vi.waitFor(async () => expect(await authority.text('ca.crt')).not.toBe(before), patience);
-        const resumedAtMs = Date.now();
-        leader.process.signal('SIGCONT');
-        const fences: number[] = [];
-        await comesBack(`the leader goes on after a freeze at ${step}`, async () => {
-          fences.push(fenceIn(await authority.secret()));
-          expect((await authority.state())['rotatedFor']).toBe(rotation.token);
-          await allIsWell();
-        });
-        // A write of the past would have put its own fence back.
-        expect(fences).toEqual(fences.toSorted((one, other) => one - other));
-        const said = leader.process.lines
-          .filter(({ time }) => Date.parse(time) >= resumedAtMs)
-          .map(({ msg }) => msg);
-        expect(said).toContain('candidacy ended');
-        expect(said).not.toContain('became leader');
-        expect((await leaderNow()).name).toBe(next.name);
-        expect(fences.at(-1)).toBe(await transitionsNow());
-      },
-    ));
 
   describe('nothing of lockwarden’s own is judged', () => {
     beforeAll(async () => {
@@ -636,24 +436,6 @@ describe('with three replicas', () => {
       await untilAllIsWell();
       await untilCalled(client);
     }
-
-    test(
-      'hangs for twenty seconds: leadership is given up, and all comes back',
-      { timeout: 180_000 },
-      async () => {
-        const [leader, said] = await leaderAndSaid();
-        controlPlane.etcd.pause();
-        onTestFinished(() => controlPlane.etcd.resume());
-        for (let second = 0; second < 20; second += 1) {
-          await sleep(1_000);
-          await vi.waitFor(expectAlive, patience);
-        }
-        const begunAt = performance.now();
-        controlPlane.etcd.resume();
-        await comesBack('etcd hangs for 20 s', allIsWell, { begunAt });
-        await expectGivenUp(leader, said);
-      },
-    );
 
     test('is killed, and away for longer than a lease', { timeout: 180_000 }, async () => {
       const [leader, said] = await leaderAndSaid();
@@ -835,141 +617,6 @@ describe('certificates that live for seconds', () => {
       controlPlane.apiserver.resume();
       await comesBack('certificates have expired while the API server hung', isServing);
       expect(witness.wrongs()).toEqual([]);
-    },
-  );
-
-  test(
-    'expire while all of lockwarden is down: elections go on, and it returns with new ones',
-    { timeout: 180_000 },
-    async () => {
-      const locks = new Namespace(client, closed);
-      const now = microTime();
-      const spec = { holderIdentity: 'steady', leaseDurationSeconds: 15, acquireTime: now, renewTime: now };
-      await locks.post('leases', 'steady', { spec });
-      await untilClosed(closed);
-      await killAll();
-      const load = new Load(client, open, { workers: 2, pauseMs: 20 });
-      onTestFinished(() => load.stop());
-      const old = await stateOf();
-      while (Date.now() < endOf(old)) {
-        // Under `Fail`, and with nobody there to ask: a plain renewal needs nobody.
-        await locks.put('leases', 'steady', (object) => withSpec(object, { renewTime: microTime() }));
-        await sleep(500);
-      }
-      witness.forbid(old.leaf?.certificate.fingerprint ?? '', 'the leaf that has expired');
-      await replicas.start(3);
-      await comesBack('certificates have expired while all was down', isServing, { load });
-      expect(load.calls).toBeGreaterThan(50);
-      expect(load.failures).toEqual([]);
-      expect(witness.wrongs()).toEqual([]);
-      await locks.delete('leases', 'steady');
-    },
-  );
-});
-
-describe('a replica whose clock is an hour off', () => {
-  const name = 'skewed';
-  let guard: Server;
-  let port: number;
-  let healthPort: number;
-  let wallOffsetMs = 0;
-  const clock = systemClock({
-    runningMs: () => performance.now(),
-    bootMs: () => uptime() * 1_000,
-    wallMs: () => Date.now() + wallOffsetMs,
-  });
-
-  beforeAll(async () => {
-    await clearAway();
-    await gather(['--publish-dwell=2s', '--retire-after=1s', '--shutdown-grace-period=6s']);
-    await replicas.start(2);
-    await untilAllIsWell();
-    [port = 0, healthPort = 0] = await freePorts(2);
-    const config = serveConfigOf({
-      kubeconfig: controlPlane.kubeconfig,
-      namespace: ownNamespace,
-      port: String(port),
-      healthPort: String(healthPort),
-      bindAddress: '127.0.0.1',
-      webhookUrl: `https://127.0.0.1:${String(replicas.balancer.port)}`,
-      inspectRenewals: false,
-      leaderElect: true,
-      leaderElectLeaseDuration: '3s',
-      leaderElectRenewDeadline: '2s',
-      leaderElectRetryPeriod: '400ms',
-      replicaName: name,
-      publishDwell: '2s',
-      retireAfter: '1s',
-      shutdownGracePeriod: '6s',
-      logLevel: 'info',
-    });
-    guard = new Server(config, { log: pino({ base: null, enabled: false }), clock });
-    wallOffsetMs = hour;
-    await witness.stop();
-    witness = new Witness(client, () => [...replicas.replicas, { name, port }]);
-    await guard.start();
-    replicas.balancer.add({ name, port, healthPort });
-  });
-
-  afterAll(async () => {
-    const stopping = guard.stop();
-    void guard.stop();
-    await stopping;
-    replicas.balancer.remove(name);
-    await dismiss();
-  });
-
-  /** Who holds the Lease, and how often it has changed hands. */
-  async function leadership(): Promise<readonly [string, number]> {
-    const { body } = await client.request({ method: 'GET', path: leasePath });
-    return [stringAt(objectAt(body, 'spec'), 'holderIdentity').split('_')[0] ?? '', await transitionsNow()];
-  }
-
-  /** The clock is set to each in turn, and for longer than a lease nothing comes of it. */
-  async function expectNothingOf(offsets: readonly number[]): Promise<void> {
-    const before = await leadership();
-    const leaf = await authority.leaf();
-    for (const offset of offsets) {
-      wallOffsetMs = offset;
-      await sleep(4_000);
-      expect(await leadership(), `with its clock ${String(offset / hour)} h off`).toEqual(before);
-      expect(witness.shownBy(name)).toBe(leaf);
-      expect(guard.readiness.ready).toBe(true);
-    }
-    await allIsWell();
-  }
-
-  test('follows: it serves what the others serve, and leads no earlier', { timeout: 120_000 }, async () => {
-    await vi.waitFor(async () => {
-      expect(witness.shownBy(name)).toBe(await authority.leaf());
-      expect(guard.readiness.ready).toBe(true);
-    }, patience);
-    expect((await leadership())[0]).not.toBe(name);
-    await expectNothingOf([hour, -hour]);
-  });
-
-  test(
-    'leads: it goes on leading, and what it issues is valid when it should be',
-    { timeout: 120_000 },
-    async () => {
-      wallOffsetMs = hour;
-      await killAll();
-      await replicas.start(1);
-      await vi.waitFor(async () => {
-        expect((await leadership())[0]).toBe(name);
-        for (const { process } of replicas.replicas) expect((await process.get('/readyz')).status).toBe(200);
-      }, patience);
-      for (const offset of [hour, -hour]) {
-        wallOffsetMs = offset;
-        const before = await leadership();
-        await (await authority.rotate('authority')).untilDone();
-        const { current, leaf } = await stateOf();
-        for (const certificate of [current?.certificate, leaf?.certificate]) {
-          expect(Math.abs((certificate?.notBeforeMs ?? 0) + hour - Date.now())).toBeLessThan(120_000);
-        }
-        await sleep(4_000);
-        expect(await leadership()).toEqual(before);
-      }
     },
   );
 });

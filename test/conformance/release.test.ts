@@ -1,16 +1,18 @@
 /** `lockwarden release` on a real API server: what it frees and what it leaves alone, with lockwarden and without. */
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
+import { findOlderKind } from '../../src/cli/cluster/one-lock.ts';
 import { explain } from '../../src/cli/explain/explain.ts';
 import { release, type ReleaseOptions } from '../../src/cli/release/release.ts';
 import { systemClock } from '../../src/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt } from '../../src/api-server/json.ts';
+import { listAt, objectAt } from '../../src/locks/json.ts';
+import { readLock } from '../../src/locks/registry.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 import { changeMessage } from '../../src/records/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Elector } from '../../src/sandbox/demo/elector.ts';
-import { switchScope } from '../../src/cel/switch-terms.ts';
+import { standInScope } from '../../src/stand-in/terms.ts';
 import { failureOf, microTime, Namespace, withRecord, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
@@ -36,7 +38,7 @@ beforeAll(async () => {
   namespace = await createTestNamespace(kubeconfig, 'release');
   locks = new Namespace(admin, namespace.name);
   await namespace.serviceAccount('candidate');
-  await installSwitch(admin, switchScope(new PolicyStore(ownNamespace), ownNamespace));
+  await installSwitch(admin, standInScope(new PolicyStore(ownNamespace), ownNamespace));
   leader = await createCandidate(namespace, 'candidate', 'leader-0');
   next = await createCandidate(namespace, 'candidate', 'next-0');
 });
@@ -165,7 +167,7 @@ describe('with lockwarden', () => {
       path: `/api/v1/namespaces/${namespace.name}/events`,
       query: { fieldSelector: 'involvedObject.name=live,reason=LockReleased' },
     });
-    expect(arrayAt(body, 'items')).toMatchObject([
+    expect(listAt(body, 'items')).toMatchObject([
       { message: `${user} freed it by hand: it hangs (it was held by leader-0)` },
     ]);
   });
@@ -199,6 +201,17 @@ describe('with lockwarden', () => {
       await explain({ ...about, kubeconfig, lockwardenNamespace: ownNamespace }, io);
       expect(io.text).toContain('Acquiring it now would be refused');
     }, 10_000);
+  });
+
+  test('`explain` finds the older lock that the holder of a Lease holds too', async () => {
+    const spec = { holderIdentity: 'both-0', leaseDurationSeconds: longSeconds, renewTime: microTime() };
+    const lock = { kind: 'Lease', namespace: namespace.name, name: 'dual' } as const;
+    const state = readLock('Lease', await locks.post('leases', 'dual', { spec }));
+    const holding = (holderIdentity: string) => withRecord({}, JSON.stringify({ ...spec, holderIdentity }));
+    await locks.post('configmaps', 'dual', holding('another-0'));
+    expect(await findOlderKind(admin, lock, state)).toBeNull();
+    await locks.post('endpoints', 'dual', holding('both-0'));
+    expect(await findOlderKind(admin, lock, state)).toBe('Endpoints');
   });
 
   test('an expired lock is freed without --force', async () => {

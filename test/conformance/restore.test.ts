@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { objectAt, stringAt } from '../../src/api-server/json.ts';
+import { objectAt, textAt } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import type { Elector } from '../../src/sandbox/demo/elector.ts';
 import { factsSelector } from '../../src/serve/fact-shard.ts';
@@ -116,9 +116,7 @@ test('elections continue, and only premature takeovers are refused', { timeout: 
   expect(await a.take('deleted')).toMatchObject({ status: 403 });
 
   // New facts reach other replicas, although their versions are lower than earlier ones.
-  const version = Number(
-    stringAt(objectAt(await b.locks.get('leases', 'new'), 'metadata'), 'resourceVersion'),
-  );
+  const version = Number(textAt(objectAt(await b.locks.get('leases', 'new'), 'metadata'), 'resourceVersion'));
   await other.untilReceived('new', ({ asserted }) => asserted.some((each) => each.version === version));
 
   expect(await b.take('kept')).toMatchObject({ status: 403 });

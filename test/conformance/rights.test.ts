@@ -4,7 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { suspensionObject, suspensionPlace } from '../../src/judge/suspension.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { failureOf, Namespace, withMetadata } from '../api-server/support/cluster.ts';
 import { secretsOf } from '../../src/certificates/secret-store.ts';
@@ -41,7 +42,7 @@ const patience = { timeout: 60_000, interval: 250 };
 const install = objectsIn(read('manifests/install.yaml'));
 const grants = install
   .filter((each) => nameOf(each) === 'lockwarden')
-  .filter((each) => ['Role', 'ClusterRole'].includes(stringAt(each, 'kind')))
+  .filter((each) => ['Role', 'ClusterRole'].includes(textAt(each, 'kind')))
   .flatMap(grantsOf);
 
 const readsLeases = 'ClusterRole: get leases.coordination.k8s.io';
@@ -101,7 +102,7 @@ test('replicas write the status of policies of both kinds', { timeout: 120_000 }
     const path = await createPolicy(client, policy, { tolerance: '1s' });
     await vi.waitFor(async () => {
       const found = await getObject(client, path);
-      expect(arrayAt(objectAt(found, 'status'), 'conditions')).not.toEqual([]);
+      expect(listAt(objectAt(found, 'status'), 'conditions')).not.toEqual([]);
     }, patience);
   }
 });
@@ -162,6 +163,19 @@ test('replicas rotate the leaf and the CA', { timeout: 180_000 }, async () => {
   for (const what of ['leaf', 'authority', 'leaf'] as const) await (await authority.rotate(what)).untilDone();
 });
 
+test('replicas end a suspension whose time is over', { timeout: 120_000 }, async () => {
+  const body = suspensionObject(ownNamespace, {
+    by: 'test',
+    reason: 'rights',
+    until: '2020-01-01T00:00:00Z',
+  });
+  await client.request({ method: 'POST', path: suspensionPlace(ownNamespace).collection, body });
+  await untilUsed(
+    'the suspension deleted',
+    ({ verb, resource }) => verb === 'delete' && resource === 'rolebindings',
+  );
+});
+
 test('replicas recreate a damaged canary', { timeout: 120_000 }, async () => {
   const canary = new Namespace(client, ownNamespace);
   await canary.put('leases', 'lockwarden-canary', (object) => withMetadata(object, { managedFields: [{}] }));
@@ -211,7 +225,7 @@ test('replicas read a shard of facts again after a conflict', { timeout: 120_000
   const touchShards = async (): Promise<void> => {
     while (!stopping.signal.aborted) {
       const { body } = await client.request({ method: 'GET', path: own });
-      for (const item of arrayAt(body, 'items')) {
+      for (const item of listAt(body, 'items')) {
         const name = nameOf(item);
         if (!name.startsWith('lockwarden-facts-')) continue;
         const annotations = { touched: String(performance.now()) };
@@ -251,8 +265,8 @@ test(
   { timeout: 120_000 },
   async () => {
     const role = install.find((each) => describeObject(each) === 'ClusterRole/lockwarden') ?? {};
-    const rules = (arrayAt(role, 'rules') as readonly JsonObject[]).map((rule) =>
-      arrayAt(rule, 'resources').includes('leases') ? { ...rule, verbs: ['list', 'watch'] } : rule,
+    const rules = (listAt(role, 'rules') as readonly JsonObject[]).map((rule) =>
+      listAt(rule, 'resources').includes('leases') ? { ...rule, verbs: ['list', 'watch'] } : rule,
     );
     expect(rules).not.toEqual(role['rules']);
     await new Applier(client).apply({ ...role, rules });

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest'
 
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt } from '../../src/api-server/json.ts';
+import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Namespace, textOf } from '../api-server/support/cluster.ts';
@@ -86,9 +86,7 @@ describe('under failurePolicy Fail', () => {
     await replicas.start(3);
     await replicas.untilReady();
     await vi.waitFor(async () => {
-      const names = arrayAt(await authority.configuration(), 'webhooks').map((each) =>
-        stringAt(each, 'name'),
-      );
+      const names = listAt(await authority.configuration(), 'webhooks').map((each) => textAt(each, 'name'));
       expect(names).toContain(failing);
     }, patience);
     // What an API server has heard of only now it does not do yet.
@@ -190,10 +188,10 @@ describe('under failurePolicy Fail', () => {
     }, patience);
     const path = `/apis/events.k8s.io/v1/namespaces/${ownNamespace}/events`;
     const { body } = await client.request({ method: 'GET', path });
-    const events = arrayAt(body, 'items').map((each) => [
-      stringAt(each, 'reason'),
-      stringAt(objectAt(each, 'regarding'), 'kind'),
-      stringAt(each, 'action'),
+    const events = listAt(body, 'items').map((each) => [
+      textAt(each, 'reason'),
+      textAt(objectAt(each, 'regarding'), 'kind'),
+      textAt(each, 'action'),
     ]);
     expect(events).toContainEqual(['LeaderElection', 'Lease', 'Elect']);
     for (const action of ['Prepare', 'Switch', 'Confirm', 'Retire', 'RenewLeaf']) {

@@ -6,7 +6,7 @@ import { hostname } from 'node:os';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { rejectionMessage } from '../../src/records/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { freePorts } from '../../src/sandbox/free-port.ts';
@@ -62,7 +62,7 @@ function serve(options: ServeOptions = {}): ServeProcess {
 /** The registered webhooks, or null if there is no configuration. */
 async function registered(): Promise<readonly JsonObject[] | null> {
   const configuration = await findObject(client, configurationPath);
-  return configuration === null ? null : (arrayAt(configuration, 'webhooks') as readonly JsonObject[]);
+  return configuration === null ? null : (listAt(configuration, 'webhooks') as readonly JsonObject[]);
 }
 
 async function leasesEntry(): Promise<JsonObject> {
@@ -71,7 +71,7 @@ async function leasesEntry(): Promise<JsonObject> {
 }
 
 function skipsRenewals(leases: JsonObject): boolean {
-  return JSON.stringify(arrayAt(leases, 'matchConditions')).includes('not-a-plain-renewal');
+  return JSON.stringify(listAt(leases, 'matchConditions')).includes('not-a-plain-renewal');
 }
 
 /** Expects a graceful shutdown: the process wakes the switch if it was asleep, removes the registration, and exits. */
@@ -165,7 +165,7 @@ describe('serving', () => {
   test('its registration has its URL, and a CA that verifies its certificate', async () => {
     const { port } = await lockwarden.untilLine('webhook listening');
     const entries = (await registered()) ?? [];
-    expect(entries.map((entry) => [stringAt(entry, 'name'), entry['failurePolicy']])).toEqual([
+    expect(entries.map((entry) => [textAt(entry, 'name'), entry['failurePolicy']])).toEqual([
       ['leases.lockwarden.dev', 'Ignore'],
       ['records.lockwarden.dev', 'Ignore'],
       ['policies.lockwarden.dev', 'Ignore'],
@@ -215,7 +215,7 @@ describe('serving', () => {
         lockKind: 'Lease',
         namespace: namespace.name,
         name: 'taken',
-        lockUid: stringAt(objectAt(lock, 'metadata'), 'uid'),
+        lockUid: textAt(objectAt(lock, 'metadata'), 'uid'),
         operation: 'UPDATE',
         transition: 'takeover',
         holder: 'alice',

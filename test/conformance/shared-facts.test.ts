@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test } from 'vitest';
 
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { arrayAt, objectAt } from '../../src/api-server/json.ts';
+import { listAt, objectAt } from '../../src/locks/json.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../api-server/support/cluster.ts';
 import { describeStorm, storm } from '../support/facts-storm.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -197,7 +197,7 @@ test('foreign ConfigMaps and corrupt shards are ignored', async () => {
   const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
   await own.post('configmaps', 'somebody-elses', { metadata: { labels }, data: { facts: 'x' } });
   const { body } = await client.request({ method: 'GET', path: own.collection('configmaps') });
-  for (const item of arrayAt(body, 'items')) {
+  for (const item of listAt(body, 'items')) {
     const shard = nameOf(item);
     if (shard.startsWith('lockwarden-facts-'))
       await own.put('configmaps', shard, (object) => ({ ...object, data: { facts: 'nonsense\n[[[\n' } }));

@@ -6,11 +6,10 @@ import { dirname, join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
-import { cacheFolder } from '../../src/sandbox/cache-entry.ts';
 import { startControlPlane } from '../../src/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
 import { configurationPath, clientFor } from './support/requests.ts';
-import { runLockwarden, startServe } from './support/serve-process.ts';
+import { runLockwarden, startServe, sourceProgram } from './support/serve-process.ts';
 
 const binaries = inject('binaries');
 /** LIMIT: a control plane starts within seconds; a busy machine takes several times that. */
@@ -48,11 +47,7 @@ async function startDecoy(): Promise<Decoy> {
       HOME: home,
       KUBECONFIG: file,
       TMPDIR: scratch,
-      LOCKWARDEN_CACHE: dirname(cacheFolder(process.env)),
       KUBEBUILDER_ASSETS: dirname(binaries.kubeApiserver),
-      // Go would otherwise look for its caches in the new home.
-      GOPATH: process.env['GOPATH'] ?? join(process.env['HOME'] ?? '', 'go'),
-      GOCACHE: process.env['GOCACHE'] ?? join(process.env['HOME'] ?? '', '.cache', 'go-build'),
     },
     close: async () => {
       server.close();
@@ -71,7 +66,9 @@ afterAll(() => decoy.close());
 
 describe('lockwarden start', () => {
   it('runs the whole demonstration on its own control plane, and touches no other cluster', async () => {
-    const { code, stdout, stderr } = await runLockwarden(['start', '--once'], decoy.env);
+    // The demonstration needs no Go.
+    const env = { ...decoy.env, PATH: '/usr/bin:/bin' };
+    const { code, stdout, stderr } = await runLockwarden(['start', '--once'], env, sourceProgram);
     expect({ code, stderr: stderr.split('\n').filter((line) => line.startsWith('lockwarden:')) }).toEqual({
       code: 0,
       stderr: [],
@@ -79,6 +76,9 @@ describe('lockwarden start', () => {
     const acts = stdout.split('\n').filter((line) => /^\d\./.test(line));
     expect(acts.map((line) => line.slice(0, 2))).toEqual(['0.', '1.', '2.', '3.', '4.', '5.', '6.', '7.']);
     expect(stdout).toMatch(/PrematureTakeover[\s\S]*PrematureRecreation[\s\S]*NotTheHolder/);
+    expect(stdout).toMatch(/lockwarden diagnose[\s\S]*^Crashed: .*2 incidents[\s\S]*^HolderStalled: /m);
+    expect(stdout).toContain("lockwarden's own elector");
+    expect(stdout + stderr).not.toMatch(/^\{/m);
     expect(stdout.match(/kubectl --kubeconfig \S+ -n demo/g)).toHaveLength(2);
     expect(decoy.connections()).toBe(0);
     expect(await readdir(decoy.env['TMPDIR'] ?? '')).toEqual([]);

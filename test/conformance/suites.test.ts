@@ -7,7 +7,7 @@ import { parse } from 'yaml';
 import { test, type TestIo, type TestOptions } from '../../src/cli/policies/test.ts';
 import { systemClock } from '../../src/clock.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { LiveCluster } from '../../src/policy-tests/live/cluster.ts';
@@ -105,7 +105,7 @@ function outcomes({ suites }: Report): ReadonlyMap<string, readonly unknown[]> {
 
 async function names(path: string): Promise<readonly string[]> {
   const { body } = await admin.request({ method: 'GET', path });
-  return arrayAt(body, 'items').map((item) => stringAt(objectAt(item, 'metadata'), 'name'));
+  return listAt(body, 'items').map((item) => textAt(objectAt(item, 'metadata'), 'name'));
 }
 
 const shipped = files('policies/*/*.locktest.yaml').map((path) => `${root}/${path}`);
@@ -261,11 +261,11 @@ describe('a suite on a cluster', () => {
     expect(await names(policies)).toEqual([]);
     expect(await names('/api/v1/pods')).toEqual([]);
     const { body } = await admin.request({ method: 'GET', path: '/api/v1/namespaces' });
-    const own = arrayAt(body, 'items')
+    const own = listAt(body, 'items')
       .map((item) => objectAt(item, 'metadata'))
-      .filter((metadata) => stringAt(metadata, 'name').startsWith('locktest-'));
+      .filter((metadata) => textAt(metadata, 'name').startsWith('locktest-'));
     expect(own.length).toBeGreaterThan(0);
-    expect(own.filter((metadata) => stringAt(metadata, 'deletionTimestamp') === '')).toEqual([]);
+    expect(own.filter((metadata) => textAt(metadata, 'deletionTimestamp') === '')).toEqual([]);
   });
 });
 
@@ -362,7 +362,7 @@ function stableFields(object: JsonObject | null): unknown {
   if (object === null) return null;
   const { managedFields, deletionTimestamp, ...metadata } = objectAt(object, 'metadata');
   const changing = ['uid', 'resourceVersion', 'creationTimestamp', 'deletionGracePeriodSeconds'];
-  const entries = arrayAt({ managedFields }, 'managedFields').filter(isObject);
+  const entries = listAt({ managedFields }, 'managedFields').filter(isObject);
   return {
     ...object,
     metadata: {

@@ -5,11 +5,11 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi 
 
 import { render } from '../../src/cli/policies/render.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { specDrift } from '../../src/cel/webhook-drift.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { collectionOf, describeObject, isPolicy, pathOf } from '../../src/cel/admission-paths.ts';
-import { guardLeaseName, inertObjects, switchNames } from '../../src/cel/switch-policies.ts';
+import { heartbeatLeaseName, inertObjects, standInNames } from '../../src/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../api-server/support/cluster.ts';
 import { read } from '../style/tree.ts';
 import { objectsIn } from '../../tools/render.ts';
@@ -23,7 +23,7 @@ import { testIo } from '../cli/support/io.ts';
 const objects = inertObjects;
 const install = objectsIn(read('manifests/install.yaml'));
 const isSwitchObject = (object: JsonObject): boolean =>
-  stringAt(object, 'kind').startsWith('ValidatingAdmission');
+  textAt(object, 'kind').startsWith('ValidatingAdmission');
 /** LIMIT: what takes a second on an idle machine takes many on one that runs everything else too. */
 const patience = { timeout: 30_000, interval: 50 };
 const timeout = 180_000;
@@ -69,7 +69,7 @@ const bindingNamed = (name: string): JsonObject =>
   objects.find((object) => pathOf(object).endsWith(`validatingadmissionpolicybindings/${name}`)) ?? {};
 
 const versionOf = (object: JsonObject | null): string =>
-  stringAt(objectAt(object, 'metadata'), 'resourceVersion');
+  textAt(objectAt(object, 'metadata'), 'resourceVersion');
 
 const versions = async (): Promise<readonly string[]> =>
   Promise.all(objects.map(async (object) => versionOf(await found(object))));
@@ -166,7 +166,7 @@ describe('several replicas, with the manifests and their rights', () => {
     async () => {
       await start();
       await untilAll('active');
-      const takeovers = policyNamed(switchNames.locks);
+      const takeovers = policyNamed(standInNames.locks);
       // LIMIT: this time is promised for an idle machine, which the build machine is not.
       const withinMs = 2_000;
       const took = [
@@ -195,8 +195,8 @@ describe('several replicas, with the manifests and their rights', () => {
     await untilAll('active');
     const before = await Promise.all(objects.map(async (object) => objectAt(await found(object), 'spec')));
     const edits: readonly (readonly [JsonObject, JsonObject])[] = [
-      [policyNamed(switchNames.locks), { matchConditions: [{ name: 'nobody', expression: 'false' }] }],
-      [bindingNamed(switchNames.guard), { validationActions: ['Audit'] }],
+      [policyNamed(standInNames.locks), { matchConditions: [{ name: 'nobody', expression: 'false' }] }],
+      [bindingNamed(standInNames.guard), { validationActions: ['Audit'] }],
     ];
     for (const [object, spec] of edits) {
       await mergePatch(client, pathOf(object), { spec });
@@ -339,7 +339,7 @@ describe('a standalone process', () => {
       await untilAll('active');
       // The test and lockwarden are the same user.
       const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime() };
-      await failureOf(own.post('leases', guardLeaseName, { spec }));
+      await failureOf(own.post('leases', heartbeatLeaseName, { spec }));
       await untilCalled(client);
       expect((await theft('guarded'))?.message).toContain('admission webhook');
       await process?.kill();
@@ -384,7 +384,7 @@ describe('a standalone process', () => {
   test('recreates a deleted object', { timeout }, async () => {
     await serve().untilReady();
     await untilAll('active');
-    await client.request({ method: 'DELETE', path: pathOf(policyNamed(switchNames.guard)) });
+    await client.request({ method: 'DELETE', path: pathOf(policyNamed(standInNames.guard)) });
     await untilAll('active');
     await end();
     expect(await states()).toEqual(allAre(null));

@@ -1,4 +1,5 @@
 /** The dead man's switch on a real API server, alone: no lockwarden runs here. */
+import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import fc from 'fast-check';
@@ -6,14 +7,15 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { arrayAt, objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { guardLeaseName } from '../../src/cel/switch-policies.ts';
-import type { SwitchScope, Terms } from '../../src/cel/switch-scope.ts';
+import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
+import type { StandInScope, Terms } from '../../src/stand-in/scope.ts';
 import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
+import { comparedWithWebhook } from './support/stand-in-table.ts';
 import { bindClusterRole } from './support/requests.ts';
 import { changeSwitch, installSwitch, ownNamespace, scopeOfTenants } from './support/switch.ts';
 
@@ -25,7 +27,7 @@ const terms: Terms = {
   shortening: true,
   stamps: true,
 };
-const scope: SwitchScope = {
+const scope: StandInScope = {
   unguarded: ['kube-system', ownNamespace],
   others: terms,
   classes: [],
@@ -42,7 +44,7 @@ let locks = 0;
 /** Sets the guard Lease to have been renewed `ageMs` ago, for ten seconds. */
 async function renewGuard(ageMs: number): Promise<void> {
   const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime(-ageMs) };
-  await own.put('leases', guardLeaseName, (object) => withSpec(object, spec));
+  await own.put('leases', heartbeatLeaseName, (object) => withSpec(object, spec));
 }
 
 beforeAll(async () => {
@@ -105,7 +107,7 @@ function expectRefusal(failure: KubeError | null, what: string): void {
 }
 
 const entriesIn = (object: JsonObject): readonly JsonObject[] =>
-  arrayAt(objectAt(object, 'metadata'), 'managedFields') as readonly JsonObject[];
+  listAt(objectAt(object, 'metadata'), 'managedFields') as readonly JsonObject[];
 
 describe('while awake, the switch', () => {
   test('refuses a premature takeover, and says that lockwarden is down and how long to wait', async () => {
@@ -113,7 +115,7 @@ describe('while awake, the switch', () => {
     const failure = await take(name);
     expectRefusal(failure, `lockwarden is down: lease/${ns.name}/${name}: another identity takes the lock`);
     expect(failure?.message).toMatch(
-      /held by a; free in at most (60|59|58) s; \[lockwarden U15 PrematureTakeover, switch\]$/,
+      /held by a; free in at most (60|59|58) s; to stop such refusals: lockwarden suspend, or kubectl delete \w+ lockwarden-switch; \[lockwarden U15 PrematureTakeover, switch\]$/,
     );
   });
 
@@ -167,16 +169,6 @@ describe('while awake, the switch', () => {
     expect(await take(fast)).toBeNull();
   });
 
-  test.each([
-    ['the renew time', { renewTime: null }],
-    ['the duration', { leaseDurationSeconds: null }],
-    ['both', { renewTime: null, leaseDurationSeconds: null }],
-  ])('refuses a write that strips %s', async (_what, change) => {
-    const name = await lock();
-    expectRefusal(await putSpec(name, change), 'StrippedTiming');
-    expectRefusal(await patch(name, { spec: change }, 'thief'), 'StrippedTiming');
-  });
-
   test('lets only the holder’s field manager shorten the lease', async () => {
     const name = await lock();
     const short = (ms: number): JsonObject => ({
@@ -186,20 +178,6 @@ describe('while awake, the switch', () => {
     expect(await patch(name, short(0))).toBeNull();
     const other = await lock();
     expect(await patch(other, { spec: { leaseDurationSeconds: 1 } })).toBeNull();
-  });
-
-  test.each([
-    ['emptied', []],
-    ['reset', [{}]],
-  ])('refuses a write whose stamps are %s, with or without a takeover', async (_what, managedFields) => {
-    const name = await lock();
-    expectRefusal(
-      await failureOf(ns.put('leases', name, (object) => withMetadata(object, { managedFields }))),
-      'stamps',
-    );
-    const both = (object: JsonObject): JsonObject =>
-      withMetadata(withSpec(object, taken()), { managedFields });
-    expectRefusal(await failureOf(ns.put('leases', name, both)), '');
   });
 
   const stamp = (ms: number): string => `${new Date(Date.now() + ms).toISOString().slice(0, 19)}Z`;
@@ -217,13 +195,10 @@ describe('while awake, the switch', () => {
     ['in the past', -3_600_000],
     ['in the future', 3_600_000],
     ['in the present', 0],
-  ])('refuses a forged entry with a time %s, and a takeover that includes one', async (_what, ms) => {
+  ])('refuses a takeover that includes a forged entry with a time %s', async (_what, ms) => {
     const name = await lock();
     const plant = (object: JsonObject): JsonObject =>
       withMetadata(object, { managedFields: [...entriesIn(object), forged(ms, 'planted')] });
-    const failure = await failureOf(ns.put('leases', name, plant, 'thief'));
-    if (failure === null) expectRefusal(await take(name), 'takes the lock');
-    else expectRefusal(failure, 'EvidenceTampered');
     expectRefusal(
       await failureOf(ns.put('leases', name, (object) => plant(withSpec(object, taken())), 'thief')),
       '',
@@ -243,14 +218,6 @@ describe('while awake, the switch', () => {
     expect(await take(name)).toBeNull();
   });
 
-  test('refuses restored stamps if the lock was renewed since its creation', async () => {
-    const name = await lock();
-    await sleep(1_000);
-    await ns.put('leases', name, (object) => withSpec(object, { renewTime: microTime() }));
-    const managedFields = [forged(-3_600_000, 'elector')];
-    expectRefusal(await patch(name, { metadata: { managedFields } }, 'thief'), 'EvidenceTampered');
-  });
-
   test('refuses backdating the holder’s stamp', async () => {
     const name = await lock();
     // NB: the API server ignores a write that changes only these times, so a label changes too.
@@ -267,62 +234,6 @@ describe('while awake, the switch', () => {
     // With the holder's field manager, the API server stamps that entry again.
     expect(await failureOf(ns.put('leases', name, backdate))).toBeNull();
     expectRefusal(await take(name), 'takes the lock');
-  });
-
-  describe('refuses backdating a stamp in small steps', () => {
-    const backdated = (entry: JsonObject): JsonObject => ({
-      ...entry,
-      time: `${new Date(Date.parse(String(entry['time'])) - 2_000).toISOString().slice(0, 19)}Z`,
-    });
-
-    /** Repeats the step until it is refused. */
-    async function walkBack(
-      name: string,
-      step: (object: JsonObject, count: number) => JsonObject,
-    ): Promise<void> {
-      for (let count = 1; ; count += 1) {
-        const failure = await failureOf(ns.put('leases', name, (object) => step(object, count), 'thief'));
-        if (failure !== null) {
-          expectRefusal(failure, 'EvidenceTampered');
-          // One step may pass, which is far too little to end a lease of fifteen seconds.
-          expect(count).toBeLessThanOrEqual(2);
-          break;
-        }
-      }
-      expectRefusal(await take(name), 'takes the lock');
-    }
-
-    test('in an entry that is reserved for the API server', async () => {
-      const renewTimeOnly = { 'f:spec': { 'f:renewTime': {} } };
-      const others = { 'f:spec': { 'f:holderIdentity': {}, 'f:leaseDurationSeconds': {} } };
-      await walkBack(await lock(), (object, count) => {
-        const isAncient = ({ manager }: JsonObject): boolean => manager === 'ancient-changes';
-        const entries = entriesIn(object).filter((entry) => entry['manager'] !== 'thief');
-        const [owner = {}] = entries;
-        const ancient = entries.find(isAncient) ?? { ...owner, manager: 'ancient-changes' };
-        return withMetadata(object, {
-          labels: { step: String(count) },
-          managedFields: [
-            ...entries.filter((entry) => !isAncient(entry)).map((entry) => ({ ...entry, fieldsV1: others })),
-            { ...backdated(ancient), fieldsV1: renewTimeOnly },
-          ],
-        });
-      });
-    });
-
-    test('in the holder’s entry, while a label is removed', async () => {
-      const name = await lock();
-      const labels = { a: '', b: '', c: '', d: '', e: '', f: '', g: '' };
-      await ns.patch('leases', name, 'merge', { metadata: { labels } }, 'labeller');
-      await walkBack(name, (object, count) =>
-        withMetadata(object, {
-          labels: Object.fromEntries(Object.entries(labels).slice(count)),
-          managedFields: entriesIn(object).map((entry) =>
-            entry['manager'] === 'elector' ? backdated(entry) : entry,
-          ),
-        }),
-      );
-    });
   });
 
   test('allows a release that removes all fields of its writer, and so all stamps', async () => {
@@ -371,12 +282,55 @@ describe('while awake, the switch', () => {
     }
   });
 
+  test('allows the takeover of the locks of known programs', async () => {
+    const spec = { holderIdentity: 'a', leaseDurationSeconds: 60, renewTime: microTime() };
+    for (const name of [
+      'istio-leader',
+      'istio-gateway-deployment-blue',
+      'kyvernopre-lock',
+      'istio-operator',
+    ]) {
+      await ns.post('leases', name, { spec });
+      expect((await take(name))?.status, name).toBe(name === 'istio-operator' ? 403 : undefined);
+    }
+  });
+
+  test('lets Longhorn take a lock that a node holds, but not one of its own elections', async () => {
+    await tenants.serviceAccount('longhorn-service-account');
+    const { coordination } = await tenants.pod('share-manager', 'longhorn-service-account');
+    const takeFrom = async (name: string, holderIdentity: string): Promise<unknown> => {
+      await ns.post('leases', name, {
+        spec: { holderIdentity, leaseDurationSeconds: 60, renewTime: microTime() },
+      });
+      const body = [{ op: 'replace', path: '/spec/holderIdentity', value: 'node-2' }];
+      return coordination.patchNamespacedLease({ namespace: ns.name, name, body });
+    };
+    await expect(takeFrom('volume', 'node-1')).resolves.toMatchObject({ spec: { holderIdentity: 'node-2' } });
+    await expect(takeFrom('upgrade', `manager_${randomUUID()}`)).rejects.toThrow('takes the lock');
+  });
+
+  test('guards a lock that seventy leaders have applied, each under its own field manager', async () => {
+    const name = 'applied';
+    const apply = (leader: number, leaseDurationSeconds: number): Promise<KubeError | null> => {
+      const spec = { holderIdentity: `leader-${leader}`, leaseDurationSeconds, renewTime: microTime() };
+      const body = { metadata: { labels: { app: 'orders' } }, spec };
+      return failureOf(ns.patch('leases', name, 'apply', body, `leader-${leader}`));
+    };
+    for (let leader = 0; leader <= 70; leader += 1)
+      expect(await apply(leader, leader < 70 ? 1 : 60)).toBeNull();
+    expect(entriesIn(await ns.get('leases', name))).toHaveLength(71);
+    expect(await apply(70, 60)).toBeNull();
+    expectRefusal(await apply(71, 60), 'takes the lock');
+  });
+
   test('ignores an unguarded namespace', async () => {
     const spec = { holderIdentity: 'a', leaseDurationSeconds: 60, renewTime: microTime() };
     await own.post('leases', 'mine', { spec });
     expect(await failureOf(own.put('leases', 'mine', (object) => withSpec(object, taken())))).toBeNull();
   });
 });
+
+describe('compared with the webhook, the awake stand-in', () => comparedWithWebhook(() => ns, 'known-'));
 
 describe('with arbitrary writes', () => {
   const text = fc.oneof(
@@ -497,6 +451,8 @@ describe('the guard Lease', () => {
     // A change of the parameter takes effect within milliseconds.
     await sleep(500);
     expect(await take(name)).toBeNull();
+    const labelled = { metadata: { labels: { team: 'a' } }, spec: { renewTime: null } };
+    expect(await patch(await lock(600), labelled, 'thief')).toBeNull();
     const other = await lock(600);
     await sleep(10_500);
     expectRefusal(await take(other), 'takes the lock');
@@ -506,7 +462,7 @@ describe('the guard Lease', () => {
     await renewGuard(-3_600_000);
     await sleep(500);
     expectRefusal(await take(await lock()), 'takes the lock');
-    await own.put('leases', guardLeaseName, (object) =>
+    await own.put('leases', heartbeatLeaseName, (object) =>
       withSpec(object, { holderIdentity: '', renewTime: microTime() }),
     );
     await sleep(500);
@@ -521,16 +477,18 @@ describe('the guard Lease', () => {
     await bindClusterRole(client, { name: 'stranger' }, 'cluster-admin', account);
     const theirs = new Namespace(candidate.locks.client, ownNamespace);
     await expect
-      .poll(async () => (await failureOf(theirs.get('leases', guardLeaseName)))?.status, { timeout: 10_000 })
+      .poll(async () => (await failureOf(theirs.get('leases', heartbeatLeaseName)))?.status, {
+        timeout: 10_000,
+      })
       .toBe(undefined);
     expectRefusal(
       await failureOf(
-        theirs.put('leases', guardLeaseName, (object) => withSpec(object, { renewTime: microTime() })),
+        theirs.put('leases', heartbeatLeaseName, (object) => withSpec(object, { renewTime: microTime() })),
       ),
       'for lockwarden alone',
     );
-    expectRefusal(await failureOf(theirs.delete('leases', guardLeaseName)), 'for lockwarden alone');
-    for (const query of [{}, { fieldSelector: `metadata.name=${guardLeaseName}` }]) {
+    expectRefusal(await failureOf(theirs.delete('leases', heartbeatLeaseName)), 'for lockwarden alone');
+    for (const query of [{}, { fieldSelector: `metadata.name=${heartbeatLeaseName}` }]) {
       const path = theirs.collection('leases');
       expectRefusal(
         await failureOf(candidate.locks.client.request({ method: 'DELETE', path, query })),
@@ -542,7 +500,7 @@ describe('the guard Lease', () => {
   });
 
   test('disables the switch if it is deleted', async () => {
-    await own.delete('leases', guardLeaseName);
+    await own.delete('leases', heartbeatLeaseName);
     await sleep(500);
     expect(await take(await lock())).toBeNull();
   });

@@ -1,5 +1,5 @@
 /**
- * A rolling update from each earlier release to this checkout, and back: `failurePolicy: Fail`, replicas of both versions side by
+ * A rolling update from each earlier release to this checkout, and back to the last one: `failurePolicy: Fail`, both versions side by
  * side, and no admission call fails. Each version reads what the other has stored: Secret, ConfigMaps, webhook configuration,
  * policies and Leases. The replicas have the rights that the manifests give them.
  */
@@ -8,13 +8,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, stringAt } from '../../src/api-server/json.ts';
+import { listAt, textAt } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { textOf } from '../api-server/support/cluster.ts';
-import { read } from '../style/tree.ts';
+import { read, root } from '../style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
-import { buildRelease, isInHistory, releases, type BuiltRelease } from '../support/releases.ts';
+import { buildRelease, isInHistory, lastRelease, releases, type BuiltRelease } from '../support/releases.ts';
 import { ClusterAuthority } from './support/authority.ts';
 import { startCluster } from './support/cluster.ts';
 import { LiveLocks } from './support/live-locks.ts';
@@ -27,7 +27,11 @@ import { ownProgram, sumOf, untilCalled } from './support/serve-process.ts';
 
 const failing = 'fail.leases.lockwarden.dev';
 const replicaCount = 2;
-const current: BuiltRelease = { program: ownProgram, manifests: read('manifests/install.yaml') };
+const current: BuiltRelease = {
+  folder: root,
+  program: ownProgram,
+  manifests: read('manifests/install.yaml'),
+};
 /** Appears in every refusal, as long as a replica knows the policy. */
 const policyMessage = 'this lock has an owner';
 /** LIMIT: what takes seconds on an idle machine takes ten times that on one that runs everything else too. */
@@ -92,8 +96,8 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
 
   async function untilClosed(): Promise<void> {
     await vi.waitFor(async () => {
-      const entries = arrayAt(await authority.configuration(), 'webhooks');
-      expect(entries.map((each) => stringAt(each, 'name'))).toContain(failing);
+      const entries = listAt(await authority.configuration(), 'webhooks');
+      expect(entries.map((each) => textAt(each, 'name'))).toContain(failing);
     }, patience);
     // The API server needs a moment to apply the new configuration.
     await sleep(1_000);
@@ -168,19 +172,30 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
     await expectHealthy();
   });
 
-  test('fails no call when it is rolled back', { timeout }, async () => {
-    await rollTo(previous);
-    expect(await Promise.all(exits)).toEqual([0, 0, 0, 0]);
-    await expectHealthy();
-  });
+  // Only successive releases promise a rollback (docs/compatibility.md), and it takes most of this test's time.
+  if (release === lastRelease)
+    test('fails no call when it is rolled back', { timeout }, async () => {
+      await rollTo(previous);
+      expect(await Promise.all(exits)).toEqual([0, 0, 0, 0]);
+      await expectHealthy();
+    });
 
-  test('causes no errors in the logs or in the API server’s metrics', async () => {
-    await Promise.all([load.stop(), locks.stop()]);
-    const metrics = await textOf(loadKubeconfig({ file: controlPlane.kubeconfig }), '/metrics');
-    const failed = { name: failing, error_type: 'calling_webhook_error' };
-    expect(sumOf(metrics, 'apiserver_admission_webhook_request_total', { name: failing })).toBeGreaterThan(
-      1_000,
+  test('causes no errors in the logs or in the API server’s metrics', { timeout }, async () => {
+    const readMetrics = (): Promise<string> =>
+      textOf(loadKubeconfig({ file: controlPlane.kubeconfig }), '/metrics');
+    // The quicker the update, the fewer calls it has seen.
+    await vi.waitFor(
+      async () => {
+        const calls = sumOf(await readMetrics(), 'apiserver_admission_webhook_request_total', {
+          name: failing,
+        });
+        expect(calls).toBeGreaterThan(1_000);
+      },
+      { ...patience, interval: 1_000 },
     );
+    await Promise.all([load.stop(), locks.stop()]);
+    const metrics = await readMetrics();
+    const failed = { name: failing, error_type: 'calling_webhook_error' };
     expect(sumOf(metrics, 'apiserver_admission_webhook_rejection_count', failed)).toBeNull();
     expect(errors()).toEqual([]);
   });

@@ -1,14 +1,12 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
-
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test, vi } from 'vitest';
 
-import { LockMemories } from '../../src/webhook/lock-memories.ts';
+import { timerSleep } from '../../src/api-server/ports.ts';
+import { LockMemories } from '../../src/judge/lock-memories.ts';
 import { systemClock } from '../../src/clock.ts';
 import { LockWatches } from '../../src/serve/lock-watch.ts';
 import { createKubeClient, type KubeClient, type KubeStream } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
-import { isObject, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
+import { isObject, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import type { WatchedObject, WatchedResource } from '../../src/api-server/resource.ts';
 import { Watch } from '../../src/api-server/watch.ts';
@@ -24,6 +22,7 @@ import {
 import { RecordingLogger, RecordingSink } from '../api-server/support/recorder.ts';
 import { testContext, untilListed } from '../serve/context.ts';
 import { clientFor } from './support/requests.ts';
+import { collectedHeapBytes } from '../support/heap.ts';
 
 /** A recording sink that also keeps the objects. */
 class KeepingSink extends RecordingSink {
@@ -125,7 +124,12 @@ const records: WatchedResource = {
 
 async function start(resource: WatchedResource): Promise<void> {
   const backoff = { baseMs: 50, capMs: 200 };
-  watch = new Watch(client, resource, sink, { clock: systemClock(), logger: new RecordingLogger(), backoff });
+  watch = new Watch(client, resource, sink, {
+    clock: systemClock(),
+    sleep: timerSleep,
+    logger: new RecordingLogger(),
+    backoff,
+  });
   watch.start();
   await sink.until('connected');
 }
@@ -227,20 +231,14 @@ describe('ConfigMaps', () => {
     const data = { payload: 'x'.repeat(100 * 1024) };
     for (let index = 0; index < count; index += 1) await ns.post('configmaps', `large-${index}`, { data });
     await ns.post('configmaps', 'lock', { ...withRecord({}, '{}'), data });
-    const before = heapBytes();
+    const before = collectedHeapBytes();
     await start(records);
     expect(watch?.status().tracked).toBe(1);
     expect(sink.lines).toEqual(['listed watched/lock', 'synced', 'connected']);
     // LIMIT: their data is 30 MiB, and only the key of one object is kept.
-    expect(heapBytes() - before).toBeLessThan(3 * 1024 * 1024);
+    expect(collectedHeapBytes() - before).toBeLessThan(3 * 1024 * 1024);
   });
 });
-
-function heapBytes(): number {
-  setFlagsFromString('--expose-gc');
-  (runInNewContext('gc') as () => void)();
-  return process.memoryUsage().heapUsed;
-}
 
 /** Until the API server cannot list the state at `version` any more. */
 async function untilCompacted(version: string): Promise<void> {
@@ -298,7 +296,7 @@ describe('interruptions', () => {
       // A new process has no history of its own, and etcd keeps a second of it here.
       await controlPlane.apiserver.kill();
       await controlPlane.apiserver.start();
-      await untilCompacted(stringAt(objectAt(goes, 'metadata'), 'resourceVersion'));
+      await untilCompacted(textAt(objectAt(goes, 'metadata'), 'resourceVersion'));
       reconnect();
       await sink.until('synced');
       await sink.until('connected');

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { systemClock } from '../../src/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { isObject, objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { isObject, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import { KeptObject } from '../../src/api-server/kept-object.ts';
 import {
   configurationName,

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { arrayAt, objectAt, stringAt } from '../../src/api-server/json.ts';
+import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../conformance/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
@@ -117,7 +117,7 @@ async function addCandidates(lock: string): Promise<void> {
 
 async function untilHeld(lock: string, by: (holder: string) => boolean): Promise<string> {
   return vi.waitFor(async () => {
-    const holder = stringAt(await cluster.spec(namespace, lock), 'holderIdentity');
+    const holder = textAt(await cluster.spec(namespace, lock), 'holderIdentity');
     if (!by(holder)) throw new Error(`${lock} is held by \`${holder}\``);
     return holder;
   }, polling);
@@ -136,11 +136,11 @@ async function leaderOf(lock: string): Promise<Leader> {
   const { acquireTime } = await cluster.spec(namespace, lock);
   const pod = holder.split('_')[0] ?? '';
   const object = await cluster.get(`/api/v1/namespaces/${namespace}/pods/${pod}`);
-  const node = stringAt(objectAt(object, 'spec'), 'nodeName');
-  const [status] = arrayAt(objectAt(object, 'status'), 'containerStatuses');
-  const startedAt = stringAt(objectAt(objectAt(status, 'state'), 'running'), 'startedAt');
+  const node = textAt(objectAt(object, 'spec'), 'nodeName');
+  const [status] = listAt(objectAt(object, 'status'), 'containerStatuses');
+  const startedAt = textAt(objectAt(objectAt(status, 'state'), 'running'), 'startedAt');
   if (!(Date.parse(startedAt) <= Date.parse(String(acquireTime)))) throw new Error(`\`${holder}\` has ended`);
-  const id = stringAt(status, 'containerID').replace('containerd://', '');
+  const id = textAt(status, 'containerID').replace('containerd://', '');
   const files = `\\( -name memory.max -o -name memory.limit_in_bytes \\)`;
   const limit = await onNode(node, `find /sys/fs/cgroup -path '*${id}*' ${files} | head -n 1`);
   const memoryLimit = limit.trim();

@@ -4,10 +4,9 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../src/api-server/json.ts';
-import { switchNames } from '../../src/cel/switch-policies.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { standInNames } from '../../src/stand-in/policies.ts';
 import { failureOf, microTime, Namespace } from '../api-server/support/cluster.ts';
-import { helm } from '../../tools/helm.ts';
 import { root } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
 import { ClusterAuthority, configurationPath } from '../conformance/support/authority.ts';
@@ -15,6 +14,7 @@ import { Load } from '../conformance/support/load.ts';
 import { Applier } from '../conformance/support/manifests.ts';
 import { runLockwarden, untilCalled } from '../conformance/support/serve-process.ts';
 import { KindCluster, ownNamespace, replicaSelector } from './support/cluster.ts';
+import { exerciseRelease, uninstall } from './support/lifecycle.ts';
 import { candidates, holderOf, impatient, rogue } from './support/electors.ts';
 
 /** LIMIT: a cluster on two cores is about ten times slower than an idle machine. */
@@ -58,7 +58,7 @@ afterAll(async () => {
 });
 
 /** Runs `work` during elections in a namespace that fails closed. None of their writes may fail. */
-async function underLoad(work: () => Promise<void>): Promise<{ readonly calls: number }> {
+async function underLoad(callsMin: number, work: () => Promise<void>): Promise<void> {
   loads += 1;
   const closed = `closed-${loads}`;
   await Namespace.create(cluster.client, closed);
@@ -69,8 +69,8 @@ async function underLoad(work: () => Promise<void>): Promise<{ readonly calls: n
     spec: { match: { kinds: ['Lease'] }, failurePolicy: 'Fail' },
   });
   await vi.waitFor(async () => {
-    const names = arrayAt(await cluster.get(configurationPath), 'webhooks').map((each) =>
-      stringAt(each, 'name'),
+    const names = listAt(await cluster.get(configurationPath), 'webhooks').map((each) =>
+      textAt(each, 'name'),
     );
     expect(names).toContain(failing);
   }, polling);
@@ -81,13 +81,13 @@ async function underLoad(work: () => Promise<void>): Promise<{ readonly calls: n
     await work();
     // NB: delayed failures count too.
     await sleep(2_000);
+    await vi.waitFor(() => expect(load.calls).toBeGreaterThan(callsMin), polling);
   } finally {
     await load.stop();
     await cluster.kubectl('delete', 'namespace', closed, '--wait=false');
   }
   expect(load.failures).toEqual([]);
   console.log(`kind: ${JSON.stringify(load.done)} under failurePolicy Fail, none failed`);
-  return { calls: load.calls };
 }
 
 function forceDelete(namespace: string, ...what: readonly string[]): Promise<string> {
@@ -111,7 +111,7 @@ describe('an installation', () => {
     expect(replicas).toHaveLength(2);
     const nodes = await Promise.all(
       replicas.map(async (name) =>
-        stringAt(
+        textAt(
           objectAt(await cluster.get(`/api/v1/namespaces/${ownNamespace}/pods/${name}`), 'spec'),
           'nodeName',
         ),
@@ -122,12 +122,12 @@ describe('an installation', () => {
   });
 
   test('has switch policies without type-checking warnings', async () => {
-    for (const name of Object.values(switchNames)) {
+    for (const name of Object.values(standInNames)) {
       const path = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/${name}`;
       await vi.waitFor(async () => {
         const { metadata, spec, status } = (await cluster.get(path)) as Readonly<Record<string, JsonObject>>;
         expect(objectAt(spec, 'matchConstraints')).not.toEqual({});
-        expect(arrayAt(spec, 'validations').length).toBeGreaterThan(0);
+        expect(listAt(spec, 'validations').length).toBeGreaterThan(0);
         expect(status?.['observedGeneration']).toBe(metadata?.['generation']);
         expect(objectAt(status, 'typeChecking')).toEqual({});
       }, polling);
@@ -208,7 +208,7 @@ describe('an installation', () => {
     await vi.waitFor(async () => {
       const described = await cluster.kubectl('-n', elections, 'describe', 'lease', lock);
       expect(described).toContain('PrematureTakeover');
-      expect(described).toContain(`review ${stringAt(record, 'reviewUid')}`);
+      expect(described).toContain(`review ${textAt(record, 'reviewUid')}`);
     }, polling);
     expect(await holderOf(cluster, elections, lock)).toBe(holder);
   });
@@ -263,22 +263,21 @@ describe('under load', () => {
     cluster.kubectl('-n', ownNamespace, 'set', 'image', 'deployment/lockwarden', `lockwarden=${name}`);
 
   test('an upgrade and its roll-back fail no write', { timeout: 1_200_000 }, async () => {
-    const { calls } = await underLoad(async () => {
+    await underLoad(500, async () => {
       await image(cluster.state.images.next);
       await cluster.untilRolledOut();
       await cluster.kubectl('-n', ownNamespace, 'rollout', 'undo', 'deployment/lockwarden');
       await cluster.untilRolledOut();
       await untilNoneTerminating();
     });
-    expect(calls).toBeGreaterThan(500);
   });
 
   test('draining a node fails no write', { timeout: 1_200_000 }, async () => {
     const [name = ''] = await cluster.replicas();
     const pod = await cluster.get(`/api/v1/namespaces/${ownNamespace}/pods/${name}`);
-    const node = stringAt(objectAt(pod, 'spec'), 'nodeName');
+    const node = textAt(objectAt(pod, 'spec'), 'nodeName');
     try {
-      const { calls } = await underLoad(async () => {
+      await underLoad(50, async () => {
         await cluster.kubectl(
           'drain',
           node,
@@ -289,7 +288,6 @@ describe('under load', () => {
         );
         await cluster.untilRolledOut();
       });
-      expect(calls).toBeGreaterThan(50);
     } finally {
       await cluster.kubectl('uncordon', node);
     }
@@ -300,14 +298,13 @@ describe('under load', () => {
     const authority = new ClusterAuthority(cluster.client);
     const before = { leaf: await authority.leaf(), ca: await authority.text('ca.crt') };
     const options = ['--wait', '--timeout=5m', `--kubeconfig=${cluster.state.kubeconfig}`];
-    const { calls } = await underLoad(async () => {
+    await underLoad(200, async () => {
       expect(await runLockwarden(['certs', 'rotate', 'leaf', ...options])).toMatchObject({ code: 0 });
       expect(await authority.leaf()).not.toBe(before.leaf);
       expect(await authority.text('ca.crt')).toBe(before.ca);
       expect(await runLockwarden(['certs', 'rotate', ...options])).toMatchObject({ code: 0 });
       expect(await authority.text('ca.crt')).not.toBe(before.ca);
     });
-    expect(calls).toBeGreaterThan(200);
   });
 
   test('a killed leader is replaced, and the webhook is still called', async () => {
@@ -393,19 +390,11 @@ describe('with other workloads', () => {
   });
 
   test('uninstalling with running replicas leaves only the anchor', async () => {
-    const overlay = join(stateFolder, 'overlay');
     const holder = await holderOf(cluster, elections, lock);
-    await cluster.kubectl(
-      'delete',
-      '-k',
-      overlay,
-      '-l',
-      'app.kubernetes.io/component!=anchor',
-      '--timeout=5m',
-    );
+    await uninstall(cluster);
     const left = await cluster.kubectl(
       'get',
-      'validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings,clusterroles,crds',
+      'validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings,clusterroles,clusterrolebindings,flowschemas,prioritylevelconfigurations,crds',
       '-o',
       'name',
     );
@@ -417,30 +406,8 @@ describe('with other workloads', () => {
     expect(await holderOf(cluster, elections, lock)).toBe(holder);
   });
 
-  test('Helm installs, upgrades and removes it, and kustomize installs it again', async () => {
-    const { kubeconfig, images } = cluster.state;
-    const [repository = '', tag = ''] = images.lockwarden.split(':');
-    const target = [
-      'lockwarden',
-      '--namespace=default',
-      `--kubeconfig=${kubeconfig}`,
-      '--wait',
-      '--timeout=10m',
-    ];
-    const chart = [join(root, 'charts/lockwarden'), `--set=image.repository=${repository},image.tag=${tag}`];
-    // The anchor of the last installation is still there.
-    await helm('install', ...target, ...chart, '--take-ownership', '--force-conflicts');
-    await untilCalled(cluster.client);
-    // lockwarden's leader puts its own label on the objects that it manages.
-    const change = '--set=env.LOCKWARDEN_LOG_LEVEL=debug';
-    await helm('upgrade', ...target, ...chart, change, '--force-conflicts');
-    expect(await runLockwarden(['status', '--wait', `--kubeconfig=${kubeconfig}`])).toMatchObject({
-      code: 0,
-    });
-    await helm('uninstall', ...target);
-    expect(await cluster.kubectl('get', 'namespaces,crds', '-o', 'name')).toMatch(
-      /lockpolicies(?!.*lockwarden-system)/s,
-    );
+  test('Helm installs, upgrades, rolls back and removes it in another namespace, and kustomize installs it again', async () => {
+    await exerciseRelease(cluster);
     await cluster.kubectl('apply', '-k', join(stateFolder, 'overlay'));
     await cluster.untilRolledOut();
     await untilCalled(cluster.client);

@@ -10,7 +10,7 @@ import { publint } from 'publint';
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { arrayAt, stringAt } from '../../src/api-server/json.ts';
+import { listAt, textAt } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { endWithParent } from '../../src/sandbox/parent-watch.ts';
 import { root } from '../style/tree.ts';
@@ -76,15 +76,7 @@ describe('the package', () => {
       ...new Set(packed.map((path) => path.replace(/(?<=^[^/]*\/)[^/]*$|(?<=^(?:src|test)\/[^/]*\/).*/, ''))),
     ];
     const others = places.filter((path) => !/^(?:dist|policies|manifests|certs)\//.test(path));
-    expect(others).toEqual([
-      'CHANGELOG.md',
-      'LICENSE',
-      'README.md',
-      'bin/',
-      'package.json',
-      'src/sandbox/',
-      'test/client-go/',
-    ]);
+    expect(others).toEqual(['CHANGELOG.md', 'LICENSE', 'README.md', 'bin/', 'package.json', 'src/sandbox/']);
     expect(packed).toContain('dist/THIRD_PARTY_LICENSES');
     expect(packed.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))).toEqual([]);
     expect(packed.filter((path) => /\.(?:map|log|tgz|test\.js)$/.test(path))).toEqual([]);
@@ -125,7 +117,7 @@ describe('in an empty project', () => {
     const { code, stdout, stderr } = await bin('start', '--once');
     expect(stdout).toMatch(/^5\. /m);
     expect({ code, stderr }).toMatchObject({ code: 0 });
-  }, 120_000);
+  });
 
   it('the bundled policies pass lint and their tests', async () => {
     const policies = join(installed, 'policies');
@@ -161,7 +153,7 @@ console.log((await names('lockwarden/election')) === (await names('@lockwarden/e
     const path = '/apis/events.k8s.io/v1/namespaces/default/events';
     const { body } = await client.request({ method: 'GET', path });
     client.close();
-    const notes = arrayAt(body, 'items').map((each) => stringAt(each, 'note'));
+    const notes = listAt(body, 'items').map((each) => textAt(each, 'note'));
     expect(notes).toContainEqual(expect.stringMatching(/^example_.* became leader$/));
   });
 

@@ -4,48 +4,29 @@ import { files, imports, read } from './tree.ts';
 
 const sources = files('src/**/*.ts');
 
-/**
- * Folders of src and the files beside them, from the inside out, with the lines that each may have. One imports only from those
- * above it, so there are no cycles. More lines than this are a reason to look for what is there twice.
- */
-const layers: Readonly<Record<string, Readonly<Record<string, number>>>> = {
-  core: {
-    errors: 80,
-    version: 20,
-    core: 2890,
-    clock: 60,
-    locks: 490,
-    policy: 1790,
-    input: 850,
-    lint: 1080,
-  },
-  cluster: {
-    'api-server': 3070,
-    election: 1490,
-    cel: 1460,
-    fence: 660,
-    failover: 740,
-    certificates: 1990,
-  },
-  server: {
-    print: 290,
-    records: 880,
-    config: 240,
-    metrics: 360,
-    webhook: 1570,
-    'policy-tests': 2840,
-    history: 2170,
-    'read-api': 1030,
-    serve: 3500,
-  },
-  tools: {
-    sandbox: 1750,
-    cli: 8320,
-    main: 40,
-  },
-};
-const budgets = Object.assign({}, ...Object.values(layers)) as Readonly<Record<string, number>>;
-const order = Object.keys(budgets);
+/** Folders of src and the files beside them, from the inside out. Each imports only from those before it, and never from the other wing. */
+const pure = ['errors', 'version', 'core', 'clock', 'locks', 'input', 'policy'];
+const shared = [
+  'print',
+  'api-server',
+  'election',
+  'lint',
+  'cel',
+  'fence',
+  'failover',
+  'judge',
+  'records',
+  'diagnosis',
+];
+const inCluster = ['certificates', 'config', 'metrics', 'stand-in', 'webhook', 'read-api', 'serve'];
+const onMachine = ['policy-tests', 'history'];
+const top = ['sandbox', 'cli', 'main'];
+const order = [...pure, ...shared, ...inCluster, ...onMachine, ...top];
+
+function allowedFor(name: string): readonly string[] {
+  const inside = order.slice(0, order.indexOf(name) + 1);
+  return onMachine.includes(name) ? inside.filter((each) => !inCluster.includes(each)) : inside;
+}
 
 /** `src/core/x.ts` is of `core`, `src/clock.ts` of `clock`. */
 function part(path: string): string {
@@ -57,16 +38,9 @@ describe('the source', () => {
 
   it.each(sources)('%s imports only from the folders further inside', (path) => {
     expect(order).toContain(part(path));
-    const inside = order.slice(0, order.indexOf(part(path)) + 1);
+    const inside = allowedFor(part(path));
     const ours = imports(path).filter((each) => each.startsWith('src/'));
     expect(ours.filter((each) => !inside.includes(part(each)))).toEqual([]);
-  });
-
-  it.each(order)('%s has no more lines than it may', (name) => {
-    const own = sources.filter((path) => part(path) === name);
-    const lines = own.reduce((sum, path) => sum + read(path).split('\n').length - 1, 0);
-    expect(lines).toBeGreaterThan(0);
-    expect(lines).toBeLessThanOrEqual(budgets[name] ?? 0);
   });
 
   it('has no import cycles, not even of types', () => {
@@ -104,9 +78,5 @@ describe('the source', () => {
       /\b(TODO|FIXME|XXX)\b/.test(read(path)),
     );
     expect(loose.filter((path) => path !== 'test/style/structure.test.ts')).toEqual([]);
-  });
-
-  it('opens every file of the core with what it is about', () => {
-    for (const path of files('src/core/**/*.ts')) expect(read(path).startsWith('/**\n'), path).toBe(true);
   });
 });

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 
+import { LockwardenError } from '../../src/errors.ts';
 import { ensureControlPlane, type ControlPlaneBinaries } from '../../src/sandbox/control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
@@ -12,18 +13,23 @@ export interface IntegrationEnvironment {
   readonly elector: string;
 }
 
-const clientGo = fileURLToPath(new URL('../client-go', import.meta.url));
+/** The Go module of client-go's elector. */
+export const clientGo = fileURLToPath(new URL('../client-go', import.meta.url));
 
-/** Builds missing binaries, with progress on standard error, and starts the control plane. */
+/** Obtains missing binaries, with progress on standard error, and starts the control plane. */
 export async function startIntegration(): Promise<IntegrationEnvironment> {
   const { progress, intervalMs, done } = showProgress(process.stderr);
   const options = { progress, intervalMs };
   try {
     const binaries = await ensureControlPlane(options);
-    const elector = await ensureGoProgram(
-      { name: 'elector', moduleDir: clientGo, packagePath: './elector' },
-      options,
-    );
+    progress(`the tests use kube-apiserver ${binaries.version}`);
+    const program = { name: 'elector', moduleDir: clientGo, packagePath: './elector' };
+    const elector = await ensureGoProgram(program, options).catch((error: unknown) => {
+      // Most tests do not need it, and `npm test` skips the others.
+      if (!(error instanceof LockwardenError) || error.code !== 'ToolMissing') throw error;
+      progress(`tests with client-go's elector cannot run: ${error.message}`);
+      return 'client-go-elector-needs-go';
+    });
     return { controlPlane: await startControlPlane({ binaries, audit: true }), binaries, elector };
   } finally {
     done();

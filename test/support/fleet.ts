@@ -2,7 +2,7 @@
  * Several replicas that guard one lock. Each judges the writes that are routed to it, and all receive watch events.
  * The test decides when shared facts are delivered, and when replicas start.
  */
-import { answered } from '../../src/webhook/judge.ts';
+import { answered } from '../../src/judge/judge.ts';
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockState, Requester } from '../../src/core/lock.ts';
 import type { LockFacts } from '../../src/core/shared-facts.ts';

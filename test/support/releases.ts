@@ -11,14 +11,25 @@ export interface Release {
   /** Also names its folder in `test/fixtures/stored` and its list in `test/compatibility`. */
   readonly name: string;
   readonly commit: string;
+  /** The version of its stored format. Version 2 adds LockFences, `deadHolder`, and the enforcement label of lockwarden's namespace. */
+  readonly format: 1 | 2;
 }
 
-/** The releases from which an upgrade must work, and to which a rollback must work. */
+export const lastRelease: Release = {
+  name: 'd4888f2',
+  commit: 'd4888f2cb9697a4b8ecad20c984f8a8bcdc9332d',
+  format: 2,
+};
+
+/** The releases from which an upgrade must work, oldest first. A rollback must work to the last one. */
 export const releases: readonly Release[] = [
-  { name: '407db8d', commit: '407db8d0bea922ee4975e54b768e9f46e65e7502' },
+  { name: '407db8d', commit: '407db8d0bea922ee4975e54b768e9f46e65e7502', format: 1 },
+  lastRelease,
 ];
 
 export interface BuiltRelease {
+  /** The folder with its source. */
+  readonly folder: string;
   /** Path of the entry point. */
   readonly program: string;
   /** The text of its `manifests/install.yaml`. */
@@ -51,7 +62,11 @@ export async function buildRelease({ commit }: Release): Promise<BuiltRelease> {
     },
     { progress: console.log },
   );
-  return { program: join(folder, program), manifests: await readFile(join(folder, manifests), 'utf8') };
+  return {
+    folder,
+    program: join(folder, program),
+    manifests: await readFile(join(folder, manifests), 'utf8'),
+  };
 }
 
 async function extract(commit: string, folder: string): Promise<void> {

@@ -2,7 +2,7 @@
  * A simulated cluster with one lock, one replica, a manual clock and a watch that can be delayed.
  * Writes go through the real `Judge`.
  */
-import { answered } from '../../src/webhook/judge.ts';
+import { answered } from '../../src/judge/judge.ts';
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockState, Requester } from '../../src/core/lock.ts';
 import type { ProcessState } from '../../src/core/process.ts';
@@ -29,6 +29,8 @@ export class World {
   nowMs = 0;
   state: LockState | null = null;
   readonly livingPods = new Set<string>();
+  /** The answers about pods that neither simply run nor have ended, by uid. */
+  readonly processes = new Map<string, ProcessState>();
   questions = 0;
   #answers: (() => void)[] = [];
   readonly #options: WorldOptions;
@@ -121,7 +123,7 @@ export class World {
   #newReplica(): JudgingReplica {
     return new JudgingReplica(this, ({ pod }) => {
       this.questions += 1;
-      const state = this.livingPods.has(pod.uid) ? 'running' : 'ended';
+      const state = this.processes.get(pod.uid) ?? (this.livingPods.has(pod.uid) ? 'running' : 'ended');
       if (!this.#isSlow) return answered(state);
       const late = new Promise<ProcessState>((resolve) => {
         this.#answers.push(() => resolve(state));

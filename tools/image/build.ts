@@ -21,19 +21,18 @@ function revision(): string {
   }
 }
 
-const { BASE, PROGRAM, SOURCE } = process.env;
-const isPrebuilt = PROGRAM === 'prebuilt';
-if (isPrebuilt) await buildProgram(join(root, programFolder));
-const BUILDER = process.env['BUILDER'] ?? (isPrebuilt ? BASE : undefined);
+/** The arguments of `docker` that build the image. With `PROGRAM=prebuilt`, the program is built first. */
+export async function prepareBuild(tag: string): Promise<readonly string[]> {
+  const { BASE, PROGRAM, SOURCE } = process.env;
+  const isPrebuilt = PROGRAM === 'prebuilt';
+  if (isPrebuilt) await buildProgram(join(root, programFolder));
+  const BUILDER = process.env['BUILDER'] ?? (isPrebuilt ? BASE : undefined);
+  const settings = { BASE, BUILDER, PROGRAM, SOURCE, VERSION: manifest().version, REVISION: revision() };
+  return ['build', '--tag', tag, ...buildArguments(settings), root];
+}
 
-const settings = { BASE, BUILDER, PROGRAM, SOURCE, VERSION: manifest().version, REVISION: revision() };
-const { status, error } = spawnSync(
-  'docker',
-  ['build', '--tag', imageTag(), ...buildArguments(settings), '.'],
-  {
-    cwd: root,
-    stdio: 'inherit',
-  },
-);
-if (error !== undefined) console.error(`docker cannot be run: ${error.message}`);
-process.exitCode = status ?? 1;
+if (import.meta.main) {
+  const { status, error } = spawnSync('docker', await prepareBuild(imageTag()), { stdio: 'inherit' });
+  if (error !== undefined) console.error(`docker cannot be run: ${error.message}`);
+  process.exitCode = status ?? 1;
+}

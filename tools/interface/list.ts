@@ -21,7 +21,8 @@ export type PublicInterface = Readonly<Record<string, readonly string[]>>;
 
 export async function publicInterface(): Promise<PublicInterface> {
   const source = readSource();
-  const crds = files('manifests/crds/lockwarden.dev_*.yaml').map((path) => parse(read(path)) as Crd);
+  const crdFiles = [...files('manifests/crds/lockwarden.dev_*.yaml'), 'manifests/components/fences/crd.yaml'];
+  const crds = crdFiles.map((path) => parse(read(path)) as Crd);
   return {
     commands: commandLines(buildProgram('')),
     metrics: await metricLines(),

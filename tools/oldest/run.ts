@@ -21,7 +21,7 @@ const version = `${oldestKubernetes.major}.${oldestKubernetes.minor}.14`;
 /** Returns a folder with the oldest kube-apiserver and the sandbox's usual etcd. */
 async function assets(progress: Progress): Promise<string> {
   const env = { ...process.env, KUBEBUILDER_ASSETS: undefined };
-  const { etcd } = await ensureControlPlane({ env, progress });
+  const { etcd } = await ensureControlPlane({ env, progress, needsNewest: true });
   const root = cacheFolder(env);
   const name = `control-plane-v${version}`;
   const make = async (folder: string): Promise<string> => {

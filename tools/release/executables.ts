@@ -14,7 +14,7 @@ export interface Archive {
 }
 
 /** The files that the command reads at run time (src/version.ts), and the licence. */
-const dataFiles = ['policies', 'src/sandbox/modules', 'test/client-go', 'LICENSE'];
+const dataFiles = ['policies', 'src/sandbox/modules', 'LICENSE'];
 
 /**
  * Builds an archive for this machine, and for each other system whose Node is in npm's cache or can be downloaded.

@@ -56,6 +56,15 @@ describe('releases by others', () => {
   });
 });
 
+it('case 48: a removal of the renew time is refused and logged, although it leaves no stamp', async () => {
+  const lock = await heldByA(cluster, 'case-48-bare');
+  await lock.refuses(
+    () => cluster.b.patch(lock, 'merge', { spec: { renewTime: null } }),
+    'U7 StrippedTiming',
+  );
+  lock.logged({ rule: 'U7' });
+});
+
 describe('a server that has just started', () => {
   let early: TestLock;
   let heldFrom: number;

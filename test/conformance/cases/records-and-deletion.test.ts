@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
-import { objectAt, stringAt } from '../../../src/api-server/json.ts';
+import { objectAt, textAt } from '../../../src/locks/json.ts';
 import { leaderAnnotation, microTime } from '../../api-server/support/cluster.ts';
 import { startTestCluster, type TestCluster } from './support/test-cluster.ts';
 import { heldByA } from './support/held.ts';
@@ -30,7 +30,7 @@ const claim = (holder: string, durationS = 15) => ({ holder, durationS });
 
 /** Deletes with a uid precondition, as controllers do. */
 async function deleteAs(writer: Writer, lock: TestLock): Promise<void> {
-  const uid = stringAt(objectAt(await lock.stored(), 'metadata'), 'uid');
+  const uid = textAt(objectAt(await lock.stored(), 'metadata'), 'uid');
   await lock.allows(() => writer.delete(lock, { preconditions: { uid }, propagationPolicy: 'Background' }), {
     record: null,
   });

@@ -1,7 +1,7 @@
 /** Restores locks as a backup tool does: it creates the object, and then writes the managedFields of the backup. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
-import { arrayAt, isObject, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { leaderAnnotation, microTime, type Plural } from '../../api-server/support/cluster.ts';
 import { startTestCluster, type TestCluster } from './support/test-cluster.ts';
 import { clientGo } from './support/leases.ts';
@@ -61,8 +61,8 @@ const restoreEntries = (writer: Writer, lock: TestLock): Promise<Answer> =>
   writer.patch(lock, 'merge', { metadata: { managedFields: entriesOf(lock) } });
 
 async function managersOf(lock: TestLock): Promise<readonly string[]> {
-  const entries = arrayAt(objectAt(await lock.stored(), 'metadata'), 'managedFields').filter(isObject);
-  return entries.map((each) => stringAt(each, 'manager')).sort();
+  const entries = listAt(objectAt(await lock.stored(), 'metadata'), 'managedFields').filter(isObject);
+  return entries.map((each) => textAt(each, 'manager')).sort();
 }
 
 const warns = ['S1 StaleRenewTime', 'W1 RenewTimeSkewed'] as const;

@@ -4,7 +4,7 @@ import { vi } from 'vitest';
 import { splitBundle } from '../../../src/certificates/bundle.ts';
 import { readChain } from '../../../src/certificates/certificate.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { bundlesIn } from '../../../src/certificates/observed-bundle.ts';
 import { authoritySecretName, rotateAnnotation, secretsOf } from '../../../src/certificates/secret-store.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
@@ -37,7 +37,7 @@ export class ClusterAuthority {
 
   /** The decoded value of a key of the Secret; empty if the key is missing. */
   async text(key: string): Promise<string> {
-    return Buffer.from(stringAt(objectAt(await this.secret(), 'data'), key), 'base64').toString('utf8');
+    return Buffer.from(textAt(objectAt(await this.secret(), 'data'), key), 'base64').toString('utf8');
   }
 
   async state(): Promise<JsonObject> {

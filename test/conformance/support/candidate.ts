@@ -1,6 +1,6 @@
 /** A candidate that writes in client-go's format whenever a test calls it, even if the write is illegitimate. */
 import type { KubeError } from '../../../src/api-server/errors.ts';
-import { objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../../api-server/support/cluster.ts';
 import type { TestNamespace } from '../../support/identities.ts';
 import { clientFor } from './requests.ts';
@@ -68,5 +68,5 @@ export async function createCandidate(
 }
 
 export async function holderOf(locks: Namespace, lock: string): Promise<string> {
-  return stringAt(objectAt(await locks.get('leases', lock), 'spec'), 'holderIdentity');
+  return textAt(objectAt(await locks.get('leases', lock), 'spec'), 'holderIdentity');
 }

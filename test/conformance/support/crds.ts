@@ -3,7 +3,7 @@ import { vi } from 'vitest';
 import { parse } from 'yaml';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
 import { files, read } from '../../style/tree.ts';
 import { nameOf } from './requests.ts';
@@ -22,8 +22,8 @@ export async function installCrds(client: KubeClient, others: readonly JsonObjec
       for (const crd of crds) {
         const plural = nameOf(crd).split('.')[0] ?? '';
         const spec = objectAt(crd, 'spec');
-        const [version] = arrayAt(spec, 'versions');
-        const path = `/apis/${stringAt(spec, 'group')}/${stringAt(version, 'name')}/${plural}`;
+        const [version] = listAt(spec, 'versions');
+        const path = `/apis/${textAt(spec, 'group')}/${textAt(version, 'name')}/${plural}`;
         const failure = await failureOf(client.request({ method: 'GET', path }));
         if (failure !== null) throw failure;
       }

@@ -3,7 +3,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
 import { withToken } from '../../../src/api-server/identity.ts';
-import { isObject, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { isObject, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { anchorObjects } from '../../../src/cel/anchors.ts';
 import { collectionOf } from '../../../src/cel/admission-paths.ts';
 import type { LockFence } from '../../../src/fence/api.ts';
@@ -91,5 +91,5 @@ export async function work(as: Namespace, name = 'work'): Promise<string | null>
 
 /** The holder that a Lease names. */
 export function holderOf(object: unknown): string {
-  return isObject(object) ? stringAt(object['spec'], 'holderIdentity') : '';
+  return isObject(object) ? textAt(object['spec'], 'holderIdentity') : '';
 }

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 
 import { parse } from 'yaml';
 
-import type { JsonObject } from '../../../src/api-server/json.ts';
+import type { JsonObject } from '../../../src/locks/json.ts';
 
 interface Source {
   /** Module and version. */

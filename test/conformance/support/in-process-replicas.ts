@@ -6,9 +6,10 @@ import { EventEmitter, once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
-import { createHandler } from '../../../src/webhook/handler.ts';
-import { Judge } from '../../../src/webhook/judge.ts';
-import { parseReview } from '../../../src/webhook/review.ts';
+import { timerSleep } from '../../../src/api-server/ports.ts';
+import { createHandler } from '../../../src/judge/handler.ts';
+import { Judge } from '../../../src/judge/judge.ts';
+import { parseReview } from '../../../src/judge/review.ts';
 import { systemClock } from '../../../src/clock.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
@@ -17,7 +18,7 @@ import { serverMs } from '../../../src/core/time.ts';
 import { LockWatches } from '../../../src/serve/lock-watch.ts';
 import { SharedFacts } from '../../../src/serve/shared-facts.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { HolderProcesses } from '../../../src/api-server/holder-processes.ts';
 import { ServerTimeSamples } from '../../../src/api-server/server-time.ts';
 import { desiredConfiguration } from '../../../src/cel/webhook-configuration.ts';
@@ -64,6 +65,7 @@ export class Replica {
     const watch = new LockWatches(context);
     const samples = new ServerTimeSamples(client, {
       clock,
+      sleep: timerSleep,
       onSample: ({ sentAt, receivedAt, dateMs }) => {
         memories.addClockSample(sentAt, receivedAt, serverMs(dateMs));
         time.resolve(undefined);
@@ -152,7 +154,7 @@ export async function startRouter(name: string, namespace: string): Promise<Rout
   });
   const expression = { key: 'kubernetes.io/metadata.name', operator: 'In', values: [namespace] };
   const webhooks = desired.webhooks
-    .filter((each) => stringAt(each, 'name').includes('lease'))
+    .filter((each) => textAt(each, 'name').includes('lease'))
     .map((each) => ({
       ...each,
       failurePolicy: 'Fail',

@@ -19,7 +19,7 @@ export async function runKubelet(
   const server = createServer({ cert: certPem, key: keyPem }, (request, response) => {
     // The path is `/containerLogs/NAMESPACE/POD/CONTAINER`, and the caller expects timestamps.
     const log = logOf(request.url?.split('/')[3] ?? '');
-    response.end(log.replaceAll(/^(?=.)/gm, `${new Date().toISOString()} `));
+    response.end(log.replaceAll(/^(?=.)(?!\d{4}-)/gm, `${new Date().toISOString()} `));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const status = {

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 
 import type { KubeClient, KubeResponse } from '../../../src/api-server/client.ts';
 import { requestToken } from '../../../src/api-server/identity.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import type { ControlPlane } from '../../../src/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../../src/sandbox/kubeconfig.ts';
 import { objectsIn, rendered } from '../../../tools/render.ts';
@@ -21,7 +21,7 @@ export async function objectsOf(folder: string): Promise<readonly JsonObject[]> 
 
 /** `Kind/name`. */
 export function describeObject(object: JsonObject): string {
-  return `${stringAt(object, 'kind')}/${nameOf(object)}`;
+  return `${textAt(object, 'kind')}/${nameOf(object)}`;
 }
 
 /** Writes a kubeconfig with a token of lockwarden's ServiceAccount, and returns its path. */
@@ -87,17 +87,17 @@ export class Applier {
   }
 
   async #pathOf(object: JsonObject): Promise<string> {
-    const apiVersion = stringAt(object, 'apiVersion');
+    const apiVersion = textAt(object, 'apiVersion');
     const group = `${apiVersion.includes('/') ? '/apis' : '/api'}/${apiVersion}`;
     const { body } = await this.#client.request({ method: 'GET', path: group });
-    const kind = stringAt(object, 'kind');
-    const found = arrayAt(body, 'resources').find(
-      (each) => stringAt(each, 'kind') === kind && !stringAt(each, 'name').includes('/'),
+    const kind = textAt(object, 'kind');
+    const found = listAt(body, 'resources').find(
+      (each) => textAt(each, 'kind') === kind && !textAt(each, 'name').includes('/'),
     );
     if (found === undefined) throw new Error(`the API server does not serve ${kind} of ${apiVersion}`);
     const metadata = objectAt(object, 'metadata');
     const isNamespaced = objectAt({ found }, 'found')['namespaced'] === true;
-    const scope = isNamespaced ? `/namespaces/${stringAt(metadata, 'namespace')}` : '';
-    return `${group}${scope}/${stringAt(found, 'name')}/${stringAt(metadata, 'name')}`;
+    const scope = isNamespaced ? `/namespaces/${textAt(metadata, 'namespace')}` : '';
+    return `${group}${scope}/${textAt(found, 'name')}/${textAt(metadata, 'name')}`;
   }
 }

@@ -1,7 +1,7 @@
 /** Calls the read API like a program in the cluster: with a ServiceAccount token and the CA bundle of the webhook configuration. */
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
 import { getText } from './https.ts';
 
@@ -26,13 +26,13 @@ export async function issueToken(
     path: `/api/v1/namespaces/${of.namespace}/serviceaccounts/${of.name}/token`,
     body: { spec: { audiences: of.audiences, expirationSeconds: 3_600 } },
   });
-  return stringAt(objectAt(body, 'status'), 'token');
+  return textAt(objectAt(body, 'status'), 'token');
 }
 
 /** The bundle in the webhook configuration, as PEM text. */
 export async function publishedBundle(client: KubeClient): Promise<string> {
   const { body } = await client.request({ method: 'GET', path: configurationPath });
-  const bundle = stringAt(objectAt(arrayAt(body, 'webhooks')[0], 'clientConfig'), 'caBundle');
+  const bundle = textAt(objectAt(listAt(body, 'webhooks')[0], 'clientConfig'), 'caBundle');
   return Buffer.from(bundle, 'base64').toString();
 }
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { objectAt, stringAt } from '../../../src/api-server/json.ts';
+import { objectAt, textAt } from '../../../src/locks/json.ts';
 import { freePorts } from '../../../src/sandbox/free-port.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
 import { Balancer } from './balancer.ts';
@@ -82,7 +82,7 @@ export class ReplicaSet {
     const failure = await failureOf(this.#options.client.request({ method: 'GET', path }));
     if (failure !== null) return null;
     const { body } = await this.#options.client.request({ method: 'GET', path });
-    const holder = stringAt(objectAt(body, 'spec'), 'holderIdentity');
+    const holder = textAt(objectAt(body, 'spec'), 'holderIdentity');
     return this.replicas.find(({ name }) => holder.startsWith(name)) ?? null;
   }
 

@@ -1,6 +1,6 @@
 /** Names and API requests that many conformance tests need. */
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
-import { objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
 
@@ -13,7 +13,7 @@ export function clientFor(kubeconfig: string): KubeClient {
 }
 
 export function nameOf(object: unknown): string {
-  return stringAt(objectAt(object, 'metadata'), 'name');
+  return textAt(objectAt(object, 'metadata'), 'name');
 }
 
 export async function getObject(client: KubeClient, path: string): Promise<JsonObject> {

@@ -1,7 +1,7 @@
 /** Compares the permissions of roles with the requests in the API server's audit log. */
 import { readFile } from 'node:fs/promises';
 
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 
 /** One permission: a verb on a resource. */
 export interface Grant {
@@ -36,15 +36,15 @@ rules:
 
 /** What a Role or a ClusterRole grants, one by one. */
 export function grantsOf(role: JsonObject): readonly Grant[] {
-  const texts = (rule: unknown, key: string): readonly string[] => arrayAt(rule, key).map(String);
-  const namespace = stringAt(objectAt(role, 'metadata'), 'namespace') || null;
-  return arrayAt(role, 'rules').flatMap((rule) => {
+  const texts = (rule: unknown, key: string): readonly string[] => listAt(rule, key).map(String);
+  const namespace = textAt(objectAt(role, 'metadata'), 'namespace') || null;
+  return listAt(role, 'rules').flatMap((rule) => {
     const names = texts(rule, 'resourceNames');
     return texts(rule, 'apiGroups').flatMap((group) =>
       texts(rule, 'resources').flatMap((resource) =>
         texts(rule, 'verbs').flatMap((verb) =>
           (names.length === 0 ? [null] : names).map((name) => ({
-            role: stringAt(role, 'kind'),
+            role: textAt(role, 'kind'),
             group,
             resource,
             verb,
@@ -67,17 +67,17 @@ export async function usesIn(auditLog: string): Promise<readonly Use[]> {
 
 function useOf(event: JsonObject): readonly Use[] {
   const object = objectAt(event, 'objectRef');
-  const [resource, subresource] = [stringAt(object, 'resource'), stringAt(object, 'subresource')];
+  const [resource, subresource] = [textAt(object, 'resource'), textAt(object, 'subresource')];
   if (resource === '') return [];
   return [
     {
-      group: stringAt(object, 'apiGroup'),
+      group: textAt(object, 'apiGroup'),
       resource: subresource === '' ? resource : `${resource}/${subresource}`,
-      verb: stringAt(event, 'verb'),
-      name: stringAt(object, 'name') || null,
-      namespace: stringAt(object, 'namespace') || null,
+      verb: textAt(event, 'verb'),
+      name: textAt(object, 'name') || null,
+      namespace: textAt(object, 'namespace') || null,
       code: Number(objectAt(event, 'responseStatus')['code']),
-      uri: stringAt(event, 'requestURI'),
+      uri: textAt(event, 'requestURI'),
     },
   ];
 }

@@ -9,8 +9,10 @@ import { rejectionMessage } from '../../../src/records/record.ts';
 import { endWithParent } from '../../../src/sandbox/parent-watch.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 
-/** The command of this checkout. */
-export const ownProgram = fileURLToPath(new URL('../../../bin/lockwarden.js', import.meta.url));
+/** The command that users of a checkout run. */
+export const sourceProgram = fileURLToPath(new URL('../../../bin/lockwarden.js', import.meta.url));
+/** The command of this checkout: its bundle, if test/support/integration-setup.ts has made one. */
+export const ownProgram = process.env['BUNDLED_LOCKWARDEN'] ?? sourceProgram;
 
 export interface LogLine {
   readonly level: string;
@@ -91,8 +93,9 @@ const pollMs = 50;
 export async function runLockwarden(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
+  program = ownProgram,
 ): Promise<Finished> {
-  const child = spawnLockwarden(args, env);
+  const child = spawnLockwarden(args, env, program);
   const [stdout, stderr, exit] = await Promise.all([
     textOf(child.stdout),
     textOf(child.stderr),

@@ -1,6 +1,6 @@
 /** Access to the kind cluster that `npm run kind:up` created. */
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { rejectionMessage } from '../../../src/records/record.ts';
 import { run } from '../../../tools/kind/engine.ts';
@@ -57,15 +57,15 @@ export class KindCluster {
       path,
       query: { labelSelector: replicaSelector },
     });
-    return arrayAt(body, 'items')
+    return listAt(body, 'items')
       .map((pod) => objectAt(pod, 'metadata'))
       .filter((metadata) => metadata['deletionTimestamp'] === undefined)
-      .map((metadata) => stringAt(metadata, 'name'));
+      .map((metadata) => textAt(metadata, 'name'));
   }
 
   /** The pod that leads lockwarden, or null. */
   async leader(): Promise<string | null> {
-    const holder = stringAt(await this.spec(ownNamespace, 'lockwarden'), 'holderIdentity');
+    const holder = textAt(await this.spec(ownNamespace, 'lockwarden'), 'holderIdentity');
     return (await this.replicas()).find((name) => holder.startsWith(`${name}_`)) ?? null;
   }
 
@@ -82,7 +82,12 @@ export class KindCluster {
   }
 
   /** The refusal records in the logs of the lockwarden pods. */
-  async rejections(): Promise<readonly JsonObject[]> {
+  rejections(): Promise<readonly JsonObject[]> {
+    return this.logged(rejectionMessage);
+  }
+
+  /** The lines with this message in the logs of the lockwarden pods. */
+  async logged(message: string): Promise<readonly JsonObject[]> {
     const logs = await this.kubectl(
       '-n',
       ownNamespace,
@@ -96,6 +101,6 @@ export class KindCluster {
       .split('\n')
       .filter((line) => line.startsWith('{'))
       .map((line) => JSON.parse(line) as JsonObject)
-      .filter((line) => line['msg'] === rejectionMessage);
+      .filter((line) => line['msg'] === message);
   }
 }

@@ -1,5 +1,5 @@
 /** Manifests of client-go candidates that use pod-bound ServiceAccount tokens, as controllers do. */
-import { stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { textAt, type JsonObject } from '../../../src/locks/json.ts';
 import type { KindCluster } from './cluster.ts';
 
 const securityContext = {
@@ -14,7 +14,7 @@ export function candidates(
   namespace: string,
   name: string,
   image: string,
-  { isUnique = false } = {},
+  { isUnique = false, replicas = 3, flags = [] as readonly string[] } = {},
 ): readonly JsonObject[] {
   const metadata = { name, namespace };
   const args = [
@@ -22,6 +22,7 @@ export function candidates(
     `--name=${name}`,
     '--identity=$(POD_NAME)',
     `--unique=${String(isUnique)}`,
+    ...flags,
   ];
   const container = {
     name: 'elector',
@@ -64,7 +65,7 @@ export function candidates(
       kind: 'Deployment',
       metadata,
       spec: {
-        replicas: 3,
+        replicas,
         selector: { matchLabels: labels },
         template: {
           metadata: { labels },
@@ -149,7 +150,7 @@ export function impatient(namespace: string, name: string, image: string): JsonO
 /** The holder, or an empty string if the lock is free or does not exist yet. */
 export async function holderOf(cluster: KindCluster, namespace: string, name: string): Promise<string> {
   try {
-    return stringAt(await cluster.spec(namespace, name), 'holderIdentity');
+    return textAt(await cluster.spec(namespace, name), 'holderIdentity');
   } catch {
     return '';
   }

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
-import { objectAt, stringAt } from '../../../../src/api-server/json.ts';
+import { objectAt, textAt } from '../../../../src/locks/json.ts';
 import { microTime } from '../../../api-server/support/cluster.ts';
 import { gateLabel, startGate } from './gate.ts';
 import type { TestCluster, startTestCluster } from './test-cluster.ts';
@@ -91,8 +91,8 @@ export function allowedLeases(open: typeof startTestCluster): void {
       const { body } = await cluster.admin.send('GET', path, {});
       for (const candidate of body['items'] as unknown[]) {
         const spec = objectAt(candidate, 'spec');
-        if (stringAt(spec, 'pingTime') <= stringAt(spec, 'renewTime')) continue;
-        await cluster.admin.send('PATCH', `${path}/${stringAt(objectAt(candidate, 'metadata'), 'name')}`, {
+        if (textAt(spec, 'pingTime') <= textAt(spec, 'renewTime')) continue;
+        await cluster.admin.send('PATCH', `${path}/${textAt(objectAt(candidate, 'metadata'), 'name')}`, {
           body: { spec: { renewTime: microTime() } },
           contentType: 'application/merge-patch+json',
         });
@@ -309,7 +309,7 @@ export function allowedLeases(open: typeof startTestCluster): void {
       });
     });
 
-    it('case 30: Istio’s default revision takes a live lock in istio-system, with a warning, and nowhere else', async () => {
+    it('case 30: Istio’s default revision takes its own live locks in any namespace, with a warning, and no others', async () => {
       await cluster.openNamespace('istio-system');
       const canary = { holder: 'istiod-canary-1', durationS: 30 };
       const revision = { holder: 'istiod-default-1', durationS: 30 };
@@ -320,7 +320,10 @@ export function allowedLeases(open: typeof startTestCluster): void {
         warns: ['U15 PrematureTakeover'],
         record: { holderIdentity: 'istiod-default-1' },
       });
-      const elsewhere = cluster.lock('istio-leader');
+      const moved = cluster.lock('istio-leader');
+      await moved.allows(() => istio(cluster.a, 'canary').create(moved, canary));
+      await moved.allows(() => steal(moved), { warns: ['U15 PrematureTakeover'] });
+      const elsewhere = cluster.lock('istio-operator');
       await elsewhere.allows(() => istio(cluster.a, 'canary').create(elsewhere, canary));
       await elsewhere.refuses(() => steal(elsewhere), 'U15 PrematureTakeover');
     });
@@ -424,7 +427,7 @@ export function allowedLeases(open: typeof startTestCluster): void {
       await lock.allows(() => pekko(cluster.a).write(lock, 'a'));
       expect(objectAt(await lock.stored(), 'metadata')).not.toHaveProperty('labels');
       await sleep(2);
-      await lock.allows(() => pekko(cluster.a).write(lock, 'a'), { warns: ['W4 AcquireTimeChanged'] });
+      await lock.allows(() => pekko(cluster.a).write(lock, 'a'));
       await lock.allows(() => pekko(cluster.b).write(lock, 'b'), {
         record: { holderIdentity: 'b', renewTime: null, leaseDurationSeconds: null },
       });

@@ -3,7 +3,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
 import { issueServingCertificate } from '../../../support/serving-certificate.ts';
-import { objectAt, stringAt, type JsonObject } from '../../../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/locks/json.ts';
 import { messageOf, type Writer } from './writer.ts';
 
 /** Locks with this label are shown to the gate. */
@@ -42,9 +42,9 @@ export async function startGate(admin: Writer): Promise<Gate> {
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
       const review = objectAt(JSON.parse(Buffer.concat(chunks).toString('utf8')), 'request');
-      const uid = stringAt(review, 'uid');
-      const oldVersion = stringAt(objectAt(objectAt(review, 'oldObject'), 'metadata'), 'resourceVersion');
-      reviews.push({ uid, user: stringAt(objectAt(review, 'userInfo'), 'username'), oldVersion });
+      const uid = textAt(review, 'uid');
+      const oldVersion = textAt(objectAt(objectAt(review, 'oldObject'), 'metadata'), 'resourceVersion');
+      reviews.push({ uid, user: textAt(objectAt(review, 'userInfo'), 'username'), oldVersion });
       const pass = (): void => {
         const answer = {
           apiVersion: 'admission.k8s.io/v1',

@@ -1,5 +1,5 @@
 /** How older clients write the annotation of ConfigMaps and Endpoints: JSON dialects, times, and what they send around it. */
-import { objectAt, stringAt, type JsonObject } from '../../../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/locks/json.ts';
 import { leaderAnnotation, microTime } from '../../../api-server/support/cluster.ts';
 import type { Claim } from './leases.ts';
 import { objectOf, type Answer, type Place, type Writer } from './writer.ts';
@@ -15,7 +15,7 @@ type JsonRecord = Readonly<Record<string, unknown>>;
 
 /** The record in an object's annotation; empty if there is none. */
 function recordIn(object: JsonObject): JsonRecord {
-  const text = stringAt(objectAt(objectAt(object, 'metadata'), 'annotations'), leaderAnnotation);
+  const text = textAt(objectAt(objectAt(object, 'metadata'), 'annotations'), leaderAnnotation);
   return JSON.parse(text === '' ? '{}' : text) as JsonRecord;
 }
 

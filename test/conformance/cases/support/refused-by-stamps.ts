@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { describe, expect, it } from 'vitest';
 
-import { arrayAt, isObject, objectAt } from '../../../../src/api-server/json.ts';
+import { isObject, listAt, objectAt, type JsonObject } from '../../../../src/locks/json.ts';
 import { microTime } from '../../../api-server/support/cluster.ts';
 import type { TestCluster } from './test-cluster.ts';
 import { heldByA } from './held.ts';
@@ -22,7 +22,7 @@ import {
   type Client,
 } from './leases.ts';
 import type { TestLock } from './test-lock.ts';
-import { messageOf, objectOf, type Answer } from './writer.ts';
+import { messageOf, objectOf, type Answer, type Writer } from './writer.ts';
 
 /** Two writes at once, of which one must win and the other be refused. */
 async function race(lock: TestLock, writes: readonly (() => Promise<Answer>)[]): Promise<void> {
@@ -128,6 +128,14 @@ export function refusedByStamps(cluster: () => TestCluster, earlyMaxMs: number):
 
   describe.concurrent('evidence', () => {
     const zeroTime = '0001-01-01T00:00:00.000000Z';
+    // The stand-in can only judge a write that has a stamp, and a removal by itself has none.
+    const strip = (writer: Writer, lock: TestLock, spec: JsonObject): Promise<Answer> =>
+      writer.patch(
+        lock,
+        'merge',
+        { spec, metadata: { labels: { stripped: 'yes' } } },
+        { manager: 'stripper' },
+      );
 
     it.each([
       ['the renew time', { renewTime: null }],
@@ -136,17 +144,14 @@ export function refusedByStamps(cluster: () => TestCluster, earlyMaxMs: number):
     ])('case 48: somebody removes %s', async (what, spec) => {
       const lock = await heldByA(cluster(), `case-48-${what.length}`);
       for (const writer of [cluster().b, cluster().a, cluster().admin]) {
-        await lock.refuses(() => writer.patch(lock, 'merge', { spec }), 'U7 StrippedTiming');
+        await lock.refuses(() => strip(writer, lock, spec), 'U7 StrippedTiming');
       }
     });
 
     it('case 55: a JavaScript client cannot take the lock by removing its renew time first', async () => {
       const lock = await heldByA(cluster(), 'case-55');
       const thief = codedependant(cluster().b);
-      await lock.refuses(
-        () => cluster().b.patch(lock, 'merge', { spec: { renewTime: null } }),
-        'U7 StrippedTiming',
-      );
+      await lock.refuses(() => strip(cluster().b, lock, { renewTime: null }), 'U7 StrippedTiming');
       await lock.refuses(() => thief.take(lock, { holder: 'b', durationS: 15 }), 'U15 PrematureTakeover');
     });
 
@@ -158,7 +163,7 @@ export function refusedByStamps(cluster: () => TestCluster, earlyMaxMs: number):
       const backdate = async (): Promise<Answer> => {
         const { body } = await thief.get(lock);
         const metadata = objectAt(body, 'metadata');
-        const managedFields = arrayAt(metadata, 'managedFields').map((entry) => ({
+        const managedFields = listAt(metadata, 'managedFields').map((entry) => ({
           ...(isObject(entry) ? entry : {}),
           time: '2020-01-01T00:00:00Z',
         }));
@@ -171,6 +176,8 @@ export function refusedByStamps(cluster: () => TestCluster, earlyMaxMs: number):
       // With a first label the thief's entry is new beside a changed one, which could as well be planted.
       await lock.refuses(backdate, 'U19 EvidenceTampered');
       await lock.allows(() => label('yes'));
+      // Within the same second, the thief's stamp would not show that it writes again.
+      await sleep(1_000);
       await lock.refuses(backdate, 'U18 EvidenceTampered');
       await lock.refuses(take, 'U15 PrematureTakeover');
     });

@@ -7,7 +7,7 @@ import { createKubeClient } from '../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../src/api-server/kubeconfig.ts';
 import type { Reason } from '../../../../src/core/reasons.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import { switchScope } from '../../../../src/cel/switch-terms.ts';
+import { standInScope } from '../../../../src/stand-in/terms.ts';
 import { failureOf, microTime, Namespace } from '../../../api-server/support/cluster.ts';
 import type { InProcessServer } from '../../support/in-process-server.ts';
 import { installSwitch, ownNamespace } from '../../support/switch.ts';
@@ -31,7 +31,7 @@ export function startSwitchCluster(
 async function startSwitch(kubeconfig: string): Promise<InProcessServer> {
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
   const store = new PolicyStore(ownNamespace);
-  await installSwitch(client, switchScope(store, ownNamespace));
+  await installSwitch(client, standInScope(store, ownNamespace));
   const probes = new Namespace(client, 'default');
   await vi.waitUntil(() => isSwitchActive(probes), { timeout: 30_000, interval: 100 });
   return {

@@ -6,8 +6,9 @@ import { expect } from 'vitest';
 import type { Clause } from '../../../../src/core/decision.ts';
 import { reasons, type Reason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { objectAt, stringAt, type JsonObject } from '../../../../src/api-server/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/locks/json.ts';
 import type { RejectionRecord } from '../../../../src/records/record-schema.ts';
+import { requestLimits } from '../../../../src/webhook/limits.ts';
 import { leaderAnnotation, microTime, type Plural } from '../../../api-server/support/cluster.ts';
 import { messageOf, type Answer, type Place, type Writer } from './writer.ts';
 
@@ -25,6 +26,8 @@ export interface Expected {
 export interface TestLockPorts {
   readonly admin: Writer;
   readonly rejections: () => readonly RejectionRecord[];
+  /** The case will be repeated, and needs another lock then. */
+  readonly onStall: () => void;
 }
 
 /** LIMIT: the watch delivers within milliseconds, but takes much longer on a busy machine. */
@@ -71,14 +74,14 @@ export class TestLock implements Place {
     const stored = await this.stored();
     if (stored === null) return null;
     if (this.plural === 'leases') return { ...absent, ...objectAt(stored, 'spec') };
-    const text = stringAt(objectAt(objectAt(stored, 'metadata'), 'annotations'), leaderAnnotation);
+    const text = textAt(objectAt(objectAt(stored, 'metadata'), 'annotations'), leaderAnnotation);
     return { ...absent, ...(JSON.parse(text === '' ? '{}' : text) as JsonObject) };
   }
 
   /** The write succeeds, is stored, and leaves no line in the log. */
   async allows(write: () => Promise<Answer>, { record, warns = [] }: Expected = {}): Promise<Answer> {
     const before = this.rejections();
-    const answer = await write();
+    const answer = await this.#judged(write, (each) => rulesIn(each).join() === warns.join());
     this.#writtenAt = performance.now();
     expect([200, 201], `${answer.status} ${messageOf(answer)}`).toContain(answer.status);
     expect(rulesIn(answer)).toEqual(warns);
@@ -95,27 +98,19 @@ export class TestLock implements Place {
     await this.#untilCached();
     const stored = await this.stored();
     const logged = this.rejections().length;
-    const answer = await write();
+    const answer = await this.#judged(write, ({ status }) => status === 403);
     const { status, body, warnings } = answer;
     expect({ status, reason: body['reason'], message: messageOf(answer) }, warnings.join()).toEqual({
       status: 403,
       reason: 'Forbidden',
       message: expect.stringContaining(`: ${reasons[reason]}`) as string,
     });
-    const bySwitch = isRefusedBySwitch(answer, reason);
-    if (!bySwitch)
-      expect(messageOf(answer)).toMatch(
-        new RegExp(`\\[lockwarden ${rule}, ${builtInDefaults.policy}\\]$`, 'u'),
-      );
+    expect(messageOf(answer)).toMatch(
+      new RegExp(`\\[lockwarden ${rule}, ${builtInDefaults.policy}\\]$`, 'u'),
+    );
     expect(await this.stored()).toEqual(stored);
     const [line, ...others] = this.rejections().slice(logged);
     expect(others).toEqual([]);
-    // The switch refuses the removal of evidence before the webhook is called.
-    if (bySwitch) {
-      expect(['StrippedTiming', 'EvidenceTampered']).toContain(reason);
-      expect(line).toBeUndefined();
-      return;
-    }
     const expected = { rule: clause, reason, lockKind: kinds[this.plural], dryRun: false };
     if (line === undefined) expect(this.rejections()).toContainEqual(expect.objectContaining(expected));
     else {
@@ -156,6 +151,16 @@ export class TestLock implements Place {
     await this.seen();
     const dueAt = Math.max(this.#writtenAt, this.#knownAt - builtInDefaults.toleranceMs) + durationS * 1000;
     await sleep(Math.max(0, dueAt - performance.now()));
+  }
+
+  /** An unexpected answer that came too late to be a judgement says nothing. vitest.config.ts repeats a case for this error only. */
+  async #judged(write: () => Promise<Answer>, isExpected: (answer: Answer) => boolean): Promise<Answer> {
+    const sentAt = performance.now();
+    const answer = await write();
+    const tookMs = Math.round(performance.now() - sentAt);
+    if (answer.status >= 300 || isExpected(answer) || tookMs < requestLimits.judgeTimeoutMs) return answer;
+    this.#ports.onStall();
+    throw new Error(`the write passed too late to have been judged, after ${tookMs} ms`);
   }
 
   #lines(): readonly RejectionRecord[] {
@@ -206,5 +211,5 @@ export function rulesIn({ warnings }: Answer): readonly string[] {
 }
 
 function versionOf(object: JsonObject | null): string {
-  return stringAt(objectAt(object, 'metadata'), 'resourceVersion');
+  return textAt(objectAt(object, 'metadata'), 'resourceVersion');
 }

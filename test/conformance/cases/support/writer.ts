@@ -8,7 +8,7 @@ import { json } from 'node:stream/consumers';
 
 import type { KubeConfig } from '@kubernetes/client-node';
 
-import { isObject, stringAt, type JsonObject } from '../../../../src/api-server/json.ts';
+import { isObject, textAt, type JsonObject } from '../../../../src/locks/json.ts';
 import type { Plural } from '../../../api-server/support/cluster.ts';
 
 /** The location of a lock object. */
@@ -164,5 +164,5 @@ function textOfWarning(header: string): string {
 }
 
 export function messageOf({ body }: Answer): string {
-  return stringAt(body, 'message');
+  return textAt(body, 'message');
 }

@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# Tries `npm ci && npm start` as a newcomer runs it: in a new copy, with npm 10, this machine's own Node and no Go.
+# It reports to reports/npm10.json in vitest's format.
+set -uo pipefail
+cd "$(dirname "$0")/.."
+mkdir -p reports
+report=$PWD/reports/npm10.json
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+mkdir "$work/copy" "$work/no-go"
+tar -cf - --exclude=node_modules --exclude=./{.git,build,dist,reports} . | tar -xf - -C "$work/copy" || exit 1
+npm install --silent --prefix "$work/npm" npm@10.8.2 || exit 1
+printf '#!/bin/sh\necho "go is hidden from this check" >&2\nexit 127\n' >"$work/no-go/go"
+chmod +x "$work/no-go/go"
+export PATH="$work/npm/node_modules/.bin:$work/no-go:$PATH"
+# The cache is empty too, if this machine has a source that needs no build.
+if command -v micromamba >/dev/null; then
+  export LOCKWARDEN_CACHE=$work/cache
+  unset KUBEBUILDER_ASSETS
+fi
+cd "$work/copy"
+
+installs_quietly() {
+  npm ci 2>&1 | tee "$work/log" && node_modules/.bin/node --version && [ "$(grep -ci warn "$work/log")" -le 20 ]
+}
+starts_without_scripts() {
+  npm ci --silent --ignore-scripts && npm start -- --once && node_modules/.bin/node --version
+}
+
+passed=0 failed=0
+for check in installs_quietly starts_without_scripts; do
+  if $check; then passed=$((passed + 1)) result=passed; else failed=$((failed + 1)) result=FAILED; fi
+  echo "npm $(npm --version) on Node $(node --version): $check: $result"
+done
+echo "{\"numPassedTests\": $passed, \"numFailedTests\": $failed, \"numPendingTests\": 0}" >"$report"
+[ "$failed" = 0 ]

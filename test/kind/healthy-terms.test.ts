@@ -1,0 +1,131 @@
+/**
+ * `ReleaseSilent` with unmodified client-go leaders behind fences. Each leader renews on time and then steps down, so no lock may be
+ * released. `LOCKWARDEN_TERMS` sets the number of terms: 100 take about five minutes.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+
+import { collectionOf, nameOf } from '../../src/cel/admission-paths.ts';
+import { fenceObjects } from '../../src/fence/objects.ts';
+import { listAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { run } from '../../tools/kind/engine.ts';
+import { Applier } from '../conformance/support/manifests.ts';
+import { KindCluster, ownNamespace } from './support/cluster.ts';
+import { candidates, holderOf } from './support/electors.ts';
+
+const terms = Number(process.env['LOCKWARDEN_TERMS'] ?? 6);
+const namespace = 'healthy-terms';
+const locks = ['a', 'b', 'c', 'd', 'e', 'f'].slice(0, Math.ceil(terms / 3)).map((each) => `steady-${each}`);
+/** LIMIT: the rhythm is known after six seconds, so half of a term is spent before that and half after it. */
+const termMs = 12_000;
+const polling = { timeout: 120_000, interval: 500 };
+
+const fences = locks.flatMap((lock) =>
+  fenceObjects({
+    name: lock,
+    namespace,
+    lock,
+    candidates: { serviceAccount: lock },
+    writes: [{ resources: ['configmaps'], namespaces: [namespace] }],
+  }),
+);
+
+let cluster: KindCluster;
+
+beforeAll(async () => {
+  cluster = await KindCluster.open();
+  const options = { isUnique: true, replicas: 2, flags: ['--release-on-cancel'] };
+  const objects: JsonObject[] = [
+    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } },
+    {
+      apiVersion: 'rbac.authorization.k8s.io/v1',
+      kind: 'RoleBinding',
+      metadata: { name: 'lockwarden-failover', namespace },
+      roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'lockwarden-failover' },
+      subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: ownNamespace }],
+    },
+    {
+      apiVersion: 'lockwarden.dev/v1alpha1',
+      kind: 'LockPolicy',
+      metadata: { name: 'silent', namespace },
+      spec: { deadHolder: { action: 'ReleaseSilent' } },
+    },
+    ...fences,
+    ...locks.flatMap((lock) => candidates(namespace, lock, cluster.state.images.elector, options)),
+  ];
+  const applier = new Applier(cluster.client);
+  for (const object of objects) await applier.apply(object);
+});
+
+afterAll(async () => {
+  for (const object of fences.toReversed())
+    await cluster.client.request({ method: 'DELETE', path: `${collectionOf(object)}/${nameOf(object)}` });
+  await cluster.kubectl('delete', 'namespace', namespace, '--ignore-not-found', '--timeout=3m');
+  cluster.close();
+});
+
+function nextHolder(lock: string, after: string): Promise<string> {
+  return vi.waitFor(async () => {
+    const holder = await holderOf(cluster, namespace, lock);
+    if (holder === '' || holder === after) throw new Error(`${lock} has no new holder`);
+    return holder;
+  }, polling);
+}
+
+function podPath(holder: string): string {
+  return `/api/v1/namespaces/${namespace}/pods/${holder.split('_')[0] ?? ''}`;
+}
+
+async function releases(since: Date): Promise<readonly JsonObject[]> {
+  const lines = await cluster.logged('lock released for its dead holder');
+  return lines.filter(
+    (line) => textAt(line, 'lock').includes(`/${namespace}/`) && new Date(textAt(line, 'time')) >= since,
+  );
+}
+
+/** Stops the holder's process on its node. */
+async function freeze(holder: string): Promise<void> {
+  const pod = await cluster.get(podPath(holder));
+  const [status] = listAt(pod, 'status', 'containerStatuses');
+  const id = textAt(status, 'containerID').replace('containerd://', '');
+  const script = `kill -STOP $(cat $(find /sys/fs/cgroup -path '*${id}*' -name cgroup.procs | head -n 1))`;
+  const env = { ...process.env, ...cluster.state.env };
+  await run('docker', ['exec', textAt(pod, 'spec', 'nodeName'), 'sh', '-c', script], env);
+}
+
+test(
+  'no leader that renews on time is released, and a frozen one is',
+  async () => {
+    const startedAt = new Date();
+    const interrupted: string[] = [];
+    let begun = 0;
+    const lead = async (lock: string): Promise<string> => {
+      let holder = await nextHolder(lock, '');
+      while (begun < terms) {
+        begun += 1;
+        await sleep(termMs);
+        if ((await holderOf(cluster, namespace, lock)) !== holder) interrupted.push(holder);
+        await cluster.client.request({ method: 'DELETE', path: podPath(holder) });
+        holder = await nextHolder(lock, holder);
+      }
+      return holder;
+    };
+    const [holder = ''] = await Promise.all(locks.map(lead));
+    expect({ interrupted, releases: await releases(startedAt) }).toEqual({ interrupted: [], releases: [] });
+
+    // The same set-up does release, so the terms above were not spared by a missing right or fence.
+    await sleep(2 * termMs);
+    await freeze(holder);
+    await vi.waitFor(
+      async () => expect(await releases(startedAt)).toMatchObject([{ holder, proof: 'Silent' }]),
+      {
+        ...polling,
+        timeout: 30_000,
+      },
+    );
+    console.log(JSON.stringify({ terms, frozen: await releases(startedAt) }));
+  },
+  // LIMIT: a term and the start of a pod take up to a minute on a busy machine.
+  180_000 + (terms / locks.length) * 60_000,
+);

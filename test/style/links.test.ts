@@ -1,0 +1,41 @@
+/** Every relative link in a Markdown file leads to a file that exists, and to a heading that it has. */
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
+import { files, read, root } from './tree.ts';
+
+const pages = [...files('*.md'), ...files('{certs,charts,docs,manifests,packages,policies}/**/*.md')];
+
+const withoutBlocks = (text: string): string => text.replaceAll(/^ *```[^]*?^ *```/gmu, '');
+
+/** SOURCE: GitHub lowers the case of a heading, drops its punctuation, and turns spaces into hyphens. */
+function anchorsOf(page: string): string[] {
+  return [...withoutBlocks(read(page)).matchAll(/^#+ (.*)$/gmu)].map(([, heading = '']) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
+      .replaceAll(' ', '-'),
+  );
+}
+
+function linksOf(text: string): string[] {
+  const links = [...withoutBlocks(text).matchAll(/\]\(([^)\s]+)\)/gu)].map(([, link = '']) => link);
+  return links.filter((link) => !/^[a-z]+:/u.test(link));
+}
+
+function resolves(page: string, link: string): boolean {
+  const [path = '', anchor] = link.split('#');
+  const target = path === '' ? page : join(dirname(page), path);
+  return existsSync(join(root, target)) && (anchor === undefined || anchorsOf(target).includes(anchor));
+}
+
+it('every relative link and anchor in the documents resolves', () => {
+  const links = pages.flatMap((page) => linksOf(read(page)).map((link) => ({ page, link })));
+  expect(links.length).toBeGreaterThan(100);
+  expect(links.filter(({ page, link }) => !resolves(page, link))).toEqual([]);
+});
+
+it('a link to a missing file or heading is found', () => {
+  const links = linksOf('[a](docs/none.md) [b](docs/concepts.md#none) [c](docs/concepts.md#the-stand-in)');
+  expect(links.map((link) => resolves('README.md', link))).toEqual([false, false, true]);
+});

@@ -1,0 +1,34 @@
+import { describe, expect, it } from 'vitest';
+import { mayRunAgain } from '../../tools/test/second-attempt.ts';
+import { allTests, buildsTools, mainJob, needsGo, quickTests } from '../../tools/test/selection.ts';
+
+describe('npm test', () => {
+  it('names only files that exist, because vitest ignores the others', () => {
+    expect(allTests()).toEqual(expect.arrayContaining(mainJob));
+  });
+
+  it('runs the unit tests and the main job, but no slow suite', () => {
+    const quick = quickTests();
+    expect(quick).toEqual(expect.arrayContaining(['test/core/decide.test.ts', ...mainJob]));
+    expect(quick.filter((path) => /^test\/(?:kind|packed|conformance\/rotation)/.test(path))).toEqual([]);
+  });
+
+  it("builds nothing but client-go's elector, and skips only its tests without Go", () => {
+    expect(mainJob.filter(buildsTools)).toEqual([]);
+    expect(quickTests().filter(needsGo)).toEqual(['test/conformance/electors.test.ts']);
+  });
+});
+
+it.each(['chart', 'alerts', 'manifests', 'election'])('the test `%s` is known to need Go', (name) => {
+  expect(needsGo(`test/conformance/${name}.test.ts`)).toBe(true);
+});
+
+it.each([
+  [['test/conformance/a.test.ts', 'test/conformance/cases/b.test.ts'], true],
+  [['test/conformance/a.test.ts', 'test/core/b.test.ts'], false],
+  [['test/conformance/a.test.ts', ''], false],
+  [Array.from({ length: 6 }, (_, index) => `test/conformance/${index}.test.ts`), false],
+  [[], false],
+])('after failures in %j, a second attempt is %s', (failed, expected) =>
+  expect(mayRunAgain(failed)).toBe(expected),
+);

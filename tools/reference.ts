@@ -1,0 +1,134 @@
+/** The reference pages of the CRD fields and of the commands, from their definitions. `npm run generate` writes them. */
+import type { Command, Option } from 'commander';
+import { buildProgram } from '../src/cli/program.ts';
+import { lockFence } from '../src/fence/api.ts';
+import type { JsonSchema } from '../src/input/json-schema.ts';
+import { clusterLockPolicy, lockPolicy, type ApiKind } from '../src/policy/api.ts';
+import { objectSchemaOf } from '../src/policy/json-schema.ts';
+
+const generatedBy = (source: string): string =>
+  `<!-- Generated from ${source} by \`npm run generate\`. Do not edit. -->`;
+
+function table(titles: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|').replaceAll('\n', ' ')).join(' | ')} |`;
+  return [line(titles), `|${'---|'.repeat(titles.length)}`, ...rows.map(line)].join('\n');
+}
+
+const code = (text: string): string => `\`${text}\``;
+
+type FieldRow = readonly [path: string, type: string, description: string];
+
+function* fieldRows(schema: JsonSchema, path: string): Generator<FieldRow> {
+  const object = schema.items ?? schema;
+  for (const [name, field] of Object.entries(object.properties ?? {})) {
+    const own = `${path}${schema.items === undefined ? '' : '[]'}.${name}`;
+    const required = object.required?.includes(name) === true ? ', required' : '';
+    yield [code(own), `${typeOf(field)}${required}`, field.description ?? ''];
+    yield* fieldRows(field, own);
+  }
+}
+
+/** LIMIT: longer lists of values, such as the reasons, are in semantics.md. */
+const valuesMax = 8;
+
+function typeOf(schema: JsonSchema): string {
+  const { type = 'any', enum: values, items, maxItems } = schema;
+  if (items !== undefined)
+    return `list of ${typeOf(items)}${typeof maxItems === 'number' ? ` (at most ${maxItems})` : ''}`;
+  if (values === undefined) return type;
+  return values.length > valuesMax ? '[reason](semantics.md)' : values.map(code).join(', ');
+}
+
+function rowsOf(kind: ApiKind): readonly FieldRow[] {
+  const { properties = {} } = objectSchemaOf(kind);
+  return ['spec', 'status'].flatMap((part) => [...fieldRows(properties[part] ?? {}, part)]);
+}
+
+export function fieldReference(): string {
+  const titles = ['field', 'type', 'meaning'];
+  const shared = new Set(rowsOf(lockPolicy).map(String));
+  const section = (kind: ApiKind, rows: readonly FieldRow[], note = ''): string =>
+    `## ${kind.kind}\n\n${kind.description}${note}\n\n${table(titles, rows)}`;
+  return `${[
+    '# Fields of policies and fences',
+    generatedBy('src/policy/api.ts and src/fence/api.ts'),
+    'All kinds have the `apiVersion` `lockwarden.dev/v1alpha1`. [Policies](policies.md) and [fences](fences.md) explain how to use them.',
+    section(lockPolicy, rowsOf(lockPolicy)),
+    section(
+      clusterLockPolicy,
+      rowsOf(clusterLockPolicy).filter((row) => !shared.has(String(row))),
+      ' It has all fields of a LockPolicy, and these:',
+    ),
+    section(lockFence, rowsOf(lockFence)),
+  ].join('\n\n')}\n`;
+}
+
+function* commandsOf(command: Command, name: string): Generator<readonly [string, Command]> {
+  for (const each of command.commands) {
+    yield [`${name} ${each.name()}`, each];
+    yield* commandsOf(each, `${name} ${each.name()}`);
+  }
+}
+
+function flagRow({
+  flags,
+  description,
+  defaultValue,
+  argChoices,
+  envVar,
+  mandatory,
+}: Option): readonly string[] {
+  const choices = argChoices === undefined ? '' : `: ${argChoices.map(code).join(', ')}`;
+  const byDefault =
+    typeof defaultValue === 'string' || defaultValue === true ? code(String(defaultValue)) : '';
+  return [
+    code(flags),
+    `${description}${choices}`,
+    mandatory ? 'required' : byDefault,
+    envVar === undefined ? '' : code(envVar),
+  ];
+}
+
+/** The examples and notes that `--help` prints after the flags. */
+function notesOf(command: Command): string {
+  let text = '';
+  command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
+  return text.replace(command.helpInformation(), '').trim();
+}
+
+function commandSection([name, command]: readonly [string, Command]): string {
+  const flags = command.options.filter(({ hidden }) => !hidden).map(flagRow);
+  const given = command.registeredArguments.map((each) => [
+    code(each.name()),
+    each.description,
+    each.required ? 'required' : '',
+    '',
+  ]);
+  const notes = notesOf(command);
+  return [
+    `## ${name}`,
+    command.description(),
+    ...(given.length + flags.length === 0
+      ? []
+      : [table(['argument or flag', 'meaning', 'default', 'variable'], [...given, ...flags])]),
+    ...(notes === '' ? [] : [`\`\`\`\n${notes}\n\`\`\``]),
+  ].join('\n\n');
+}
+
+export function commandReference(): string {
+  const commands = [...commandsOf(buildProgram(''), 'lockwarden')].filter(
+    ([, command]) => command.description() !== '',
+  );
+  const index = commands.map(([name, command]) => [
+    `[${code(name)}](#${name.replaceAll(' ', '-')})`,
+    command.description(),
+  ]);
+  return `${[
+    '# Commands',
+    generatedBy('src/cli'),
+    'In a checkout, run them with `npm run -s lockwarden -- COMMAND`, or [install the command](install.md#on-your-own-machine).',
+    table(['command', 'what it does'], index),
+    ...commands.map(commandSection),
+  ].join('\n\n')}\n`;
+}

@@ -1,0 +1,13 @@
+/** `npm run kubernetes:newest`: puts the newest Kubernetes into the cache, even if that means a build. Tests then prefer it. */
+import { messageOf } from '../../src/errors.ts';
+import { showProgress } from '../../src/print/progress.ts';
+import { ensureControlPlane } from '../../src/sandbox/control-plane-binaries.ts';
+
+const shown = showProgress(process.stdout);
+try {
+  const { version } = await ensureControlPlane({ ...shown, needsNewest: true }).finally(shown.done);
+  console.log(`the tests use kube-apiserver ${version}`);
+} catch (error) {
+  console.error(`kubernetes:newest: ${messageOf(error)}`);
+  process.exitCode = 1;
+}
