@@ -1,7 +1,7 @@
 /**
  * Measures the latency and CPU time that lockwarden adds to writes through the API server, compared with alternatives.
  *
- *   node bench/api-server.ts [--rounds 10] [--only TEXT]     5 to 6 minutes; `--only` selects operations by name
+ *   node bench/api-server.ts [--rounds 3] [--only TEXT]     about 4 minutes; `--only` selects operations by name
  *
  * The operations are renewals and takeovers of Leases, renewals of a ConfigMap lock, and small changes to ordinary ConfigMaps of 1, 100
  * and 900 KiB. Each is measured in several ways:
@@ -22,7 +22,8 @@
  */
 import { parseArgs } from 'node:util';
 
-import { objectAt, type JsonObject } from '../src/api-server/json.ts';
+import { stampEntriesMax } from '../src/core/lock.ts';
+import { objectAt, type JsonObject } from '../src/locks/json.ts';
 import type { ServeProcess } from '../test/conformance/support/serve-process.ts';
 import { microTime, Namespace, withRecord, type Plural } from '../test/api-server/support/cluster.ts';
 import { callsBetween, callCounts, type CallCounts } from './support/call-counts.ts';
@@ -38,7 +39,7 @@ import { takeTurns, type Measured, type Way } from './support/turns.ts';
 import { recordOf } from './support/writes.ts';
 
 const { values: flags } = parseArgs({
-  options: { rounds: { type: 'string', default: '10' }, only: { type: 'string', default: '' } },
+  options: { rounds: { type: 'string', default: '3' }, only: { type: 'string', default: '' } },
 });
 const rounds = Number(flags.rounds);
 const chosen = operations.filter(({ name }) => name.includes(flags.only));
@@ -103,13 +104,20 @@ async function prepare({ bare, guarded, peer }: Omit<Testbed, 'lockwarden'>): Pr
   const conditional = { namespace: namespaceOf.conditional, labels: conditionalLabels };
   await registerConditionalPeer(client, peer, conditional);
   await untilEnforcedByHand(new Namespace(client, namespaceOf.policy));
-  // The switch refuses stripped timing fields even while it sleeps, and it runs before webhooks.
-  const strip = {
+  // The switch refuses a flood of stamps even while it sleeps, and it runs before webhooks.
+  const managedFields = Array.from({ length: 2 * stampEntriesMax }, (_, index) => ({
+    manager: `manager-${index}`,
+    operation: 'Apply',
+    apiVersion: 'coordination.k8s.io/v1',
+    fieldsType: 'FieldsV1',
+    fieldsV1: { 'f:spec': { 'f:holderIdentity': {} } },
+  }));
+  const flood = {
     plural: 'leases',
     held: { spec: recordOf('a', 3_600, 0) },
-    patch: { spec: { renewTime: null } },
+    patch: { metadata: { managedFields } },
   } as const;
-  await untilRefused(new Namespace(client, namespaceOf.lockwarden), strip, 'StrippedTiming, switch]');
+  await untilRefused(new Namespace(client, namespaceOf.lockwarden), flood, 'EvidenceTampered, switch]');
   return lockwarden;
 }
 

@@ -9,10 +9,10 @@
  * Calls are timed in batches of 100, because one is too short for the clock. Batches run in random order, so noise affects all steps
  * alike. The last line shows the size and duration of a Prometheus scrape.
  */
-import { createHandler } from '../src/webhook/handler.ts';
-import { Judge, answered } from '../src/webhook/judge.ts';
-import { LockMemories } from '../src/webhook/lock-memories.ts';
-import { parseReview, type AdmissionRequest } from '../src/webhook/review.ts';
+import { createHandler } from '../src/judge/handler.ts';
+import { Judge, answered } from '../src/judge/judge.ts';
+import { LockMemories } from '../src/judge/lock-memories.ts';
+import { parseReview, type AdmissionRequest } from '../src/judge/review.ts';
 import { systemClock } from '../src/clock.ts';
 import { decide } from '../src/core/decide.ts';
 import type { LockWrite } from '../src/core/lock.ts';

@@ -1,38 +1,41 @@
 /**
  * Measures the webhook without an API server: `node bench/direct.ts [seconds]`. Reviews go over persistent HTTPS connections to
  * lockwarden, and to controller-runtime and Pepr webhooks that decode both objects and allow them. Each is measured at its maximum rate
- * (default: 5 s), then at a common fixed rate for three times as long. Connection setup is excluded.
+ * (default: 2 s), then at a common fixed rate for twice as long. Each figure is the median of three rounds. Connection setup is excluded.
  *
  * The webhooks and the load generator are separate processes on one machine. lockwarden has the Node flags and variables of its image.
  */
 import { measureLoad, type LoadResult } from './support/webhook-load.ts';
-import { bodies, type Body } from './support/bodies.ts';
+import { bodies, type Body, type BodyName } from './support/bodies.ts';
 import { median, shuffled } from './support/statistics.ts';
 import { startControllerRuntime, startLockwarden, type Peer } from './support/peer.ts';
 import { startPepr } from './support/pepr.ts';
 import { isAllowedBy } from './support/send-review.ts';
 import { writeResult } from './support/result.ts';
 
-const [seconds = 5] = process.argv.slice(2).map(Number);
+const [seconds = 2] = process.argv.slice(2).map(Number);
 const rounds = 3;
 /** LIMIT: 256 handshakes take up to half a second. Requests that wait for them would dominate the p99. */
 const leadMs = 1_000;
 /** LIMIT: CPU time has a resolution of 10 ms, and at a fixed rate a webhook uses only a quarter of a core. */
-const longer = 3;
+const longer = 2;
 
 interface Load {
+  readonly body: BodyName;
   readonly connections: readonly number[];
-  /** A rate per second that every webhook handles easily, and the connection counts to use with it. */
+  /** A rate per second that every webhook handles easily. */
   readonly rate: number;
-  readonly rated: readonly number[];
 }
 
-const loads: Readonly<Record<string, Load>> = {
-  'ConfigMap of 100 KiB': { connections: [1, 16, 256], rate: 100, rated: [16] },
+/** Renewals are left out, because the API server lets them pass by itself. */
+const loads: readonly Load[] = [
+  { body: 'takeover', connections: [16, 256], rate: 1_000 },
+  { body: 'theft', connections: [16, 256], rate: 1_000 },
+  { body: 'ConfigMap of 100 KiB', connections: [16], rate: 100 },
   // More connections exceed lockwarden's memory budget: it answers 503, and the API server retries.
-  'ConfigMap of 1 MiB': { connections: [1, 16], rate: 10, rated: [16] },
-};
-const loadDefault: Load = { connections: [1, 16, 256], rate: 1_000, rated: [16, 256] };
+  { body: 'ConfigMap of 1 MiB', connections: [16], rate: 10 },
+];
+const ratedConnections = 16;
 
 interface Row extends LoadResult {
   readonly webhook: string;
@@ -99,14 +102,13 @@ function lineOf([own, ...others]: readonly Row[]): string {
 
 const rows: Row[] = [];
 try {
-  for (const [name, make] of Object.entries(bodies())) {
-    const { connections, rate, rated } = loads[name] ?? loadDefault;
+  for (const { body, connections, rate } of loads) {
     const runs = [
       ...connections.map((count) => ({ count, at: null })),
-      ...rated.map((count) => ({ count, at: rate })),
+      { count: ratedConnections, at: rate },
     ];
     for (const { count, at } of runs) {
-      const of = await measured(name, make, count, at);
+      const of = await measured(body, bodies()[body], count, at);
       rows.push(...of);
       process.stdout.write(lineOf(of));
     }

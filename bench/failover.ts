@@ -4,12 +4,13 @@
  * that the process computes, and how often it asks the API server.
  */
 import type { KubeClient } from '../src/api-server/client.ts';
+import { timerSleep } from '../src/api-server/ports.ts';
 import type { LockRef } from '../src/core/lock.ts';
 import { monotonicMs } from '../src/core/time.ts';
 import { Failover } from '../src/failover/failover.ts';
 import { readLock } from '../src/locks/registry.ts';
 import { waiting, type DeadHolder } from '../src/policy/policy.ts';
-import { LockMemories } from '../src/webhook/lock-memories.ts';
+import { LockMemories } from '../src/judge/lock-memories.ts';
 import { writeResult } from './support/result.ts';
 
 const [count = 10_000, seconds = 60] = process.argv.slice(2).map(Number);
@@ -53,10 +54,12 @@ async function measure(
     client,
     namespace: 'lockwarden-system',
     nowMs: () => startMs + nowMs,
+    sleep: timerSleep,
     recordEvent: log,
     count: log,
     deadHolderFor: () => deadHolder,
     holderPodOf: () => null,
+    olderKindOf: () => null,
     clock: { monotonicMs: () => monotonicMs(nowMs) },
     logger: { info: log, warn: log, error: log },
   });

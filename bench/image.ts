@@ -1,6 +1,6 @@
 /**
- * Measures a replica's startup time and memory: `npm run image:measure [-- --locks 1000 --starts 5 --idle 60]`, after `npm run
- * build:image`. The program runs with the image's flags, and shares the machine with an embedded control plane. If a Docker engine has
+ * Measures a replica's startup time and memory: `npm run image:measure [-- --locks 1000 --starts 5 --idle 30]`.
+ * The program runs with the image's flags, and shares the machine with an embedded control plane. If a Docker engine has
  * the image, its size is printed too.
  */
 import { execFileSync } from 'node:child_process';
@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
 import { type KubeClient } from '../src/api-server/client.ts';
-import { imageTag } from '../tools/image/program.ts';
+import { buildProgram, imageTag } from '../tools/image/program.ts';
 import { startPlane } from './support/control-plane.ts';
 import { metricOf, program, startReplica, stopReplica, type Replica } from './support/replica.ts';
 import { writeResult } from './support/result.ts';
@@ -19,7 +19,7 @@ const { values } = parseArgs({
   options: {
     locks: { type: 'string', default: '1000' },
     starts: { type: 'string', default: '5' },
-    idle: { type: 'string', default: '60' },
+    idle: { type: 'string', default: '30' },
   },
 });
 const locks = Number(values.locks);
@@ -86,6 +86,7 @@ function milliseconds(all: readonly number[]): string {
   return `${sorted[Math.floor(sorted.length / 2)] ?? ''} ms (${sorted.join(', ')})`;
 }
 
+await buildProgram(program);
 console.log(describeSize());
 const controlPlane = await startPlane();
 try {

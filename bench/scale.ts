@@ -1,16 +1,16 @@
 /**
  * Measures how lockwarden scales with locks and policies. It runs as in its image, on an embedded control plane.
  *
- * Each step measures the startup time, idle memory, heap after garbage collection, takeover latency with and without lockwarden, and the
- * time to resynchronise after cut connections and after an API server crash. The largest step also measures the cost of a watch event
- * and of counting a policy's locks. The results are extrapolated to 5,000 nodes and 100,000 locks.
+ * The first steps add locks, each with its shared facts. The later ones add policies to the largest number of locks. Each step measures
+ * the startup time, idle memory and CPU time, the heap after garbage collection, and takeovers with and without lockwarden. The last step
+ * without policies also measures the cost of a watch event, and the recovery after cut connections and after a crash of the API server.
  *
- *   node bench/scale.ts [--locks 100,316,1000,3162,10000] [--policies 0,1,10,100,1000] [--policy-locks 1000]
- *                       [--starts 3] [--idle 10] [--takeovers 300] [--events 15]
- *   node bench/scale.ts --draw     only extrapolates and draws docs/performance-scale.svg, from bench/results/scale.json
+ *   node bench/scale.ts [--locks 1000,10000,100000] [--policies 1000,10000] [--starts 1] [--idle 10] [--takeovers 200] [--events 5]
+ *                       [--memory MIB]
+ *   node bench/scale.ts --draw     only draws docs/performance-scale.svg, from bench/results/scale.json
  *
- * `--starts` and `--takeovers` are counts per step. `--idle` and `--events` are seconds. A series with an empty list keeps its stored
- * results.
+ * `--starts` and `--takeovers` are counts per step. `--idle` and `--events` are seconds. A replica has the heap that Node would choose
+ * under the memory limit `--memory`. Default: the limit of the manifests, doubled until the replica remembers all locks.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,32 +20,26 @@ import { buildProgram } from '../tools/image/program.ts';
 import { root } from '../test/style/tree.ts';
 import { program } from './support/replica.ts';
 import { writeResult } from './support/result.ts';
-import { clusterCost, describeCost, largeCluster } from './support/scale/cost.ts';
-import { describeLargestStep, describeRow, figuresOf } from './support/scale/figures.ts';
-import { Testbed } from './support/scale/testbed.ts';
+import { drawChart, type Series } from './support/scale/chart.ts';
+import { describeRow } from './support/scale/figures.ts';
 import { growPolicies, Locks } from './support/scale/locks.ts';
-import { drawChart } from './support/scale/chart.ts';
-import {
-  measureLargestStep,
-  measureStep,
-  type LargestStep,
-  type Effort,
-  type Row,
-} from './support/scale/steps.ts';
+import { limitFor, renewalsBytes } from './support/scale/memory.ts';
+import { measureStep, type Effort, type Row, type Step } from './support/scale/steps.ts';
+import { Testbed } from './support/scale/testbed.ts';
 
 const { values: flags } = parseArgs({
   options: {
-    locks: { type: 'string', default: '100,316,1000,3162,10000' },
-    policies: { type: 'string', default: '0,1,10,100,1000' },
-    'policy-locks': { type: 'string', default: '1000' },
-    starts: { type: 'string', default: '3' },
+    locks: { type: 'string', default: '1000,10000,100000' },
+    policies: { type: 'string', default: '1000,10000' },
+    starts: { type: 'string', default: '1' },
     idle: { type: 'string', default: '10' },
-    takeovers: { type: 'string', default: '300' },
-    events: { type: 'string', default: '15' },
+    takeovers: { type: 'string', default: '200' },
+    events: { type: 'string', default: '5' },
+    memory: { type: 'string' },
     draw: { type: 'boolean', default: false },
   },
 });
-const stepsIn = (list: string): readonly number[] =>
+const countsIn = (list: string): readonly number[] =>
   list
     .split(',')
     .filter((each) => each !== '')
@@ -59,86 +53,37 @@ const effort: Effort = {
 /** LIMIT: this many locks can be taken over in a second or two, so a few rounds are enough. */
 const dueMax = 250;
 
-interface Result {
-  readonly locks: readonly Row[];
-  readonly policies: readonly Row[];
-  /** Null: no series of locks was measured. */
-  readonly atMost: LargestStep | null;
+async function measure(testbed: Testbed): Promise<Series> {
+  const locks = new Locks(testbed.client, dueMax);
+  const rowOf = async (step: Omit<Step, 'limitMiB'>): Promise<Row> => {
+    const limitMiB = flags.memory === undefined ? limitFor(locks.count) : Number(flags.memory);
+    const row = await measureStep(testbed, locks, { ...step, limitMiB }, effort);
+    process.stdout.write(`${describeRow(row)}\n`);
+    return row;
+  };
+  const series = { locks: [] as Row[], policies: [] as Row[] };
+  const lockCounts = countsIn(flags.locks);
+  for (const count of lockCounts) {
+    await locks.grow(count);
+    series.locks.push(await rowOf({ policies: 0, disturbs: count === lockCounts.at(-1) }));
+  }
+  for (const count of countsIn(flags.policies)) {
+    await growPolicies(testbed.client, series.policies.at(-1)?.policies ?? 0, count);
+    series.policies.push(await rowOf({ policies: count, disturbs: false }));
+  }
+  return series;
 }
 
-async function withTestbed<T>(work: (testbed: Testbed, locks: Locks) => Promise<T>): Promise<T> {
+if (!flags.draw) {
+  const bytes = renewalsBytes();
+  process.stdout.write(`renewals add ${bytes.toFixed(0)} bytes to the heap of a lock\n`);
+  await buildProgram(program);
   const testbed = await Testbed.open();
   try {
-    return await work(testbed, new Locks(testbed.client, dueMax));
+    await writeResult('scale', { effort, renewalsBytes: bytes, ...(await measure(testbed)) });
   } finally {
     await testbed.close();
   }
 }
-
-function printRow(row: Row): Row {
-  process.stdout.write(`${describeRow(row)}\n`);
-  return row;
-}
-
-function measureLocks(steps: readonly number[]): Promise<Pick<Result, 'locks' | 'atMost'>> {
-  return withTestbed(async (testbed, locks) => {
-    const rows: Row[] = [];
-    let atMost: LargestStep | null = null;
-    for (const count of steps) {
-      await locks.grow(count);
-      const [row, more] = await measureStep(testbed, locks, 0, effort, {
-        restarts: true,
-        andThen: (replica, idle) =>
-          count === steps.at(-1)
-            ? measureLargestStep(testbed, replica, locks, { busy: idle.busy, seconds: effort.eventSeconds })
-            : Promise.resolve(null),
-      });
-      rows.push(printRow(row));
-      atMost = more;
-    }
-    return { locks: rows, atMost };
-  });
-}
-
-function measurePolicies(steps: readonly number[]): Promise<readonly Row[]> {
-  return withTestbed(async (testbed, locks) => {
-    await locks.grow(Number(flags['policy-locks']));
-    const rows: Row[] = [];
-    let present = 0;
-    for (const count of steps) {
-      await growPolicies(testbed.client, present, count);
-      present = count;
-      const [row] = await measureStep(testbed, locks, count, effort, {
-        restarts: false,
-        andThen: () => Promise.resolve(null),
-      });
-      rows.push(printRow(row));
-    }
-    return rows;
-  });
-}
-
-/** A series that is left out keeps its stored results. */
-async function measure(): Promise<Result> {
-  await buildProgram(program);
-  const [lockSteps, policySteps] = [stepsIn(flags.locks), stepsIn(flags.policies)];
-  const before = lockSteps.length === 0 || policySteps.length === 0 ? await storedResult() : null;
-  const ofLocks = lockSteps.length > 0 ? await measureLocks(lockSteps) : before;
-  const ofPolicies = policySteps.length > 0 ? await measurePolicies(policySteps) : before?.policies;
-  return { locks: ofLocks?.locks ?? [], atMost: ofLocks?.atMost ?? null, policies: ofPolicies ?? [] };
-}
-
-/** The results of the last run. They are empty if there was none. */
-async function storedResult(): Promise<Result> {
-  const nothing = '{"locks":[],"policies":[],"atMost":null}';
-  const text = await readFile(join(root, 'bench/results/scale.json'), 'utf8').catch(() => nothing);
-  return JSON.parse(text) as Result;
-}
-
-const { locks, policies, atMost } = flags.draw ? await storedResult() : await measure();
-const figures = atMost === null || locks.length < 2 ? null : figuresOf(locks, atMost);
-const cost = figures === null ? null : clusterCost(figures, largeCluster);
-if (!flags.draw) await writeResult('scale', { effort, locks, policies, atMost, figures, cost });
-if (atMost !== null) process.stdout.write(`${describeLargestStep(atMost)}\n`);
-if (cost !== null) process.stdout.write(`${describeCost(cost).join('\n')}\n`);
-process.stdout.write(`${await drawChart({ locks, policies })}\n`);
+const stored = JSON.parse(await readFile(join(root, 'bench/results/scale.json'), 'utf8')) as Series;
+process.stdout.write(`${await drawChart(stored)}\n`);

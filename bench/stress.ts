@@ -10,7 +10,7 @@
  * lockwarden has its image's flags and variables, and the heap size that Node chooses under the memory limit of manifests/base.
  * LIMIT: the memory limit itself is not enforced, so excess memory is measured instead of killing the process.
  *
- *   node bench/stress.ts [--only PART]... [--rounds 4] [--seconds 5] [--attacker 500,1000,2000] [--large 20] [--others 100] [--rest 20]
+ *   node bench/stress.ts [--only PART]... [--rounds 2] [--seconds 3] [--attacker 500,1000,2000] [--large 20] [--others 100] [--rest 5]
  *                        [--refused 300]
  *
  * The load generator shares the machine. The other webhook shows how much of a slowdown is due to that.
@@ -29,12 +29,12 @@ const parts = ['webhook', 'memory', 'api-server'] as const;
 const { values: flags } = parseArgs({
   options: {
     only: { type: 'string', multiple: true, default: [...parts] },
-    rounds: { type: 'string', default: '4' },
-    seconds: { type: 'string', default: '5' },
+    rounds: { type: 'string', default: '2' },
+    seconds: { type: 'string', default: '3' },
     attacker: { type: 'string', default: '500,1000,2000' },
     large: { type: 'string', default: '20' },
     others: { type: 'string', default: '100' },
-    rest: { type: 'string', default: '20' },
+    rest: { type: 'string', default: '5' },
     refused: { type: 'string', default: '300' },
   },
 });

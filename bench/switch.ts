@@ -15,20 +15,20 @@ import { parseArgs } from 'node:util';
 
 import { createKubeClient, type KubeClient } from '../src/api-server/client.ts';
 import { loadKubeconfig } from '../src/api-server/kubeconfig.ts';
-import { guardLeaseName } from '../src/cel/switch-policies.ts';
+import { heartbeatLeaseName } from '../src/stand-in/policies.ts';
 import {
   changeSwitch,
   installSwitch,
   ownNamespace,
   scopeOfTenants,
 } from '../test/conformance/support/switch.ts';
-import { switchObjects } from '../src/cel/switch-policies.ts';
+import { standInObjects } from '../src/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../test/api-server/support/cluster.ts';
 import { startPlane } from './support/control-plane.ts';
 import { auditOnly, untilSwitchSkips } from './support/audit-only.ts';
 import { median } from './support/statistics.ts';
 import { startControllerRuntime } from './support/peer.ts';
-import { processNamed } from './support/processes.ts';
+import { apiServerAt, processNamed } from './support/processes.ts';
 import { registerPeer, unregisterPeer } from './support/registration.ts';
 import { writeResult } from './support/result.ts';
 import { summaryOf, takeTurns, type Way } from './support/turns.ts';
@@ -48,6 +48,7 @@ const namespaceOf = (way: WayName): string => `bench-${way}`;
 
 interface Testbed {
   readonly client: KubeClient;
+  apiServerPid(): Promise<number>;
   /** Excludes two of the namespaces from the switch. They must exist. */
   prepare(): Promise<void>;
   /** Called every few hundred renewals of each kind. */
@@ -64,6 +65,7 @@ async function startEmbedded(): Promise<Testbed> {
   const own = new Namespace(client, ownNamespace);
   return {
     client,
+    apiServerPid: () => apiServerAt(controlPlane.server),
     prepare: async () => {
       const terms = {
         toleranceMs: 1_000,
@@ -78,7 +80,7 @@ async function startEmbedded(): Promise<Testbed> {
     },
     // A replica does this after each successful canary.
     keepAsleep: async () => {
-      await own.put('leases', guardLeaseName, (object) => withSpec(object, { renewTime: microTime() }));
+      await own.put('leases', heartbeatLeaseName, (object) => withSpec(object, { renewTime: microTime() }));
     },
     close: () => controlPlane.stop(),
   };
@@ -89,6 +91,7 @@ function openCluster(file: string): Testbed {
   const client = createKubeClient(loadKubeconfig({ file }));
   return {
     client,
+    apiServerPid: () => processNamed('kube-apiserver'),
     prepare: async () => {
       for (const namespace of notGuarded) await auditOnly(client, namespace);
       await untilSwitchSkips(client, notGuarded);
@@ -111,7 +114,7 @@ async function measureTenants(tenants: number): Promise<Readonly<Record<string, 
   await sleep(11_000);
   const started = performance.now();
   const scope = scopeOfTenants(tenants);
-  const size = JSON.stringify(switchObjects({ scope, ownNamespace, username: '' })).length;
+  const size = JSON.stringify(standInObjects({ scope, ownNamespace, username: '' })).length;
   const derivedMs = performance.now() - started;
   await changeSwitch(client, scope);
   // Only the tenant's policy lets this takeover pass.
@@ -151,7 +154,7 @@ const testbed = flags.kubeconfig === undefined ? await startEmbedded() : openClu
 const { client } = testbed;
 const webhook = await startControllerRuntime(flags.address);
 try {
-  const processes = { 'API server': await processNamed('kube-apiserver'), webhook: webhook.pid };
+  const processes = { 'API server': await testbed.apiServerPid(), webhook: webhook.pid };
   const turns = new Map<WayName, Way>();
   for (const way of ways) {
     const namespace = await Namespace.create(client, namespaceOf(way));

@@ -5,9 +5,10 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
+import { timerSleep } from '../src/api-server/ports.ts';
 import { systemClock } from '../src/clock.ts';
 import { type KubeClient } from '../src/api-server/client.ts';
-import { objectAt } from '../src/api-server/json.ts';
+import { objectAt } from '../src/locks/json.ts';
 import type { WatchSink } from '../src/api-server/watch.ts';
 import { Watch } from '../src/api-server/watch.ts';
 import { startPlane } from './support/control-plane.ts';
@@ -77,7 +78,7 @@ async function watchOnce(client: KubeClient): Promise<WatchResult> {
     passes: (object: unknown) => annotation in objectAt(objectAt(object, 'metadata'), 'annotations'),
   };
   const logger = { info: ignore, warn: ignore, error: ignore };
-  const watch = new Watch(client, resource, sink, { clock: systemClock(), logger });
+  const watch = new Watch(client, resource, sink, { clock: systemClock(), sleep: timerSleep, logger });
   const startedMs = performance.now();
   watch.start();
   await synced.promise;

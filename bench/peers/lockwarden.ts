@@ -37,6 +37,7 @@ const { memories } = context;
 const reporter = new DecisionReporter({
   instance: 'bench',
   clock,
+  sleep: context.sleep,
   log,
   memories,
   nowMs: () => clock.wallMs(),

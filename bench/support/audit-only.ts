@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { until } from '../../src/api-server/until.ts';
-import { switchNames } from '../../src/cel/switch-policies.ts';
+import { standInNames } from '../../src/stand-in/policies.ts';
 import { failureOf } from '../../test/api-server/support/cluster.ts';
 
-const binding = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/${switchNames.locks}`;
+const binding = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/${standInNames.locks}`;
 const { signal } = new AbortController();
 
 /** Creates an Audit policy, as soon as the API server serves the CRD. */

@@ -4,7 +4,7 @@
  */
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { any, literal } from '../../src/cel/cel.ts';
-import type { JsonObject } from '../../src/api-server/json.ts';
+import type { JsonObject } from '../../src/locks/json.ts';
 import { leaderAnnotation, withRecord, type Namespace } from '../../test/api-server/support/cluster.ts';
 import { enforceIn } from './policy.ts';
 import { untilRefused } from './refusal.ts';

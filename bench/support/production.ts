@@ -30,12 +30,17 @@ export function memoryLimitMiB(): number {
 }
 
 /**
- * Node's flags: the image's, and the heap that Node allows itself in a container of that limit, which is half of it.
+ * The heap that Node allows itself in a container with this memory limit.
  * SOURCE: https://github.com/v8/v8/blob/13.6-lkgr/src/heap/heap.cc (HeapSizeFromPhysicalMemory: a quarter, times two on 64 bits)
  */
+export function heapMiBOf(limitMiB: number): number {
+  return limitMiB / 2;
+}
+
+/** Node's flags: the image's, and the heap under the memory limit of the manifests. */
 export function productionFlags(): readonly string[] {
   const flags = entrypointOf(ownDockerfile()).filter((word) => word.startsWith('--'));
-  return [...flags, `--max-old-space-size=${memoryLimitMiB() / 2}`];
+  return [...flags, `--max-old-space-size=${heapMiBOf(memoryLimitMiB())}`];
 }
 
 export function productionVariables(): Readonly<Record<string, string>> {

@@ -1,6 +1,6 @@
 /** Registers the webhooks that are compared with lockwarden. */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import type { JsonObject } from '../../src/api-server/json.ts';
+import type { JsonObject } from '../../src/locks/json.ts';
 import { configurationPath, configurationsPath } from '../../src/cel/webhook-configuration.ts';
 import type { Peer } from './peer.ts';
 

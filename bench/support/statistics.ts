@@ -10,22 +10,6 @@ export function median(values: readonly number[]): number {
   return quantile(values, 0.5);
 }
 
-/** The line y = base + slope * x. */
-export interface Line {
-  readonly base: number;
-  readonly slope: number;
-}
-
-/** A least-squares fit. NaN if there are fewer than two points. */
-export function linearFit(points: readonly (readonly [x: number, y: number])[]): Line {
-  const mean = (values: readonly number[]): number =>
-    values.reduce((sum, each) => sum + each, 0) / values.length;
-  const [meanX, meanY] = [mean(points.map(([x]) => x)), mean(points.map(([, y]) => y))];
-  const along = points.reduce((sum, [x, y]) => sum + (x - meanX) * (y - meanY), 0);
-  const slope = along / points.reduce((sum, [x]) => sum + (x - meanX) ** 2, 0);
-  return { base: meanY - slope * meanX, slope };
-}
-
 /** The order is random, because each measurement warms the CPU caches for the next. */
 export function shuffled<T>(list: readonly T[]): readonly T[] {
   return list

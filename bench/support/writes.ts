@@ -1,7 +1,7 @@
 /** Repeatable writes, in the form that real clients send them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { objectAt, type JsonObject } from '../../src/api-server/json.ts';
+import { objectAt, type JsonObject } from '../../src/locks/json.ts';
 import {
   microTime,
   withRecord,
@@ -34,6 +34,11 @@ export class StoredObject {
     rest: JsonObject,
   ): Promise<StoredObject> {
     return new StoredObject(namespace, plural, name, await namespace.post(plural, name, rest));
+  }
+
+  /** The API server's last answer. */
+  get object(): JsonObject {
+    return this.#object;
   }
 
   /** Resolves to the latency in milliseconds. */

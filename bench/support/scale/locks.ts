@@ -1,9 +1,20 @@
 /** Creates thousands of realistic locks, and policies for them. */
 import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { KubeError } from '../../../src/api-server/errors.ts';
-import { arrayAt, objectAt, stringAt, type JsonObject } from '../../../src/api-server/json.ts';
+import { marksOf } from '../../../src/core/shared-facts.ts';
+import { recordOf as recordIn } from '../../../src/core/stamps.ts';
+import { monotonicMs } from '../../../src/core/time.ts';
+import { listAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { readLease } from '../../../src/locks/lease.ts';
+import {
+  factsSelector,
+  shardObject,
+  shardOf,
+  withFacts,
+  type FactsOfLock,
+} from '../../../src/serve/fact-shard.ts';
 import { ownNamespace } from '../../../test/conformance/support/switch.ts';
 import { microTime, Namespace, withSpec } from '../../../test/api-server/support/cluster.ts';
 import { StoredObject, recordOf } from '../writes.ts';
@@ -31,6 +42,19 @@ export class Lock {
   async create(leaseDurationSeconds = usualSeconds): Promise<void> {
     const spec = recordOf(this.#identity(), leaseDurationSeconds, 0);
     this.#lease = await StoredObject.create(this.#namespace, 'leases', this.#name, { spec });
+  }
+
+  /** The facts that a replica would have shared if a pod had taken the lock. */
+  get facts(): FactsOfLock {
+    const state = readLease(this.#lease?.object);
+    const [record, namespace] = [recordIn(state), this.#namespace.name];
+    const holder = record?.holder ?? '';
+    const pod = { namespace, name: holder.split('_')[0] ?? '', uid: randomUUID() };
+    const assertion = { uid: state.uid, version: state.version ?? 0, holder, pod, ...marksOf(record) };
+    return {
+      lock: { kind: 'Lease', namespace, name: this.#name },
+      facts: { asserted: [assertion], deleted: null },
+    };
   }
 
   async renew(): Promise<void> {
@@ -68,7 +92,11 @@ export class Locks {
     this.#dueMax = dueMax;
   }
 
-  /** Creates locks until there are `count`. */
+  get count(): number {
+    return this.guarded.length + this.own.length;
+  }
+
+  /** Creates locks until there are `count`. No replica may be running. */
   async grow(count: number): Promise<void> {
     const own = Math.min(this.#dueMax, Math.floor(count / 2));
     const more = (list: Lock[], wanted: number, namespaceOf: (index: number) => string): Promise<void> => {
@@ -82,6 +110,18 @@ export class Locks {
     };
     await more(this.own, own, () => ownNamespace);
     await more(this.guarded, count - own, (index) => namespaces[index % namespaces.length] ?? '');
+    await this.#shareFacts();
+  }
+
+  /** A running replica would need minutes to write these facts, because it limits its rate. */
+  async #shareFacts(): Promise<void> {
+    const path = `/api/v1/namespaces/${ownNamespace}/configmaps`;
+    await this.#client.request({ method: 'DELETE', path, query: { labelSelector: factsSelector } });
+    const all = this.guarded.map(({ facts }) => facts);
+    for (const [name, facts] of Map.groupBy(all, ({ lock }) => shardOf(lock))) {
+      const { lines } = withFacts(new Map(), facts, monotonicMs(0));
+      await this.#client.request({ method: 'POST', path, body: shardObject(name, ownNamespace, lines) });
+    }
   }
 
   /** Pairs of a guarded and an unguarded lock that expire within `dueAfterMs` after a takeover. */
@@ -112,6 +152,14 @@ export async function inParallel(
 
 const group = '/apis/lockwarden.dev/v1alpha1';
 
+const isOfCluster = (index: number): boolean => index % 10 === 9;
+
+function collectionOf(index: number): string {
+  return isOfCluster(index)
+    ? `${group}/clusterlockpolicies`
+    : `${group}/namespaces/${namespaces[index % namespaces.length] ?? ''}/lockpolicies`;
+}
+
 /**
  * Creates the policies numbered `from` to `to` - 1, similar to those of bench/policy-resolution.ts. Every tenth is cluster-wide. The
  * others are spread over the namespaces, match some names, and have a condition that is true.
@@ -120,11 +168,8 @@ export async function growPolicies(client: KubeClient, from: number, to: number)
   await inParallel(to - from, async (offset) => {
     const index = from + offset;
     const metadata = { name: `bench-${index}` };
-    const ofCluster = index % 10 === 9;
+    const ofCluster = isOfCluster(index);
     const kind = ofCluster ? 'ClusterLockPolicy' : 'LockPolicy';
-    const path = ofCluster
-      ? `${group}/clusterlockpolicies`
-      : `${group}/namespaces/${namespaces[index % namespaces.length] ?? ''}/lockpolicies`;
     const spec = ofCluster
       ? { match: { namespaces: [`bench-${index % 90}*`] }, tolerance: '2s' }
       : {
@@ -133,31 +178,20 @@ export async function growPolicies(client: KubeClient, from: number, to: number)
           conditions: [{ name: 'held', expression: 'after.held' }],
         };
     const body = { apiVersion: 'lockwarden.dev/v1alpha1', kind, metadata, spec };
-    await client.request({ method: 'POST', path, body });
+    await client.request({ method: 'POST', path: collectionOf(index), body });
   });
 }
 
-/** Whether `count` policies have the condition Ready. */
-export async function arePoliciesInForce(client: KubeClient, count: number): Promise<boolean> {
-  try {
-    const lists = await Promise.all(['lockpolicies', 'clusterlockpolicies'].map(statusesOf(client)));
-    const isReady = (each: unknown): boolean =>
-      stringAt(each, 'type') === 'Ready' && stringAt(each, 'status') === 'True';
-    return lists.flat().filter((status) => arrayAt(status, 'conditions').some(isReady)).length === count;
-  } catch (error) {
-    // An API server that has just come back does not serve custom resources at once.
-    if (error instanceof KubeError && error.kind === 'throttled') return false;
-    throw error;
+/**
+ * Resolves once the newest of `count` policies have the condition Ready, in each namespace. The leader writes the oldest ones first, and
+ * listing all of them would slow it down.
+ */
+export async function untilPoliciesInForce(client: KubeClient, count: number): Promise<void> {
+  const isReady = (each: unknown): boolean =>
+    textAt(each, 'type') === 'Ready' && textAt(each, 'status') === 'True';
+  for (let index = Math.max(0, count - namespaces.length); index < count; index += 1) {
+    const request = { method: 'GET', path: `${collectionOf(index)}/bench-${index}` } as const;
+    while (!listAt((await client.request(request)).body, 'status', 'conditions').some(isReady))
+      await sleep(200);
   }
-}
-
-function statusesOf(client: KubeClient): (plural: string) => Promise<readonly JsonObject[]> {
-  return async (plural) => {
-    const { body } = await client.request({
-      method: 'GET',
-      path: `${group}/${plural}`,
-      bytesMax: 1_024 ** 3,
-    });
-    return arrayAt(body, 'items').map((each) => objectAt(each, 'status'));
-  };
 }

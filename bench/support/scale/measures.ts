@@ -10,7 +10,8 @@ import { dueAfterMs, inParallel, Lock, type Locks } from './locks.ts';
 
 /** LIMIT: ten times the longest back-off of a watch. */
 const timeoutMs = 100_000;
-const pollMs = 20;
+/** LIMIT: with 100,000 locks, more frequent scrapes would add much to the replica's CPU time. */
+const pollMs = 100;
 /** The first takeovers of each kind open connections, so they are not counted. */
 const warmUpTakeovers = 20;
 
@@ -24,12 +25,22 @@ export interface Idle {
 /** LIMIT: a replica that has just become ready still compiles code, runs its first canary and counts locks. */
 const settleMs = 3_000;
 
+/** LIMIT: the first count of 100,000 locks keeps a core busy for several seconds. An idle replica uses far less than this share. */
+const settledBusyMax = 0.25;
+
+async function busyFor(pid: number, seconds: number): Promise<number> {
+  const before = await cpuSecondsOf(pid);
+  await sleep(seconds * 1_000);
+  return ((await cpuSecondsOf(pid)) - before) / seconds;
+}
+
 /** Measures memory and CPU use without load. */
 export async function idle({ pid }: InspectedReplica, seconds: number): Promise<Idle> {
   await sleep(settleMs);
-  const before = await cpuSecondsOf(pid);
-  await sleep(seconds * 1_000);
-  const busy = ((await cpuSecondsOf(pid)) - before) / seconds;
+  const deadline = AbortSignal.timeout(timeoutMs);
+  while ((await busyFor(pid, 1)) > settledBusyMax)
+    if (deadline.aborted) throw new Error('lockwarden does not become idle');
+  const busy = await busyFor(pid, seconds);
   return { busy, residentMiB: await residentMiBOf(pid), peakMiB: await peakResidentMiBOf(pid) };
 }
 
@@ -168,12 +179,12 @@ let marks = 0;
 
 /** Creates a marker Lease, and resolves once lockwarden has seen it and therefore all earlier writes. */
 export async function untilSeen(testbed: Testbed, replica: InspectedReplica): Promise<void> {
-  const held = (): Promise<number> => metricOf(replica, 'lockwarden_held_locks', 'kind="Lease"');
-  const before = await held();
+  const tracked = (): Promise<number> => metricOf(replica, 'lockwarden_tracked_locks', 'kind="Lease"');
+  const before = await tracked();
   marks += 1;
   await new Lock(testbed.client, ownNamespace, `mark-${marks}`).create();
   const deadline = AbortSignal.timeout(timeoutMs);
-  while ((await held()) <= before) {
+  while ((await tracked()) <= before) {
     if (deadline.aborted) throw new Error('lockwarden did not see the marker Lease');
     await sleep(pollMs);
   }

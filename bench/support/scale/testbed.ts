@@ -12,7 +12,8 @@ import { ownNamespace } from '../../../test/conformance/support/switch.ts';
 import { failureOf, Namespace } from '../../../test/api-server/support/cluster.ts';
 import { startPlane, type ConnectedPlane } from '../control-plane.ts';
 import { installCrds } from '../planes.ts';
-import { metricOf, startReplica, type Replica } from '../replica.ts';
+import { heapMiBOf, memoryLimitMiB } from '../production.ts';
+import { metricOf, startReplica, stopReplica, type Replica } from '../replica.ts';
 import { namespaces } from './locks.ts';
 import { startMeteredProxy, type MeteredProxy } from './proxy.ts';
 
@@ -76,23 +77,25 @@ export class Testbed {
     const testbed = new Testbed(controlPlane, proxy, { kubeconfig, policyFile });
     for (const name of [ownNamespace, ...namespaces]) await Namespace.create(testbed.client, name);
     await testbed.#installCrds();
+    // The first replica creates the certificate authority, which would add to its startup time.
+    await stopReplica(await testbed.start(memoryLimitMiB()), 'SIGTERM');
     return testbed;
   }
 
   /** Starts a standalone replica, which is ready once it is registered. */
-  async start(): Promise<InspectedReplica> {
+  async start(limitMiB: number): Promise<InspectedReplica> {
     const [inspectPort = 0] = await freePorts(1);
     const [startedMs, received] = [performance.now(), this.proxy.received];
     const replica = await startReplica({
       name: 'bench',
       kubeconfig: this.#files.kubeconfig,
       leaderElect: false,
-      nodeFlags: inspectable(inspectPort),
+      nodeFlags: [...inspectable(inspectPort), `--max-old-space-size=${heapMiBOf(limitMiB)}`],
     });
     // A ready replica has listed all Leases, unless the lists took so long that it stopped waiting.
     let warmMs = replica.readyMs;
     while ((await metricOf(replica, 'lockwarden_watch_connected', 'kind="Lease"')) !== 1) {
-      await sleep(20);
+      await sleep(100);
       warmMs = performance.now() - startedMs;
     }
     return { ...replica, inspectPort, warmMs, receivedKiB: (this.proxy.received - received) / 1_024 };
