@@ -5,7 +5,7 @@
  * Call it from `onStartedLeading`, as in elect.ts. A new leader writes the row once before it relies on it: from then on the old one is refused.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import type { Term } from 'lockwarden/election';
+import type { ElectedTerm } from 'lockwarden/election';
 
 export const table = 'CREATE TABLE counter (name text PRIMARY KEY, value bigint, token bigint)';
 
@@ -15,6 +15,10 @@ const write = `
   WHERE counter.token <= excluded.token`;
 
 /** Increments the counter. Returns false, and changes nothing, if a later leader has written the row. */
-export function countUp(database: DatabaseSync, name: string, { token }: Pick<Term, 'token'>): boolean {
+export function countUp(
+  database: DatabaseSync,
+  name: string,
+  { token }: Pick<ElectedTerm, 'token'>,
+): boolean {
   return Number(database.prepare(write).run(name, BigInt(token)).changes) === 1;
 }
