@@ -13,7 +13,7 @@ import type { Attribution, Effect } from './decision.ts';
 import type { Bindings, Facts, Observation, PodRef } from './facts.ts';
 import { attributed, neverHeld, restored, tombstoneOf, type DeletedLock } from './deleted-lock.ts';
 import { podOf } from './identity.ts';
-import type { LockState, LockWrite } from './lock.ts';
+import { keepsAcquireTime, type LockState, type LockWrite } from './lock.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
 import {
   assertionsMax,
@@ -483,7 +483,8 @@ function tenureFrom(
 
 /** A list shows the same holder. If its marks differ, it may have lost the lock and got it again. */
 function relisted(tenure: Tenure, version: ResourceVersion, marks: TenureMarks): Tenure {
-  const isSame = tenure.acquireTime === marks.acquireTime && tenure.transitions === marks.transitions;
+  const isSame =
+    keepsAcquireTime(tenure.acquireTime, marks.acquireTime) && tenure.transitions === marks.transitions;
   return { after: tenure.after, heldFrom: isSame ? tenure.heldFrom : version, seenFrom: version, ...marks };
 }
 

@@ -46,6 +46,15 @@ export interface LockRecord {
 }
 
 /**
+ * Whether a later write keeps an acquire time, given as text. client-go's dual locks take the Lease with microseconds, and renew it with the
+ * time that they read from the older lock, which has whole seconds.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/v0.26.15/tools/leaderelection/resourcelock/multilock.go
+ */
+export function keepsAcquireTime(earlier: string | null, later: string | null): boolean {
+  return later === earlier || later === earlier?.replace(/\.\d{6}Z$/, '.000000Z');
+}
+
+/**
  * LIMIT: a lock is guarded for at most a day after its renewal, so that every refusal ends eventually. The longest leases of real programs
  * last an hour (node maintenance), but a typo can create one of 68 years.
  */

@@ -8,7 +8,7 @@ import type { Clause } from './decision.ts';
 import { expiryOf, mayBeLive } from './expiry.ts';
 import type { Finding, Rule } from './finding.ts';
 import { isSystemDeleter, hasAnotherIdentity, isShared } from './identity.ts';
-import { describeLock } from './lock.ts';
+import { describeLock, keepsAcquireTime } from './lock.ts';
 import { quote, seconds } from './message.ts';
 import { hasPodName } from './pod-names.ts';
 import { conditionsNotMet, forbiddenCandidate, holderMismatch, outOfBounds } from './policy-rules.ts';
@@ -222,7 +222,7 @@ const oddTransitions: Rule = ({ before, after, transition }) => {
 };
 
 const acquireTimeChanged: Rule = ({ before, after }) =>
-  before?.acquireTime?.raw === after?.acquireTime?.raw
+  keepsAcquireTime(before?.acquireTime?.raw ?? null, after?.acquireTime?.raw ?? null)
     ? null
     : { clause: 'W4', reason: 'AcquireTimeChanged', detail: '' };
 

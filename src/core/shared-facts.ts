@@ -8,7 +8,14 @@
  */
 import type { Attribution, Suspicion } from './decision.ts';
 import type { PodRef } from './facts.ts';
-import { guardedMsMax, stampsAt, type LockRecord, type LockState, type RecordedTime } from './lock.ts';
+import {
+  guardedMsMax,
+  keepsAcquireTime,
+  stampsAt,
+  type LockRecord,
+  type LockState,
+  type RecordedTime,
+} from './lock.ts';
 import { compareVersions, type ResourceVersion } from './resource-version.ts';
 import { promisedAt, recordOf } from './stamps.ts';
 import { serverMs, type Interval, type ServerMs } from './time.ts';
@@ -175,12 +182,18 @@ export function marksOf(record: LockRecord | null): TenureMarks {
 
 function continues(each: Assertion, span: Span): boolean {
   if (each.version >= span.seenFrom) return true;
-  return agree(each.acquireTime, span.acquireTime) && agree(each.transitions, span.transitions);
+  return (
+    agree(each.acquireTime, span.acquireTime, keepsAcquireTime) && agree(each.transitions, span.transitions)
+  );
 }
 
 /** Many clients write neither mark, so a missing value matches anything. */
-function agree<T>(a: T | null, b: T | null): boolean {
-  return a === null || b === null || a === b;
+function agree<T>(
+  earlier: T | null,
+  later: T | null,
+  isSame: (earlier: T, later: T) => boolean = Object.is,
+): boolean {
+  return earlier === null || later === null || isSame(earlier, later);
 }
 
 function laterDeletion(a: Deletion | null, b: Deletion | null): Deletion | null {

@@ -170,6 +170,18 @@ describe('the assertions of a tenure', () => {
     ['exclude one with another count', [early], { ...list, acquireTime: 'then', transitions: 3 }, []],
     ['exclude one with another acquire time', [early], { ...list, acquireTime: 'now', transitions: 1 }, []],
     [
+      'include one whose acquire time has since been cut to whole seconds',
+      [assertionOf(5, 'a', 'p', { acquireTime: '2026-01-01T00:00:23.324000Z' })],
+      { ...list, acquireTime: '2026-01-01T00:00:23.000000Z' },
+      [5],
+    ],
+    [
+      'exclude one with another acquire time in the same second',
+      [assertionOf(5, 'a', 'p', { acquireTime: '2026-01-01T00:00:23.324000Z' })],
+      { ...list, acquireTime: '2026-01-01T00:00:23.900000Z' },
+      [],
+    ],
+    [
       'include an observed one without comparing these fields',
       [early],
       { seenFrom: 5, acquireTime: 'now', transitions: 3 },

@@ -54,10 +54,14 @@ export const tricks = Object.keys(preparations) as Trick[];
 const betweenStepsMs = 1_200;
 
 /** Resolves to whether the thief got the lock. It never renews it. */
-export async function steal(cluster: Cluster, workload: Workload, trick: Trick): Promise<boolean> {
+export async function steal(
+  cluster: Cluster,
+  workload: Workload,
+  trick: Trick,
+  dialect = cluster.random.pick(workload.dialects),
+): Promise<boolean> {
   const { scheduler, network, random, api } = cluster;
   const { timing } = workload.spec;
-  const dialect = random.pick(workload.dialects);
   const name = `thief-${random.text(5, 'bcdfghjklmnpqrstvwxz')}`;
   const process = new Process(scheduler, name, { aheadMs: 0 });
   const userInfo = podUser(workload.lock.namespace, 'thief', { name, uid: random.uuid() });

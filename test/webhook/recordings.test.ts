@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { createHandler } from '../../src/judge/handler.ts';
 import { Judge, answered } from '../../src/judge/judge.ts';
 import { LockMemories } from '../../src/judge/lock-memories.ts';
+import { strict } from '../../src/core/reasons.ts';
 import { monotonicMs, serverMs } from '../../src/core/time.ts';
 import { toLockWrite } from '../../src/locks/write.ts';
 import { rejectionRecord } from '../../src/records/record.ts';
@@ -71,6 +72,14 @@ describe('every write that was recorded of a real client is allowed', () => {
       expect(surprising).toEqual([]);
     });
   }
+
+  it.each(recordings().filter((name) => /^(go|cr)/.test(name)))(
+    'also by the profile Strict: %s',
+    async (name) => {
+      const { reported } = await judge(writesOf(name), replicas['that watches']);
+      expect(reported.map(({ reason }) => reason).filter((reason) => strict[reason] === 'Deny')).toEqual([]);
+    },
+  );
 
   it('and a theft between two renewals of any of them is refused', async () => {
     for (const name of recordings()) {
