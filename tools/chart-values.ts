@@ -53,7 +53,7 @@ function extended(indent: number, key: string, value: string): Edit {
   return replacing(block(indent, key), (found) => {
     const taken = [...found.matchAll(/^ +(\S+): /gm)].map(([, name]) => JSON.stringify(name)).join(' ');
     const range = `{{- range $key, $value := omit (${value} | default dict) ${taken} }}`;
-    return `${found}${range}\n${pad}{{ $key | quote }}: {{ $value | quote }}\n{{- end }}\n`;
+    return `${found}${range}\n${pad}{{ $key | quote }}: {{ include "lockwarden.text" $value }}\n{{- end }}\n`;
   });
 }
 
@@ -87,14 +87,17 @@ ${found.replace('if', 'else if')}`,
 {{- end }}
 ${found}{{- range $name, $value := .Values.env }}
             - name: {{ $name }}
-              value: {{ $value | quote }}
+              value: {{ include "lockwarden.text" $value }}
 {{- end }}
 `,
   ),
   replacing(
     /^ {6}containers:\n/m,
     (found) => `{{- with .Values.imagePullSecrets | default (.Values.global).imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      imagePullSecrets:
+{{- range . }}
+        - {{ ternary (dict "name" .) . (kindIs "string" .) | toJson }}
+{{- end }}
 {{- end }}
 {{- with pick .Values "nodeSelector" "tolerations" }}
       {{- toYaml . | nindent 6 }}

@@ -72,6 +72,8 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     await expect(chartWith('highAvailability=true')).rejects.toThrow('highAvailability');
     await expect(chartWith('ha=maybe')).rejects.toThrow('ha');
     await expect(chartWith('ha=true', 'replicaCount=2')).rejects.toThrow('would block every drain');
+    await expect(chartWith('image.repository=registry.example/lockwarden:1.0')).rejects.toThrow('repository');
+    await expect(chartWith(`image.tag=sha256:${'0'.repeat(64)}`)).rejects.toThrow('tag');
   });
 
   it('keeps policies and anchors when it is uninstalled or pruned', async () => {
@@ -173,6 +175,20 @@ describe('the usual values', { timeout: buildTimeoutMs }, () => {
     });
     expect(objectAt(spec, 'template', 'spec', 'affinity')).toEqual({ nodeAffinity: {} });
     expect(ofKind(objects, 'ResourceQuota')).toEqual([]);
+  });
+
+  it('may be large numbers, and names of pull secrets', async () => {
+    const objects = await chartWith(
+      '--set-json=env={"LARGE":1000000},podLabels={"day":20260301,"share":0.5}',
+      'global.imagePullSecrets={mirror},image.repository=localhost:5000/lockwarden',
+    );
+    expect(objectAt(ofKind(objects, 'Deployment')[0], 'spec', 'template')).toMatchObject({
+      metadata: { labels: { day: '20260301', share: '0.5' } },
+      spec: {
+        imagePullSecrets: [{ name: 'mirror' }],
+        containers: [{ env: expect.arrayContaining([{ name: 'LARGE', value: '1000000' }]) as unknown }],
+      },
+    });
   });
 
   it('leave out the CRDs and the NetworkPolicy', async () => {

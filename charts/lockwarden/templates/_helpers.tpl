@@ -73,3 +73,8 @@ true
 {{- $value := .Values.serviceMonitor -}}
 {{- toYaml (ternary $value (dict "enabled" $value) (kindIs "map" $value)) -}}
 {{- end -}}
+
+{{- /* A value as quoted text. Helm reads the numbers of a values file as floats, and `quote` alone makes 1e+06 of 1000000. */ -}}
+{{- define "lockwarden.text" -}}
+{{- ternary (toJson .) . (kindIs "float64" .) | quote -}}
+{{- end -}}

@@ -38,13 +38,13 @@ spec:
       annotations:
         kubectl.kubernetes.io/default-container: lockwarden
 {{- range $key, $value := omit (.Values.podAnnotations | default dict) "kubectl.kubernetes.io/default-container" }}
-        {{ $key | quote }}: {{ $value | quote }}
+        {{ $key | quote }}: {{ include "lockwarden.text" $value }}
 {{- end }}
       labels:
         app.kubernetes.io/component: webhook
         app.kubernetes.io/name: lockwarden
 {{- range $key, $value := omit (.Values.podLabels | default dict) "app.kubernetes.io/component" "app.kubernetes.io/name" }}
-        {{ $key | quote }}: {{ $value | quote }}
+        {{ $key | quote }}: {{ include "lockwarden.text" $value }}
 {{- end }}
     spec:
 {{- with .Values.affinity }}
@@ -73,7 +73,10 @@ spec:
 {{- end }}
       automountServiceAccountToken: true
 {{- with .Values.imagePullSecrets | default (.Values.global).imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      imagePullSecrets:
+{{- range . }}
+        - {{ ternary (dict "name" .) . (kindIs "string" .) | toJson }}
+{{- end }}
 {{- end }}
 {{- with pick .Values "nodeSelector" "tolerations" }}
       {{- toYaml . | nindent 6 }}
@@ -101,7 +104,7 @@ spec:
           env:
 {{- range $name, $value := .Values.env }}
             - name: {{ $name }}
-              value: {{ $value | quote }}
+              value: {{ include "lockwarden.text" $value }}
 {{- end }}
 {{- if .Values.hostNetwork }}
             - name: LOCKWARDEN_PORT

@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/name: lockwarden
 {{- range $key, $value := omit ((include "lockwarden.serviceMonitor" . | fromYaml).labels | default dict) "app.kubernetes.io/name" }}
-    {{ $key | quote }}: {{ $value | quote }}
+    {{ $key | quote }}: {{ include "lockwarden.text" $value }}
 {{- end }}
   name: lockwarden
   namespace: {{ $namespace | quote }}
