@@ -34,7 +34,11 @@ export function exceptions(locks: readonly LockReport[]): string {
 
 /** Policies that set the Strict profile for the locks that it fits, as YAML; empty if there are none. */
 export function strictPolicies(locks: readonly LockReport[]): string {
-  return policiesFor(locks.filter(suitsStrict), 'preflight-strict', () => strictProfile);
+  // A dual lock copies its count of transitions from the older lock. Strict would refuse every takeover once the two counts differ.
+  const nameOf = ({ namespace, name }: LockReport): string => `${namespace}/${name}`;
+  const older = new Set(locks.filter(({ kind }) => kind !== 'Lease').map(nameOf));
+  const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
+  return policiesFor(suitable, 'preflight-strict', () => strictProfile);
 }
 
 function exceptionFor(lock: LockReport): Proposal {

@@ -284,7 +284,7 @@ describe('the suggested policies', () => {
     expect(strictPolicies).toContain('profile: Strict');
     expectToFit(strictPolicies, writesOf('go-lease'));
     expect(auditReport(eventsOf('python-lease')).strictPolicies).toBe('');
-    // Its MultiLock moves the acquire time.
+    // Its Lease gets the count of transitions from the ConfigMap.
     expect(auditReport(eventsOf('go26-configmapsleases')).strictPolicies).toBe('');
   });
 });
