@@ -1,6 +1,7 @@
 /** Puts audit events into the order in which their writes were stored, and drops repeated ones. */
 import { sortLines } from '../input/sort-lines.ts';
 import { isObject, listAt, textAt, type JsonObject } from '../locks/json.ts';
+import { levels } from './audit-repair.ts';
 
 /** LIMIT: more than the clocks of API servers differ by, and than an answer is delayed after its write. */
 const windowMs = 5_000;
@@ -13,23 +14,33 @@ export async function* inStorageOrder(
   onRepeated: () => void,
 ): AsyncGenerator<JsonObject, void, void> {
   const window = new VersionWindow();
-  const seen = new Set<string>();
+  const seen = new Copies();
   let times = '';
   for await (const line of sortLines(linesOf(batches))) {
     if (!line.startsWith(times) || seen.size >= windowEventsMax) seen.clear();
     times = line.slice(0, line.indexOf(' '));
     const event = JSON.parse(line.slice(line.indexOf('{'))) as JsonObject;
-    // A client may choose the audit ID, so that alone does not identify a request.
-    const identity = [event['auditID'], event['stage'], event['verb'], objectKeyOf(event), versionOf(event)];
-    const key = JSON.stringify(identity);
-    if (seen.has(key)) onRepeated();
+    if (seen.isRepeated(event)) onRepeated();
     else yield* window.push(event);
-    seen.add(key);
   }
   yield* window.flush();
 }
 
-/** The position in the input decides between events with the same times. */
+/** Two backends may log one request at different levels. The copy with less content would make the state of its lock unknown. */
+class Copies extends Map<string, { readonly level: unknown; readonly versions: Set<string> }> {
+  /** Events must come with the highest level first. */
+  isRepeated(event: JsonObject): boolean {
+    // A client may choose the audit ID, so that alone does not identify a request.
+    const key = JSON.stringify([event['auditID'], event['stage'], event['verb'], objectKeyOf(event)]);
+    const first = this.get(key) ?? { level: event['level'], versions: new Set() };
+    this.set(key, first);
+    const isRepeated = first.level !== event['level'] || first.versions.has(versionOf(event));
+    first.versions.add(versionOf(event));
+    return isRepeated;
+  }
+}
+
+/** Between events with the same times, the higher level comes first, and then the position in the input decides. */
 async function* linesOf(batches: AsyncIterable<readonly JsonObject[]>): AsyncGenerator<readonly string[]> {
   let position = 0;
   for await (const events of batches)
@@ -41,7 +52,8 @@ async function* linesOf(batches: AsyncIterable<readonly JsonObject[]>): AsyncGen
         requestObject: withoutData(requestObject),
         responseObject: withoutData(responseObject),
       };
-      return `${times} ${String(position).padStart(12, '0')}${JSON.stringify({ ...event, ...bodies })}`;
+      const rank = levels.length - levels.indexOf(event['level']);
+      return `${times} ${rank}${String(position).padStart(12, '0')}${JSON.stringify({ ...event, ...bodies })}`;
     });
 }
 

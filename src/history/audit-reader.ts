@@ -90,6 +90,7 @@ export class AuditReader {
   readonly #counts: ReadCounts;
   readonly #filter: EventFilter;
   #csv: CsvReader | null = null;
+  #hasBinaryPart = false;
 
   constructor(counts: ReadCounts, filter = lockWrites) {
     this.#counts = counts;
@@ -118,7 +119,8 @@ export class AuditReader {
     const events = this.#parse(text);
     if (typeof events === 'string') {
       this.format.foundNothingIn(text);
-      if (complete && hasEventMarks(bytes) && this.#filter.mayMatch(bytes))
+      if (this.#beginsBinaryPart(text)) this.#countDamaged(binaryPart);
+      else if (complete && hasEventMarks(bytes) && this.#filter.mayMatch(bytes))
         this.#countDamaged(brokenLine(text));
       return this.#skipLine(events === 'torn' && !complete ? 'cut' : 'notEvents');
     }
@@ -126,6 +128,13 @@ export class AuditReader {
     this.format.found();
     if (mayBeFenced) this.#counts.fenced += events.filter(isFenced).length;
     return events.flatMap((event) => this.#select(withRequestRepaired(event)));
+  }
+
+  /** A compressed or UTF-16 file was appended to a plain one. A run of zeros alone is what a rotation or a crash leaves. */
+  #beginsBinaryPart(text: string): boolean {
+    if (this.#hasBinaryPart || !this.format.hasRecords) return false;
+    this.#hasBinaryPart = /[^\0]\0+[^\0]/.test(text);
+    return this.#hasBinaryPart;
   }
 
   #countDamaged(why: string): void {
@@ -165,6 +174,9 @@ export class AuditReader {
     return [];
   }
 }
+
+const binaryPart =
+  'the log goes on as binary data; give compressed and UTF-16 files one by one, without joining them';
 
 function brokenLine(text: string): string {
   const id = /auditID\W+([\w-]{1,64})/.exec(text)?.[1] ?? '';

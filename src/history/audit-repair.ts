@@ -76,7 +76,8 @@ const withContentRepaired = fields({
   annotations: prefixedKeys(text),
 }) as (event: JsonObject) => JsonObject;
 
-const levels: readonly unknown[] = ['Metadata', 'Request', 'RequestResponse'];
+/** From the least content to the most. */
+export const levels: readonly unknown[] = ['Metadata', 'Request', 'RequestResponse'];
 
 /** Repairs the other fields. Both times are then as the API server writes them. Returns a clause if the event cannot be used. */
 export function repaired(given: JsonObject): JsonObject | string {
@@ -88,6 +89,9 @@ export function repaired(given: JsonObject): JsonObject | string {
   if (arrived === null) return `the time ${quoted(written)} is ambiguous or invalid; ${advice}`;
   if (arrived.isAssumed && contradictsStamps(event, arrived.text))
     return `the time ${quoted(written)} has no offset, and is not in UTC; ${advice}`;
+  if (textAt(event, 'stage') === '') return '`stage` is missing; export all fields';
+  if (hasOnlyCutObjects(given, event))
+    return 'the objects are text that was cut off; raise the shipper’s limit for fields';
   if (event['stage'] === 'ResponseComplete' && typeof at(event, 'responseStatus', 'code') !== 'number')
     return '`responseStatus.code` is missing; export all fields';
   return {
@@ -102,6 +106,12 @@ export function repaired(given: JsonObject): JsonObject | string {
 function levelOf({ requestObject, responseObject }: JsonObject): string {
   if (isObject(responseObject)) return 'RequestResponse';
   return isObject(requestObject) ? 'Request' : 'Metadata';
+}
+
+/** Whether JSON text that cannot be parsed is all that is left of the objects. */
+function hasOnlyCutObjects(given: JsonObject, event: JsonObject): boolean {
+  const keys = ['requestObject', 'responseObject'];
+  return keys.some((key) => textAt(given, key).startsWith('{')) && !keys.some((key) => isObject(event[key]));
 }
 
 /** LIMIT: less than any time zone's distance from UTC, and more than any request takes. */

@@ -81,13 +81,16 @@ export class IncidentAudit {
     this.#ownNamespace = ownNamespace;
   }
 
-  /** Sentences about what the log could not show. */
-  get caveats(): readonly string[] {
-    const followed = [...this.#followed.values()];
+  /** Sentences about what the log could not show of the locks that are asked about. */
+  caveatsFor(isWanted: (lock: string) => boolean): readonly string[] {
+    const followed = [...this.#followed].filter(([key]) => isWanted(key)).map(([, each]) => each);
+    const isMissing = followed.length === 0 && !this.#evidence.losses.some(({ lock }) => isWanted(lock));
+    const advice =
+      this.#followed.size === 0 ? 'a lock: check its policy' : 'such a lock: check the name, and -n';
     return [
-      followed.length === 0 && 'the audit log has no request for a lock: check its policy',
+      isMissing && `the audit log has no request for ${advice}`,
       followed.some(({ isBlind }) => isBlind) &&
-        'the audit log has Leases without their content, so it shows only renewals that failed: log them at the level Request',
+        'the audit log has Leases without their content, so it shows only renewals that failed: log them at the level RequestResponse',
       this.#isFull && 'the audit log has too many incidents, and its end was not read: give a shorter one',
     ].filter((each) => each !== false);
   }
@@ -159,7 +162,9 @@ export class IncidentAudit {
       return;
     }
     const isBlind = write.shows === 'nothing';
-    const { term, loss } = afterWrite(key, followed.term, termWriteOf(write, known, followed, client));
+    // Without objects, the writer stands for the holder, so a change of the audit level would look like a change of holder.
+    const comparable = isBlind === followed.isBlind ? followed.term : null;
+    const { term, loss } = afterWrite(key, comparable, termWriteOf(write, known, followed, client));
     const isUnblocked = followed.term === null && followed.failures.some(({ pod }) => pod === client.pod);
     const blocked = isUnblocked ? blockedLoss(key, followed.failures) : null;
     const found = blocked === null ? loss : { ...blocked, next: { holder: term?.holder ?? null, atMs } };

@@ -71,6 +71,10 @@ export class FormatDetector {
     this.#expected = expected;
   }
 
+  get hasRecords(): boolean {
+    return this.#hasRecords;
+  }
+
   /** Why nothing was recognised, and what to do; null if a record was found. */
   get whyNothing(): string | null {
     if (this.#hasRecords) return null;

@@ -8,7 +8,7 @@ import { incidentsIn, type Incident } from '../../diagnosis/incident.ts';
 import { LockwardenError, usageError } from '../../errors.ts';
 import { inStorageOrder } from '../../history/audit-order.ts';
 import { lockAndPodEvents, ReadCounts } from '../../history/audit-reader.ts';
-import { caveatsOfInput } from '../../history/caveats.ts';
+import { caveatsOfInput, damagedEvents } from '../../history/caveats.ts';
 import { IncidentAudit } from '../../history/incident-audit.ts';
 import { nameOf, readLog } from '../../input/files.ts';
 import { printData } from '../../print/data.ts';
@@ -17,7 +17,7 @@ import { printable } from '../../print/text.ts';
 import { counted, instant } from '../../print/words.ts';
 import { processIo, type Io } from '../io.ts';
 import { contextNamespace, parseLock } from '../lock-name.ts';
-import { auditEvents } from '../replay/audit-logs.ts';
+import { auditEvents, unusable } from '../replay/audit-logs.ts';
 import { parseSince } from '../review/io.ts';
 import { ClusterEvidence } from './cluster.ts';
 import { readsCluster } from './sources.ts';
@@ -166,9 +166,15 @@ async function readAuditLogs(
   const counts = new ReadCounts();
   const audit = new IncidentAudit(namespaceOf(options.lockwardenNamespace));
   const events = auditEvents(options.auditLog, io, { counts, filter: lockAndPodEvents });
-  for await (const event of inStorageOrder(events, () => undefined)) audit.read(event);
+  let hasEvents = false;
+  for await (const event of inStorageOrder(events, () => undefined)) {
+    hasEvents = true;
+    audit.read(event);
+  }
+  if (!hasEvents && counts.damaged.count > 0) throw unusable(options.auditLog, damagedEvents(counts));
   const { losses, facts } = audit.evidence();
   for (const loss of losses) evidence.losses.push(loss);
   for (const fact of facts) evidence.facts.push(fact);
-  return [...caveatsOfInput(counts), ...audit.caveats];
+  const scope = scopeOf(options);
+  return [...caveatsOfInput(counts), ...audit.caveatsFor((lock) => isIn(scope, lock))];
 }

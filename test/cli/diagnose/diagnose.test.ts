@@ -237,6 +237,30 @@ describe('an audit log', () => {
     expect(await incidentsOf({ auditLog: [fileOf(kept.join('\n'))] })).toEqual([]);
   });
 
+  it.each([[[0, 2]], [[4, 6]], [[2, 4]]])(
+    'has no incident if only the renewals at %j s lack their objects',
+    async (bare) => {
+      const events = [0, 2, 4, 6].map((second) =>
+        audited(second, 'a', 'update', 'orders', 200).replace(
+          '"Request"',
+          bare.includes(second) ? '"Metadata"' : '$&',
+        ),
+      );
+      expect(await incidentsOf({ auditLog: [fileOf(events.join('\n'))] })).toEqual([]);
+    },
+  );
+
+  it('is refused if none of its events can be read', async () => {
+    const undated = lines.join('\n').replaceAll('requestReceivedTimestamp', 'received');
+    await expect(run({ auditLog: [fileOf(undated)] })).rejects.toThrow('7 events could not be read');
+  });
+
+  it('says if it lacks the lock that is asked about', async () => {
+    const textFor = async (lock: string) => (await run({ lock, auditLog: [fileOf(lines.join('\n'))] })).text;
+    expect(await textFor('lease/ordrs')).toContain('no request for such a lock');
+    expect(await textFor('lease/orders')).not.toContain('no request');
+  });
+
   it('has its incidents shown by replay too', async () => {
     const options = { files: [fileOf(lines.join('\n'))], policies: [], records: false, lockwardenNamespace };
     const { text } = await resultOf((io) => replay({ ...options, output: 'table' }, io));

@@ -1,4 +1,5 @@
 /** The same events give the same verdicts in every export, and a gate never passes on nothing. */
+import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { preflight } from '../../../src/cli/preflight/preflight.ts';
 import { judgeAuditLogs } from '../../../src/cli/replay/audit-logs.ts';
@@ -96,6 +97,9 @@ function googleEntry(event: JsonObject, hasBodies: boolean): JsonObject {
   };
 }
 
+const bare = (event: JsonObject): JsonObject =>
+  mergePatch(event, { level: 'Metadata', requestObject: null, responseObject: null });
+
 describe('the same events', () => {
   const indented = events.map((event) => JSON.stringify(event, null, 2));
   const ofServer = (rest: number): string => linesOf(events.filter((_, index) => index % 2 === rest));
@@ -106,6 +110,9 @@ describe('the same events', () => {
     ['newest first', linesOf(events.toReversed())],
     ['joined from two API servers', ofServer(1) + ofServer(0)],
     ['from exports that overlap', linesOf(events) + linesOf(events.slice(1))],
+    ['before their copies without objects', linesOf([...events, ...events.map(bare)])],
+    ['after their copies without objects', linesOf([...events.map(bare), ...events])],
+    ['around the zeros that a rotation leaves', `${ofServer(0)}${'\0'.repeat(99)}\n${ofServer(1)}`],
     ['with numbers as text', withValues((value) => (typeof value === 'number' ? String(value) : value))],
     [
       'with versions as numbers',
@@ -170,9 +177,6 @@ describe('the same events', () => {
   });
 });
 
-const bare = (event: JsonObject): JsonObject =>
-  mergePatch(event, { level: 'Metadata', requestObject: null, responseObject: null });
-
 describe('a gate', () => {
   const flat = (event: JsonObject): JsonObject =>
     Object.fromEntries(
@@ -183,8 +187,17 @@ describe('a gate', () => {
       ) as [string, unknown][],
     );
   const renewal = events.findLast((event) => at(event, 'responseStatus', 'code') === 200)!;
+  const [beforeTheft, theft] = [linesOf(events.slice(0, -1)), events.at(-1)!];
+  const cutText = JSON.stringify(theft['responseObject']).slice(0, 100);
 
   it.each([
+    [/goes on as binary data/, beforeTheft + gzipSync(linesOf([theft])).toString()],
+    [/goes on as binary data/, beforeTheft + Buffer.from(linesOf([theft]), 'utf16le').toString()],
+    [/`stage` is missing/, beforeTheft + linesOf([{ ...theft, stage: undefined }])],
+    [
+      /text that was cut off/,
+      beforeTheft + linesOf([{ ...theft, requestObject: cutText, responseObject: cutText }]),
+    ],
     [/leases at Metadata.*cannot be changed.*lockwarden preflight/, linesOf(events.map(bare))],
     [/leases at Metadata/, linesOf([...events.map(bare), replaced(renewal, 'el-go-lease-453f', 'other')])],
     [/audit log of GKE.*audit-only/, JSON.stringify(events.map((event) => googleEntry(event, false)))],
