@@ -84,7 +84,11 @@ export class Obstacles {
     const reason = await this.#stopReason(namespace);
     if (reason !== null) return reason;
     const access = { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace };
-    if (await isAllowed(this.#options.client, access)) return null;
-    return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;
+    return (await isAllowed(this.#options.client, access)) ? null : missingRight(namespace);
   }
+}
+
+/** `explain` looks for this clause in the status of policies, because only lockwarden can ask about its own rights. */
+export function missingRight(namespace: string): string {
+  return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;
 }

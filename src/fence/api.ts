@@ -96,6 +96,6 @@ export function workloadOf({ candidates }: LockFence): string {
 }
 
 /** `lockfence/NAMESPACE/NAME`. */
-export function describeFence({ namespace, name: own }: LockFence): string {
+export function describeFence({ namespace, name: own }: Pick<LockFence, 'namespace' | 'name'>): string {
   return `lockfence/${namespace}/${own}`;
 }

@@ -24,7 +24,7 @@ import { FenceAllowance } from './limits.ts';
 import { listFences, type ListedFence } from './listed.ts';
 import { fenceObjects, policyNameOf } from './objects.ts';
 import { readServed, type Served } from './served.ts';
-import { notReady, overLimit, readyOf, type Ready } from './status.ts';
+import { notReady, overLimit, readyOf, unwrittenReasons, type Ready } from './status.ts';
 
 /** The API server notices a suspension by itself. After `TurnedOff`, the keeper makes all fences only audit. */
 export type FenceStop = keyof typeof stopMessages;
@@ -55,7 +55,6 @@ export interface FenceKeeperOptions {
 const tickMs = 10_000;
 /** Marks the policies and bindings that this task manages, and deletes with their LockFence. */
 const keptBy = 'lockwarden.dev/kept-by';
-const unwritten = ['Invalid', 'Refused', 'OverLimit', 'AppliedByHand'];
 const kinds = ['ValidatingAdmissionPolicyBinding', 'ValidatingAdmissionPolicy'];
 /** LIMIT: a tenant can make the list of fences slow. The leader spends at most a fifth of its time on it. */
 const restFactor = 4;
@@ -218,7 +217,7 @@ export class FenceKeeper implements LeaderTask {
     if (isWritten || now === null) return;
     const fields = { fence: `${namespace}/${name}`, reason: ready.message };
     if (ready.status === 'False' && ready.reason !== this.#stop)
-      logger.warn(fields, unwritten.includes(ready.reason) ? 'fence not written' : 'fence has a gap');
+      logger.warn(fields, unwrittenReasons.includes(ready.reason) ? 'fence not written' : 'fence has a gap');
     const lastTransitionTime =
       textAt(before, 'status') === ready.status ? textAt(before, 'lastTransitionTime') : secondTime(now);
     const conditions = [{ type: 'Ready', ...ready, observedGeneration, lastTransitionTime }];

@@ -10,6 +10,9 @@ export interface Ready {
   readonly message: string;
 }
 
+/** The reasons for which a fence gets no admission policy of its own. */
+export const unwrittenReasons: readonly string[] = ['Invalid', 'Refused', 'OverLimit', 'AppliedByHand'];
+
 /** LIMIT: the first errors are enough. The API server rejects a message over 32 KiB, which would block the other fences. */
 const messageMax = 1_024;
 

@@ -22,13 +22,18 @@ export async function readPolicies(
 }> {
   const store = await emptyStore(client, ownNamespace);
   const namespaces = { path: '/api/v1/namespaces', metadataOnly: true };
-  const risky: RiskyPolicy[] = [];
+  const conditions: PolicyCondition[] = [];
   const reads = [
-    ...listPolicies(client, namespace, store, risky),
+    ...listPolicies(client, namespace, store, conditions),
     listEach(client, namespaces, ({ name, object }) => store.putNamespace(name, labelsOf(object))),
   ];
-  const caveats = reads.map((read) => caveatIfDenied('what policies say is not complete', read));
-  return { store, risky, caveats: (await Promise.all(caveats)).flat() };
+  const caveats = await Promise.all(
+    reads.map((read) => caveatIfDenied('what policies say is not complete', read)),
+  );
+  const risky = conditions
+    .filter(({ type, isTrue }) => type === 'LocksOut' && isTrue)
+    .map(({ policy, message }) => ({ policy, message }));
+  return { store, risky, caveats: caveats.flat() };
 }
 
 /** Reads all policies that may cover one namespace. It needs no permission to list namespaces. @throws KubeError */
@@ -36,17 +41,18 @@ export async function requirePolicies(
   client: KubeClient,
   namespace: string,
   ownNamespace: string,
-): Promise<PolicyStore> {
+): Promise<{ readonly store: PolicyStore; readonly conditions: readonly PolicyCondition[] }> {
   const store = await emptyStore(client, ownNamespace);
+  const conditions: PolicyCondition[] = [];
   const [, { body }, own] = await Promise.all([
-    Promise.all(listPolicies(client, namespace, store)),
+    Promise.all(listPolicies(client, namespace, store, conditions)),
     client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}` }),
     // A label of lockwarden's namespace sets the default enforcement. Not every user may read it.
     readObject(client, `/api/v1/namespaces/${ownNamespace}`),
   ]);
   store.putNamespace(namespace, labelsOf(body));
   if (own.kind === 'found') store.putNamespace(ownNamespace, labelsOf(own.object));
-  return store;
+  return { store, conditions };
 }
 
 /** A store with the default enforcement that the replicas were started with. */
@@ -61,19 +67,31 @@ export interface RiskyPolicy {
   readonly message: string;
 }
 
+/** A condition in the status of a policy. */
+export interface PolicyCondition {
+  readonly policy: string;
+  readonly type: string;
+  readonly isTrue: boolean;
+  readonly message: string;
+}
+
 function listPolicies(
   client: KubeClient,
   namespace: string | null,
   store: PolicyStore,
-  risky: RiskyPolicy[] = [],
+  conditions: PolicyCondition[],
 ): Promise<void>[] {
   const list = (kind: PolicyRef['kind'], plural: string, scope: string | null): Promise<void> =>
     listEach(client, scopedToNamespace({ path: `/apis/${apiVersion}/${plural}` }, scope), (policy) => {
       const ref = { kind, namespace: policy.namespace, name: policy.name };
       store.put(policyObjectOf(ref, policy.object));
       for (const condition of listAt(policy.object, 'status', 'conditions'))
-        if (textAt(condition, 'type') === 'LocksOut' && textAt(condition, 'status') === 'True')
-          risky.push({ policy: describePolicy(ref), message: textAt(condition, 'message') });
+        conditions.push({
+          policy: describePolicy(ref),
+          type: textAt(condition, 'type'),
+          isTrue: textAt(condition, 'status') === 'True',
+          message: textAt(condition, 'message'),
+        });
     });
   return [
     list('LockPolicy', lockPolicy.plural, namespace),

@@ -5,12 +5,14 @@ import { podNamedBy, requesterOf } from '../../api-server/holder-requester.ts';
 import { collectionOf } from '../../cel/admission-paths.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { recordOf } from '../../core/stamps.ts';
-import { describeFence } from '../../fence/api.ts';
+import { describeFence, lockFence } from '../../fence/api.ts';
 import { fenceHolderOf, gapsOf } from '../../fence/gaps.ts';
 import { fenceSelector, installedFences } from '../../fence/installed.ts';
 import { readServed } from '../../fence/served.ts';
+import { unwrittenReasons } from '../../fence/status.ts';
 import { comebackOf, mayLockOut, type Holding } from '../../lint/lock-out.ts';
 import { listAt, textAt } from '../../locks/json.ts';
+import { apiVersion } from '../../policy/api.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { whyNotInForce } from '../../policy/status.ts';
 import type { PolicyStore } from '../../policy/store.ts';
@@ -41,6 +43,7 @@ export async function faultsOf(
       ? ['while lockwarden is suspended, only fences that were applied by hand refuse anything']
       : []),
     ...(hasFences ? await fenceFaults(client, lock, holding) : []),
+    ...(lock.kind === 'Lease' ? await unwrittenFences(client, lock) : []),
   ];
 }
 
@@ -70,6 +73,23 @@ function policyFaults(store: PolicyStore, lock: LockRef): readonly string[] {
   const more =
     faults.length > policiesMax ? [`${faults.length - policiesMax} more policies are not in force`] : [];
   return [...faults.slice(0, policiesMax), ...more];
+}
+
+/** LockFences that have no admission policy, so that `fenceFaults` does not see them. */
+async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef): Promise<readonly string[]> {
+  const read = await readObject(client, `/apis/${apiVersion}/namespaces/${namespace}/${lockFence.plural}`);
+  const fences = read.kind === 'found' ? listAt(read.object, 'items') : [];
+  return fences
+    .filter((fence) => textAt(fence, 'spec', 'lock') === name)
+    .flatMap((fence) =>
+      listAt(fence, 'status', 'conditions')
+        .filter((condition) => unwrittenReasons.includes(textAt(condition, 'reason')))
+        .map(
+          (condition) =>
+            `${describeFence({ namespace, name: textAt(fence, 'metadata', 'name') })}: ${textAt(condition, 'message')}`,
+        ),
+    )
+    .slice(0, policiesMax);
 }
 
 async function fenceFaults(

@@ -3,14 +3,14 @@ import { createKubeClient } from '../../api-server/client.ts';
 import { protectionOf } from '../../stand-in/protection.ts';
 import { standInScope } from '../../stand-in/terms.ts';
 import { describeLock } from '../../core/lock.ts';
-import { readStopReason } from '../../failover/stop.ts';
 import { readGuard } from '../cluster/guard.ts';
 import { readFences } from '../cluster/installation.ts';
-import { findLock, findOlderKind } from '../cluster/one-lock.ts';
+import { findLock } from '../cluster/one-lock.ts';
 import { requirePolicies } from '../cluster/policies.ts';
 import { processIo, type Io } from '../io.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
 import { faultsOf } from './cluster-faults.ts';
+import { hindrancesOf } from './early-release.ts';
 import { explanationOf } from './explanation.ts';
 import { render, type OutputFormat } from './render.ts';
 
@@ -26,12 +26,10 @@ export async function explain(options: ExplainOptions, io: Io = processIo()): Pr
   const client = createKubeClient(config);
   try {
     const ownNamespace = options.lockwardenNamespace;
-    const [store, found, allFences, releaseObstacle] = await Promise.all([
+    const [{ store, conditions }, found, allFences] = await Promise.all([
       requirePolicies(client, lock.namespace, ownNamespace),
       findLock({ client, clock: io.clock, namespace: lock.namespace, ownNamespace }, lock),
       readFences(client),
-      // If this cannot be read, assume that nothing stops early releases.
-      readStopReason(client, ownNamespace, lock.namespace).catch(() => null),
     ]);
     const fences = allFences === null ? null : (allFences.get(describeLock(lock)) ?? []);
     const effective = store.effectiveFor(lock);
@@ -40,21 +38,23 @@ export async function explain(options: ExplainOptions, io: Io = processIo()): Pr
     const protection = protectionOf(lock, effective, scope, guard);
     // Report `Unknown` only if the answer depends on the stand-in and that could not be read.
     const isUnknown = standIn === 'Unknown' && lock.kind === 'Lease' && protection === 'Nothing';
+    const known = {
+      client,
+      clock: io.clock,
+      ownNamespace,
+      found,
+      effective,
+      conditions,
+      isSuspended: suspension !== null,
+    };
     const explanation = explanationOf({
       ...found,
       lock,
       effective,
       whileDown: isUnknown ? 'Unknown' : protection,
       fences,
-      faults: await faultsOf(client, lock, {
-        found,
-        store,
-        hasFences: (fences?.length ?? 0) > 0,
-        isSuspended: suspension !== null,
-      }),
-      olderKind:
-        effective?.deadHolder.action === 'Wait' ? null : await findOlderKind(client, lock, found.state),
-      releaseObstacle: suspension === null ? releaseObstacle : 'lockwarden is suspended',
+      faults: await faultsOf(client, lock, { ...known, store, hasFences: (fences?.length ?? 0) > 0 }),
+      ...(await hindrancesOf(lock, known)),
       ...(doubt === null && { guard }),
     });
     io.stdout.write(render(explanation, options.output));

@@ -16,6 +16,7 @@ import type { Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
 import { serverMs } from '../../core/time.ts';
 import { outlookOf, type Outlook } from '../../failover/outlook.ts';
+import type { Fencing } from '../../failover/plan.ts';
 import { protectionStateOf, type Guard, type ProtectionState } from '../../judge/protection.ts';
 import { suspendedSettings } from '../../judge/suspension.ts';
 import { waiting, type SingleField } from '../../policy/policy.ts';
@@ -86,6 +87,8 @@ export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'w
   readonly releaseObstacle: string | null;
   /** The kind of another lock that the holder has under this name, if one is known. */
   readonly olderKind?: LockKind | null;
+  /** Whether a fence refuses the holder's pod, if that is known. */
+  readonly fencing?: Fencing | null;
   /** The state of the installation, if it is known. */
   readonly guard?: Guard;
 }
@@ -94,7 +97,7 @@ const builtIn = 'built-in defaults';
 
 export function explanationOf(subject: Subject): Explanation {
   const { lock, state, effective, holderPod: pod, releaseObstacle: obstacle } = subject;
-  const { holderReport: report = null, olderKind = null } = subject;
+  const { holderReport: report = null, olderKind = null, fencing = null } = subject;
   const { deadHolder = waiting, policies = [], conflicts = [] } = effective ?? {};
   const holder = recordOf(state)?.holder ?? null;
   const { guard } = subject;
@@ -111,7 +114,7 @@ export function explanationOf(subject: Subject): Explanation {
     fences: subject.fences,
     faults: subject.faults ?? [],
     ifHolderDies:
-      state && outlookOf({ kind: lock.kind, state, pod, report, deadHolder, obstacle, olderKind }),
+      state && outlookOf({ kind: lock.kind, state, pod, report, deadHolder, obstacle, olderKind, fencing }),
     releaseCommand: releaseCommand(lock),
     // The shared facts do not affect the takeover of a held lock.
     limit: holder === null ? subject.caveat : null,

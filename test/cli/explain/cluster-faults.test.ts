@@ -4,8 +4,10 @@ import { collectionOf } from '../../../src/cel/admission-paths.ts';
 import { explain } from '../../../src/cli/explain/explain.ts';
 import type { Explanation } from '../../../src/cli/explain/explanation.ts';
 import type { LockFence } from '../../../src/fence/api.ts';
+import { missingRight } from '../../../src/failover/obstacles.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
-import { fence } from '../../fence/support/fence.ts';
+import { overLimit } from '../../../src/fence/status.ts';
+import { fence, manifestWith } from '../../fence/support/fence.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';
 import { resultOf } from '../support/io.ts';
 
@@ -67,6 +69,26 @@ it('says that a fence refuses nobody if the holder is named after its node, or i
   expect(await explained()).toContain('it refuses nobody: the holder `node-a_1`');
   cluster.lists.set(collectionOf({ kind: 'ValidatingAdmissionPolicy' }), []);
   expect(await explained()).toContain('refuses nobody: its ValidatingAdmissionPolicy is missing');
+});
+
+it('names a LockFence of this lock that is over the limit', async () => {
+  const status = { conditions: [{ type: 'Ready', ...overLimit('team', 'too many') }] };
+  const fences = [{}, { name: 'other', lock: 'other' }].map((each) => ({ ...manifestWith(each), status }));
+  cluster.lists.set('/apis/lockwarden.dev/v1alpha1/namespaces/team/lockfences', fences);
+  const { faults } = JSON.parse(await explained('json')) as Explanation;
+  expect(faults).toEqual([expect.stringContaining('lockfence/team/operator: it refuses nobody: too many')]);
+});
+
+it.each([
+  ['team', 'its lease runs out: lockwarden may not patch Leases in team'],
+  ['team-b', 'lockwarden has not seen a pod take it'],
+])('promises no release if a right is missing in the lock’s namespace: %s', async (namespace, outlook) => {
+  const message = `if the holders of its locks died now: Wait: ${missingRight(namespace)} (1 lock)`;
+  apply(
+    { deadHolder: { action: 'Release' } },
+    { conditions: [{ type: 'EarlyRelease', status: 'False', message }] },
+  );
+  expect(await explained()).toContain(outlook);
 });
 
 it('says that the holder could not take its lock again', async () => {
