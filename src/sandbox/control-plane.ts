@@ -20,6 +20,8 @@ export interface StartControlPlaneOptions {
   readonly binaries: ControlPlaneBinaries;
   /** Writes an audit log of requests and answers about Leases, ConfigMaps and Endpoints. */
   readonly audit?: boolean;
+  /** Variables for etcd, which treats each `ETCD_*` as a flag, and only warns of one that its version lacks. */
+  readonly etcdEnv?: Readonly<Record<string, string>>;
   /** These override the sandbox's own flags. */
   readonly apiserverFlags?: readonly string[];
 }
@@ -86,7 +88,7 @@ async function startOnce(options: StartControlPlaneOptions): Promise<ControlPlan
 
 async function configure(
   folder: string,
-  { binaries, audit = false, apiserverFlags: extraFlags = [] }: StartControlPlaneOptions,
+  { binaries, audit = false, etcdEnv, apiserverFlags: extraFlags = [] }: StartControlPlaneOptions,
 ): Promise<Omit<ControlPlane, 'stop'>> {
   const credentials = await createCredentials(folder);
   const { authority, admin } = credentials;
@@ -109,8 +111,10 @@ async function configure(
     command: binaries.etcd,
     args: etcdFlags(folder, etcdUrl, peerUrl),
     cwd: folder,
-    // etcd treats every `ETCD_*` variable as a flag.
-    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_'))),
+    env: {
+      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_'))),
+      ...etcdEnv,
+    },
     // etcd 3.4, which conda-forge has, does not serve `/readyz`.
     isReady: () => answersOk(`${etcdUrl}/health`, credentials),
   });

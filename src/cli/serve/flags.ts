@@ -69,7 +69,9 @@ Examples:
   lockwarden start                      run a short demo on an embedded kube-apiserver, and keep it running
   lockwarden start --once               exit after the demo, with 0 only if every step succeeded
   lockwarden start --kubeconfig F --webhook-url https://10.0.0.7:9443
-                                        guard that cluster`;
+                                        guard that cluster
+
+The embedded cluster is always guarded with the demo’s own settings. The flags of \`serve\` apply only with --kubeconfig.`;
 
 export function addServing(program: CliCommand): void {
   withServeFlags(program.command('serve'))

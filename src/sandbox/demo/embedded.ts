@@ -41,7 +41,9 @@ const candidateNames = ['orders-0', 'orders-1', 'orders-2', 'orders-3'];
  */
 export async function runDemo(options: DemoOptions): Promise<void> {
   const binaries = await ensureBinaries(options).finally(options.progress.done);
-  const plane = await startControlPlane({ binaries });
+  // As kubeadm sets it. Otherwise the watches of resources that never change get no bookmarks, and are reported as silent.
+  const etcdEnv = { ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL: '5s' };
+  const plane = await startControlPlane({ binaries, etcdEnv });
   const admin = cluster.connect(plane.kubeconfig);
   try {
     await cluster.createObjects(admin);
