@@ -191,3 +191,8 @@ const transportSentences: Readonly<Partial<Record<string, string>>> = {
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: untrusted,
   ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another host name',
 };
+
+/** Whether a request got no definite answer. A write may have been stored all the same. */
+export function isUnanswered(error: unknown): error is KubeError {
+  return error instanceof KubeError && ['unreachable', 'timeout', 'server-error'].includes(error.kind);
+}

@@ -1,5 +1,5 @@
 /** Carries out a release, reports it, and checks afterwards that the holder stays dead. */
-import { isKind, KubeError, type KubeErrorKind } from '../api-server/errors.ts';
+import { isKind, isUnanswered } from '../api-server/errors.ts';
 import type { EventContent } from '../api-server/event.ts';
 import type { Sleep } from '../api-server/ports.ts';
 import type { PodRef } from '../core/facts.ts';
@@ -39,9 +39,6 @@ interface Parts {
   readonly plan: (holding: Holding) => Step;
 }
 
-/** After these errors, a write may have been stored all the same. */
-const unanswered: readonly KubeErrorKind[] = ['unreachable', 'timeout', 'server-error'];
-const passing: readonly KubeErrorKind[] = [...unanswered, 'throttled'];
 /** LIMIT: one attempt a second for a lease of fifteen seconds, and no more attempts for a longer one. */
 const attemptsMax = 15;
 const retryMs = 1_000;
@@ -69,7 +66,7 @@ export class Releaser {
       if (isKind(error, 'conflict')) {
         holding.outdated = version;
         count('conflict');
-      } else if (error instanceof KubeError && passing.includes(error.kind)) {
+      } else if (isUnanswered(error) || isKind(error, 'throttled')) {
         holding.why = error.message;
         // The holder's renewals may have failed in the same way.
         holding.evidence = { ...holding.evidence, hearing: null };
@@ -102,7 +99,7 @@ export class Releaser {
     }
     // The watch may show the release before the answer arrives, so the request must outlive `signal`, and the pod is noted before.
     await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
-      if (error instanceof KubeError && unanswered.includes(error.kind))
+      if (isUnanswered(error))
         logger.warn(
           { ...this.#logFields(holding, pod), proof: ground, reason: error.message },
           'release of a lock not confirmed',

@@ -1,6 +1,6 @@
 /** The requests that a replica makes about a lock whose renewals have stopped. All of them only read. */
 import { answerBytesMax, type KubeClient } from '../api-server/client.ts';
-import { KubeError } from '../api-server/errors.ts';
+import { isUnanswered, KubeError } from '../api-server/errors.ts';
 import { jsonLines } from '../api-server/json-lines.ts';
 import type { Sleep } from '../api-server/ports.ts';
 import { acceptFor, scopedToNamespace } from '../api-server/resource.ts';
@@ -38,7 +38,7 @@ export class IncidentLookups {
       return true;
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      return ['unreachable', 'timeout', 'server-error'].includes(error.kind) ? false : null;
+      return isUnanswered(error) ? false : null;
     }
   }
 

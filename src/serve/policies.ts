@@ -33,6 +33,8 @@ export interface WatchedPolicy {
   offeredGeneration?: number;
   /** Refusals by this replica that are not yet written to the status. */
   unwrittenRejections: number;
+  /** A write of the status that got no answer: how many refusals it added, and their total. */
+  unconfirmed?: { readonly added: number; readonly total: number } | undefined;
 }
 
 /** LIMIT: a policy must take effect within two seconds, and a list of five thousand should count as one change. */

@@ -3,10 +3,10 @@
  * admission path, and a late status does no harm.
  *
  * The leader writes the whole status. Only the refusing replica knows about a refusal, so each replica adds its own to the stored count.
- * Every write is a compare-and-swap, so no refusal is lost or counted twice.
+ * Every write is a compare-and-swap, so no refusal is counted twice. Some may be lost while writes get no answer.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isKind } from '../api-server/errors.ts';
+import { isKind, isUnanswered } from '../api-server/errors.ts';
 import { describeCounts, noLocks, protectionOrder, type Guard } from '../judge/protection.ts';
 import { objectAt } from '../locks/json.ts';
 import { secondTime } from '../api-server/times.ts';
@@ -164,6 +164,7 @@ export class PolicyStatusWriter {
     const name = describePolicy(policy.ref);
     const watched = this.#sources.policies.watched.get(name);
     if (watched === undefined) return;
+    confirmRejections(watched);
     const { latest, unwrittenRejections } = watched;
     const isUnsaved = hasUnsavedVersion(policy, watched, coverage !== null);
     if (coverage === null && unwrittenRejections === 0 && !isUnsaved) return;
@@ -191,7 +192,11 @@ export class PolicyStatusWriter {
       if (lastValid !== undefined) watched.offeredGeneration = lastValid.generation;
       // Refusals that came during the write remain for the next one.
       watched.unwrittenRejections -= unwrittenRejections;
+      watched.unconfirmed = undefined;
     } catch (error) {
+      // After several such writes, the lowest total stands for all of them.
+      if (isUnanswered(error) && unwrittenRejections > 0)
+        watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
       // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next run tries again.
       if (isKind(error, 'conflict') || isKind(error, 'not-found')) return;
       logger.warn({ policy: name, reason: messageOf(error) }, 'status of lock policy not written');
@@ -221,6 +226,15 @@ export class PolicyStatusWriter {
     const comebacks = { refused, unknown, missingAccounts: checks.missingAccountsOf(inForce) };
     return { comebacks: restricts(inForce) ? comebacks : undefined, mistakes: checks.mistakesIn(inForce) };
   }
+}
+
+/** A write without an answer was stored if its total has appeared. Adding its refusals again would cause the next write, and so on. */
+function confirmRejections(watched: WatchedPolicy): void {
+  const { latest, unconfirmed } = watched;
+  const stored = objectAt(latest.object, 'status')['rejections'];
+  if (unconfirmed === undefined || typeof stored !== 'number' || stored < unconfirmed.total) return;
+  watched.unwrittenRejections -= unconfirmed.added;
+  watched.unconfirmed = undefined;
 }
 
 /** Whether `status.lastValid` needs to be written. A follower does so only if it is alone in having seen the last valid version. */

@@ -99,6 +99,22 @@ describe('the status writer', () => {
     expect(statusWritten()).toMatchObject({ rejections: 44, locksMatched: 1 });
   });
 
+  it.each([
+    ['was stored', 41],
+    ['was lost', 40],
+  ])('counts a refusal once if a write without an answer %s', async (_, stored) => {
+    leadership.leads = false;
+    observe({ rejections: 40 });
+    policies.countRejection(name);
+    refusal = new KubeError('server-error', 'etcdserver: request timed out');
+    await writer.refresh();
+    refusal = null;
+    observe({ rejections: stored }, '8');
+    policies.countRejection(name);
+    await writer.refresh();
+    expect(statusWritten()).toEqual({ rejections: 42 });
+  });
+
   it('writes only refusals on a follower', async () => {
     leadership.leads = false;
     await writer.refresh();
