@@ -8,6 +8,7 @@ import type { Attempt } from './api-server/api-server.ts';
 import type { Actor, Cluster } from './cluster.ts';
 import { readingOf, type Reading } from './dialects.ts';
 import { Ledger, type Commitment } from './ledger.ts';
+import type { Replica } from './replica.ts';
 import type { Workload } from './workload.ts';
 
 interface Write {
@@ -31,6 +32,7 @@ export class Invariants {
   /** When something last changed the CA bundle behind lockwarden's back. */
   trustEditedAt = -Infinity;
   restoredAt = -Infinity;
+  secretDeletedAt = -Infinity;
   /** The last jump of the API server's clock. */
   clockJump = { at: -Infinity, ms: 0 };
   readonly #cluster: Cluster;
@@ -74,10 +76,13 @@ export class Invariants {
     for (const ledger of this.#ledgers.values()) ledger.tampered();
   }
 
-  untrusted(replica: string, why: string): void {
+  untrusted({ name, process }: Replica, why: string): void {
     const { protection, trace } = this.#cluster;
-    if (protection.calmAt > this.trustEditedAt)
-      trace.fail('every served certificate is trusted', `${replica}: ${why}`);
+    // A lost CA is dropped once the live replicas have a new leaf. One that was out of reach still has the old one (docs/certificates.md).
+    const wasLeftBehind =
+      protection.calmAt <= this.secretDeletedAt && process.troubledAt >= this.secretDeletedAt;
+    if (protection.calmAt > this.trustEditedAt && !wasLeftBehind)
+      trace.fail('every served certificate is trusted', `${name}: ${why}`);
   }
 
   #ledgerOf(lock: string): Ledger {

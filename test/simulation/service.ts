@@ -68,7 +68,8 @@ export class Service {
   }
 
   /** Why the handshake fails, or null. */
-  #shakeHands({ certPem, name }: Replica, webhook: JsonObject): string | null {
+  #shakeHands(replica: Replica, webhook: JsonObject): string | null {
+    const { certPem } = replica;
     if (certPem === null) return 'EOF';
     const bundle = textAt(webhook, 'clientConfig', 'caBundle');
     const key = certPem + bundle;
@@ -78,7 +79,7 @@ export class Service {
     if (validities.some(([fromMs, untilMs]) => fromMs <= nowMs && nowMs <= untilMs)) return null;
     const why =
       validities.length === 0 ? 'certificate signed by unknown authority' : 'certificate has expired';
-    this.#cluster.invariants.untrusted(name, why);
+    this.#cluster.invariants.untrusted(replica, why);
     return `tls: failed to verify certificate: x509: ${why}`;
   }
 }
