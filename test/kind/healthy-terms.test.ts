@@ -1,6 +1,6 @@
 /**
- * `ReleaseSilent` with unmodified client-go leaders behind fences. Each leader renews on time and then steps down, so no lock may be
- * released. `LOCKWARDEN_TERMS` sets the number of terms: 100 take about five minutes.
+ * `ReleaseSilent` with unmodified client-go leaders behind fences. Each leader renews on time until its pod is deleted, so its lock must not
+ * be released before that. `LOCKWARDEN_TERMS` sets the number of terms: 100 take about five minutes.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -99,6 +99,7 @@ test(
   async () => {
     const startedAt = new Date();
     const interrupted: string[] = [];
+    const deletedAt = new Map<string, Date>();
     let begun = 0;
     const lead = async (lock: string): Promise<string> => {
       let holder = await nextHolder(lock, '');
@@ -106,25 +107,39 @@ test(
         begun += 1;
         await sleep(termMs);
         if ((await holderOf(cluster, namespace, lock)) !== holder) interrupted.push(holder);
+        deletedAt.set(holder, new Date());
         await cluster.client.request({ method: 'DELETE', path: podPath(holder) });
         holder = await nextHolder(lock, holder);
       }
       return holder;
     };
     const [holder = ''] = await Promise.all(locks.map(lead));
-    expect({ interrupted, releases: await releases(startedAt) }).toEqual({ interrupted: [], releases: [] });
+    // client-go tries only once to step down. If that fails, the process ends as the holder, and its lock is rightly released.
+    const released = await releases(startedAt);
+    const wrong = released.filter(
+      (line) => new Date(textAt(line, 'time')) < (deletedAt.get(textAt(line, 'holder')) ?? new Date()),
+    );
+    const refused = (await cluster.rejections()).filter((line) => line['namespace'] === namespace);
+    expect({ interrupted, wrong, refused }, JSON.stringify([...wrong, ...refused])).toEqual({
+      interrupted: [],
+      wrong: [],
+      refused: [],
+    });
+    const frozenAfter = new Date();
 
     // The same set-up does release, so the terms above were not spared by a missing right or fence.
     await sleep(2 * termMs);
     await freeze(holder);
     await vi.waitFor(
-      async () => expect(await releases(startedAt)).toMatchObject([{ holder, proof: 'Silent' }]),
+      async () => expect(await releases(frozenAfter)).toMatchObject([{ holder, proof: 'Silent' }]),
       {
         ...polling,
         timeout: 30_000,
       },
     );
-    console.log(JSON.stringify({ terms, frozen: await releases(startedAt) }));
+    console.log(
+      JSON.stringify({ terms, releasedAfterDeletion: released, frozen: await releases(frozenAfter) }),
+    );
   },
   // LIMIT: a term and the start of a pod take up to a minute on a busy machine.
   180_000 + (terms / locks.length) * 60_000,
