@@ -65,7 +65,13 @@ export class SuspensionWatch {
   }
 
   #report(suspension: Suspension | null): void {
-    const { config, metrics, logger } = this.#context;
+    const { config, metrics, logger, readiness } = this.#context;
+    // A replica whose watch is interrupted learns late of the end, so each says what it acts on.
+    readiness.setDetail(
+      'suspension',
+      suspension === null,
+      suspension === null ? 'ended' : 'nothing is refused',
+    );
     this.#events.record(suspensionEvent(config.namespace, suspension));
     metrics.protection.suspension.reset();
     if (suspension === null) {
