@@ -27,20 +27,26 @@ export async function* inStorageOrder(
 }
 
 /** Two backends may log one request at different levels. The copy with less content would make the state of its lock unknown. */
-class Copies extends Map<string, { readonly level: unknown; readonly versions: Set<string> }> {
-  /** Events must come with the highest level first. */
+class Copies extends Map<string, { readonly rank: number; readonly versions: Set<string> }> {
+  /** Events must come in the order of their ranks. */
   isRepeated(event: JsonObject): boolean {
     // A client may choose the audit ID, so that alone does not identify a request.
     const key = JSON.stringify([event['auditID'], event['stage'], event['verb'], objectKeyOf(event)]);
-    const first = this.get(key) ?? { level: event['level'], versions: new Set() };
+    const first = this.get(key) ?? { rank: rankOf(event), versions: new Set() };
     this.set(key, first);
-    const isRepeated = first.level !== event['level'] || first.versions.has(versionOf(event));
+    const isRepeated = first.rank !== rankOf(event) || first.versions.has(versionOf(event));
     first.versions.add(versionOf(event));
     return isRepeated;
   }
 }
 
-/** Between events with the same times, the higher level comes first, and then the position in the input decides. */
+/** One digit, which is lower for more content. */
+function rankOf(event: JsonObject): number {
+  const isTruncated = textAt(event, 'annotations', 'audit.k8s.io/truncated') === 'true';
+  return levels.length - (isTruncated ? 0 : levels.indexOf(event['level']));
+}
+
+/** Between events with the same times, the rank decides, and then the position in the input. */
 async function* linesOf(batches: AsyncIterable<readonly JsonObject[]>): AsyncGenerator<readonly string[]> {
   let position = 0;
   for await (const events of batches)
@@ -52,8 +58,7 @@ async function* linesOf(batches: AsyncIterable<readonly JsonObject[]>): AsyncGen
         requestObject: withoutData(requestObject),
         responseObject: withoutData(responseObject),
       };
-      const rank = levels.length - levels.indexOf(event['level']);
-      return `${times} ${rank}${String(position).padStart(12, '0')}${JSON.stringify({ ...event, ...bodies })}`;
+      return `${times} ${rankOf(event)}${String(position).padStart(12, '0')}${JSON.stringify({ ...event, ...bodies })}`;
     });
 }
 

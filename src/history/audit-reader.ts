@@ -176,7 +176,7 @@ export class AuditReader {
 }
 
 const binaryPart =
-  'the log goes on as binary data; give compressed and UTF-16 files one by one, without joining them';
+  'the log goes on as binary data; if a compressed or UTF-16 file was appended, give it by itself, or else remove those lines';
 
 function brokenLine(text: string): string {
   const id = /auditID\W+([\w-]{1,64})/.exec(text)?.[1] ?? '';

@@ -2,6 +2,8 @@
 import { quoted } from '../input/manifests.ts';
 import { numberOf, timeOf } from '../input/spellings.ts';
 import { at, isObject, listAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
+import { leaderAnnotation } from '../locks/annotation.ts';
+import { isLockWrite } from './audit-event.ts';
 
 type Repair = (value: unknown) => unknown;
 
@@ -108,10 +110,14 @@ function levelOf({ requestObject, responseObject }: JsonObject): string {
   return isObject(requestObject) ? 'Request' : 'Metadata';
 }
 
-/** Whether JSON text that cannot be parsed is all that is left of the objects. */
+/** Whether JSON text that cannot be parsed is all that is left of a lock. Large pods and ConfigMaps are often cut, and hide no theft. */
 function hasOnlyCutObjects(given: JsonObject, event: JsonObject): boolean {
   const keys = ['requestObject', 'responseObject'];
-  return keys.some((key) => textAt(given, key).startsWith('{')) && !keys.some((key) => isObject(event[key]));
+  const isLease = textAt(event, 'objectRef', 'resource') === 'leases';
+  const isOfLock = (text: string): boolean =>
+    text.startsWith('{') && (isLease || text.includes(leaderAnnotation));
+  const isCut = keys.some((key) => isOfLock(textAt(given, key))) && !keys.some((key) => isObject(event[key]));
+  return isCut && isLockWrite(event);
 }
 
 /** LIMIT: less than any time zone's distance from UTC, and more than any request takes. */

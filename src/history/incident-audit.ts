@@ -43,6 +43,8 @@ interface Followed {
   writer: Client | null;
   /** The log has no objects, so the writer stands for the holder. */
   isBlind: boolean;
+  /** When the lock was last written without its object in the log; 0: never. */
+  blindMs: number;
   /** The failed requests since the last write. */
   failures: Failure[];
 }
@@ -89,7 +91,7 @@ export class IncidentAudit {
       this.#followed.size === 0 ? 'a lock: check its policy' : 'such a lock: check the name, and -n';
     return [
       isMissing && `the audit log has no request for ${advice}`,
-      followed.some(({ isBlind }) => isBlind) &&
+      followed.some(({ blindMs }) => blindMs > 0) &&
         'the audit log has Leases without their content, so it shows only renewals that failed: log them at the level RequestResponse',
       this.#isFull && 'the audit log has too many incidents, and its end was not read: give a shorter one',
     ].filter((each) => each !== false);
@@ -125,9 +127,9 @@ export class IncidentAudit {
     return { ...this.#evidence, facts: facts.concat(this.#contact.facts()) };
   }
 
-  #lossAtEnd(key: string, { term, failures, isBlind }: Followed): Loss | null {
+  #lossAtEnd(key: string, { term, failures, isBlind, blindMs }: Followed): Loss | null {
     if (term === null) return blockedLoss(key, failures);
-    const vacancy = isBlind ? null : vacancyOf(key, term, this.#lastMs);
+    const vacancy = blindMs >= term.renewedMs ? null : vacancyOf(key, term, this.#lastMs);
     if (vacancy !== null) return vacancy;
     const failingMs = (failures.findLast(({ isHolder }) => isHolder)?.atMs ?? 0) - term.renewedMs;
     return failingMs >= deadlineShare * term.leaseMs ? blinded(endedAs(key, term, 'failing'), isBlind) : null;
@@ -140,6 +142,7 @@ export class IncidentAudit {
       known: null,
       writer: null,
       isBlind: false,
+      blindMs: 0,
       failures: [],
     };
     setNewest(this.#followed, key, followed, locksMax);
@@ -162,6 +165,12 @@ export class IncidentAudit {
       return;
     }
     const isBlind = write.shows === 'nothing';
+    if (isBlind) followed.blindMs = atMs;
+    // Somebody else's write may be a mere label. The next object will show whether the term has ended.
+    if (isBlind && !followed.isBlind && followed.term !== null && !isSameClient(followed.writer, client)) {
+      followed.known = null;
+      return;
+    }
     // Without objects, the writer stands for the holder, so a change of the audit level would look like a change of holder.
     const comparable = isBlind === followed.isBlind ? followed.term : null;
     const { term, loss } = afterWrite(key, comparable, termWriteOf(write, known, followed, client));

@@ -250,6 +250,20 @@ describe('an audit log', () => {
     },
   );
 
+  it.each([10, 60])(
+    'has an incident although another pod wrote at %i s without an object',
+    async (second) => {
+      const events = [
+        ...[0, 2, 4].map((each) => audited(each, 'a', 'update', 'orders', 200)),
+        audited(second, 'b', 'update', 'orders', 200).replace('"Request"', '"Metadata"'),
+        audited(62, 'b', 'update', 'orders', 200),
+      ];
+      const auditLog = [fileOf(events.join('\n'))];
+      expect(await incidentsOf({ auditLog })).toMatchObject([{ holder: 'a' }]);
+      expect((await run({ auditLog })).text).toContain('Leases without their content');
+    },
+  );
+
   it('is refused if none of its events can be read', async () => {
     const undated = lines.join('\n').replaceAll('requestReceivedTimestamp', 'received');
     await expect(run({ auditLog: [fileOf(undated)] })).rejects.toThrow('7 events could not be read');

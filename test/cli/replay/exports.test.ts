@@ -112,6 +112,15 @@ describe('the same events', () => {
     ['from exports that overlap', linesOf(events) + linesOf(events.slice(1))],
     ['before their copies without objects', linesOf([...events, ...events.map(bare)])],
     ['after their copies without objects', linesOf([...events.map(bare), ...events])],
+    [
+      'after their truncated copies',
+      linesOf(
+        events.flatMap((event) => [
+          { ...bare(event), level: 'RequestResponse', annotations: { 'audit.k8s.io/truncated': 'true' } },
+          event,
+        ]),
+      ),
+    ],
     ['around the zeros that a rotation leaves', `${ofServer(0)}${'\0'.repeat(99)}\n${ofServer(1)}`],
     ['with numbers as text', withValues((value) => (typeof value === 'number' ? String(value) : value))],
     [
@@ -217,6 +226,12 @@ describe('a gate', () => {
     await expect(run(input)).rejects.toThrow(why);
     const options = { auditLog: '-', for: '1m', output: 'table', lockwardenNamespace } as const;
     await expect(preflight(options, testIo({ input }))).rejects.toThrow(why);
+  });
+
+  it.each(['pods', 'configmaps'])('does not fail for %s that were cut and are no locks', async (resource) => {
+    const cut = { requestObject: '{"data":{"a', responseObject: '{"data":{"a' };
+    const other = { ...theft, ...cut, objectRef: { resource, namespace: 'team', name: 'large' } };
+    expect(await run(beforeTheft + linesOf([other]))).toMatchObject({ exitCode: 0 });
   });
 
   it('fails if only other namespaces had writes', () =>
