@@ -5,7 +5,7 @@ export type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving
  * States that `/readyz` shows, but that never make the process unready. A broken path from the API server affects all replicas. If they
  * became unready, the Service would lose its endpoints, and an easily fixed bundle or policy would become an outage.
  */
-export type ReadinessDetail = 'election' | 'webhook' | 'canary' | 'watch';
+export type ReadinessDetail = 'election' | 'webhook' | 'canary' | 'watch' | 'suspension';
 
 /** The state of one condition; `why` is a clause that follows its name (`not registered: ...`). */
 export interface ReadinessState {
