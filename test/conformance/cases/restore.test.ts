@@ -23,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => cluster.stop());
 
 const dayMs = 86_400_000;
-const durationS = 4;
+const durationS = 15;
 
 /** An object of the backup, whose holder renewed last `ageMs` ago. */
 function backupOf(lock: TestLock, holderIdentity: string, ageMs = 3 * dayMs, leaseS = durationS): JsonObject {
