@@ -60,6 +60,31 @@ export function living(replicas: readonly Replica[], nowMs: number): readonly Re
   return replicas.filter(({ saidAtMs }) => nowMs - saidAtMs < livesMs);
 }
 
+/** This replica's own reports, by the API server's clock. */
+export interface OwnReports {
+  readonly lastMs: number;
+  /** The latest time in which they were missing. */
+  readonly gap: { readonly fromMs: number; readonly toMs: number } | null;
+}
+
+/** LIMIT: two reports in a row are missing. */
+const gapMs = 11_000;
+
+export function afterReport(before: OwnReports | null, nowMs: number): OwnReports {
+  if (before === null || nowMs - before.lastMs < gapMs) return { lastMs: nowMs, gap: before?.gap ?? null };
+  return { lastMs: nowMs, gap: { fromMs: judgedAtMs(before, before.lastMs), toMs: nowMs } };
+}
+
+/**
+ * The time by which to judge who lives. While this replica could not report, the others probably could not either, as in an outage of the
+ * API server. So those that lived before it count until they have had the time to report again.
+ */
+export function judgedAtMs(own: OwnReports | null, nowMs: number): number {
+  if (own === null) return nowMs;
+  const { gap } = afterReport(own, nowMs);
+  return gap !== null && nowMs - gap.toMs < livesMs ? gap.fromMs : nowMs;
+}
+
 /** LIMIT: two reports. A due time is based on an estimate of the API server's time, so it drifts by milliseconds each second. */
 const sameMs = 10_000;
 

@@ -7,7 +7,16 @@ import { abortAfter } from '../api-server/ports.ts';
 import { messageOf } from '../errors.ts';
 import type { Context } from './context.ts';
 import type { Leadership } from './leadership.ts';
-import { living, presenceName, readReplicas, type Replica, type ReplicaState } from './presence.ts';
+import {
+  afterReport,
+  judgedAtMs,
+  living,
+  presenceName,
+  readReplicas,
+  type OwnReports,
+  type Replica,
+  type ReplicaState,
+} from './presence.ts';
 
 /** Lines by the name of the replica; null removes one. */
 type Lines = Readonly<Record<string, string | null>>;
@@ -30,6 +39,7 @@ export class Roster {
   readonly #loop: Loop;
   #state: ReplicaState | null = null;
   #parsed: { readonly object: JsonObject | null; readonly replicas: readonly Replica[] } | null = null;
+  #reports: OwnReports | null = null;
   #isLeaving = false;
   /** Whether the current failure was already logged. */
   #isFailing = false;
@@ -47,7 +57,10 @@ export class Roster {
     this.#loop = new Loop({
       check: async (signal) => {
         const line = this.#line();
-        if (line !== null) await this.#write({ [this.#name]: line }, signal);
+        if (line !== null) {
+          await this.#write({ [this.#name]: line }, signal);
+          this.#reports = afterReport(this.#reports, this.#nowMs);
+        }
         this.#isFailing = false;
         return intervalMs;
       },
@@ -93,7 +106,7 @@ export class Roster {
 
   /** The live replicas, including this one. */
   living(): readonly Replica[] {
-    if (!this.#context.isStandalone) return living(this.#replicas, this.#nowMs);
+    if (!this.#context.isStandalone) return living(this.#replicas, judgedAtMs(this.#reports, this.#nowMs));
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
