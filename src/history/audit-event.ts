@@ -49,6 +49,11 @@ export function isLockWrite(event: JsonObject): boolean {
   return kindOf(event) !== null && verbs.includes(textAt(event, 'verb'));
 }
 
+/** Whether the API server has left out the objects, because the event was too large. */
+export function isTruncated(event: JsonObject): boolean {
+  return at(event, 'annotations', 'audit.k8s.io/truncated') === 'true';
+}
+
 /** `event` must be as an API server writes it. `AuditReader` makes it so. */
 export function readAuditEvent(event: JsonObject): readonly LoggedWrite[] | SkipReason {
   const kind = kindOf(event);
@@ -89,7 +94,7 @@ function failureOf(event: JsonObject, status: number): SkipReason {
 /** The objects that an event shows. If it has none that can be used, returns a description of its audit level. */
 function contentsOf(event: JsonObject, kind: LockKind, isCreate: boolean): readonly Content[] | string {
   const level = textAt(event, 'level');
-  if (at(event, 'annotations', 'audit.k8s.io/truncated') === 'true') return 'truncated';
+  if (isTruncated(event)) return 'truncated';
   if (level === 'Request') return fromRequest(event, kind, isCreate) ?? level;
   if (level !== 'RequestResponse') return level;
   return fromResponse(event, kind) ?? fromRequest(event, kind, isCreate) ?? `${level} without the object`;

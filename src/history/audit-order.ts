@@ -1,6 +1,7 @@
 /** Puts audit events into the order in which their writes were stored, and drops repeated ones. */
 import { sortLines } from '../input/sort-lines.ts';
 import { isObject, listAt, textAt, type JsonObject } from '../locks/json.ts';
+import { isTruncated } from './audit-event.ts';
 import { levels } from './audit-repair.ts';
 
 /** LIMIT: more than the clocks of API servers differ by, and than an answer is delayed after its write. */
@@ -42,8 +43,7 @@ class Copies extends Map<string, { readonly rank: number; readonly versions: Set
 
 /** One digit, which is lower for more content. */
 function rankOf(event: JsonObject): number {
-  const isTruncated = textAt(event, 'annotations', 'audit.k8s.io/truncated') === 'true';
-  return levels.length - (isTruncated ? 0 : levels.indexOf(event['level']));
+  return levels.length - (isTruncated(event) ? 0 : levels.indexOf(event['level']));
 }
 
 /** Between events with the same times, the rank decides, and then the position in the input. */
