@@ -9,7 +9,7 @@ export function addEvent(evidence: Evidence, event: unknown): void {
   const [kind = '', namespace = '', name = ''] = ['kind', 'namespace', 'name'].map((key) =>
     textAt(event, 'involvedObject', key),
   );
-  // Whoever may write Events in one namespace must not be able to make up incidents in another.
+  // A user who may write Events in one namespace must not be able to make up incidents in another.
   if (namespace !== textAt(event, 'metadata', 'namespace')) return;
   const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
   const observed = parseObserved(parseJson(textAt(event, 'metadata', 'annotations', incidentAnnotation)));

@@ -1,5 +1,5 @@
 /**
- * What a diagnosis is made from. A loss is the end of one holder's term, and a fact is something that happened around it. Logs, audit logs,
+ * The evidence for a diagnosis. A loss is the end of one holder's term, and a fact is something that happened around it. Logs, audit logs,
  * the cluster and the replicas all produce these, so one classification serves them all.
  *
  * The types are schemas, because replicas write losses and facts into their log, from which they are read again as untrusted input.

@@ -26,7 +26,7 @@ export interface FenceHolder {
 
 export function fenceHolderOf({ record, requester }: Holding): FenceHolder {
   const identity = record.holder ?? '';
-  // Whoever appoints a holder is not the holder.
+  // A pod that appoints a holder is not the holder.
   const isOwn = requester?.pod != null && isIdentityOf(requester.pod.name, identity);
   return { identity, username: isOwn ? requester.username : null };
 }

@@ -1,5 +1,5 @@
 /**
- * What the theft of a lock would meet right now. Pure.
+ * The protection that a lock has against theft right now. Pure.
  *
  * INVARIANT: every report of protection comes from here: `status`, `explain`, `locks`, the page, the metrics and the conditions of policies.
  */

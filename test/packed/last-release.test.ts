@@ -1,5 +1,5 @@
 /**
- * What users made for the last release gives the same results with this checkout: its policies and suites, an audit log, and a program
+ * Files written for the last release give the same results with this checkout: its policies and suites, an audit log, and a program
  * that uses the elector. Exit codes must be equal, and every value must still be there. Sentences may differ, and keys may be added.
  */
 import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
