@@ -114,7 +114,7 @@ export class CliCommand extends Command {
     if (this.#ownNamespace === null) return;
     const { key, readsCluster } = this.#ownNamespace;
     if (this.getOptionValueSource(key) !== 'default' || !readsCluster(this.given())) return;
-    const { ownNamespaceFor } = await import('./cluster/own-namespace.ts');
+    const { ownNamespaceFor } = await import('../inspect/cluster/own-namespace.ts');
     const found = await ownNamespaceFor(this.opts());
     if (found !== null) this.setOptionValueWithSource(key, found, 'implied');
   }

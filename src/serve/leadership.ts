@@ -6,10 +6,8 @@ import type { EventRecorder } from '../api-server/event-recorder.ts';
 import type { ElectionConfig } from '../config.ts';
 import { Elector, leaseLock, type Term } from '../election/elector.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
+import { electionName } from '../stored/names.ts';
 import type { Context } from './context.ts';
-
-/** Name of the election, and of its Lease in lockwarden's namespace. */
-export const electionName = 'lockwarden';
 
 /** LIMIT: the usual retry period, so a replica that lost the Lease rejoins the election without extra delay. */
 const rejoinMs = 2_000;

@@ -4,22 +4,16 @@
  * ConfigMaps and Endpoints are watched as metadata only, and dropped as they are parsed unless they carry the lock annotation: their data
  * never reaches this process.
  */
+import { lockResources } from '../api-server/lock-resources.ts';
 import type { Logger } from '../api-server/ports.ts';
 import { scopedToNamespace, type WatchedObject, type WatchedResource } from '../api-server/resource.ts';
 import { Watch, type WatchSink } from '../api-server/watch.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef } from '../core/lock.ts';
 import { isNeighbour, neighbourAdvice } from '../core/neighbours.ts';
 import { parseVersion } from '../core/resource-version.ts';
-import { carriesRecord } from '../locks/annotation.ts';
 import { readLock } from '../locks/registry.ts';
 import { nodeNamespace } from '../policy/built-in.ts';
 import type { Context } from './context.ts';
-
-export const lockResources: Readonly<Record<LockKind, WatchedResource>> = {
-  Lease: { path: '/apis/coordination.k8s.io/v1/leases' },
-  ConfigMap: { path: '/api/v1/configmaps', metadataOnly: true, passes: carriesRecord },
-  Endpoints: { path: '/api/v1/endpoints', metadataOnly: true, passes: carriesRecord },
-};
 
 /** The name of a watch in logs and metrics. */
 type WatchName = LockKind | 'NodeLease';

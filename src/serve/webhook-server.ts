@@ -9,7 +9,7 @@ import { requestLimits } from '../webhook/limits.ts';
 import type { DecisionReporter } from '../records/decision-reporter.ts';
 import type { PolicyStore } from '../policy/store.ts';
 import type { Context } from './context.ts';
-import type { PolicyChecks } from './policy-checks.ts';
+import type { PolicyChecks } from './policies/policy-checks.ts';
 import { createHttpsListener, type WebhookListener } from './platform.ts';
 
 /** The listener; without a certificate until the first `reload`. */

@@ -10,11 +10,11 @@ import { fenceObjects } from '../../src/fence/objects.ts';
 import { parseFence } from '../../src/fence/parse.ts';
 import { labelledEnforcement } from '../../src/policy/built-in.ts';
 import type { Labels } from '../../src/policy/selector.ts';
-import { readLine } from '../../src/serve/fact-entry.ts';
+import { readLine } from '../../src/stored/fact-entry.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { parsePolicy } from '../../src/policy/policy.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
-import { readReplicas } from '../../src/serve/presence.ts';
+import { readReplicas } from '../../src/stored/presence.ts';
 import { files, read } from '../style/tree.ts';
 import { releases } from '../support/releases.ts';
 

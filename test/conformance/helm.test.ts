@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { findOwnNamespace } from '../../src/cli/cluster/own-namespace.ts';
+import { findOwnNamespace } from '../../src/inspect/cluster/own-namespace.ts';
 import { listAt, textAt } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { helm } from '../../tools/helm.ts';

@@ -15,7 +15,7 @@ import { createKubeClient, type KubeClient } from '../../src/api-server/client.t
 import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
-import { presenceName } from '../../src/serve/presence.ts';
+import { presenceName } from '../../src/stored/presence.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
 import {
   failureOf,

@@ -1,7 +1,7 @@
 /** `lockwarden release` on a real API server: what it frees and what it leaves alone, with lockwarden and without. */
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import { findOlderKind } from '../../src/cli/cluster/one-lock.ts';
+import { findOlderKind } from '../../src/inspect/cluster/one-lock.ts';
 import { explain } from '../../src/cli/explain/explain.ts';
 import { release, type ReleaseOptions } from '../../src/cli/release/release.ts';
 import { systemClock } from '../../src/clock.ts';

@@ -9,7 +9,7 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { objectAt, textAt } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import type { Elector } from '../../src/sandbox/demo/elector.ts';
-import { factsSelector } from '../../src/serve/fact-shard.ts';
+import { factsSelector } from '../../src/stored/fact-shard.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

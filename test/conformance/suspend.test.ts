@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import type { ClusterStatus } from '../../src/cli/status/report.ts';
+import type { ClusterStatus } from '../../src/inspect/status/report.ts';
 import { listAt, textAt } from '../../src/locks/json.ts';
 import { failureOf, microTime, Namespace } from '../api-server/support/cluster.ts';
 import { allRights, createTestNamespace } from '../support/identities.ts';

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
-import { processReviewIo } from '../../src/cli/review/io.ts';
+import { processReviewIo } from '../../src/cli/shared/review-io.ts';
 import { serveUi } from '../../src/cli/ui/ui.ts';
 import { refusalLine } from '../cli/review/support/log-lines.ts';
 import { startChromium } from '../support/chromium.ts';

@@ -1,6 +1,6 @@
 /** Each claim of protection, made false in turn. test/conformance/suspend.test.ts compares the claims with real thefts. */
 import { describe, expect, it } from 'vitest';
-import { verdictOf } from '../../src/cli/cluster/verdict.ts';
+import { verdictOf } from '../../src/inspect/cluster/verdict.ts';
 import type { LockRecord, LockRef } from '../../src/core/lock.ts';
 import { LockStore } from '../../src/history/lock-store.ts';
 import {

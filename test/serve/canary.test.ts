@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
-import { Canary } from '../../src/serve/canary.ts';
+import { Canary } from '../../src/serve/canary/canary.ts';
 import type { JsonObject } from '../../src/locks/json.ts';
 import { failure, type Asked } from '../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time } from './fixture.ts';

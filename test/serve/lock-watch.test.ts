@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { canaryName } from '../../src/core/canary.ts';
 import { LockMemories } from '../../src/judge/lock-memories.ts';
-import { electionName } from '../../src/serve/leadership.ts';
+import { electionName } from '../../src/stored/names.ts';
 import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
 import { LockWatches } from '../../src/serve/lock-watch.ts';
 import { failure, type Asked } from '../api-server/support/fake-api-server.ts';

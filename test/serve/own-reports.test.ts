@@ -1,6 +1,6 @@
 /** An outage that silences all replicas must not make the leader take the others for dead, and drop the CA that they still need. */
 import { expect, it } from 'vitest';
-import { afterReport, judgedAtMs, type OwnReports } from '../../src/serve/presence.ts';
+import { afterReport, judgedAtMs, type OwnReports } from '../../src/stored/presence.ts';
 
 it.each<[string, readonly number[], number, number]>([
   ['now, before the first report', [], 50, 50],

@@ -5,9 +5,9 @@ import { emptyRecord, stampsAt, type LockState, type Requester } from '../../src
 import type { AdmissionRequest } from '../../src/judge/review.ts';
 import { listAt, textAt } from '../../src/locks/json.ts';
 import { LockWatches } from '../../src/serve/lock-watch.ts';
-import { Policies } from '../../src/serve/policies.ts';
-import { PolicyChecks } from '../../src/serve/policy-checks.ts';
-import { PolicyStatusWriter } from '../../src/serve/policy-status.ts';
+import { Policies } from '../../src/serve/policies/policies.ts';
+import { PolicyChecks } from '../../src/serve/policies/policy-checks.ts';
+import { PolicyStatusWriter } from '../../src/serve/policies/policy-status.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { cluster, lock, team } from '../policy/policies.ts';
 import { context, server, time } from './fixture.ts';

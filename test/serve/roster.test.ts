@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { presenceName, type ReplicaState } from '../../src/serve/presence.ts';
-import { Roster } from '../../src/serve/roster.ts';
+import { presenceName, type ReplicaState } from '../../src/stored/presence.ts';
+import { Roster } from '../../src/serve/certificates/roster.ts';
 import { failure, type Asked } from '../api-server/support/fake-api-server.ts';
 import { configure, context, logger, server, standalone, time } from './fixture.ts';
 

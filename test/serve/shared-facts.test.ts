@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { LockRef } from '../../src/core/lock.ts';
 import type { LockFacts } from '../../src/core/shared-facts.ts';
-import { lineOf } from '../../src/serve/fact-entry.ts';
-import { shardOf } from '../../src/serve/fact-shard.ts';
-import { SharedFacts } from '../../src/serve/shared-facts.ts';
+import { lineOf } from '../../src/stored/fact-entry.ts';
+import { shardOf } from '../../src/stored/fact-shard.ts';
+import { SharedFacts } from '../../src/serve/facts/shared-facts.ts';
 import { objectAt, textAt } from '../../src/locks/json.ts';
 import { failure, type Asked } from '../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time } from './fixture.ts';

@@ -6,7 +6,7 @@ import { authoritySecretName, rotateAnnotation } from '../../src/certificates/se
 import { suspensionObject } from '../../src/judge/suspension.ts';
 import { listAt, objectAt } from '../../src/locks/json.ts';
 import { secondTime } from '../../src/locks/recorded-time.ts';
-import { electionName } from '../../src/serve/leadership.ts';
+import { electionName } from '../../src/stored/names.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { failure } from './api-server/status.ts';
 import type { Cluster } from './cluster.ts';

@@ -18,10 +18,12 @@ const shared = [
   'records',
   'diagnosis',
 ];
-const inCluster = ['certificates', 'config', 'metrics', 'stand-in', 'webhook', 'read-api', 'serve'];
-const onMachine = ['policy-tests', 'history'];
+/** Both wings need these: replicas write what they define, and `inspect` reads it. */
+const installed = ['certificates', 'config', 'metrics', 'stand-in', 'stored'];
+const inCluster = ['webhook', 'read-api', 'serve'];
+const onMachine = ['policy-tests', 'history', 'inspect'];
 const top = ['sandbox', 'cli', 'main'];
-const order = [...pure, ...shared, ...inCluster, ...onMachine, ...top];
+const order = [...pure, ...shared, ...installed, ...inCluster, ...onMachine, ...top];
 
 function allowedFor(name: string): readonly string[] {
   const inside = order.slice(0, order.indexOf(name) + 1);
@@ -41,6 +43,22 @@ describe('the source', () => {
     const inside = allowedFor(part(path));
     const ours = imports(path).filter((each) => each.startsWith('src/'));
     expect(ours.filter((each) => !inside.includes(part(each)))).toEqual([]);
+  });
+
+  it('keeps commands apart, and replicas out of them', () => {
+    const folderOf = (path: string): string => /^src\/cli\/([^/]+)\//.exec(path)?.[1] ?? 'shared';
+    // `start` runs a replica, and shows `diagnose` and `ui` on it. The program only declares each command.
+    const composing = ['src/cli/serve/start.ts', 'src/cli/program.ts'];
+    const crossings = files('src/cli/**/*.ts').flatMap((path) =>
+      imports(path)
+        .filter((next) =>
+          next.startsWith('src/serve/')
+            ? folderOf(path) !== 'serve'
+            : !composing.includes(path) && ![folderOf(path), 'shared'].includes(folderOf(next)),
+        )
+        .map((next) => `${path} -> ${next}`),
+    );
+    expect(crossings).toEqual([]);
   });
 
   it('has no import cycles, not even of types', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { bindingPath } from '../../src/cli/cluster/own-namespace.ts';
+import { bindingPath } from '../../src/inspect/cluster/own-namespace.ts';
 import { deployOptionsOf } from '../../tools/deploy/flags.ts';
 import { chooseNamespace } from '../../tools/deploy/namespace.ts';
 import { clusterPerTest, type Cluster } from '../cli/support/cluster.ts';

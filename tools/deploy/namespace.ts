@@ -1,7 +1,7 @@
 /** Chooses the namespace for `npm run deploy`. */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { findOwnNamespace } from '../../src/cli/cluster/own-namespace.ts';
-import { getObject } from '../../src/cli/cluster/read.ts';
+import { findOwnNamespace } from '../../src/inspect/cluster/own-namespace.ts';
+import { getObject } from '../../src/inspect/cluster/read.ts';
 import { defaultOwnNamespace } from '../../src/cli/command.ts';
 import { usageError } from '../../src/errors.ts';
 import { listAt } from '../../src/locks/json.ts';

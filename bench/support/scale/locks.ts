@@ -14,7 +14,7 @@ import {
   shardOf,
   withFacts,
   type FactsOfLock,
-} from '../../../src/serve/fact-shard.ts';
+} from '../../../src/stored/fact-shard.ts';
 import { ownNamespace } from '../../../test/conformance/support/switch.ts';
 import { microTime, Namespace, withSpec } from '../../../test/api-server/support/cluster.ts';
 import { StoredObject, recordOf } from '../writes.ts';

@@ -1,8 +1,8 @@
 /** `lockwarden certs rotate`: asks the leader for a new leaf or a new CA, and can wait for the result. */
 import { randomUUID } from 'node:crypto';
-import { readInstallation, type Installation } from '../cluster/installation.ts';
-import { factsOf, type CertsFacts } from './facts.ts';
-import { rotationFailed, RotationTracker } from './rotation.ts';
+import { readInstallation, type Installation } from '../../inspect/cluster/installation.ts';
+import { factsOf, type CertsFacts } from '../../inspect/certs/facts.ts';
+import { rotationFailed, RotationTracker } from '../../inspect/certs/rotation.ts';
 import type { RotationRequest } from '../../certificates/plan.ts';
 import { namespaceOf } from '../../config.ts';
 import { LockwardenError } from '../../errors.ts';

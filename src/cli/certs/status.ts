@@ -1,7 +1,7 @@
 /** `lockwarden certs status`: shows the trusted CAs, the served certificates and the next rotation step. Read-only. */
-import { readInstallation } from '../cluster/installation.ts';
-import { factsOf } from './facts.ts';
-import { statusOf } from './report.ts';
+import { readInstallation } from '../../inspect/cluster/installation.ts';
+import { factsOf } from '../../inspect/certs/facts.ts';
+import { statusOf } from '../../inspect/certs/report.ts';
 import { namespaceOf } from '../../config.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { createKubeClient } from '../../api-server/client.ts';

@@ -5,8 +5,8 @@ import { nothing } from '../../print/cells.ts';
 import { Table, type Column } from '../../print/table.ts';
 import { painter } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
-import type { CertsStatus } from './report.ts';
-import { short } from './words.ts';
+import type { CertsStatus } from '../../inspect/certs/report.ts';
+import { short } from '../../inspect/certs/words.ts';
 
 /** LIMIT: the subject of an external certificate can be very long. */
 const textMax = 400;

@@ -17,12 +17,12 @@ import { printable } from '../../print/text.ts';
 import { counted, instant } from '../../print/words.ts';
 import { processIo, type Io } from '../io.ts';
 import { contextNamespace, parseLock } from '../lock-name.ts';
-import { auditEvents, unusable } from '../replay/audit-logs.ts';
-import { parseSince } from '../review/io.ts';
-import { ClusterEvidence } from './cluster.ts';
+import { auditEvents, unusable } from '../shared/audit-logs.ts';
+import { parseSince } from '../shared/review-io.ts';
+import { ClusterEvidence } from '../../inspect/diagnose/cluster.ts';
 import { readsCluster } from './sources.ts';
-import { readLogInto } from './logs.ts';
-import { incidentParagraphs, summaryOf } from './text.ts';
+import { readLogInto } from '../../inspect/diagnose/logs.ts';
+import { incidentParagraphs, summaryOf } from '../shared/incident-text.ts';
 
 /** flags.ts describes each option. */
 export interface DiagnoseOptions {

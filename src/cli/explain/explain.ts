@@ -3,15 +3,15 @@ import { createKubeClient } from '../../api-server/client.ts';
 import { protectionOf } from '../../stand-in/protection.ts';
 import { standInScope } from '../../stand-in/terms.ts';
 import { describeLock } from '../../core/lock.ts';
-import { readGuard } from '../cluster/guard.ts';
-import { readFences } from '../cluster/installation.ts';
-import { findLock } from '../cluster/one-lock.ts';
-import { requirePolicies } from '../cluster/policies.ts';
+import { readGuard } from '../../inspect/cluster/guard.ts';
+import { readFences } from '../../inspect/cluster/installation.ts';
+import { findLock } from '../../inspect/cluster/one-lock.ts';
+import { requirePolicies } from '../../inspect/cluster/policies.ts';
 import { processIo, type Io } from '../io.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
-import { faultsOf } from './cluster-faults.ts';
-import { hindrancesOf } from './early-release.ts';
-import { explanationOf } from './explanation.ts';
+import { faultsOf } from '../../inspect/explain/cluster-faults.ts';
+import { hindrancesOf } from '../../inspect/explain/early-release.ts';
+import { explanationOf } from '../../inspect/explain/explanation.ts';
 import { render, type OutputFormat } from './render.ts';
 
 export interface ExplainOptions extends LockOptions {

@@ -6,7 +6,7 @@ import { describeOutlook } from '../../failover/outlook.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { Table, type Column } from '../../print/table.ts';
 import { printable } from '../../print/text.ts';
-import type { ExplainedRule, ExplainedValue, Explanation } from './explanation.ts';
+import type { ExplainedRule, ExplainedValue, Explanation } from '../../inspect/explain/explanation.ts';
 
 export type OutputFormat = 'table' | DataFormat;
 

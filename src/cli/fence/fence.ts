@@ -4,7 +4,7 @@ import { fenceObjects } from '../../fence/objects.ts';
 import { choiceOf } from '../choice.ts';
 import { fencesOf } from './files.ts';
 import { processIo, type Io } from '../io.ts';
-import { printers } from '../policies/render.ts';
+import { printers } from '../shared/object-printers.ts';
 
 export interface FenceOptions {
   /** Files, folders, or `-` for standard input. */

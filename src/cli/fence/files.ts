@@ -7,7 +7,7 @@ import { readManifests, type SourceFile } from '../../input/manifests.ts';
 import { textAt } from '../../locks/json.ts';
 import { apiGroup, clusterLockPolicy, lockPolicy } from '../../policy/api.ts';
 import { printable } from '../../print/text.ts';
-import { policyFiles } from '../policies/files.ts';
+import { policyFiles } from '../shared/policy-files.ts';
 
 /**
  * Reads the fences in files and folders, in order. Other objects are skipped.

@@ -16,7 +16,7 @@ import { Table } from '../../print/table.ts';
 import { printable } from '../../print/text.ts';
 import { processIo, type Io } from '../io.ts';
 import { fencesOf } from './files.ts';
-import { protectedObjects, type Target } from './protected-object.ts';
+import { protectedObjects, type Target } from '../../inspect/fence/protected-object.ts';
 
 export interface FenceProveOptions {
   readonly files: readonly string[];

@@ -15,8 +15,8 @@ import { printData } from '../../print/data.ts';
 import { printable } from '../../print/text.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
 import { processIo, type Io } from '../io.ts';
-import { auditEvents, unusable } from '../replay/audit-logs.ts';
-import { PodWrites } from './pod-writes.ts';
+import { auditEvents, unusable } from '../shared/audit-logs.ts';
+import { PodWrites } from '../../inspect/fence/pod-writes.ts';
 
 export interface FenceSuggestOptions extends LockOptions {
   /** A file, or `-` for standard input. */

@@ -7,8 +7,8 @@ import type { LockRow } from '../../history/lock-rows.ts';
 import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
 import { contextNamespace } from '../lock-name.ts';
-import { ClusterView } from './cluster-view.ts';
-import { LiveClusterView } from './live-cluster-view.ts';
+import { ClusterView } from '../../inspect/locks/cluster-view.ts';
+import { LiveClusterView } from '../../inspect/locks/live-cluster-view.ts';
 import { LocksPrinter, type PrintOptions } from './table.ts';
 
 export interface LocksOptions extends PrintOptions {

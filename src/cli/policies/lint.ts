@@ -8,7 +8,7 @@ import { printable, withoutCommands } from '../../print/text.ts';
 import { counted } from '../../print/words.ts';
 import { choiceOf } from '../choice.ts';
 import { processIo, type Io } from '../io.ts';
-import { policyFiles } from './files.ts';
+import { policyFiles } from '../shared/policy-files.ts';
 
 export interface LintOptions {
   /** Files, folders, or `-` for standard input. */

@@ -1,7 +1,6 @@
 /** `lockwarden render`: prints the admission policies that stand in for lockwarden, for users who apply them with GitOps. */
 import { LockwardenError, usageError } from '../../errors.ts';
 import { createKubeClient } from '../../api-server/client.ts';
-import type { JsonObject } from '../../locks/json.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { refuseWithoutPolicies } from '../../input/looks-like.ts';
 import { policiesOf } from '../../lint/lint.ts';
@@ -9,12 +8,12 @@ import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { standInObjects } from '../../stand-in/policies.ts';
 import { standInScope } from '../../stand-in/terms.ts';
-import { printData, yaml } from '../../print/data.ts';
 import { printable } from '../../print/text.ts';
 import { choiceOf } from '../choice.ts';
-import { readPolicies } from '../cluster/policies.ts';
+import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { processIo, type Io } from '../io.ts';
-import { policyFiles } from './files.ts';
+import { printers } from '../shared/object-printers.ts';
+import { policyFiles } from '../shared/policy-files.ts';
 
 export interface RenderOptions {
   /** Files, folders, or `-` for standard input. If empty, the cluster's policies are used. */
@@ -67,10 +66,3 @@ async function storeOfCluster({ kubeconfig, context, namespace }: RenderOptions)
     client.close();
   }
 }
-
-/** Formats objects for `kubectl apply -f -`. */
-export const printers: Readonly<Record<'yaml' | 'json', (objects: readonly JsonObject[]) => string>> = {
-  yaml: (objects) =>
-    objects.map((object) => yaml(object, { lineWidth: 110, aliasDuplicateObjects: false })).join('---\n'),
-  json: (items) => printData({ apiVersion: 'v1', kind: 'List', items }, 'json'),
-};

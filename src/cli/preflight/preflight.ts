@@ -15,13 +15,13 @@ import { durationMs } from '../../policy/duration.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { printData } from '../../print/data.ts';
 import { takesColour } from '../../print/terminal.ts';
-import { watchLocks } from '../cluster/locks.ts';
-import { readPolicies } from '../cluster/policies.ts';
+import { watchLocks } from '../../inspect/cluster/locks.ts';
+import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
 import { Progress } from '../progress.ts';
-import { judgeAndDiagnose } from '../diagnose/audit.ts';
-import { briefOf } from '../diagnose/brief.ts';
-import { printLeftOut, refuseUnjudged } from '../replay/audit-logs.ts';
+import { judgeAndDiagnose } from '../shared/audit-incidents.ts';
+import { briefOf } from '../../inspect/diagnose/brief.ts';
+import { printLeftOut, refuseUnjudged } from '../shared/audit-logs.ts';
 import { refuseExisting, writePolicies } from './policy-files.ts';
 import { preflightTable } from './table.ts';
 

@@ -9,9 +9,9 @@ import { countWarnings, type Offence } from '../../history/verdicts.ts';
 import type { PreflightReport } from '../../history/preflight-report.ts';
 import { printable } from '../../print/text.ts';
 import { painter, type Paint } from '../../print/terminal.ts';
-import { lostLeaders } from '../diagnose/text.ts';
-import { shortUsername } from '../review/records/rejections.ts';
-import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../replay/report-text.ts';
+import { lostLeaders } from '../shared/incident-text.ts';
+import { shortUsername } from '../../inspect/review/rejections.ts';
+import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
 
 /** A `wide` table also has the unguarded locks, and more columns. */
 export function preflightTable(report: PreflightReport, wide: boolean, colour: boolean): string {

@@ -8,10 +8,16 @@ import { describeLock, type LockRef } from '../../core/lock.ts';
 import { usageError } from '../../errors.ts';
 import { printData } from '../../print/data.ts';
 import { printable } from '../../print/text.ts';
-import { findLock, type FoundLock } from '../cluster/one-lock.ts';
+import { findLock, type FoundLock } from '../../inspect/cluster/one-lock.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
-import { describeHolding, holdingOf, whyChanged, whyHeld, type Holding } from './holding.ts';
+import {
+  describeHolding,
+  holdingOf,
+  whyChanged,
+  whyHeld,
+  type Holding,
+} from '../../inspect/release/holding.ts';
 import { writeEvent, writeLock, type HeldLock, type Release } from './write.ts';
 
 export interface ReleaseOptions extends LockOptions {

@@ -14,11 +14,11 @@ import { History } from '../../history/history.ts';
 import { replayReport } from '../../history/replay-report.ts';
 import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
-import { policyFiles } from '../policies/files.ts';
-import { judgeAndDiagnose } from '../diagnose/audit.ts';
-import { printLeftOut, refuseUnjudged } from './audit-logs.ts';
+import { policyFiles } from '../shared/policy-files.ts';
+import { judgeAndDiagnose } from '../shared/audit-incidents.ts';
+import { printLeftOut, refuseUnjudged } from '../shared/audit-logs.ts';
 import { logLine, renderReplay } from './table.ts';
-import type { ReviewFormat } from '../review/table.ts';
+import type { ReviewFormat } from '../shared/rejection-table.ts';
 import { takesColour } from '../../print/terminal.ts';
 
 export interface ReplayOptions {

@@ -5,15 +5,21 @@ import { Table, type Column } from '../../print/table.ts';
 import { notJudgedReasons } from '../../history/caveats.ts';
 import type { ReplayReport } from '../../history/replay-report.ts';
 import type { PastRecord } from '../../history/past-records.ts';
-import { lostLeaders } from '../diagnose/text.ts';
-import type { Rejection } from '../review/records/entry.ts';
-import { outcomeOf, writerOf } from '../review/records/rejections.ts';
+import { lostLeaders } from '../shared/incident-text.ts';
+import type { Rejection } from '../../inspect/review/entry.ts';
+import { outcomeOf, writerOf } from '../../inspect/review/rejections.ts';
 import { recordMessages } from '../../records/record.ts';
 import { printable } from '../../print/text.ts';
 import { cellMax, nothing } from '../../print/cells.ts';
-import { bounds, lockCell, outcomeStyle, renderRejections, type ReviewFormat } from '../review/table.ts';
+import {
+  bounds,
+  lockCell,
+  outcomeStyle,
+  renderRejections,
+  type ReviewFormat,
+} from '../shared/rejection-table.ts';
 import { painter } from '../../print/terminal.ts';
-import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from './report-text.ts';
+import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
 
 type NotJudged = ReplayReport['notJudged'];
 

@@ -1,5 +1,6 @@
 /** The arguments and flags of `lockwarden review`. */
 import type { CliCommand } from '../command.ts';
+import { withLive } from '../shared/live-flags.ts';
 
 export function addReview(program: CliCommand): void {
   const review = withLive(withSources(program.command('review')))
@@ -42,19 +43,6 @@ function withSources(command: CliCommand): CliCommand {
     .option('--since <duration>', 'only entries newer than this: 30m, 12h, 7d')
     .clusterFlags('with --cluster: ')
     .lockwardenNamespaceFlag('with --cluster: ', ({ cluster, live }) => cluster === true || live === true);
-}
-
-export function withLive(command: CliCommand): CliCommand {
-  return command
-    .optionsGroup('With --live:')
-    .option('--live', 'use the read API of the replicas instead of logs', false)
-    .option('--service-account <name>', 'authenticate as this ServiceAccount: NAME (in -n) or NAMESPACE/NAME')
-    .option('--token-file <file>', 'a token for the audience `lockwarden-review` instead')
-    .option('--server <url>', 'https://HOST:PORT of the read API, instead of a port-forward to each replica')
-    .option('--server-name <name>', 'the name that the certificate has to have')
-    .option('--ca-file <file>', 'the CAs to trust, instead of those in the webhook configuration')
-    .option('--read-port <port>', 'the port of pods that have none named `review`; by default 9444')
-    .optionsGroup('Options:');
 }
 
 const exitCodes =

@@ -7,13 +7,18 @@ import { takesColour } from '../../print/terminal.ts';
 import { counted } from '../../print/words.ts';
 import { setNewest } from '../../records/lru.ts';
 import { lockOrName } from '../lock-name.ts';
-import { processReviewIo, startTimeOf, type ReviewIo, type ReviewSourceOptions } from './io.ts';
-import { clauses } from './records/clauses.ts';
-import { entryKey, type Entry, type Rejection } from './records/entry.ts';
-import { entriesMax, NewestEntries } from './records/newest.ts';
-import { groupRejections } from './records/rejections.ts';
-import { readEntries } from './sources/read-entries.ts';
-import { renderRejections, streamPrinter, type ReviewFormat } from './table.ts';
+import {
+  processReviewIo,
+  startTimeOf,
+  type ReviewIo,
+  type ReviewSourceOptions,
+} from '../shared/review-io.ts';
+import { clauses } from '../../inspect/review/clauses.ts';
+import { entryKey, type Entry, type Rejection } from '../../inspect/review/entry.ts';
+import { entriesMax, NewestEntries } from '../../inspect/review/newest.ts';
+import { groupRejections } from '../../inspect/review/rejections.ts';
+import { readEntries } from '../shared/sources/read-entries.ts';
+import { renderRejections, streamPrinter, type ReviewFormat } from '../shared/rejection-table.ts';
 
 export interface ReviewOptions extends ReviewSourceOptions {
   readonly lock?: string;

@@ -2,12 +2,17 @@
 import { LockwardenError, usageError } from '../../errors.ts';
 import { printData } from '../../print/data.ts';
 import { painter, takesColour } from '../../print/terminal.ts';
-import { processReviewIo, startTimeOf, type ReviewIo, type ReviewSourceOptions } from './io.ts';
-import { lockKey, type Rejection } from './records/entry.ts';
-import { NewestEntries } from './records/newest.ts';
-import { groupRejections } from './records/rejections.ts';
-import { storyOf, type Story } from './records/story.ts';
-import { readEntries } from './sources/read-entries.ts';
+import {
+  processReviewIo,
+  startTimeOf,
+  type ReviewIo,
+  type ReviewSourceOptions,
+} from '../shared/review-io.ts';
+import { lockKey, type Rejection } from '../../inspect/review/entry.ts';
+import { NewestEntries } from '../../inspect/review/newest.ts';
+import { groupRejections } from '../../inspect/review/rejections.ts';
+import { storyOf, type Story } from '../../inspect/review/story.ts';
+import { readEntries } from '../shared/sources/read-entries.ts';
 
 export interface ShowOptions extends ReviewSourceOptions {
   readonly uid: string;

@@ -4,15 +4,15 @@ import { LockwardenError } from '../../errors.ts';
 import { printData } from '../../print/data.ts';
 import { counted } from '../../print/words.ts';
 import { lockOrName } from '../lock-name.ts';
-import { drawHtml } from './drawing/html.ts';
-import { drawText } from './drawing/text.ts';
-import { parseSince, processReviewIo, type ReviewSourceOptions } from './io.ts';
+import { drawHtml } from '../shared/drawing/html.ts';
+import { drawText } from '../shared/drawing/text.ts';
+import { parseSince, processReviewIo, type ReviewSourceOptions } from '../shared/review-io.ts';
 import type { Observed } from '../../diagnosis/incident-record.ts';
 import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
-import { lockKey, type Entry } from './records/entry.ts';
-import { NewestEntries } from './records/newest.ts';
-import { timelineOf, type Timeline } from './records/timeline.ts';
-import { readEntries } from './sources/read-entries.ts';
+import { lockKey, type Entry } from '../../inspect/review/entry.ts';
+import { NewestEntries } from '../../inspect/review/newest.ts';
+import { timelineOf, type Timeline } from '../../inspect/review/timeline.ts';
+import { readEntries } from '../shared/sources/read-entries.ts';
 
 export interface TimelineOptions extends ReviewSourceOptions {
   readonly lock: string;

@@ -14,7 +14,7 @@ import { DemoLog } from '../../sandbox/demo/demo-log.ts';
 import { runDemo } from '../../sandbox/demo/embedded.ts';
 import { diagnose } from '../diagnose/diagnose.ts';
 import { processIo } from '../io.ts';
-import { processReviewIo } from '../review/io.ts';
+import { processReviewIo } from '../shared/review-io.ts';
 import { serveUi } from '../ui/ui.ts';
 import { serve } from './serve.ts';
 import { untilSignalled } from '../signals.ts';

@@ -6,14 +6,11 @@ import { PolicyStore } from '../../policy/store.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { takesColour } from '../../print/terminal.ts';
 import { showProgress } from '../../print/progress.ts';
-import { readGuard } from '../cluster/guard.ts';
-import { readInstallation } from '../cluster/installation.ts';
-import { readLockoutReports } from '../cluster/lockouts.ts';
-import { caveatIfDenied, type ClusterScope } from '../cluster/read.ts';
+import { readGuard } from '../../inspect/cluster/guard.ts';
+import type { ClusterScope } from '../../inspect/cluster/read.ts';
 import { processIo, type Io } from '../io.ts';
-import { ClusterView } from '../locks/cluster-view.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
-import { clusterStatus, type ClusterStatus } from './report.ts';
+import { readStatus } from '../../inspect/status/read-status.ts';
 import { statusTable } from './table.ts';
 
 export interface StatusOptions {
@@ -60,23 +57,4 @@ async function awaited(scope: ClusterScope, enforcing: boolean): Promise<string 
   if (lastProof?.replica === '') return 'the first heartbeat of a replica';
   const why = enforcing ? (await readStatus(scope)).why : null;
   return why && `enforcement (${why})`;
-}
-
-/** @throws KubeError */
-export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
-  const { client, ownNamespace } = scope;
-  const view = new ClusterView(scope);
-  const unlisted = await caveatIfDenied('locks are left out', view.load());
-  if (unlisted.length > 0) await view.reloadContext();
-  // Read last, because a proof is out of date after ten seconds.
-  const [installation, reading, lockouts] = await Promise.all([
-    readInstallation(client, ownNamespace),
-    readGuard(client, ownNamespace, view.store),
-    readLockoutReports(view),
-  ]);
-  const unread = lockouts.kind === 'refused' ? [`lockouts are not known: ${lockouts.why}`] : [];
-  return {
-    ...clusterStatus({ installation, reading, lockouts, view }),
-    limits: [...view.caveats, ...unlisted, ...unread],
-  };
 }

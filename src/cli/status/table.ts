@@ -3,7 +3,7 @@ import { describeCounts, protectionStates } from '../../judge/protection.ts';
 import { Table, type Column } from '../../print/table.ts';
 import type { Style } from '../../print/terminal.ts';
 import { counted } from '../../print/words.ts';
-import type { ClusterStatus } from './report.ts';
+import type { ClusterStatus } from '../../inspect/status/report.ts';
 
 /** A line of the table. `what` is set only on the first line of a topic. */
 interface Line {

@@ -7,13 +7,13 @@ import { describeLock } from '../../core/lock.ts';
 import { suspensionPlace } from '../../judge/suspension.ts';
 import { showProgress } from '../../print/progress.ts';
 import { printable } from '../../print/text.ts';
-import { readGuard } from '../cluster/guard.ts';
-import { requireOwnNamespace } from '../cluster/own-namespace.ts';
-import { readPolicies } from '../cluster/policies.ts';
+import { readGuard } from '../../inspect/cluster/guard.ts';
+import { requireOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
+import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { processIo, type Io } from '../io.ts';
-import { readStatus } from '../status/status.ts';
+import { readStatus } from '../../inspect/status/read-status.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
-import { chooseProbes, tryProbes } from './probes.ts';
+import { chooseProbes, tryProbes } from '../../inspect/suspend/probes.ts';
 
 export interface ResumeOptions {
   readonly kubeconfig?: string;

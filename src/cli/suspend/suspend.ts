@@ -21,12 +21,12 @@ import { objectAt } from '../../locks/json.ts';
 import { durationMs } from '../../policy/duration.ts';
 import { printable } from '../../print/text.ts';
 import { counted, instant } from '../../print/words.ts';
-import { timeOf } from '../cluster/installation.ts';
-import { requireOwnNamespace } from '../cluster/own-namespace.ts';
-import { readPolicies } from '../cluster/policies.ts';
+import { timeOf } from '../../inspect/cluster/installation.ts';
+import { requireOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
+import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
-import { deafObjects, refusalsIn } from './leftovers.ts';
-import { chooseProbes, tryProbes, type ProbeResult } from './probes.ts';
+import { deafObjects, refusalsIn } from '../../inspect/suspend/leftovers.ts';
+import { chooseProbes, tryProbes, type ProbeResult } from '../../inspect/suspend/probes.ts';
 
 export interface SuspendOptions {
   readonly kubeconfig?: string;

@@ -1,8 +1,8 @@
 /** The state of protection, at the top of each page, in the words of `lockwarden status`. Pure. */
 import { describeCounts } from '../../judge/protection.ts';
-import type { LockedOut } from '../cluster/lockouts.ts';
-import type { Verdict } from '../cluster/verdict.ts';
-import { escape } from '../review/drawing/html.ts';
+import type { LockedOut } from '../../inspect/cluster/lockouts.ts';
+import type { Verdict } from '../../inspect/cluster/verdict.ts';
+import { escape } from '../shared/drawing/html.ts';
 
 export interface ShownProtection {
   readonly verdict: Pick<Verdict, 'answer' | 'sentence'> & Partial<Pick<Verdict, 'locks' | 'isCertain'>>;

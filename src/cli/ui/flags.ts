@@ -1,6 +1,6 @@
 /** The flags and help of `lockwarden ui`. */
 import type { CliCommand } from '../command.ts';
-import { withLive } from '../review/flags.ts';
+import { withLive } from '../shared/live-flags.ts';
 
 const uiHelp = `
 Examples:

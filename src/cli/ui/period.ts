@@ -1,5 +1,5 @@
 /** The time range that a page draws. Pure. */
-import { timelineOf, type Period, type Timeline } from '../review/records/timeline.ts';
+import { timelineOf, type Period, type Timeline } from '../../inspect/review/timeline.ts';
 import { pastMs, type ShownLock } from './live-locks.ts';
 
 /** By their name in the address. `auto` is at most an hour, and begins with the oldest event in it. */

@@ -4,7 +4,7 @@ import { portOf } from '../../config.ts';
 import { messageOf } from '../../errors.ts';
 import { printable } from '../../print/text.ts';
 import { listenOn } from '../../webhook/listen.ts';
-import { processReviewIo, type ReviewIo, type ReviewSourceOptions } from '../review/io.ts';
+import { processReviewIo, type ReviewIo, type ReviewSourceOptions } from '../shared/review-io.ts';
 import { script, style } from './assets.ts';
 import { LiveLocks } from './live-locks.ts';
 import { lockPage, locksPage, notFoundPage } from './page.ts';

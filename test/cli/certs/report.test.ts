@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 
 import { bundleFor, secretData, type AuthorityState } from '../../../src/certificates/authority-state.ts';
 import { generateIdentity, sign } from '../../../src/certificates/authority.ts';
-import type { ObjectReadResult, Installation } from '../../../src/cli/cluster/installation.ts';
-import { factsOf } from '../../../src/cli/certs/facts.ts';
-import { RotationTracker } from '../../../src/cli/certs/rotation.ts';
-import { statusOf } from '../../../src/cli/certs/report.ts';
+import type { ObjectReadResult, Installation } from '../../../src/inspect/cluster/installation.ts';
+import { factsOf } from '../../../src/inspect/certs/facts.ts';
+import { RotationTracker } from '../../../src/inspect/certs/rotation.ts';
+import { statusOf } from '../../../src/inspect/certs/report.ts';
 import { renderCerts } from '../../../src/cli/certs/table.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
 import {

@@ -1,6 +1,10 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
-import { bindingPath, findOwnNamespace, ownNamespaceFor } from '../../../src/cli/cluster/own-namespace.ts';
+import {
+  bindingPath,
+  findOwnNamespace,
+  ownNamespaceFor,
+} from '../../../src/inspect/cluster/own-namespace.ts';
 import { CliCommand } from '../../../src/cli/command.ts';
 import { buildProgram } from '../../../src/cli/program.ts';
 import { webhooksFor } from '../../../src/policy-tests/model/webhooks.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { diagnose, type DiagnoseOptions } from '../../../src/cli/diagnose/diagnose.ts';
 import { locks } from '../../../src/cli/locks/locks.ts';
 import { replay } from '../../../src/cli/replay/replay.ts';
-import { processReviewIo } from '../../../src/cli/review/io.ts';
+import { processReviewIo } from '../../../src/cli/shared/review-io.ts';
 import { reviewTimeline } from '../../../src/cli/review/timeline.ts';
 import { lossOf } from '../../../src/diagnosis/evidence.ts';
 import type { Incident } from '../../../src/diagnosis/incident.ts';

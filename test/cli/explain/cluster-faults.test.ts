@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { collectionOf } from '../../../src/cel/admission-paths.ts';
 import { explain } from '../../../src/cli/explain/explain.ts';
-import type { Explanation } from '../../../src/cli/explain/explanation.ts';
+import type { Explanation } from '../../../src/inspect/explain/explanation.ts';
 import type { LockFence } from '../../../src/fence/api.ts';
 import { missingRight } from '../../../src/failover/obstacles.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';

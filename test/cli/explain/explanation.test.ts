@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import type { Tombstone } from '../../../src/core/facts.ts';
-import { explanationOf, type Explanation, type Subject } from '../../../src/cli/explain/explanation.ts';
+import { explanationOf, type Explanation, type Subject } from '../../../src/inspect/explain/explanation.ts';
 import { render } from '../../../src/cli/explain/render.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import { resolve } from '../../../src/policy/resolve.ts';

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
-import { ClusterView } from '../../../src/cli/locks/cluster-view.ts';
+import { ClusterView } from '../../../src/inspect/locks/cluster-view.ts';
 import { locks, type LocksOptions } from '../../../src/cli/locks/locks.ts';
 import { buildProgram } from '../../../src/cli/program.ts';
 import { monotonicMs } from '../../../src/core/time.ts';

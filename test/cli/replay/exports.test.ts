@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { preflight } from '../../../src/cli/preflight/preflight.ts';
-import { judgeAuditLogs } from '../../../src/cli/replay/audit-logs.ts';
+import { judgeAuditLogs } from '../../../src/cli/shared/audit-logs.ts';
 import { replay, type ReplayOptions } from '../../../src/cli/replay/replay.ts';
 import type { ReplayReport } from '../../../src/history/replay-report.ts';
 import { at, isObject, textAt, type JsonObject } from '../../../src/locks/json.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseLine } from '../../../src/cli/review/records/entry.ts';
+import { parseLine } from '../../../src/inspect/review/entry.ts';
 import { record } from '../../records/support/records.ts';
 import { at, refusalLine } from './support/log-lines.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { clauses } from '../../../src/cli/review/records/clauses.ts';
-import type { Story } from '../../../src/cli/review/records/story.ts';
+import { clauses } from '../../../src/inspect/review/clauses.ts';
+import type { Story } from '../../../src/inspect/review/story.ts';
 import { reviewShow, type ShowOptions } from '../../../src/cli/review/show.ts';
 import { read } from '../../style/tree.ts';
 import { fakeIo, sources } from './support/commands.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Span } from '../../../src/cli/review/records/timeline.ts';
+import type { Span } from '../../../src/inspect/review/timeline.ts';
 import { reviewTimeline, type TimelineOptions } from '../../../src/cli/review/timeline.ts';
 import { fakeIo, sources } from './support/commands.ts';
 import { at, changeLine, refusalLine } from './support/log-lines.ts';

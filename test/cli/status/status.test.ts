@@ -4,7 +4,7 @@ import { pathOf } from '../../../src/cel/admission-paths.ts';
 import { suspensionPlace } from '../../../src/judge/suspension.ts';
 import { inertObjects } from '../../../src/stand-in/policies.ts';
 import { status, type StatusOptions } from '../../../src/cli/status/status.ts';
-import type { ClusterStatus } from '../../../src/cli/status/report.ts';
+import type { ClusterStatus } from '../../../src/inspect/status/report.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { t0 } from '../../history/support/leases.ts';

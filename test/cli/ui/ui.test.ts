@@ -7,7 +7,7 @@ import { setTimeout } from 'node:timers/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { processReviewIo } from '../../../src/cli/review/io.ts';
+import { processReviewIo } from '../../../src/cli/shared/review-io.ts';
 import { lockPage, locksPage } from '../../../src/cli/ui/page.ts';
 import { periodOf, timelineIn } from '../../../src/cli/ui/period.ts';
 import { serveUi, type ServedUi } from '../../../src/cli/ui/ui.ts';

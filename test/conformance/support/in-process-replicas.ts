@@ -16,7 +16,7 @@ import { builtInDefaults } from '../../../src/core/settings.ts';
 import type { LockFacts } from '../../../src/core/shared-facts.ts';
 import { serverMs } from '../../../src/core/time.ts';
 import { LockWatches } from '../../../src/serve/lock-watch.ts';
-import { SharedFacts } from '../../../src/serve/shared-facts.ts';
+import { SharedFacts } from '../../../src/serve/facts/shared-facts.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { HolderProcesses } from '../../../src/api-server/holder-processes.ts';

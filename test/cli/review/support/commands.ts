@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished } from 'vitest';
-import { processReviewIo, type ReviewIo } from '../../../../src/cli/review/io.ts';
+import { processReviewIo, type ReviewIo } from '../../../../src/cli/shared/review-io.ts';
 import { review, type ReviewOptions } from '../../../../src/cli/review/review.ts';
 import type { RejectionRecord } from '../../../../src/records/record-schema.ts';
 

@@ -1,0 +1,92 @@
+/** `--live`: rejections from the read API. All replicas are asked, because each knows only its own. */
+import { KubeError } from '../../../api-server/errors.ts';
+import type { JsonObject } from '../../../locks/json.ts';
+import { LockwardenError, messageOf, usageError } from '../../../errors.ts';
+import { printable } from '../../../print/text.ts';
+import { setNewest } from '../../../records/lru.ts';
+import { startTimeOf, type ReviewIo, type ReviewSourceOptions } from '../review-io.ts';
+import { parseRejection, type Rejection } from '../../../inspect/review/entry.ts';
+import { enforcements, groupKey } from '../../../inspect/review/rejections.ts';
+import type { Collector } from './collector.ts';
+import { fetchToken, findEndpoints } from './read-api-access.ts';
+import { listRecords, ReadApiError, watchRecords, type Endpoint, type Query } from './read-api-client.ts';
+import type { Cluster, ReplicaSource } from './replicas.ts';
+
+/** LIMIT: as many groups as ten replicas keep. */
+const groupsMax = 10_000;
+const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malformed', 'invalid'];
+
+export function readApiSource(
+  cluster: Cluster,
+  options: ReviewSourceOptions,
+  io: ReviewIo,
+  collector: Collector,
+): ReplicaSource<Endpoint> {
+  if (options.serviceAccount === undefined && options.tokenFile === undefined)
+    throw usageError('--live needs a token: give --service-account NAME (with -n), or --token-file');
+  const counts = new Map<string, number>();
+
+  function onRecord(raw: JsonObject): void {
+    const rejection = newWrites(raw, counts);
+    if (rejection === null) return;
+    collector.lines += 1;
+    collector.add(rejection);
+  }
+
+  async function createQuery(signal: AbortSignal): Promise<Query> {
+    const startMs = startTimeOf(options, io);
+    const params = {
+      ...(options.namespace !== undefined && { namespace: options.namespace }),
+      ...(startMs !== null && { since: new Date(startMs).toISOString() }),
+    };
+    return { token: await fetchToken(cluster, options), params, signal };
+  }
+
+  return {
+    noReplicas: new LockwardenError(
+      'StorageFailed',
+      `there is no pod of lockwarden that is ready in the namespace \`${options.lockwardenNamespace}\`: name another with --lockwarden-namespace, or give --server`,
+    ),
+    // LIMIT: about 15 s with the back-off. A failed port-forward does not show whether the pod still exists.
+    attemptsMax: 5,
+    find: (signal) => findEndpoints(cluster, options, signal),
+
+    async readAll(endpoints, signal) {
+      const query = await createQuery(signal);
+      const results = await Promise.allSettled(endpoints.map((each) => listRecords(each, query, onRecord)));
+      const failures = results.filter((result) => result.status === 'rejected');
+      if (failures.length === endpoints.length) throw failures[0]?.reason;
+      for (const { reason } of failures)
+        io.stderr.write(`lockwarden: left out: ${printable(messageOf(reason))}\n`);
+    },
+
+    async stream(endpoint, signal, onProgress) {
+      await watchRecords(endpoint, await createQuery(signal), onRecord, onProgress);
+      return 'ended';
+    },
+
+    isTransient(error) {
+      if (error instanceof ReadApiError) return error.isTransient;
+      return error instanceof KubeError && !permanentErrors.includes(error.kind);
+    },
+  };
+}
+
+/**
+ * The read API reports the total count of each group, and repeats all groups after a reconnection. This returns an entry for the new
+ * writes only, like a summary line of a log, and updates `counts`. Null if nothing is new or the record is invalid.
+ */
+export function newWrites(raw: JsonObject, counts: Map<string, number>): Rejection | null {
+  const enforcement = enforcements.find((each) => each === raw['enforcement']);
+  const rejection = enforcement === undefined ? null : parseRejection(raw, enforcement, null);
+  if (rejection === null) return null;
+  const { record, lastMs } = rejection;
+  const key = groupKey(rejection);
+  const previous = counts.get(key);
+  setNewest(counts, key, record.count, groupsMax);
+  if (previous === undefined) return rejection;
+  if (previous === record.count) return null;
+  // INVARIANT: a lower count means that the replica forgot the group and restarted it, so all its writes are new.
+  const count = record.count > previous ? record.count - previous : record.count;
+  return { ...rejection, atMs: lastMs, record: { ...record, count, firstSeen: record.lastSeen } };
+}

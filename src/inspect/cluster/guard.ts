@@ -1,0 +1,171 @@
+/** Reads whether the API server calls lockwarden, whether it is suspended, and whether its stand-in is in place. It stores nothing. */
+import type { KubeClient } from '../../api-server/client.ts';
+import { isPolicy, pathOf } from '../../cel/admission-paths.ts';
+import { configurationPath } from '../../cel/webhook-configuration.ts';
+import { span } from '../../core/span.ts';
+import { recordOf, type LeaseRecord } from '../../election/record.ts';
+import type { Guard } from '../../judge/protection.ts';
+import { readSuspension, suspensionPlace, type Suspension } from '../../judge/suspension.ts';
+import type { JsonObject } from '../../locks/json.ts';
+import { instantOf } from '../../locks/recorded-time.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { instant } from '../../print/words.ts';
+import { CanaryLease } from '../../stored/canary-lease.ts';
+import { isConclusive, remedies, type CanaryFailure } from '../../stored/canary-outcome.ts';
+import { guardOf, isBeating } from '../../stand-in/guard.ts';
+import { heartbeatLeaseName, inertObjects, isInert } from '../../stand-in/policies.ts';
+import { standInScope } from '../../stand-in/terms.ts';
+import { readObject, timeOf, type ObjectReadResult } from './installation.ts';
+import { namespaceOfCanary } from './own-namespace.ts';
+
+/** The last time that a replica has proven that an API server asks lockwarden. */
+export interface Proof {
+  readonly at: string;
+  readonly ageMs: number;
+  readonly replica: string;
+}
+
+/** Why the API server is not known to call lockwarden: as a sentence, and as the noun of a wait. */
+export interface Obstacle {
+  readonly why: string;
+  readonly awaited: string;
+}
+
+/** `Off`: it is not wanted, or has nothing to refuse. `Missing`: it is wanted, and its objects do not exist. */
+export type StandInState = 'Ready' | 'Awake' | 'Off' | 'Missing' | 'Unknown';
+
+export interface GuardReading {
+  /** The API server's time, in Unix milliseconds (whole seconds). */
+  readonly nowMs: number;
+  readonly guard: Guard;
+  /** Null if the API server calls lockwarden. */
+  readonly obstacle: Obstacle | null;
+  readonly lastProof: Proof | null;
+  readonly suspension: Suspension | null;
+  readonly standIn: StandInState;
+  /** Why `guard` may be wrong: a read that RBAC denies. Null if it is certain. */
+  readonly doubt: string | null;
+}
+
+interface Objects {
+  readonly namespace: string;
+  /** The namespace that the webhook configuration names. */
+  readonly installedIn: string;
+  readonly configuration: ObjectReadResult;
+  readonly heartbeat: ObjectReadResult;
+  /** Why the command's own attempt on the canary was not refused; null if it was, or could not be made. */
+  readonly failure: CanaryFailure | null;
+}
+
+/** @throws KubeError if the API server does not answer */
+export async function readGuard(
+  client: KubeClient,
+  namespace: string,
+  store: PolicyStore,
+): Promise<GuardReading> {
+  // The heartbeat can be ten seconds old. A dry run on the canary tells about this moment, if the user may make one.
+  const attempt = await new CanaryLease(client, namespace).probe();
+  const failure = attempt !== null && attempt !== 'proven' && isConclusive(attempt) ? attempt : null;
+  const [nowMs, configuration, heartbeat, binding, standInObjects] = await Promise.all([
+    timeOf(client),
+    readObject(client, configurationPath),
+    readObject(client, `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${heartbeatLeaseName}`),
+    readObject(client, suspensionPlace(namespace).path),
+    Promise.all(inertObjects.map((object) => readObject(client, pathOf(object)))),
+  ]);
+  const installedIn = namespaceOfCanary(objectOf(configuration)) ?? namespace;
+  const isSuspended = binding.kind === 'found' && installedIn === namespace;
+  const record = heartbeat.kind === 'found' ? recordOf(heartbeat.object['spec']) : null;
+  const standIn = standInState(standInObjects, heartbeat, isBeating(record, nowMs));
+  const guard = guardOf({
+    // A user who may not read the configuration can still see a proof.
+    configuration: configuration.kind === 'refused' ? { webhooks: [{}] } : objectOf(configuration),
+    heartbeat: record,
+    isProven: attempt === 'proven' ? true : failure && false,
+    isSuspended,
+    standIn: standIn === 'Ready' || standIn === 'Awake' ? standInScope(store, namespace) : null,
+    nowMs,
+  });
+  const lastProof = proofOf(record, nowMs);
+  const isCalled = guard.webhook === 'called';
+  const objects = { namespace, installedIn, configuration, heartbeat, failure };
+  return {
+    nowMs,
+    guard,
+    obstacle: isCalled
+      ? null
+      : ((await missingNamespace(client, objects)) ?? obstacleOf(objects, guard, lastProof)),
+    lastProof,
+    suspension: isSuspended ? readSuspension(binding.object) : null,
+    standIn,
+    doubt: doubtOf(binding, guard.webhook === 'silent' ? heartbeat : null),
+  };
+}
+
+function objectOf(read: ObjectReadResult): JsonObject | null {
+  return read.kind === 'found' ? read.object : null;
+}
+
+function standInState(
+  objects: readonly ObjectReadResult[],
+  heartbeat: ObjectReadResult,
+  isAsleep: boolean,
+): StandInState {
+  // Replicas that want no stand-in keep no heartbeat.
+  if (heartbeat.kind === 'missing') return 'Off';
+  if ([heartbeat, ...objects].some(({ kind }) => kind === 'refused')) return 'Unknown';
+  const found = objects.map(objectOf).filter((each) => each !== null);
+  if (found.length < objects.length) return 'Missing';
+  if (found.some((object) => isPolicy(object) && isInert([object]))) return 'Off';
+  return isAsleep ? 'Ready' : 'Awake';
+}
+
+function proofOf(record: LeaseRecord | null, nowMs: number): Proof | null {
+  const atMs = instantOf(record?.renewTime ?? '');
+  return record === null || atMs === null
+    ? null
+    : { at: instant(atMs), ageMs: nowMs - atMs, replica: record.holder };
+}
+
+function doubtOf(binding: ObjectReadResult, heartbeat: ObjectReadResult | null): string | null {
+  if (heartbeat?.kind === 'refused') return `whether lockwarden is called is not known: ${heartbeat.why}`;
+  return binding.kind === 'refused' ? `whether lockwarden is suspended is not known: ${binding.why}` : null;
+}
+
+async function missingNamespace(
+  client: KubeClient,
+  { namespace, heartbeat }: Objects,
+): Promise<Obstacle | null> {
+  if (heartbeat.kind !== 'missing') return null;
+  if ((await readObject(client, `/api/v1/namespaces/${namespace}`)).kind !== 'missing') return null;
+  const awaited = `the namespace \`${namespace}\``;
+  return { awaited, why: `${awaited} does not exist: give lockwarden’s own with -n` };
+}
+
+function obstacleOf(objects: Objects, guard: Guard, proof: Proof | null): Obstacle {
+  const { namespace, installedIn } = objects;
+  if (installedIn !== namespace)
+    return {
+      awaited: `an installation in \`${namespace}\``,
+      why: `lockwarden is installed in \`${installedIn}\`, not in \`${namespace}\`: leave out -n`,
+    };
+  const name = 'the webhook configuration `lockwarden`';
+  if (objects.configuration.kind === 'missing')
+    return { awaited: name, why: `${name} does not exist: apply lockwarden’s manifests` };
+  if (guard.webhook === 'absent') {
+    const why = `${name} has no entries yet: the leader fills it in once it can serve`;
+    return { awaited: `the leader to fill in ${name}`, why };
+  }
+  return { awaited: 'proof that an API server asks lockwarden', why: whyUnproven(objects, proof) };
+}
+
+function whyUnproven({ heartbeat, failure }: Objects, proof: Proof | null): string {
+  if (proof?.replica === '') return `the last replica was stopped ${span(proof.ageMs)} ago`;
+  if (failure !== null) return remedies[failure.cause];
+  if (heartbeat.kind === 'refused') return `the last proof cannot be read: ${heartbeat.why}`;
+  if (heartbeat.kind === 'missing')
+    return `\`lease/${heartbeatLeaseName}\` does not exist, so there is no proof: no replica runs, or they run with --stand-in=false`;
+  const advice = 'the log of a replica says why: `canary not proven`';
+  if (proof === null) return `no API server has asked lockwarden yet; ${advice}`;
+  return `no API server has asked lockwarden for ${span(proof.ageMs)}; ${advice}`;
+}

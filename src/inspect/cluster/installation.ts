@@ -1,0 +1,90 @@
+/** Reads the objects that hold the state of an installation. If RBAC denies a read, the reason is returned instead. */
+import type { KubeClient } from '../../api-server/client.ts';
+import { isKind, KubeError } from '../../api-server/errors.ts';
+import { listAt, textAt, type JsonObject } from '../../locks/json.ts';
+import { collectionOf } from '../../cel/admission-paths.ts';
+import { heartbeatLeaseName } from '../../stand-in/policies.ts';
+import { configurationPath } from '../../cel/webhook-configuration.ts';
+import { authoritySecretName, secretsOf } from '../../certificates/secret-store.ts';
+import { describeLock } from '../../core/lock.ts';
+import { electionName } from '../../stored/names.ts';
+import { presenceName } from '../../stored/presence.ts';
+import { getObject } from './read.ts';
+
+/** The result of reading an object. `why` describes the missing permission. */
+export type ObjectReadResult =
+  | { readonly kind: 'found'; readonly object: JsonObject }
+  | { readonly kind: 'missing' }
+  | { readonly kind: 'refused'; readonly why: string };
+
+export interface Installation {
+  readonly namespace: string;
+  /** The API server's time, in Unix milliseconds (whole seconds). */
+  readonly nowMs: number;
+  readonly namespaceExists: boolean;
+  readonly configuration: ObjectReadResult;
+  /** The Secret with the certificates. */
+  readonly secret: ObjectReadResult;
+  /** The ConfigMap in which replicas report. */
+  readonly replicas: ObjectReadResult;
+  /** The Lease of the leader. */
+  readonly lease: ObjectReadResult;
+  /** The Lease that is renewed whenever the canary proves that API servers call lockwarden. */
+  readonly heartbeat: ObjectReadResult;
+}
+
+/** @throws KubeError if the API server does not answer */
+export async function readInstallation(client: KubeClient, namespace: string): Promise<Installation> {
+  const core = `/api/v1/namespaces/${namespace}`;
+  const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
+  const [nowMs, configuration, secret, replicas, lease, heartbeat] = await Promise.all([
+    timeOf(client),
+    readObject(client, configurationPath),
+    readObject(client, `${secretsOf(namespace)}/${authoritySecretName}`),
+    readObject(client, `${core}/configmaps/${presenceName}`),
+    readObject(client, `${leases}/${electionName}`),
+    readObject(client, `${leases}/${heartbeatLeaseName}`),
+  ]);
+  const isEmpty = [secret, replicas, lease, heartbeat].every(({ kind }) => kind === 'missing');
+  const namespaceExists = !isEmpty || (await readObject(client, core)).kind !== 'missing';
+  return { namespace, nowMs, namespaceExists, configuration, secret, replicas, lease, heartbeat };
+}
+
+/** @throws KubeError unless the object was found, is missing or may not be read */
+export async function readObject(client: KubeClient, path: string): Promise<ObjectReadResult> {
+  try {
+    const object = await getObject(client, path);
+    return object === null ? { kind: 'missing' } : { kind: 'found', object };
+  } catch (error) {
+    if (isKind(error, 'forbidden')) return { kind: 'refused', why: error.message };
+    throw error;
+  }
+}
+
+/** Every user may read `/version`, and its answer has a date. */
+export async function timeOf(client: KubeClient): Promise<number> {
+  const { dateMs } = await client.request({ method: 'GET', path: '/version' });
+  if (dateMs === null)
+    throw new KubeError('malformed', 'the API server sends no `Date` header, so its time is not known');
+  return dateMs;
+}
+
+/** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. Null if RBAC denies the read. @throws KubeError */
+export async function readFences(client: KubeClient): Promise<ReadonlyMap<string, readonly string[]> | null> {
+  const bindings = collectionOf({ kind: 'ValidatingAdmissionPolicyBinding' });
+  const answer = await readObject(client, `${bindings}?labelSelector=app.kubernetes.io/component%3Dfence`);
+  if (answer.kind !== 'found') return answer.kind === 'missing' ? new Map() : null;
+  const fences = new Map<string, readonly string[]>();
+  for (const binding of listAt(answer.object, 'items')) {
+    const name = textAt(binding, 'spec', 'paramRef', 'name');
+    const namespace = textAt(binding, 'spec', 'paramRef', 'namespace');
+    const lock = describeLock({ kind: 'Lease', namespace, name });
+    const fenceName = textAt(binding, 'spec', 'policyName')
+      .replace('lockwarden-fence-', '')
+      .replace('.', '/');
+    const fence = `lockfence/${fenceName} (${String(listAt(binding, 'spec', 'validationActions')[0])})`;
+    // A fence may have several bindings.
+    fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);
+  }
+  return fences;
+}

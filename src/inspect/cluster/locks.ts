@@ -1,0 +1,160 @@
+/** Lists or watches the locks of a cluster into a `LockStore`. A kind that cannot be read becomes a caveat, unless no kind can. */
+import { KubeError } from '../../api-server/errors.ts';
+import { listPages } from '../../api-server/list.ts';
+import { timerSleep, type Logger } from '../../api-server/ports.ts';
+import { scopedToNamespace, type WatchedObject } from '../../api-server/resource.ts';
+import { sampleServerTime, ServerTimeSamples } from '../../api-server/server-time.ts';
+import { Watch, type WatchSink } from '../../api-server/watch.ts';
+import { lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
+import type { LockStore } from '../../history/lock-store.ts';
+import { watchedWrite, type SeenWrite } from '../../history/seen-write.ts';
+import { counted } from '../../print/words.ts';
+import { factsSelector, readShard, shardOf, type FactsOfLock } from '../../stored/fact-shard.ts';
+import { lockResources } from '../../api-server/lock-resources.ts';
+import { listEach, type ClusterScope } from './read.ts';
+
+export const silent: Logger = { info: () => undefined, warn: () => undefined, error: () => undefined };
+
+const plurals = { Lease: 'Leases', ConfigMap: 'ConfigMaps', Endpoints: 'Endpoints' };
+
+function leftOut(kind: LockKind, why: string): string {
+  return `${plurals[kind]} are left out: ${why}`;
+}
+
+/** Resolves to the caveats. @throws KubeError if no kind of lock can be listed */
+export async function listLocks(scope: ClusterScope, locks: LockStore): Promise<readonly string[]> {
+  const results = await Promise.all(lockKinds.map((kind) => listKind(kind, scope, locks)));
+  const failures = results.filter((failure) => failure !== null);
+  if (failures[0] !== undefined && failures.length === lockKinds.length) throw failures[0].error;
+  const sample = await sampleServerTime(scope.client, scope.clock);
+  if (sample !== null) locks.addClockSample(sample);
+  return failures.map(({ kind, error }) => leftOut(kind, error.message));
+}
+
+async function listKind(
+  kind: LockKind,
+  scope: ClusterScope,
+  locks: LockStore,
+): Promise<{ kind: LockKind; error: KubeError } | null> {
+  const { client, clock } = scope;
+  const resource = scopedToNamespace(lockResources[kind], scope.namespace);
+  const add = ({ namespace, name, object }: WatchedObject): void => {
+    if (resource.passes?.(object) !== false)
+      locks.found({ kind, namespace, name }, object, clock.monotonicMs());
+  };
+  try {
+    await listPages(client, resource, (page) => page.forEach(add), new AbortController().signal);
+    locks.listed(kind, clock.monotonicMs());
+    return null;
+  } catch (error) {
+    if (error instanceof KubeError) return { kind, error };
+    throw error;
+  }
+}
+
+/** Reads the facts that replicas have shared, such as which pod acquired which lock. With `only`, reads just the shard of that lock. */
+export async function readFacts(scope: ClusterScope, only?: LockRef): Promise<readonly FactsOfLock[]> {
+  const at = scope.clock.monotonicMs();
+  const shards = {
+    path: `/api/v1/namespaces/${scope.ownNamespace}/configmaps`,
+    labelSelector: factsSelector,
+    ...(only && { fieldSelector: `metadata.name=${shardOf(only)}` }),
+  };
+  const factsByShard: (readonly FactsOfLock[])[] = [];
+  await listEach(scope.client, shards, ({ name, object }) => {
+    factsByShard.push(readShard(name, object, new Map(), at).changed);
+  });
+  return factsByShard.flat();
+}
+
+export interface LockReceiver {
+  /** Receives the lists and the API server's time. */
+  readonly locks: LockStore;
+  /** Receives each write, and must pass it on to `locks`. */
+  wrote(seen: SeenWrite): void;
+  /** Called as soon as a kind can no longer be watched. */
+  onCaveat?(caveat: string): void;
+}
+
+/** Watches until `until` resolves. Resolves to the kinds that were watched, and the caveats. @throws KubeError if no kind can be watched */
+export async function watchLocks(
+  scope: ClusterScope,
+  receiver: LockReceiver,
+  until: Promise<unknown>,
+): Promise<{ readonly kinds: readonly LockKind[]; readonly caveats: readonly string[] }> {
+  const { client, clock } = scope;
+  const samples = new ServerTimeSamples(client, {
+    clock,
+    sleep: timerSleep,
+    onSample: (each) => receiver.locks.addClockSample(each),
+  });
+  samples.start();
+  const watches = lockKinds.map((kind) => new KindWatch(kind, scope, receiver));
+  try {
+    const allFailed = Promise.all(watches.map(({ failed }) => failed.promise));
+    const [failure] = await Promise.race([allFailed, until.then(() => [])]);
+    if (failure !== undefined) throw failure;
+    return {
+      kinds: watches.filter(({ whyLeftOut }) => whyLeftOut === null).map(({ kind }) => kind),
+      caveats: watches.flatMap((each) => each.caveat() ?? []),
+    };
+  } finally {
+    await Promise.all([samples.stop(), ...watches.map(({ watch }) => watch.stop())]);
+  }
+}
+
+/** Watches one kind of lock. A missing permission ends the watch, as does any error before the first list. Other errors are retried. */
+class KindWatch {
+  readonly kind: LockKind;
+  readonly watch: Watch;
+  readonly failed = Promise.withResolvers<KubeError>();
+  whyLeftOut: string | null = 'the API server had not listed them in time';
+  #interruptions = 0;
+
+  constructor(kind: LockKind, { client, clock, namespace }: ClusterScope, receiver: LockReceiver) {
+    this.kind = kind;
+    const resource = scopedToNamespace(lockResources[kind], namespace);
+    this.watch = new Watch(client, resource, this.#sink(kind, clock, receiver), {
+      clock,
+      sleep: timerSleep,
+      logger: silent,
+    });
+    this.watch.start();
+  }
+
+  caveat(): string | null {
+    if (this.whyLeftOut !== null) return leftOut(this.kind, this.whyLeftOut);
+    if (this.#interruptions === 0) return null;
+    return `the watch on ${plurals[this.kind]} was interrupted (${counted(this.#interruptions, 'attempt')} failed): what was written to one lock meanwhile may count as one change, unjudged`;
+  }
+
+  #sink(kind: LockKind, clock: ClusterScope['clock'], receiver: LockReceiver): WatchSink {
+    const { locks } = receiver;
+    const wrote = (operation: SeenWrite['operation'], { namespace, name, object }: WatchedObject): void =>
+      receiver.wrote(watchedWrite({ kind, namespace, name }, operation, object, clock.monotonicMs()));
+    return {
+      listed: (page) => {
+        for (const { namespace, name, object } of page)
+          locks.found({ kind, namespace, name }, object, clock.monotonicMs());
+      },
+      synced: () => {
+        this.whyLeftOut = null;
+        locks.listed(kind, clock.monotonicMs());
+      },
+      added: (object) => wrote('CREATE', object),
+      modified: (object) => wrote('UPDATE', object),
+      deleted: (object) => wrote('DELETE', object),
+      deletedUnseen: ({ namespace, name }) => locks.vanished({ kind, namespace, name }, clock.monotonicMs()),
+      connected: () => undefined,
+      disconnected: (error) => {
+        this.#interruptions += 1;
+        if (this.whyLeftOut === null && error.kind !== 'forbidden') return;
+        this.whyLeftOut = error.message;
+        receiver.onCaveat?.(leftOut(kind, error.message));
+        this.failed.resolve(error);
+        // A watch cannot be awaited from its own sink.
+        void this.watch.stop();
+      },
+    };
+  }
+}

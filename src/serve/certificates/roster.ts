@@ -1,0 +1,165 @@
+/** Reports this replica's state to the others, and watches theirs. Each replica patches its own line, so no two writes compete. */
+import { patchConfigMap } from '../../api-server/patch-config-map.ts';
+import { objectAt, type JsonObject } from '../../locks/json.ts';
+import { Loop } from '../../api-server/loop.ts';
+import { ObservedObject } from '../../api-server/observed-object.ts';
+import { abortAfter } from '../../api-server/ports.ts';
+import { messageOf } from '../../errors.ts';
+import type { Context } from '../context.ts';
+import type { Leadership } from '../leadership.ts';
+import {
+  afterReport,
+  judgedAtMs,
+  living,
+  presenceName,
+  readReplicas,
+  type OwnReports,
+  type Replica,
+  type ReplicaState,
+} from '../../stored/presence.ts';
+
+/** Lines by the name of the replica; null removes one. */
+type Lines = Readonly<Record<string, string | null>>;
+
+/** LIMIT: five replicas that report every five seconds make one small write a second. */
+const intervalMs = 5_000;
+/** LIMIT: a dead replica's line stays long after the leader stops waiting for it, so that an operator can still see it. */
+const forgottenMs = 5 * 60_000;
+/** LIMIT: the whole shutdown has only a few seconds. */
+const removeTimeoutMs = 1_000;
+const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'replicas' };
+
+/** A standalone process has a roster of one, in memory. */
+export class Roster {
+  readonly #context: Context;
+  readonly #leadership: Pick<Leadership, 'wakeTasks'>;
+  readonly #name: string;
+  readonly #collection: string;
+  readonly #observed: ObservedObject;
+  readonly #loop: Loop;
+  #state: ReplicaState | null = null;
+  #parsed: { readonly object: JsonObject | null; readonly replicas: readonly Replica[] } | null = null;
+  #reports: OwnReports | null = null;
+  #isLeaving = false;
+  /** Whether the current failure was already logged. */
+  #isFailing = false;
+
+  constructor(context: Context, leadership: Pick<Leadership, 'wakeTasks'>) {
+    const { config, logger, sleep } = context;
+    this.#context = context;
+    this.#leadership = leadership;
+    this.#name = config.replicaName;
+    this.#collection = `/api/v1/namespaces/${config.namespace}/configmaps`;
+    this.#observed = new ObservedObject(
+      { collection: this.#collection, name: presenceName },
+      { ...context, what: `configmap/${presenceName}`, onChange: () => this.#changed() },
+    );
+    this.#loop = new Loop({
+      check: async (signal) => {
+        const line = this.#line();
+        if (line !== null) {
+          await this.#write({ [this.#name]: line }, signal);
+          this.#reports = afterReport(this.#reports, this.#nowMs);
+        }
+        this.#isFailing = false;
+        return intervalMs;
+      },
+      onError: (error) => {
+        if (!this.#isFailing)
+          logger.warn({ replica: this.#name, reason: messageOf(error) }, 'presence not told');
+        this.#isFailing = true;
+      },
+      retryMs: intervalMs,
+      sleep,
+    });
+  }
+
+  start(): void {
+    if (this.#context.isStandalone) return;
+    this.#loop.start();
+    this.#observed.start();
+  }
+
+  /** Removes this replica's line, so that nobody waits for it. */
+  async stop(): Promise<void> {
+    if (this.#context.isStandalone) return;
+    await Promise.all([this.#loop.stop(), this.#observed.stop()]);
+    await this.#write({ [this.#name]: null }, abortAfter(removeTimeoutMs, this.#context.sleep)).catch(
+      () => undefined,
+    );
+  }
+
+  /** Sets this replica's state. A change is written at once. */
+  report(state: ReplicaState): void {
+    if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
+    this.#state = state;
+    if (this.#context.isStandalone) this.#leadership.wakeTasks();
+    else this.#loop.wake();
+  }
+
+  /** All lines. They are read several times a second, and change less often. */
+  get #replicas(): readonly Replica[] {
+    const { object } = this.#observed;
+    if (this.#parsed?.object !== object) this.#parsed = { object, replicas: readReplicas(object) };
+    return this.#parsed.replicas;
+  }
+
+  /** The live replicas, including this one. */
+  living(): readonly Replica[] {
+    if (!this.#context.isStandalone) return living(this.#replicas, judgedAtMs(this.#reports, this.#nowMs));
+    return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
+  }
+
+  /**
+   * Announces the shutdown. Resolves to whether this is the last replica that serves a certificate. Another one counts even if it is
+   * unready for a different reason. Never rejects.
+   */
+  async leave(signal: AbortSignal): Promise<boolean> {
+    if (this.#context.isStandalone) return true;
+    this.#isLeaving = true;
+    let list = this.#observed.object;
+    try {
+      // The response has the list right after this write. If several replicas leave at once, the last writer sees all others leaving.
+      list = await this.#write({ [this.#name]: this.#line() }, signal);
+    } catch (error) {
+      this.#context.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
+    }
+    const others = living(readReplicas(list), this.#nowMs).filter(({ name }) => name !== this.#name);
+    return others.every(({ leaves, servesLeaf }) => leaves === true || servesLeaf === null);
+  }
+
+  /** Removes the lines of replicas that were killed. Never rejects. */
+  async removeDead(): Promise<void> {
+    const dead = this.#replicas.filter(({ saidAtMs }) => this.#nowMs - saidAtMs > forgottenMs);
+    if (dead.length === 0) return;
+    try {
+      await this.#write(Object.fromEntries(dead.map(({ name }) => [name, null])));
+    } catch (error) {
+      this.#context.logger.warn({ reason: messageOf(error) }, 'roster not tidied');
+    }
+  }
+
+  /** If the time is unknown, all listed replicas count as live. */
+  get #nowMs(): number {
+    return this.#context.serverTime.atLeastMs ?? 0;
+  }
+
+  #changed(): void {
+    // Somebody has deleted the list, or this line of it. Until it is back, a leader would not wait for this replica.
+    if (!Object.hasOwn(objectAt(this.#observed.object, 'data'), this.#name)) this.#loop.wake();
+    this.#leadership.wakeTasks();
+  }
+
+  /** Null: there is nothing to report yet, or the time is not known. */
+  #line(): string | null {
+    const saidAtMs = this.#context.serverTime.atLeastMs;
+    if (this.#state === null || saidAtMs === null) return null;
+    return JSON.stringify({ ...this.#state, saidAtMs, ...(this.#isLeaving && { leaves: true }) });
+  }
+
+  /** Resolves to the new state of the ConfigMap. @throws KubeError */
+  #write(data: Lines, signal?: AbortSignal): Promise<JsonObject> {
+    const { client, config } = this.#context;
+    return patchConfigMap(client, { namespace: config.namespace, name: presenceName, labels }, data, signal);
+  }
+}

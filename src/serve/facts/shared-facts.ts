@@ -1,0 +1,347 @@
+/**
+ * Shares facts about locks between replicas, and across restarts, through ConfigMaps in lockwarden's namespace.
+ *
+ * Facts are written after the review is answered, and nothing waits for them. A late or lost fact is simply unknown to other replicas, and
+ * missing knowledge never causes a refusal. Anyone who may write ConfigMaps in the namespace is trusted.
+ */
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { mergeFacts, noFacts, type LockFacts } from '../../core/shared-facts.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import { isKind, KubeError, nullIf } from '../../api-server/errors.ts';
+import { objectAt, textAt } from '../../locks/json.ts';
+import { Loop } from '../../api-server/loop.ts';
+import { isOlder, watchedObject, type WatchedObject } from '../../api-server/resource.ts';
+import { retryOnConflict } from '../../api-server/retry-on-conflict.ts';
+import { Watch, type WatchSink } from '../../api-server/watch.ts';
+import { storedAssertionsMax, encodable } from '../../stored/fact-entry.ts';
+import {
+  factsSelector,
+  readShard,
+  shardObject,
+  shardOf,
+  withFacts,
+  withoutObsolete,
+  type Lines,
+  type FactsOfLock,
+} from '../../stored/fact-shard.ts';
+import type { Context } from '../context.ts';
+
+/** LIMIT: 40 writes a second are less than the renewals of a hundred elections. */
+const gapMs = 25;
+/**
+ * LIMIT: at this rate, one replica fills 182 MiB of etcd's 2 GiB quota, if etcd keeps ten minutes of history. The burst is enough for
+ * 10,000 changes of holder in a minute.
+ */
+const bytesPerMs = (256 * 1024) / 1000;
+const burstMs = 128_000;
+/** LIMIT: for each ConfigMap: three times the 10,000 locks that may change holders in a minute; at a kilobyte each, 32 MiB in all. */
+const batchMax = 512;
+/** LIMIT: one request a minute checks whether the missing namespace or permission exists now. */
+const unavailableRetryMs = 60_000;
+/** LIMIT: the time for the last writes, out of the thirty seconds that Kubernetes gives a pod to stop. */
+const flushMs = 1_500;
+/** LIMIT: some twenty times what a write takes. */
+const timeoutMs = 5_000;
+
+const cannotWrite =
+  'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
+
+/** Queued facts about a lock. `since` is when the first of them was queued. */
+interface Queued extends FactsOfLock {
+  readonly since: MonotonicMs;
+}
+
+/** By lock. */
+type Batch = Map<string, Queued>;
+
+interface Shard {
+  /** The resource version; empty if the ConfigMap does not exist. */
+  version: string;
+  lines: Lines;
+  broken: number;
+  /** The last version that the watch has shown. */
+  watchedVersion: string;
+  /** The last write that the watch has not shown yet, and when its facts were queued. */
+  written: { readonly version: string; readonly since: readonly MonotonicMs[] } | null;
+}
+
+export class SharedFacts {
+  readonly #context: Context;
+  readonly #metrics: Context['metrics']['sharedFacts'];
+  readonly #namespace: string;
+  readonly #path: string;
+  readonly #shards = new Map<string, Shard>();
+  /** Queued facts by ConfigMap name, oldest first. */
+  readonly #queue = new Map<string, Batch>();
+  readonly #watch: Watch;
+  readonly #loop: Loop;
+  /** Aborted when `stop` has taken `flushMs`. */
+  readonly #flushTimeout = new AbortController();
+  #isStopped = false;
+  #mayWrite = false;
+  /** The write in flight, so that its watch event is not taken for new facts. */
+  #sending: { readonly name: string; readonly lines: Lines } | null = null;
+  /** The earliest time at which the byte rate limit allows the next write. */
+  #nextWriteAt = -Infinity;
+  /** The last warning about writes, until one succeeds. */
+  #lastWarning: string | null = null;
+
+  constructor(context: Context) {
+    const { config, client, metrics, sleep } = context;
+    this.#context = context;
+    this.#metrics = metrics.sharedFacts;
+    this.#namespace = config.namespace;
+    this.#path = `/api/v1/namespaces/${config.namespace}/configmaps`;
+    this.#watch = new Watch(
+      client,
+      { path: this.#path, labelSelector: factsSelector },
+      this.#sink(),
+      context,
+    );
+    this.#loop = new Loop({
+      check: (signal) => this.#check(signal),
+      onError: (error) => this.#failed(error),
+      retryAfterMs: (error) =>
+        isUnavailable(error) ? unavailableRetryMs : error instanceof KubeError ? error.retryAfterMs : 0,
+      sleep,
+    });
+  }
+
+  start(): void {
+    this.#watch.start();
+    this.#loop.start();
+  }
+
+  /** Writes the queued facts, for at most `flushMs`, and stops. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    const flushed = new AbortController();
+    const timer = this.#context.sleep(flushMs, flushed.signal).then(() => this.#flushTimeout.abort());
+    await this.#loop.stop();
+    for (const [name, batch] of this.#queue) {
+      await this.#write(name, batch).catch(() => this.#drop('stopped', batch.size));
+    }
+    this.#queue.clear();
+    flushed.abort();
+    await Promise.all([timer, this.#watch.stop()]);
+  }
+
+  /** Queues facts for the other replicas. Never waits, never throws. */
+  publish(lock: LockRef, all: LockFacts): void {
+    const { facts, dropped } = encodable(all);
+    this.#drop('size', dropped);
+    if (facts.asserted.length === 0 && facts.deleted === null) return;
+    if (this.#isStopped) this.#drop('stopped', 1);
+    else if ((this.#queue.get(shardOf(lock))?.size ?? 0) >= batchMax) this.#drop('queue', 1);
+    else {
+      this.#metrics.published.inc();
+      this.#enqueue({ lock, facts, since: this.#context.clock.monotonicMs() });
+      this.#loop.wake();
+    }
+  }
+
+  #enqueue({ lock, facts, since }: Queued): void {
+    const name = shardOf(lock);
+    const batch = this.#queue.get(name) ?? new Map<string, Queued>();
+    const before = batch.get(describeLock(lock));
+    const all = mergeFacts(before?.facts ?? noFacts, facts, storedAssertionsMax);
+    batch.set(describeLock(lock), { lock, facts: all, since: before?.since ?? since });
+    this.#queue.set(name, batch);
+  }
+
+  /** Writes the ConfigMap that has waited longest. */
+  async #check(signal: AbortSignal): Promise<number> {
+    if (!this.#mayWrite) await this.#probe();
+    const [next] = this.#queue;
+    if (next === undefined) return Infinity;
+    const [name, batch] = next;
+    // The batch is dequeued before the write, so that facts that arrive meanwhile start a new batch.
+    this.#queue.delete(name);
+    try {
+      await this.#write(name, batch);
+    } catch (error) {
+      if (!isKind(error, 'invalid') && !isKind(error, 'too-large')) {
+        for (const queued of batch.values()) this.#enqueue(queued);
+        throw error;
+      }
+      this.#drop('refused', batch.size);
+      const fields = { reason: error.message, namespace: this.#namespace };
+      this.#context.logger.warn(fields, 'shared facts refused by the API server');
+    }
+    await this.#context.sleep(Math.max(gapMs, this.#nextWriteAt - this.#context.clock.monotonicMs()), signal);
+    return 0;
+  }
+
+  /** Tests write access with a dry run, so that a problem is logged at startup and not at the first real write. */
+  async #probe(): Promise<void> {
+    const { client } = this.#context;
+    const body = shardObject('lockwarden-facts-00', this.#namespace, new Map());
+    const query = { fieldManager: 'lockwarden', dryRun: 'All' };
+    try {
+      await client.request({ method: 'POST', path: this.#path, query, body, timeoutMs });
+    } catch (error) {
+      // `already-exists` is fine, and the first real write reports any other error.
+      if (isUnavailable(error)) throw error;
+    }
+    this.#mayWrite = true;
+  }
+
+  async #write(name: string, batch: Batch): Promise<void> {
+    const known = this.#shards.get(name)?.version ?? '';
+    let isRaced = false;
+    await retryOnConflict(
+      async () => {
+        if (isRaced) await this.#read(name);
+        isRaced = true;
+        // etcd was restored from a backup. The batch is about writes that the restore undid.
+        if (isOlder(this.#shards.get(name)?.version ?? known, known)) return;
+        await this.#writeOnce(name, batch);
+      },
+      (error) =>
+        isKind(error, 'conflict') ||
+        isKind(error, 'already-exists') ||
+        (isKind(error, 'not-found') && this.#shards.has(name)),
+    );
+    if (this.#lastWarning === cannotWrite) this.#context.logger.info({}, 'shared facts are written again');
+    this.#lastWarning = null;
+  }
+
+  async #writeOnce(name: string, batch: Batch): Promise<void> {
+    const { client, memories, clock } = this.#context;
+    const at = clock.monotonicMs();
+    const { version = '', lines: known = new Map() } = this.#shards.get(name) ?? {};
+    const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
+    const needed = withoutObsolete(known, (lock) => memories.isGone(lock), at, serverMs);
+    const { lines, dropped } = withFacts(needed, batch.values(), at);
+    const body = shardObject(name, this.#namespace, lines, version);
+    const bytes = Buffer.byteLength(textAt(objectAt(body, 'data'), 'facts'));
+    this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
+    const isNew = version === '';
+    const method = isNew ? 'POST' : 'PUT';
+    const path = isNew ? this.#path : `${this.#path}/${name}`;
+    const query = { fieldManager: 'lockwarden' };
+    const { signal } = this.#flushTimeout;
+    this.#sending = { name, lines };
+    try {
+      const { body: answer } = await client.request({ method, path, query, body, timeoutMs, signal });
+      const stored = watchedObject(answer);
+      if (stored === null)
+        throw new KubeError('malformed', 'the answer to a write of shared facts is no object');
+      this.#metrics.writes.inc();
+      this.#metrics.bytesWritten.inc(bytes);
+      this.#drop('room', dropped);
+      const shard = this.#receive(stored);
+      const since = [...(shard.written?.since ?? []), ...[...batch.values()].map((each) => each.since)];
+      shard.written = { version: stored.resourceVersion, since };
+      this.#measureWindow(shard);
+    } catch (error) {
+      this.#metrics.writeFailures.inc();
+      throw error;
+    } finally {
+      this.#sending = null;
+    }
+  }
+
+  async #read(name: string): Promise<void> {
+    const { signal } = this.#flushTimeout;
+    const request = { method: 'GET', path: `${this.#path}/${name}`, timeoutMs, signal } as const;
+    const response = await this.#context.client.request(request).catch(nullIf('not-found'));
+    if (response === null) this.#shards.delete(name);
+    const object = watchedObject(response?.body);
+    if (object === null) return;
+    if (isOlder(object.resourceVersion, this.#shards.get(name)?.version ?? '')) this.#shards.delete(name);
+    this.#receive(object);
+  }
+
+  #failed(error: unknown): void {
+    const { logger } = this.#context;
+    const fields =
+      error instanceof KubeError ? { reason: error.message, namespace: this.#namespace } : { err: error };
+    let warning = 'shared facts not written yet';
+    if (isUnavailable(error)) {
+      warning = cannotWrite;
+      this.#mayWrite = false;
+      for (const batch of this.#queue.values()) this.#drop('unavailable', batch.size);
+      this.#queue.clear();
+    }
+    if (this.#lastWarning !== warning) logger.warn(fields, warning);
+    this.#lastWarning = warning;
+  }
+
+  #sink(): WatchSink {
+    const { logger, sync } = this.#context;
+    let isLogged = false;
+    const receive = (object: WatchedObject): void => {
+      const shard = this.#receive(object);
+      shard.watchedVersion = object.resourceVersion;
+      this.#measureWindow(shard);
+    };
+    const drop = ({ name }: { readonly name: string }): void => {
+      this.#shards.delete(name);
+    };
+    return {
+      restored: () => {
+        // The queued facts are about writes that the restore undid.
+        this.#queue.clear();
+        this.#shards.clear();
+      },
+      listed: (objects) => objects.forEach(receive),
+      synced: () => sync.listed('SharedFacts'),
+      added: receive,
+      modified: receive,
+      deleted: drop,
+      deletedUnseen: drop,
+      connected: () => {
+        isLogged = false;
+      },
+      disconnected: ({ message: reason }) => {
+        if (!isLogged)
+          logger.warn({ reason, namespace: this.#namespace }, 'watch on shared facts interrupted');
+        isLogged = true;
+        // Readiness does not wait for facts that cannot be listed.
+        sync.listed('SharedFacts');
+      },
+    };
+  }
+
+  #receive({ name, object, resourceVersion }: WatchedObject): Shard {
+    const { clock, logger, memories } = this.#context;
+    const none: Shard = { version: '', lines: new Map(), broken: 0, watchedVersion: '', written: null };
+    const shard = this.#shards.get(name) ?? none;
+    if (shard.version !== '' && !isOlder(shard.version, resourceVersion)) return shard;
+    const at = clock.monotonicMs();
+    const known = this.#sending?.name === name ? this.#sending.lines : shard.lines;
+    const { lines, changed, broken } = readShard(name, object, known, at);
+    if (broken > shard.broken)
+      logger.warn({ configMap: name, lines: broken }, 'shared facts that cannot be read are ignored');
+    Object.assign(shard, { version: resourceVersion, lines, broken });
+    this.#shards.set(name, shard);
+    this.#metrics.received.inc(changed.length);
+    for (const { lock, facts } of changed) memories.addSharedFacts(lock, facts, at);
+    return shard;
+  }
+
+  /** Measures the time until the local watch shows a fact. Other replicas see it then too, but their clocks cannot be compared. */
+  #measureWindow(shard: Shard): void {
+    const { clock } = this.#context;
+    // The event of a write often comes before the answer to it.
+    if (
+      shard.written === null ||
+      shard.watchedVersion === '' ||
+      isOlder(shard.watchedVersion, shard.written.version)
+    )
+      return;
+    for (const since of shard.written.since)
+      this.#metrics.windowSeconds.observe((clock.monotonicMs() - since) / 1000);
+    shard.written = null;
+  }
+
+  #drop(cause: 'size' | 'queue' | 'room' | 'refused' | 'unavailable' | 'stopped', count: number): void {
+    if (count > 0) this.#metrics.dropped.inc({ cause }, count);
+  }
+}
+
+/** There is no such namespace, or no permission. */
+function isUnavailable(error: unknown): boolean {
+  return isKind(error, 'forbidden') || isKind(error, 'unauthorized') || isKind(error, 'not-found');
+}

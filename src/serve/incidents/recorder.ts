@@ -1,0 +1,319 @@
+/**
+ * Keeps the evidence of lost locks that would be gone by the morning. It follows all renewals that the watch shows. If they stop, it
+ * checks its own contact with the API server, reads the holder's pod, and reports the incident once its cause is settled.
+ *
+ * INVARIANT: while all renewals come in time, it makes no request. Otherwise its requests have a fixed rate, however many locks are lost.
+ */
+import { KubeError } from '../../api-server/errors.ts';
+import { Loop } from '../../api-server/loop.ts';
+import type { Logger, MonotonicClock } from '../../api-server/ports.ts';
+import type { PodRef } from '../../core/facts.ts';
+import { isOfOnePod } from '../../core/identity.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { recordOf } from '../../core/stamps.ts';
+import { pairOf, samePair, type Stored } from '../../core/stored.ts';
+import { causesOf, graceMs, isSettled, overdueMs } from '../../diagnosis/classify.ts';
+import { Contact } from '../../diagnosis/contact.ts';
+import type { Fact, Loss } from '../../diagnosis/evidence.ts';
+import { mayElect } from '../../diagnosis/elections.ts';
+import { isForeignRelease, lockOfRecord, refusalFacts, type Refusal } from '../../diagnosis/judged-writes.ts';
+import { podNamedBy } from '../../diagnosis/pod-facts.ts';
+import { afterLeaseMs, Facts, type Scene } from '../../diagnosis/scene.ts';
+import { afterWrite, lateAfterMs, vacancyOf, type Term, type TermWrite } from '../../diagnosis/term.ts';
+import { termWriteOf } from '../../diagnosis/watched-write.ts';
+import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
+import { IncidentLookups, type LookupOptions } from './lookups.ts';
+import type { IncidentReporter } from './reporter.ts';
+
+export interface IncidentRecorderOptions extends LookupOptions {
+  readonly clock: MonotonicClock;
+  readonly logger: Logger;
+  readonly ownNamespace: string;
+  readonly holderPodOf: (lock: LockRef) => PodRef | null;
+  readonly reporter: Pick<IncidentReporter, 'lost' | 'recovered' | 'dropped'>;
+}
+
+interface Followed {
+  readonly lock: LockRef;
+  term: Term;
+  /** The state of the last renewal, and the latest one. They differ after a release. */
+  renewed: Stored;
+  latest: Stored;
+  /** The writes that this replica has refused since the last one that was stored. */
+  refusals: readonly Fact[];
+  /** When this replica last let another pod release the lock. */
+  foreignReleaseMs?: number;
+  /** Set while nobody leads. */
+  vacancy: Case | null;
+}
+
+/** A loss whose cause is being looked for. */
+interface Case {
+  readonly followed: Followed;
+  readonly renewed: Stored;
+  loss: Loss;
+  facts: readonly Fact[];
+  /** When it is looked at next, and how often it was, since the lock was taken or due to be. */
+  dueMs: number;
+  looks: number;
+  /** A read past the watch has shown that the lock ran out. */
+  isConfirmed: boolean;
+  /** Set once it is reported: until when a lock that stays without a leader counts as such. */
+  countsUntilMs: number | null;
+}
+
+const tickMs = 1_000;
+/** LIMIT: if another lock was written this recently, the API server works and need not be asked. */
+const quietMs = 1_000;
+/** LIMIT: the time of a review and the stamp of its write are each known to a second. */
+const sameWriteMs = 2_000;
+/** LIMIT: a look is at most four requests. The leaders of a lost node are looked at within seconds, those of a zone within minutes. */
+const lookRate: RateLimit = { burst: 50, perSecond: 5 };
+const looksAtOnce = 8;
+/** LIMIT: a silent node counts as lost after 24 s, and is looked at every few seconds until then. */
+const [lookEveryMs, looksMax] = [3_000, 12];
+/** LIMIT: about 1 KiB each, and as many as the locks of a large cluster. */
+const casesMax = 20_000;
+/** LIMIT: classifying these takes a few milliseconds, so that reviews do not wait. */
+const casesPerTick = 200;
+/** LIMIT: an uninstalled program leaves its lock behind, which looks like a pod that was not replaced. It must not alert for ever. */
+const [leaderlessMaxMs, afterDeletionMaxMs] = [86_400_000, 3_600_000];
+
+/** LIMIT: a pod that releases a lock after a short time, and keeps running, may have used it as a mutex. That must not alert. */
+const mutexMaxMs = 600_000;
+
+export class IncidentRecorder {
+  readonly #options: IncidentRecorderOptions;
+  readonly #lookups: IncidentLookups;
+  readonly #followed = new Map<string, Followed>();
+  /** The cases that are not reported yet, the longest waiting first. */
+  readonly #cases = new Set<Case>();
+  readonly #contact = new Contact({ isAudited: false, periodsMax: 256 });
+  readonly #looks = new TokenBucket(lookRate);
+  readonly #loop: Loop;
+
+  constructor(options: IncidentRecorderOptions) {
+    this.#options = options;
+    this.#lookups = new IncidentLookups(options);
+    this.#loop = new Loop({
+      check: (signal) => this.#tick(signal).then(() => tickMs),
+      onError: (error) => options.logger.error({ err: error }, 'search for lost locks failed'),
+      retryMs: tickMs,
+      sleep: options.sleep,
+    });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#loop.stop();
+  }
+
+  /** How many locks have lost their leader and have no new one. */
+  get leaderless(): number {
+    const nowMs = this.#options.nowMs();
+    let count = 0;
+    for (const { vacancy } of this.#followed.values()) if ((vacancy?.countsUntilMs ?? 0) > nowMs) count += 1;
+    return count;
+  }
+
+  /** Takes each change of a lock. It runs for every renewal, so it must be fast. */
+  shown(lock: LockRef, before: Stored | null, after: Stored | null): void {
+    const key = describeLock(lock);
+    const known = this.#followed.get(key);
+    // A deletion may be a release, a theft or a cleanup. Only the log line of its review can tell.
+    if (after === null) {
+      this.#forget(key);
+      return;
+    }
+    const write = termWriteOf(before, after, this.#options.nowMs);
+    if (write === null) return;
+    if (after.stampedAt !== null) this.#contact.served(write.atMs, known?.term.renewedMs);
+    if (known === undefined && !mayElect(lock, this.#options.ownNamespace)) return;
+    const { term, loss } = afterWrite(
+      key,
+      known?.term ?? null,
+      known === undefined ? write : withKnown(write, known),
+    );
+    if (term === null) {
+      this.#forget(key);
+      return;
+    }
+    const followed = known ?? { lock, term, renewed: after, latest: after, refusals: [], vacancy: null };
+    if (term.release === null) this.#close(followed, loss);
+    // The pod is known soon after it has taken the lock, and no longer once another has.
+    followed.term = term.pod === null && term.gapsMs.length < 3 ? this.#withPod(lock, term) : term;
+    followed.latest = after;
+    if (followed.refusals.length > 0 && term.release === null) followed.refusals = [];
+    if (term.release === null) followed.renewed = after;
+    if (known === undefined) this.#followed.set(key, followed);
+  }
+
+  /** Takes each violation that this replica has logged. */
+  refused(record: Refusal): void {
+    const followed = this.#followed.get(lockOfRecord(record));
+    if (followed === undefined) return;
+    const facts = refusalFacts(record);
+    if (facts.length > 0) followed.refusals = [...followed.refusals.slice(0, 2), ...facts];
+    if (isForeignRelease(record)) followed.foreignReleaseMs = Date.parse(record.lastSeen);
+  }
+
+  #withPod(lock: LockRef, term: Term): Term {
+    const pod = term.release === null ? this.#options.holderPodOf(lock) : null;
+    // A pod may also write a lock for somebody else.
+    return pod !== null && isOfOnePod(term.holder, pod)
+      ? { ...term, pod: `${pod.namespace}/${pod.name}` }
+      : term;
+  }
+
+  #forget(key: string): void {
+    const vacancy = this.#followed.get(key)?.vacancy;
+    if (vacancy != null) this.#cases.delete(vacancy);
+    this.#followed.delete(key);
+  }
+
+  /** Somebody leads again, after `loss` if there was one. */
+  #close(followed: Followed, loss: Loss | null): void {
+    const { vacancy } = followed;
+    followed.vacancy = null;
+    if (vacancy !== null) this.#cases.delete(vacancy);
+    if (loss === null || (!loss.isElection && loss.ending !== 'taken' && loss.ending !== 'expired')) return;
+    if (vacancy?.countsUntilMs == null)
+      this.#open(followed, loss, [...(vacancy?.facts ?? []), ...followed.refusals]);
+    else this.#options.reporter.recovered(withPod(loss));
+  }
+
+  #open(followed: Followed, loss: Loss, facts: readonly Fact[]): Case | null {
+    if (this.#cases.size >= casesMax) {
+      if (loss.next !== null) this.#options.reporter.dropped();
+      return null;
+    }
+    const state = { dueMs: 0, looks: 0, isConfirmed: false, countsUntilMs: null };
+    const opened = { followed, renewed: followed.renewed, loss: withPod(loss), facts, ...state };
+    this.#cases.add(opened);
+    return opened;
+  }
+
+  async #tick(signal: AbortSignal): Promise<void> {
+    const { nowMs, ownNamespace } = this.#options;
+    const isAnyLate = this.#findVacancies(nowMs());
+    if ((isAnyLate || this.#contact.isAway) && nowMs() - (this.#contact.servedMs ?? 0) >= quietMs) {
+      const isServed = await this.#lookups.isServed(ownNamespace, signal);
+      if (isServed === true) this.#contact.served(nowMs());
+      else if (isServed === false) this.#contact.failed(nowMs());
+    }
+    if (this.#contact.isAway) return;
+    const startMs = nowMs();
+    const due = [...this.#cases].filter(({ dueMs }) => dueMs <= startMs);
+    const looks: Promise<void>[] = [];
+    for (const each of due.slice(0, casesPerTick)) {
+      const { loss } = each;
+      const causes = causesOf(this.#sceneOf(each));
+      const isTaken = loss.next !== null;
+      if (isTaken && causes[0] === 'Released') this.#report(each);
+      else if (looks.length < looksAtOnce && this.#looks.take(this.#options.clock.monotonicMs()))
+        looks.push(this.#look(each, signal));
+      else if (isTaken && causes[0] === 'ControlPlaneUnavailable') this.#report(each);
+      else if (this.#cases.delete(each)) this.#cases.add(each);
+    }
+    await Promise.all(looks);
+  }
+
+  /** Opens a case for each lock that has run out or is free. Returns whether a renewal is late that has not been explained. */
+  #findVacancies(nowMs: number): boolean {
+    let isAnyLate = false;
+    for (const [key, followed] of this.#followed) {
+      const { term, vacancy } = followed;
+      const silentMs = nowMs - term.renewedMs;
+      if (silentMs < term.leaseMs / 3 || term.gapsMs.length === 0 || vacancy?.countsUntilMs != null) continue;
+      isAnyLate ||= term.release === null && silentMs > lateAfterMs(term);
+      const loss = vacancy === null ? vacancyOf(key, term, nowMs) : null;
+      if (loss === null) continue;
+      followed.vacancy = this.#open(followed, loss, []);
+      if (followed.vacancy !== null && loss.ending === 'released')
+        followed.vacancy.dueMs = (loss.releasedMs ?? 0) + graceMs(term.leaseMs);
+    }
+    return isAnyLate;
+  }
+
+  async #look(open: Case, signal: AbortSignal): Promise<void> {
+    const { nowMs } = this.#options;
+    const { pod, next } = open.loss;
+    open.dueMs = nowMs() + lookEveryMs;
+    if (next === null && !(await this.#confirm(open, signal))) return;
+    const version = String(open.renewed.version);
+    const found = pod === null ? [] : await this.#lookups.factsAbout(pod, version, signal).catch(orNull);
+    open.facts = distinct([...open.facts, ...(found ?? [])]);
+    if (!this.#cases.has(open)) return;
+    const scene = this.#sceneOf(open);
+    if (next === null && (open.loss.vacantMs ?? 0) < overdueMs(scene)) open.dueMs = overdueMs(scene);
+    else if ((found !== null && isSettled(scene, nowMs())) || ++open.looks >= looksMax) this.#report(open);
+  }
+
+  /** Whether the lock really has no leader. A watch that lags shows healthy leaders as silent. */
+  async #confirm(open: Case, signal: AbortSignal): Promise<boolean> {
+    const { lock, term, latest } = open.followed;
+    const askedMs = this.#options.nowMs();
+    const state = await this.#lookups.stored(lock, signal).catch(orNull);
+    if (recordOf(state) === null || !samePair(pairOf(state), latest)) return false;
+    const loss = vacancyOf(open.loss.lock, term, askedMs);
+    if (loss === null || open.followed.vacancy !== open) return false;
+    open.loss = withPod(loss);
+    open.isConfirmed = true;
+    return true;
+  }
+
+  #factsOf({ loss, facts, followed }: Case): readonly Fact[] {
+    const refusals = loss.next === null ? followed.refusals : [];
+    return [
+      ...facts,
+      ...refusals,
+      ...this.#contact.facts(loss.atMs, loss.atMs + (loss.leaseMs ?? 0) + afterLeaseMs),
+    ];
+  }
+
+  #sceneOf(open: Case): Scene {
+    return new Facts(this.#factsOf(open)).sceneOf(open.loss);
+  }
+
+  #report(open: Case): void {
+    const { loss, followed, renewed } = open;
+    const cause = causesOf(this.#sceneOf(open)).at(-1) ?? 'Released';
+    const forMs = cause === 'PodDeleted' ? afterDeletionMaxMs : leaderlessMaxMs;
+    const heldForMs = loss.atMs - (recordOf(renewed.state)?.acquireTime?.at ?? 0);
+    const mayBeMutex = loss.ending === 'released' && cause === 'NoCandidate' && heldForMs < mutexMaxMs;
+    open.countsUntilMs = cause === 'Released' || mayBeMutex ? 0 : loss.atMs + forMs;
+    this.#cases.delete(open);
+    const lock = { ...followed.lock, uid: renewed.state.uid };
+    this.#options.reporter.lost({ loss, facts: this.#factsOf(open) }, lock, String(renewed.version));
+  }
+}
+
+/** Adds what the watch does not show. */
+function withKnown(write: TermWrite, { vacancy, foreignReleaseMs = 0 }: Followed): TermWrite {
+  const isForeign = Math.abs(write.atMs - foreignReleaseMs) <= sameWriteMs;
+  if (!isForeign && vacancy?.isConfirmed !== true) return write;
+  return {
+    ...write,
+    isNext: write.isNext || vacancy?.isConfirmed === true,
+    // A release by lockwarden or a person is foreign too, but is no step of a theft.
+    by: isForeign && write.by !== 'outsider' ? 'stranger' : write.by,
+  };
+}
+
+function withPod(loss: Loss): Loss {
+  return { ...loss, pod: loss.pod ?? podNamedBy(loss.lock, loss.holder ?? '') };
+}
+
+function orNull(error: unknown): null {
+  if (error instanceof KubeError) return null;
+  throw error;
+}
+
+/** Of facts that differ only in when they were seen, the last one stays. */
+function distinct(facts: readonly Fact[]): readonly Fact[] {
+  const keyOf = (fact: Fact): string => `${fact.kind} ${'fromMs' in fact ? fact.fromMs : fact.atMs}`;
+  return [...new Map(facts.map((fact) => [keyOf(fact), fact])).values()];
+}

@@ -1,0 +1,72 @@
+/** Writes the log line, the Event and the metric of each incident, at a bounded rate. */
+import { createHash } from 'node:crypto';
+import type { EventRecorder } from '../../api-server/event-recorder.ts';
+import type { LockRef } from '../../core/lock.ts';
+import type { Loss } from '../../diagnosis/evidence.ts';
+import {
+  incidentEvent,
+  incidentFields,
+  incidentMessage,
+  recoveryFields,
+  recoveryMessage,
+  type Observed,
+} from '../../diagnosis/incident-record.ts';
+import { incidentsOf } from '../../diagnosis/incident.ts';
+import { Facts } from '../../diagnosis/scene.ts';
+import { setNewest } from '../../records/lru.ts';
+import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
+import type { Context } from '../context.ts';
+
+/** LIMIT: a lock that is lost more often than once a minute is unhealthy, and ten lines show why. */
+const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
+const locksMax = 10_000;
+/** LIMIT: a line has 2 KiB, and a kubelet keeps 10 MiB of a log. One outage must not push out all that came before. */
+const lines: RateLimit = { burst: 1_000, perSecond: 2 };
+/** LIMIT: an API server that has just come back should not get an Event for every lock. */
+const events: RateLimit = { burst: 100, perSecond: 0.5 };
+
+type Dependencies = Pick<Context, 'clock' | 'logger' | 'metrics'>;
+
+export class IncidentReporter {
+  readonly #context: Dependencies;
+  readonly #recorder: Pick<EventRecorder, 'record'>;
+  readonly #byLock = new Map<string, TokenBucket>();
+  readonly #lines = new TokenBucket(lines);
+  readonly #events = new TokenBucket(events);
+
+  constructor(context: Dependencies, recorder: Pick<EventRecorder, 'record'>) {
+    this.#context = context;
+    this.#recorder = recorder;
+  }
+
+  /** `version` is that of the last renewal, which all replicas agree on. */
+  lost(observed: Observed, lock: LockRef & { readonly uid: string }, version: string): void {
+    const { clock, logger, metrics } = this.#context;
+    for (const [index, incident] of incidentsOf(new Facts(observed.facts).sceneOf(observed.loss)).entries()) {
+      metrics.incidents.total.inc({ cause: incident.cause });
+      if (!this.#mayLog(incident.lock)) continue;
+      logger.info(incidentFields(incident, observed), incidentMessage);
+      const id = createHash('sha256').update(`${lock.uid} ${version} ${index}`).digest('hex').slice(0, 16);
+      if (this.#events.take(clock.monotonicMs()))
+        this.#recorder.record(incidentEvent(incident, observed, lock, id));
+      else metrics.eventsDropped.inc({ cause: 'noRoom' });
+    }
+  }
+
+  recovered(loss: Loss): void {
+    if (this.#mayLog(loss.lock)) this.#context.logger.info(recoveryFields(loss), recoveryMessage);
+  }
+
+  dropped(): void {
+    this.#context.metrics.incidents.dropped.inc();
+  }
+
+  #mayLog(lock: string): boolean {
+    const now = this.#context.clock.monotonicMs();
+    const bucket = this.#byLock.get(lock) ?? new TokenBucket(perLock);
+    setNewest(this.#byLock, lock, bucket, locksMax);
+    const mayLog = bucket.take(now) && this.#lines.take(now);
+    if (!mayLog) this.dropped();
+    return mayLog;
+  }
+}

@@ -1,0 +1,116 @@
+/** Checks policies against the cluster: for the warnings of `kubectl apply`, and for the conditions `LocksOut` and `Mistaken`. */
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import type { LockFence } from '../../fence/api.ts';
+import { fenceHolderOf, type FenceHolder } from '../../fence/gaps.ts';
+import { PolicyReviewer } from '../../judge/policy-review.ts';
+import { comebackOf, mayLockOut, missingAccounts, type Comeback } from '../../lint/lock-out.ts';
+import { describeRemark, isError, policyRemarks } from '../../lint/policy-remarks.ts';
+import type { Effective } from '../../policy/effective.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { Context } from '../context.ts';
+import { Holders } from '../facts/holders.ts';
+import { ServiceAccounts } from './service-accounts.ts';
+
+interface Evaluation {
+  readonly effective: Effective;
+  /** The other inputs of the result. */
+  readonly inputs: string;
+  readonly comeback: Comeback;
+}
+
+/** LIMIT: sorting this many locks by namespace takes a millisecond. More are sorted once in ten seconds, and not for each review. */
+const sortedAnewMax = 2_000;
+const sortedForMs = 10_000;
+/** LIMIT: a tenant's expressions may take milliseconds for each lock. Its other locks have their turn in the next pass. */
+const namespaceMsMax = 100;
+
+export class PolicyChecks {
+  readonly holders: Holders;
+  readonly reviewer: PolicyReviewer;
+  readonly #context: Context;
+  readonly #accounts: ServiceAccounts;
+  readonly #mistakes = new WeakMap<Policy, readonly string[]>();
+  #sorted: { readonly at: number; readonly locks: ReadonlyMap<string, readonly LockRef[]> } | null = null;
+  /** By lock, those of the latest pass. */
+  #evaluations = new Map<string, Evaluation>();
+
+  constructor(context: Context, store: PolicyStore) {
+    this.#context = context;
+    this.holders = new Holders(context);
+    this.#accounts = new ServiceAccounts(context);
+    this.reviewer = new PolicyReviewer({
+      store,
+      ownNamespace: context.config.namespace,
+      monotonicMs: () => context.clock.monotonicMs(),
+      locksIn: (namespace) => (namespace === '' ? context.memories.locks() : this.#locksIn(namespace)),
+      holdingOf: (lock) => this.holders.holdingOf(lock),
+      hasAccount: (account) => this.#accounts.has(account),
+    });
+  }
+
+  start(): void {
+    this.holders.start();
+    this.#accounts.start();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.holders.stop(), this.#accounts.stop()]);
+  }
+
+  /** The `lint` errors. */
+  mistakesIn(policy: Policy): readonly string[] {
+    const mistakes =
+      this.#mistakes.get(policy) ??
+      policyRemarks(policy, this.#context.config.namespace).flat().filter(isError).map(describeRemark);
+    this.#mistakes.set(policy, mistakes);
+    return mistakes;
+  }
+
+  missingAccountsOf(policy: Policy): readonly string[] {
+    return missingAccounts(policy, (account) => this.#accounts.has(account));
+  }
+
+  /** Begins a pass over all locks. The function returns null for a lock that is free or open to everybody. */
+  beginPass(): (lock: LockRef, effective: Effective) => Comeback | null {
+    const { clock } = this.#context;
+    const earlier = this.#evaluations;
+    const spentMs = new Map<string, number>();
+    this.#evaluations = new Map();
+    return (lock, effective) => {
+      const holding = mayLockOut(effective.settings) ? this.holders.holdingOf(lock) : null;
+      if (holding === null) return null;
+      const { record, requester } = holding;
+      const inputs = [
+        record.holder?.slice(0, 256),
+        record.leaseDurationMs,
+        record.transitions,
+        requester?.username,
+      ].join();
+      let evaluation = earlier.get(describeLock(lock));
+      if (evaluation?.effective !== effective || evaluation.inputs !== inputs) {
+        const spent = spentMs.get(lock.namespace) ?? 0;
+        if (spent > namespaceMsMax) return { kind: 'unknown' };
+        const startedAt = clock.monotonicMs();
+        evaluation = { effective, inputs, comeback: comebackOf(lock, holding, effective) };
+        spentMs.set(lock.namespace, spent + clock.monotonicMs() - startedAt);
+      }
+      this.#evaluations.set(describeLock(lock), evaluation);
+      return evaluation.comeback;
+    };
+  }
+
+  /** Null if nobody holds the fence's lock. */
+  holderOf({ namespace, lock }: LockFence): FenceHolder | null {
+    const holding = this.holders.holdingOf({ kind: 'Lease', namespace, name: lock });
+    return holding && fenceHolderOf(holding);
+  }
+
+  #locksIn(namespace: string): readonly LockRef[] {
+    const { memories, clock } = this.#context;
+    const at = clock.monotonicMs();
+    if (this.#sorted === null || memories.size <= sortedAnewMax || at - this.#sorted.at > sortedForMs)
+      this.#sorted = { at, locks: Map.groupBy(memories.locks(), (lock) => lock.namespace) };
+    return this.#sorted.locks.get(namespace) ?? [];
+  }
+}

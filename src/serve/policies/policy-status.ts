@@ -1,0 +1,254 @@
+/**
+ * Writes the status of policies: their conditions, how many locks they cover, and how many writes they refused. This runs outside the
+ * admission path, and a late status does no harm.
+ *
+ * The leader writes the whole status. Only the refusing replica knows about a refusal, so each replica adds its own to the stored count.
+ * Every write is a compare-and-swap, so no refusal is counted twice. Some may be lost while writes get no answer.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { isKind, isUnanswered } from '../../api-server/errors.ts';
+import { describeCounts, noLocks, protectionOrder, type Guard } from '../../judge/protection.ts';
+import { objectAt } from '../../locks/json.ts';
+import { secondTime } from '../../api-server/times.ts';
+import { protectionOf } from '../../stand-in/protection.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { messageOf } from '../../errors.ts';
+import type { Failover } from '../../failover/failover.ts';
+import { restricts, type Comeback } from '../../lint/lock-out.ts';
+import { clusterLockPolicy, type PolicyStatus } from '../../policy/api.ts';
+import type { Conflict, Effective } from '../../policy/effective.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import { statusOf, statusPath, type StatusFacts } from '../../policy/status.ts';
+import type { StoredPolicy } from '../../policy/store.ts';
+import { generationAt } from '../../policy/stored-object.ts';
+import type { Context } from '../context.ts';
+import type { Leadership } from '../leadership.ts';
+import type { PolicyChecks } from './policy-checks.ts';
+import type { Policies, WatchedPolicy } from './policies.ts';
+import type { StandInKeeper } from '../../stand-in/keeper.ts';
+import type { ProtectionReport } from '../canary/protection-report.ts';
+
+interface Sources {
+  readonly policies: Policies;
+  readonly leadership: Pick<Leadership, 'leads'>;
+  readonly failover: Pick<Failover, 'outlook'>;
+  readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
+  readonly protection: Pick<ProtectionReport, 'guard' | 'stateOf'>;
+  readonly checks?: Pick<PolicyChecks, 'beginPass' | 'mistakesIn' | 'missingAccountsOf'>;
+}
+
+/** Totals over the locks that a policy covers. */
+class Coverage {
+  locksMatched = 0;
+  readonly protection = noLocks();
+  readonly conflicts = new Map<string, Conflict>();
+  readonly whileDown: Record<string, number> = {};
+  readonly ifHoldersDied: Record<string, number> = {};
+  readonly refusedHolders: string[] = [];
+  unknownHolders = 0;
+}
+
+/** LIMIT: the longest that a pass keeps the reviews of locks waiting. */
+const sliceMs = 5;
+/** LIMIT: passes take a twentieth of the leader's time, however often a tenant touches its policies. */
+const restFactor = 19;
+/** LIMIT: a status is at most this late. */
+const restMsMax = 60_000;
+
+export class PolicyStatusWriter {
+  readonly #context: Context;
+  readonly #sources: Sources;
+  #running: Promise<void> | null = null;
+  readonly #stopping = new AbortController();
+  /** The time that the latest pass has computed, without its waits. */
+  #workMs = 0;
+  #sliceStartedAt = 0;
+  #restsUntil = 0;
+
+  constructor(context: Context, sources: Sources) {
+    this.#context = context;
+    this.#sources = sources;
+  }
+
+  /** Writes what has changed; one run at a time. Never rejects. */
+  refresh(): Promise<void> {
+    this.#running ??= this.#writeAll().finally(() => {
+      this.#running = null;
+    });
+    return this.#running;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  async #writeAll(): Promise<void> {
+    const { policies, leadership } = this.#sources;
+    const { clock, sleep } = this.#context;
+    const { signal } = this.#stopping;
+    if (policies.watched.size === 0) return;
+    const restMs = this.#restsUntil - clock.monotonicMs();
+    if (restMs > 0) await sleep(restMs, signal);
+    this.#workMs = 0;
+    this.#sliceStartedAt = clock.monotonicMs();
+    const coverages = leadership.leads ? await this.#countLocks() : null;
+    for (const policy of [...policies.store.policies]) {
+      // Thousands of writes take a while. If leadership is lost meanwhile, the next leader writes the rest.
+      if (signal.aborted || (coverages !== null && !leadership.leads)) return;
+      await this.#write(policy, coverages && (coverages.get(describePolicy(policy.ref)) ?? new Coverage()));
+      if (this.#isSliceOver) await this.#waitFor(sleep(0, signal));
+    }
+    const now = clock.monotonicMs();
+    this.#restsUntil = now + Math.min(restFactor * (this.#workMs + now - this.#sliceStartedAt), restMsMax);
+  }
+
+  get #isSliceOver(): boolean {
+    return this.#context.clock.monotonicMs() - this.#sliceStartedAt > sliceMs;
+  }
+
+  async #waitFor(waiting: Promise<unknown>): Promise<void> {
+    const { clock } = this.#context;
+    this.#workMs += clock.monotonicMs() - this.#sliceStartedAt;
+    try {
+      await waiting;
+    } finally {
+      this.#sliceStartedAt = clock.monotonicMs();
+    }
+  }
+
+  async #countLocks(): Promise<ReadonlyMap<string, Coverage>> {
+    const { memories, sleep } = this.#context;
+    const coverages = new Map<string, Coverage>();
+    const { guard } = this.#sources.protection;
+    const comebackOf = this.#sources.checks?.beginPass() ?? ((): null => null);
+    // Iterates over a copy: a lock that is renewed between two slices moves to the end, and would be counted twice.
+    for (const lock of [...memories.locks()]) {
+      this.#countLock(lock, guard, coverages, comebackOf);
+      if (this.#isSliceOver) await this.#waitFor(sleep(0, this.#stopping.signal));
+    }
+    return coverages;
+  }
+
+  #countLock(
+    lock: LockRef,
+    guard: Guard,
+    coverages: Map<string, Coverage>,
+    comebackOf: (lock: LockRef, effective: Effective) => Comeback | null,
+  ): void {
+    const { policies, failover, standInKeeper } = this.#sources;
+    const effective = policies.store.effectiveFor(lock);
+    if (effective === null || effective.policies.length === 0) return;
+    const comeback = comebackOf(lock, effective);
+    const whileDown = protectionOf(lock, effective, standInKeeper.activeScope, guard);
+    const state = this.#sources.protection.stateOf(lock, guard);
+    const outlook = failover.outlook(lock);
+    for (const ref of effective.policies) {
+      const coverage = coverages.get(describePolicy(ref)) ?? new Coverage();
+      coverages.set(describePolicy(ref), coverage);
+      coverage.locksMatched += 1;
+      coverage.protection[state] += 1;
+      increment(coverage.whileDown, whileDown);
+      if (outlook !== null) increment(coverage.ifHoldersDied, `${outlook.action}: ${outlook.why}`);
+      if (comeback?.kind === 'unknown') coverage.unknownHolders += 1;
+      if (comeback?.kind === 'refused' && comeback.policy === describePolicy(ref))
+        coverage.refusedHolders.push(comeback.why);
+      for (const conflict of effective.conflicts)
+        if (conflict.between.includes(ref)) coverage.conflicts.set(conflict.field, conflict);
+    }
+  }
+
+  /** @param coverage null on a follower, which writes only the count of refusals */
+  async #write(policy: StoredPolicy, coverage: Coverage | null): Promise<void> {
+    const { client, logger } = this.#context;
+    const name = describePolicy(policy.ref);
+    const watched = this.#sources.policies.watched.get(name);
+    if (watched === undefined) return;
+    confirmRejections(watched);
+    const { latest, unwrittenRejections } = watched;
+    const isUnsaved = hasUnsavedVersion(policy, watched, coverage !== null);
+    if (coverage === null && unwrittenRejections === 0 && !isUnsaved) return;
+    const { lastValid: saved, ...before } =
+      clusterLockPolicy.status.safeParse(objectAt(latest.object, 'status')).data ?? {};
+    const rejections = (before.rejections ?? 0) + unwrittenRejections;
+    const counted = coverage === null ? { rejections } : this.#status(policy, coverage, rejections, before);
+    if (!isUnsaved && isDeepStrictEqual(counted, before)) return;
+    const valid = policy.inForce;
+    const lastValid =
+      valid !== null && (isUnsaved || (saved === undefined && coverage !== null))
+        ? { generation: valid.generation, spec: JSON.stringify(valid.spec) }
+        : undefined;
+    try {
+      const request = client.request({
+        method: 'PATCH',
+        path: statusPath(policy),
+        contentType: 'application/merge-patch+json',
+        body: {
+          metadata: { resourceVersion: latest.resourceVersion },
+          status: { ...counted, ...(lastValid && { lastValid }) },
+        },
+      });
+      await this.#waitFor(request);
+      if (lastValid !== undefined) watched.offeredGeneration = lastValid.generation;
+      // Refusals that came during the write remain for the next one.
+      watched.unwrittenRejections -= unwrittenRejections;
+      watched.unconfirmed = undefined;
+    } catch (error) {
+      // After several such writes, the lowest total stands for all of them.
+      if (isUnanswered(error) && unwrittenRejections > 0)
+        watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
+      // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next run tries again.
+      if (isKind(error, 'conflict') || isKind(error, 'not-found')) return;
+      logger.warn({ policy: name, reason: messageOf(error) }, 'status of lock policy not written');
+    }
+  }
+
+  #status(policy: StoredPolicy, coverage: Coverage, rejections: number, before: PolicyStatus): PolicyStatus {
+    const { locksMatched, whileDown, ifHoldersDied } = coverage;
+    const conflicts = [...coverage.conflicts.values()];
+    const isTooLarge =
+      this.#sources.standInKeeper.activeScope?.leftOut.includes(policy.ref.namespace) ?? false;
+    const facts = { policy, locksMatched, rejections, conflicts, whileDown, isTooLarge, ifHoldersDied };
+    const states = protectionOrder.filter((state) => coverage.protection[state] > 0);
+    const protection = { states, counts: describeCounts(coverage.protection) };
+    const isSuspended = this.#context.controls.suspension !== null;
+    return statusOf(
+      { ...facts, ...this.#checked(policy, coverage), protection, isSuspended },
+      before,
+      secondTime(this.#context.serverTime.estimateMs),
+    );
+  }
+
+  #checked({ inForce }: StoredPolicy, coverage: Coverage): Pick<StatusFacts, 'comebacks' | 'mistakes'> {
+    const { checks } = this.#sources;
+    if (inForce === null || checks === undefined) return {};
+    const { refusedHolders: refused, unknownHolders: unknown } = coverage;
+    const comebacks = { refused, unknown, missingAccounts: checks.missingAccountsOf(inForce) };
+    return { comebacks: restricts(inForce) ? comebacks : undefined, mistakes: checks.mistakesIn(inForce) };
+  }
+}
+
+/** A write without an answer was stored if its total has appeared. Adding its refusals again would cause the next write, and so on. */
+function confirmRejections(watched: WatchedPolicy): void {
+  const { latest, unconfirmed } = watched;
+  const stored = objectAt(latest.object, 'status')['rejections'];
+  if (unconfirmed === undefined || typeof stored !== 'number' || stored < unconfirmed.total) return;
+  watched.unwrittenRejections -= unconfirmed.added;
+  watched.unconfirmed = undefined;
+}
+
+/** Whether `status.lastValid` needs to be written. A follower does so only if it is alone in having seen the last valid version. */
+function hasUnsavedVersion(
+  { inForce, faults }: StoredPolicy,
+  watched: WatchedPolicy,
+  leads: boolean,
+): boolean {
+  // The CRD of an earlier release drops the field, so each generation is offered only once.
+  if (inForce === null || inForce.generation === watched.offeredGeneration) return false;
+  const saved = generationAt(watched.latest.object, 'status', 'lastValid');
+  return faults.length > 0 ? inForce.generation > saved : leads && inForce.generation !== saved;
+}
+
+function increment(counts: Record<string, number>, key: string): void {
+  counts[key] = (counts[key] ?? 0) + 1;
+}
