@@ -5,9 +5,12 @@ import { describe, expect, it } from 'vitest';
 
 import { readAuthority } from '../../src/certificates/read-authority.ts';
 import { anchorsOf } from '../../src/certificates/verify.ts';
+import { isSuspendable, suspensionRule } from '../../src/cel/suspension.ts';
+import { incidentAnnotation, incidentMessage, parseObserved } from '../../src/diagnosis/incident-record.ts';
 import { recordOf } from '../../src/election/record.ts';
 import { fenceObjects } from '../../src/fence/objects.ts';
 import { parseFence } from '../../src/fence/parse.ts';
+import { readSuspension, suspensionObject } from '../../src/judge/suspension.ts';
 import { labelledEnforcement } from '../../src/policy/built-in.ts';
 import type { Labels } from '../../src/policy/selector.ts';
 import { readLine } from '../../src/stored/fact-entry.ts';
@@ -129,5 +132,28 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   it('the enforcement label', () => {
     const labels = objectAt(object('Namespace-lockwarden-system'), 'metadata', 'labels') as Labels;
     expect(labelledEnforcement(labels)).toBe('Warn');
+  });
+
+  if (format < 3) return;
+
+  it('the suspension, whose binding grants what the admission policies ask for', () => {
+    const binding = object('RoleBinding-lockwarden-suspended');
+    const suspension = readSuspension(binding);
+    expect(suspension).toMatchObject({ by: 'sandbox-admin', reason: 'INC-42' });
+    expect(Date.parse(suspension.until ?? '') - Date.parse(suspension.since)).toBeCloseTo(7_200_000, -4);
+    expect(binding).toMatchObject(suspensionObject('lockwarden-system', suspension));
+    expect(object('Role-lockwarden-suspended')['rules']).toEqual([suspensionRule]);
+    expect(isSuspendable(object('ValidatingAdmissionPolicy-lockwarden-switch'))).toBe(true);
+  });
+
+  it.each([
+    ['Event', textAt(object('Event-incident'), 'metadata', 'annotations', incidentAnnotation)],
+    ['log line', textAt(object('log-incident'), 'observed')],
+  ])('the %s of an incident', (_, observed) => {
+    expect(object('log-incident')['msg']).toBe(incidentMessage);
+    expect(parseObserved(JSON.parse(observed))).toMatchObject({
+      loss: { holder: 'billing-1', ending: 'expired', leaseMs: 4_000, next: { holder: 'billing-2' } },
+      facts: [{ kind: 'served' }],
+    });
   });
 });

@@ -1,5 +1,5 @@
 /**
- * A rolling update from each earlier release to this checkout, and back to the last one: `failurePolicy: Fail`, both versions side by
+ * A rolling update from the oldest and from the last release to this checkout, and back to the last one: `failurePolicy: Fail`, both versions side by
  * side, and no admission call fails. Each version reads what the other has stored: Secret, ConfigMaps, webhook configuration,
  * policies and Leases. The replicas have the rights that the manifests give them.
  */
@@ -38,7 +38,9 @@ const policyMessage = 'this lock has an owner';
 const patience = { timeout: 60_000, interval: 100 };
 const timeout = 400_000;
 
-const [absent, available] = [false, true].map((is) => releases.filter((each) => isInHistory(each) === is));
+/** LIMIT: an update takes a minute or more. For the releases in between, test/compatibility reads what they have stored. */
+const tried = [...releases.slice(0, 1), lastRelease];
+const [absent, available] = [false, true].map((is) => tried.filter((each) => isInHistory(each) === is));
 
 test.skip.each(absent ?? [])(
   'an upgrade from $name is not tried, because this checkout does not have the commit (a shallow clone, or a packed source)',

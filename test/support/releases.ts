@@ -11,19 +11,23 @@ export interface Release {
   /** Also names its folder in `test/fixtures/stored` and its list in `test/compatibility`. */
   readonly name: string;
   readonly commit: string;
-  /** The version of its stored format. Version 2 adds LockFences, `deadHolder`, and the enforcement label of lockwarden's namespace. */
-  readonly format: 1 | 2;
+  /**
+   * The version of its stored format. Version 2 adds LockFences, `deadHolder`, and the enforcement label of lockwarden's namespace.
+   * Version 3 adds suspensions, and the Events and log lines of incidents.
+   */
+  readonly format: 1 | 2 | 3;
 }
 
 export const lastRelease: Release = {
-  name: 'd4888f2',
-  commit: 'd4888f2cb9697a4b8ecad20c984f8a8bcdc9332d',
-  format: 2,
+  name: 'b9e5b8a',
+  commit: 'b9e5b8a3afae70cb872d521bf6a00db970a62c70',
+  format: 3,
 };
 
 /** The releases from which an upgrade must work, oldest first. A rollback must work to the last one. */
 export const releases: readonly Release[] = [
   { name: '407db8d', commit: '407db8d0bea922ee4975e54b768e9f46e65e7502', format: 1 },
+  { name: 'd4888f2', commit: 'd4888f2cb9697a4b8ecad20c984f8a8bcdc9332d', format: 2 },
   lastRelease,
 ];
 
