@@ -61,7 +61,9 @@ export function eventName({ regarding: { name } }: EventContent, suffix: string)
     .toLowerCase()
     .replaceAll(/[^a-z0-9.-]/gu, '-')
     .slice(0, nameLengthMax);
-  const about = allowed.replaceAll(/^[.-]+|[.-]+$/gu, '').replaceAll(/[.-]*\.[.-]*/gu, '.');
+  const about = allowed
+    .replaceAll(/^[.-]+|(?<![.-])[.-]+$/gu, '')
+    .replaceAll(/[.-]+/gu, (run) => (run.includes('.') ? '.' : run));
   return `${about === '' ? 'lockwarden' : about}.${suffix}`;
 }
 

@@ -59,7 +59,11 @@ class SecretReader {
     this.#latestMs = nowMs + aheadMaxMs;
     for (const key of secretKeys) {
       const { [key]: value = '' } = data;
-      check(typeof value === 'string' && /^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(value), key, 'is not base64');
+      check(
+        typeof value === 'string' && /^[A-Za-z0-9+/\s]*(?:={1,2}\s*)?$/.test(value),
+        key,
+        'is not base64',
+      );
       check(value.length <= valueMax, key, `is longer than ${valueMax} bytes`);
     }
   }

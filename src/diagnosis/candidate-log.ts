@@ -97,7 +97,7 @@ export class CandidateLog {
     const named = lockIn(text);
     // The Python client names itself instead.
     if (step === 'acquired' && named === null)
-      this.#pod ??= hostOf(/([^\s:]+) successfully/.exec(text)?.[1] ?? '');
+      this.#pod ??= hostOf(/(?<![^\s:])([^\s:]+) successfully/.exec(text)?.[1] ?? '');
     // Older versions of client-go do not name the lock when a write fails.
     const lock = named ?? (step === 'writeFailed' && this.#runs.size === 1 ? this.#lastLock : null);
     const run = this.#runs.get(lock) ?? { heldMs: null, isStanding: false, firstFailure: null, failures: [] };

@@ -88,7 +88,7 @@ export function timeAt(value: unknown, ...path: readonly string[]): number | nul
   return ms > 0 ? ms : null;
 }
 
-const randomSuffix = /[-_][0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$|_.*$/;
+const randomSuffix = /[-_][0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$|_.*/s;
 const controlPlaneLock = /^lease\/kube-system\/(kube-scheduler|kube-controller-manager)$/;
 
 /**

@@ -84,7 +84,7 @@ export class PodIndex {
   }
 
   #replace(namespace: string, name: string, replacement: readonly PodRef[]): void {
-    const hostName = name.slice(0, hostNameMax).replace(/[-.]+$/, '');
+    const hostName = name.slice(0, hostNameMax).replace(/(?<![-.])[-.]+$/, '');
     for (const key of new Set([name, hostName])) {
       const others = this.#named(key).filter((pod) => pod.namespace !== namespace || pod.name !== name);
       if (others.length + replacement.length === 0) this.#running.delete(key);

@@ -35,7 +35,7 @@ const formats: readonly Format[] = [
     advice: '`lockwarden review` reads it',
   },
   {
-    pattern: /^\s*[{[]?\s*"?(?:apiVersion|kind)"? ?:/m,
+    pattern: /^[\t ]*(?:[{[][\t ]*)?"?(?:apiVersion|kind)"? ?:/m,
     is: 'Kubernetes objects',
     advice: '`lockwarden lint` reads policies, and `lockwarden test` their tests',
   },

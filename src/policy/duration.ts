@@ -9,7 +9,7 @@ export const durationForm = String.raw`(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+`;
 export function durationMs(text: string): number | null {
   if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h))+$/.test(text)) return null;
   let ms = 0;
-  for (const [, number, unit] of text.matchAll(/([\d.]+)(ms|s|m|h)/g))
+  for (const [, number, unit] of text.matchAll(/([\d.]+)(ms|s|m|h)/gy))
     ms += Number(number) * unitsMs[unit as keyof typeof unitsMs];
   return Math.round(ms);
 }

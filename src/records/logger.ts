@@ -50,12 +50,22 @@ const secretKeys = ['token', 'authorization', 'Authorization', 'password', 'keyP
  */
 function withoutSecrets(line: string): string {
   return line
-    .replace(/eyJ[\w-]{10,}\.[\w-]{10,}(?:\.[\w-]*)?/g, '[secret]')
-    .replace(/\bBearer [^\s"\\]+/gi, 'Bearer [secret]')
+    .replace(/(?<!\\u[\da-f]{3})eyJ[\w.-]*/g, (word) => (containsToken(word) ? '[secret]' : word))
+    .replace(/\b(Bearer) [^\s"\\]+/gi, '$1 [secret]')
     .replace(
       /-----BEGIN ([A-Z ]*)PRIVATE KEY-----(?:[^"\\]|\\.)*?(?:-----END [A-Z ]*PRIVATE KEY-----|(?="))/g,
       '[secret]',
     );
+}
+
+/** LIMIT: the header and the claims of a JSON Web Token are each longer than this. */
+const tokenPartMin = 10;
+
+/** One pattern for a whole token would read a holder that repeats `eyJ` again from each repetition. */
+function containsToken(word: string): boolean {
+  const parts = word.split('.');
+  const isLong = (part = ''): boolean => part.length >= tokenPartMin;
+  return parts.some((part, index) => part.includes('eyJ') && isLong(part) && isLong(parts[index + 1]));
 }
 
 /** Keys that pretty output hides, because `detail` already covers them or only programs need them. */

@@ -99,6 +99,30 @@ describe('the log', () => {
     expect(parse(text)).toMatchObject([{ holder: '[secret]', rule: 'U15' }]);
   });
 
+  it.each(['\u001eyJaaaaaaaaaa.bbbbbbbbbb', '\bearer token'])(
+    'writes valid JSON if what looks like a credential begins inside an escape: %j',
+    async (holder) =>
+      expect(parse(await logged((log) => log.warn({ holder, rule: 'U15' }, 'x')))).toMatchObject([
+        { rule: 'U15' },
+      ]),
+  );
+
+  it('redacts a token after a word that only begins like one', async () => {
+    const text = await logged((log) =>
+      log.warn({ at: 'eyJ.a.eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJ4In0.c2ln' }, 'x'),
+    );
+    expect(parse(text)).toMatchObject([{ at: '[secret]' }]);
+  });
+
+  // With quadratic time, each of these would run for an hour.
+  it.each(['eyJ', 'eyJ.', 'Bearer', '-----BEGIN ', '-----END '])(
+    'reads megabytes of %j once',
+    async (part) => {
+      const holder = part.repeat(1_000_000 / part.length);
+      expect(parse(await logged((log) => log.warn({ holder }, 'x')))).toMatchObject([{ msg: 'x' }]);
+    },
+  );
+
   it('may be flushed and closed more than once, and drops what comes after', async () => {
     const fd = openSync(join(folder, 'log'), 'w');
     const logging = createLogging({ level: 'info', pretty: false, fd, onDrop });

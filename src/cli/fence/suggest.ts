@@ -41,7 +41,13 @@ export async function fenceSuggest(options: FenceSuggestOptions, io: Io = proces
       io.stderr.write(`lockwarden: ${printable(note)}\n`);
     const candidates = { serviceAccount, ...(workload !== serviceAccount && { workload }) };
     // The name must be a DNS label, which cannot end with `-`.
-    const metadata = { name: name.replaceAll('.', '-').slice(0, 63).replace(/-+$/, ''), namespace };
+    const metadata = {
+      name: name
+        .replaceAll('.', '-')
+        .slice(0, 63)
+        .replace(/(?<!-)-+$/, ''),
+      namespace,
+    };
     const spec = { lock: name, candidates, writes, enforcement: 'Warn' };
     io.stdout.write(printData({ apiVersion, kind: lockFence.kind, metadata, spec }, 'yaml'));
     return 0;

@@ -71,7 +71,7 @@ function processIo(): TestIo {
 function settingsOf(options: TestOptions): Settings {
   const { paths, watch, cluster } = options;
   const pattern = patternOf(options.run);
-  const scale = /^\d*\.?\d+$/.test(options.scale) ? Number(options.scale) : 0;
+  const scale = /^(?:\d*\.)?\d+$/.test(options.scale) ? Number(options.scale) : 0;
   if (scale <= 0 || scale > 1)
     throw usageError(`--scale does not take \`${options.scale}\`: give a number above 0 and at most 1`);
   if (watch && paths.includes('-')) throw misusedFlag('--watch', 'standard input cannot be watched');
