@@ -1,5 +1,4 @@
 import { defineConfig } from 'vitest/config';
-import { listFailedFiles } from './tools/test/second-attempt.ts';
 
 // Three projects: `unit` needs nothing but Node (the simulation is part of it); `integration` runs against a real kube-apiserver
 // and etcd, which its global set-up provides (test/support/integration-setup.ts); `alone` does too, one file at a time and
@@ -10,7 +9,7 @@ const alone = ['rotation', 'recovery', 'upgrade'].map((name) => `test/conformanc
 export default defineConfig({
   test: {
     // The JSON report is what .ci/totals.mjs counts.
-    reporters: ['default', ['json', { outputFile: 'reports/tests.json' }], listFailedFiles],
+    reporters: ['default', ['json', { outputFile: 'reports/tests.json' }]],
     projects: [
       {
         test: {
@@ -33,8 +32,6 @@ export default defineConfig({
           testTimeout: 180_000,
           hookTimeout: 180_000,
           maxWorkers: 3,
-          // On a machine that stalls, lockwarden fails open, as it should (test/conformance/cases/support/test-lock.ts).
-          retry: { count: 2, condition: /passed too late to have been judged/ },
           // After the unit tests: elections with real clocks should not compete with them for the processor.
           sequence: { groupOrder: 1 },
         },

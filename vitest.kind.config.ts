@@ -1,10 +1,9 @@
 import { defineConfig } from 'vitest/config';
-import { listFailedFiles } from './tools/test/second-attempt.ts';
 
 // A project of its own, since it needs a cluster that `npm run kind:up` has made. One test after another: they share it.
 export default defineConfig({
   test: {
-    reporters: ['default', ['json', { outputFile: 'reports/kind.json' }], listFailedFiles],
+    reporters: ['default', ['json', { outputFile: 'reports/kind.json' }]],
     name: 'kind',
     include: ['test/kind/**/*.test.ts'],
     fileParallelism: false,

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { mayRunAgain } from '../../tools/test/second-attempt.ts';
 import { allTests, buildsTools, mainJob, needsGo, quickTests } from '../../tools/test/selection.ts';
 
 describe('npm test', () => {
@@ -22,13 +21,3 @@ describe('npm test', () => {
 it.each(['chart', 'alerts', 'manifests', 'election'])('the test `%s` is known to need Go', (name) => {
   expect(needsGo(`test/conformance/${name}.test.ts`)).toBe(true);
 });
-
-it.each([
-  [['test/conformance/a.test.ts', 'test/conformance/cases/b.test.ts'], true],
-  [['test/conformance/a.test.ts', 'test/core/b.test.ts'], false],
-  [['test/conformance/a.test.ts', ''], false],
-  [Array.from({ length: 6 }, (_, index) => `test/conformance/${index}.test.ts`), false],
-  [[], false],
-])('after failures in %j, a second attempt is %s', (failed, expected) =>
-  expect(mayRunAgain(failed)).toBe(expected),
-);

@@ -4,21 +4,24 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { constants, setPriority } from 'node:os';
 import { parseCLI } from 'vitest/node';
 import { messageOf } from '../../src/errors.ts';
 import { findGo } from '../../src/sandbox/go-program.ts';
 import { clientGo } from '../../test/support/control-plane.ts';
-import { failedFiles, forgetFailures, keepFirstReport, mayRunAgain } from './second-attempt.ts';
 import { allTests, needsGo, quickTests } from './selection.ts';
 
-async function passes(command: string, args: readonly string[]): Promise<boolean> {
-  const [code] = (await once(spawn(command, args, { stdio: 'inherit' }), 'exit')) as [number | null];
+async function passes(command: string, args: readonly string[], priority?: number): Promise<boolean> {
+  const child = spawn(command, args, { stdio: 'inherit' });
+  if (priority !== undefined && child.pid !== undefined) setPriority(child.pid, priority);
+  const [code] = (await once(child, 'exit')) as [number | null];
   return code === 0;
 }
 
+/** These checks get only the time that tests leave over: a replica that is starved for two seconds lets a theft pass. */
 async function check(): Promise<Record<string, boolean>> {
-  const types = await passes('npm', ['run', '-s', 'typecheck']);
-  return { types, lint: await passes('npm', ['run', '-s', 'lint']) };
+  const run = (script: string) => passes('npm', ['run', '-s', script], constants.priority.PRIORITY_LOW);
+  return { types: await run('typecheck'), lint: await run('lint') };
 }
 
 /** Resolves to the reason why Go cannot be used, or to null. */
@@ -34,17 +37,7 @@ const problem = await problemWithGo();
 const skipped = problem === null ? [] : chosen.filter(needsGo);
 const running = chosen.filter((path) => !skipped.includes(path));
 
-async function test(): Promise<boolean> {
-  forgetFailures();
-  if (await passes('vitest', ['run', ...running, ...args])) return true;
-  const failed = failedFiles();
-  if (!isAll || !mayRunAgain(failed)) return false;
-  console.log(`A second attempt, one file at a time: ${failed.join(', ')}`);
-  keepFirstReport();
-  return passes('vitest', ['run', ...failed, '--no-file-parallelism']);
-}
-
-const [checks, tests] = await Promise.all([check(), test()]);
+const [checks, tests] = await Promise.all([check(), passes('vitest', ['run', ...running, ...args])]);
 
 if (skipped.length > 0) {
   console.log(

@@ -77,7 +77,6 @@ export async function startTestCluster(
     const [a, b, c] = await Promise.all([pod('a'), pod('b'), pod('c')]);
     server = await protectWith(kubeconfig);
     const rejections = (): ReturnType<InProcessServer['rejections']> => server?.rejections() ?? [];
-    const nextNames = new Map<string, string>();
     return {
       kubeconfig,
       namespace: namespace.name,
@@ -94,11 +93,8 @@ export async function startTestCluster(
       deletePod: async (name) => {
         await core.deleteNamespacedPod({ namespace: namespace.name, name, gracePeriodSeconds: 0 });
       },
-      lock: (given, { plural = 'leases', namespace: where = namespace.name } = {}) => {
-        const name = nextNames.get(given) ?? given;
-        const onStall = (): void => void nextNames.set(given, `${name}-again`);
-        return createLock({ plural, namespace: where, name }, { admin, rejections, onStall });
-      },
+      lock: (name, { plural = 'leases', namespace: where = namespace.name } = {}) =>
+        createLock({ plural, namespace: where, name }, { admin, rejections }),
       openNamespace: async (name) => {
         const metadata = { name: serviceAccount, namespace: name };
         const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${name}`;

@@ -26,8 +26,6 @@ export interface Expected {
 export interface TestLockPorts {
   readonly admin: Writer;
   readonly rejections: () => readonly RejectionRecord[];
-  /** The case will be repeated, and needs another lock then. */
-  readonly onStall: () => void;
 }
 
 /** LIMIT: the watch delivers within milliseconds, but takes much longer on a busy machine. */
@@ -153,13 +151,12 @@ export class TestLock implements Place {
     await sleep(Math.max(0, dueAt - performance.now()));
   }
 
-  /** An unexpected answer that came too late to be a judgement says nothing. vitest.config.ts repeats a case for this error only. */
+  /** lockwarden fails open if it is starved. That fails the case too, but with a message that does not blame a rule. */
   async #judged(write: () => Promise<Answer>, isExpected: (answer: Answer) => boolean): Promise<Answer> {
     const sentAt = performance.now();
     const answer = await write();
     const tookMs = Math.round(performance.now() - sentAt);
     if (answer.status >= 300 || isExpected(answer) || tookMs < requestLimits.judgeTimeoutMs) return answer;
-    this.#ports.onStall();
     throw new Error(`the write passed too late to have been judged, after ${tookMs} ms`);
   }
 
