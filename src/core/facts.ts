@@ -21,6 +21,8 @@ export interface PodRef {
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
+  /** No replica saw this pod write. It was looked up, because the holder's identity names it. */
+  readonly isFound?: true;
 }
 
 /**

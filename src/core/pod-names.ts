@@ -7,6 +7,11 @@ export function uuidsIn(text: string): readonly string[] {
   return (text.match(uuidPattern) ?? []).map((each) => each.toLowerCase());
 }
 
+/** The text with `_` in the place of each UUID. */
+export function withoutUuids(text: string): string {
+  return text.replace(uuidPattern, '_');
+}
+
 const hostAndUuid = new RegExp(`^(.+)_${uuidPattern.source}$`, 'i');
 
 /**
@@ -31,4 +36,42 @@ export function hasPodName(holder: string, podName: string): boolean {
   for (let at = holder.indexOf(name); at !== -1; at = holder.indexOf(name, at + 1))
     if (!isInWord(holder[at - 1]) && !isInWord(holder[at + name.length])) return true;
   return false;
+}
+
+/** Whether an identity contains the name of a node. A host name is often only the first label of that name. */
+export function hasNodeName(holder: string, node: string): boolean {
+  const [label = ''] = node.split('.');
+  return hasPodName(holder, /^\d+$/.test(label) ? node : label);
+}
+
+/**
+ * Patterns for the suffixes of pod names: a hash and five random characters for a Deployment, only the characters for a DaemonSet or a Job,
+ * and a number for a StatefulSet. The alphabets are exact, so that `operator-webhook-…` does not match `operator`.
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/rand/rand.go (String; SafeEncodeString of a decimal number)
+ */
+export const randomSuffix = '[bcdfghjklmnpqrstvwxz2456789]{5}';
+export const hashAndRandomSuffix = `[4-9bcdf]{6,10}-${randomSuffix}`;
+export const ordinalSuffix = '[0-9]{1,4}';
+
+/** The owner of a pod, as the pod's name shows it. `Generated` stands for DaemonSets, Jobs and all others that use `generateName`. */
+export interface Workload {
+  readonly kind: 'Deployment' | 'Generated' | 'StatefulSet';
+  readonly name: string;
+}
+
+const suffixes = [
+  ['Deployment', new RegExp(`-${hashAndRandomSuffix}$`)],
+  // Kubernetes cuts the hash after a long name, and adds the random characters without a dash.
+  ['Deployment', new RegExp(`(?<=^.{47,57})-[4-9bcdf]{0,10}${randomSuffix}(?<=^.{63})$`)],
+  ['Generated', new RegExp(`-${randomSuffix}$`)],
+  ['StatefulSet', new RegExp(`-${ordinalSuffix}$`)],
+] as const;
+
+/** Null if no workload gives such a name to its pods. */
+export function workloadOf(podName: string): Workload | null {
+  for (const [kind, suffix] of suffixes) {
+    const at = podName.search(suffix);
+    if (at > 0) return { kind, name: podName.slice(0, at) };
+  }
+  return null;
 }

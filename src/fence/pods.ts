@@ -1,13 +1,5 @@
 /** Regular expressions for the names of a workload's pods, and for their holder identities. */
-
-/**
- * The suffixes of pod names: a hash and five random characters for a Deployment, only the characters for a DaemonSet, and a number for a
- * StatefulSet. The alphabets are exact, so that `operator-webhook-…` does not match `operator`.
- * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/rand/rand.go (String; SafeEncodeString of a decimal number)
- */
-const random = '[bcdfghjklmnpqrstvwxz2456789]{5}';
-const hashAndRandom = `[4-9bcdf]{6,10}-${random}`;
-const ordinal = '[0-9]{1,4}';
+import { hashAndRandomSuffix, ordinalSuffix, randomSuffix } from '../core/pod-names.ts';
 
 /** LIMIT: a host name ends after 63 characters, and identities are made of host names. */
 export const podNameMax = 63;
@@ -25,12 +17,12 @@ export const workloadNameMax = generatedMax - '-'.length - 3;
 function deploymentSuffix(workload: string): string {
   const room = generatedMax - `${workload}-`.length;
   const isCut = room <= hashMax && workload.length <= workloadNameMax;
-  return isCut ? `(${hashAndRandom}|[4-9bcdf]{${room}}${random})` : hashAndRandom;
+  return isCut ? `(${hashAndRandomSuffix}|[4-9bcdf]{${room}}${randomSuffix})` : hashAndRandomSuffix;
 }
 
 /** Matches the names of the pods of a workload. It matches no pod of a Deployment whose name is longer than `workloadNameMax`. */
 export function podPattern(workload: string): string {
-  return `^${escaped(workload)}-(${deploymentSuffix(workload)}|${random}|${ordinal})$`;
+  return `^${escaped(workload)}-(${deploymentSuffix(workload)}|${randomSuffix}|${ordinalSuffix})$`;
 }
 
 /**
@@ -38,7 +30,7 @@ export function podPattern(workload: string): string {
  * Deployment's pod name may be followed by `-`. After others, it could be another workload's name (`operator-0-backup`).
  */
 export function identityPattern(workload: string): string {
-  return `^${escaped(workload)}-(${deploymentSuffix(workload)}([^a-z0-9]|$)|(${random}|${ordinal})([^-a-z0-9]|$))`;
+  return `^${escaped(workload)}-(${deploymentSuffix(workload)}([^a-z0-9]|$)|(${randomSuffix}|${ordinalSuffix})([^-a-z0-9]|$))`;
 }
 
 /** Whether an identity begins with this pod's name. Mirrors `isOfPod` in expressions.ts. */
