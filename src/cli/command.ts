@@ -1,5 +1,6 @@
 /** Helpers for declaring commands, their flags and their actions. */
 import { Command, InvalidArgumentError, Option, type ErrorOptions, type ParseOptionsResult } from 'commander';
+import { withCommandFirst } from './leading-flags.ts';
 
 export const defaultOwnNamespace = 'lockwarden-system';
 
@@ -64,7 +65,8 @@ export class CliCommand extends Command {
 
   /** Adds the files of `-f` before commander counts the arguments. */
   override parseOptions(args: string[]): ParseOptionsResult {
-    const parsed = super.parseOptions(this.#withoutEqualsSigns(args));
+    const commands = this.commands.map((each) => each.name());
+    const parsed = super.parseOptions(this.#withoutEqualsSigns(withCommandFirst(args, commands)));
     const { filename = [] } = this.opts<{ readonly filename?: readonly string[] }>();
     return { ...parsed, operands: [...parsed.operands, ...filename] };
   }

@@ -1,4 +1,5 @@
 /** The list of commands. Each declares its flags and help in its own folder. Cluster and server flags can also be set by environment variables. */
+import { Help } from 'commander';
 import { addCerts } from './certs/flags.ts';
 import { CliCommand } from './command.ts';
 import { addCompletion } from './completion/command.ts';
@@ -16,28 +17,52 @@ import { addStatus } from './status/flags.ts';
 import { addSuspension } from './suspend/flags.ts';
 import { addUi } from './ui/flags.ts';
 
+/** The commands in the order of `--help`, each with a summary that fits a line. */
+const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'Start here:': {
+    diagnose: 'Say why leaders lost their locks',
+    locks: 'List the locks, their holders and their problems',
+    status: 'Say whether the cluster is protected',
+    review: 'Show which writes were refused, and why',
+    suspend: 'Stop all refusals in an emergency',
+  },
+  'Operate:': {
+    resume: 'End a suspension',
+    explain: 'Show how one lock is protected, and by which policy',
+    release: 'Free a lock by hand',
+    ui: 'Show locks and refusals on a live page',
+    certs: 'Show or rotate the certificates',
+  },
+  'Check before you enforce:': {
+    preflight: 'Watch a cluster, and say who would be refused',
+    replay: 'Say the same from an audit log',
+  },
+  'Write policies and fences:': {
+    lint: 'Find mistakes in policies',
+    test: 'Run policy tests, offline or in a cluster',
+    render: 'Print the stand-in for GitOps',
+    fence: 'Print, suggest or prove fences against late writes',
+  },
+  'Run lockwarden:': {
+    start: 'Try it on an API server of its own',
+    serve: 'Run a replica',
+  },
+  'Other:': {
+    completion: 'Print the script for shell completion',
+    version: 'Print the version of this command',
+  },
+};
+
 const examples = `
 Examples:
-  lockwarden start                                   try it on an embedded control plane
-  lockwarden serve                                   guard the cluster it runs in
-  lockwarden status                                  whether a cluster is protected, and what is wrong
-  lockwarden suspend --reason 'INC-42' --for 2h      stop all refusals; \`lockwarden resume\` ends that
-  lockwarden preflight                               check a cluster’s locks before installing it
-  lockwarden replay audit.log -f policies/           check the writes in an audit log against policies
-  lockwarden locks -A                                every lock: who holds it, and what is wrong with it
-  lockwarden diagnose -A                             why leaders lost their locks
-  lockwarden ui                                      the same as a live page, with the history of a day
-  lockwarden explain lease/my-operator -n team       the settings of a lock, and their origin
-  lockwarden release lease/my-operator -n team --reason 'its node is off'
-                                                     release a lock by hand
-  lockwarden lint policies/                          mistakes in policies, with file and line
-  lockwarden test policies/                          test policies with timelines of writes
-  lockwarden render policies/                        the admission policies that stand in while lockwarden is down
-  lockwarden review --cluster --since 12h            which takeovers were refused, and why
-  lockwarden certs status                            certificates, and the state of a rotation
-  source <(lockwarden completion bash)               shell completion; also for zsh and fish
-  lockwarden serve --kubeconfig F --webhook-url https://10.0.0.7:9443
-                                                     guard a cluster from outside`;
+  lockwarden diagnose -A                  why leaders lost their locks; needs no installation
+  lockwarden --context prod locks -A      every lock; needs no installation
+  lockwarden status                       whether the cluster is protected
+  lockwarden review --cluster --since 1d  the refusals of the last day
+  lockwarden suspend --reason INC-42      stop all refusals until \`lockwarden resume\`
+
+As with kubectl, -n, --context and --kubeconfig may come before the command.
+Run \`lockwarden COMMAND --help\` for its flags and examples.`;
 
 /** Nothing is run or loaded before the program parses its arguments. */
 export function buildProgram(version: string): CliCommand {
@@ -71,5 +96,22 @@ export function buildProgram(version: string): CliCommand {
     .command('version')
     .description('Print the version of this command; `lockwarden status` shows those of the replicas.')
     .action(() => void process.stdout.write(`${version}\n`));
+  groupByTask(program);
   return program;
+}
+
+function groupByTask(program: CliCommand): void {
+  const named = new Map(program.commands.map((each) => [each.name(), each]));
+  const listed = Object.entries(tasks).flatMap(([heading, summaries]) =>
+    Object.entries(summaries).flatMap(
+      ([name, summary]) => named.get(name)?.helpGroup(heading).summary(summary) ?? [],
+    ),
+  );
+  // Commander would order the groups and their commands as they were declared.
+  program.configureHelp({
+    visibleCommands: (command) => [...new Set([...listed, ...new Help().visibleCommands(command)])],
+    groupItems: (_declared, visible, groupOf) => Map.groupBy(visible, groupOf),
+    subcommandTerm: (command) => command.name(),
+  });
+  program.commandsGroup('Other:').helpCommand(true);
 }

@@ -124,6 +124,26 @@ describe('a command is given its flags and arguments', () =>
     expect(given).toEqual(expected);
   }));
 
+describe('flags for the cluster may come before the command', () => {
+  it.each([
+    ['-n team --context C locks', 'locks -n team --context C'],
+    ['-n=team --kubeconfig=F explain lease/a -o json', 'explain lease/a -n team --kubeconfig F -o json'],
+    ['-nteam diagnose', 'diagnose -n team'],
+    ['--namespace own certs status', 'certs status -n own'],
+    ['certs --context C rotate leaf', 'certs rotate leaf --context C'],
+    ['--context C review -n team show UID', 'review show UID --context C -n team'],
+    ['-n status locks', 'locks -n status'],
+    ['-n a locks -n b', 'locks -n b'],
+  ])('`%s` is `%s`', async (before, after) => {
+    const expected = await parse(...after.split(' '));
+    expect(expected.given).not.toBeNull();
+    expect(await parse(...before.split(' '))).toEqual(expected);
+  });
+
+  it('but a command that has no use for one says so', async () =>
+    expect((await parse('--context', 'C', 'lint', 'a.yaml')).text).toContain("unknown option '--context'"));
+});
+
 describe('wrong usage', () =>
   it.each([
     ['nonsense', '`lockwarden --help`'],
@@ -143,6 +163,12 @@ describe('wrong usage', () =>
   }));
 
 describe('help', () => {
+  it('groups all commands by task', async () => {
+    const { text } = await parse('--help');
+    expect(text).not.toContain('Commands:');
+    await expect(text).toMatchFileSnapshot('snapshots/help.txt');
+  });
+
   it('has examples for every command', async () => {
     const names = buildProgram('').commands.map((command) => command.name());
     for (const name of names.filter((each) => !['complete', 'version'].includes(each)))

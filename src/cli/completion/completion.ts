@@ -1,6 +1,7 @@
 /** Computes shell completions from the command definitions alone: commands, flags, their values, or files. */
-import { Help, type Command, type Option } from 'commander';
+import { Help, Option, type Command } from 'commander';
 import { collected } from '../command.ts';
+import { lengthOfFlag } from '../leading-flags.ts';
 
 interface Completions {
   readonly candidates: readonly (readonly [value: string, description?: string])[];
@@ -81,7 +82,7 @@ class CommandLine {
     const isLong = word.startsWith('--');
     const flag = isLong ? word.replace(/=.*/s, '') : word.slice(0, 2);
     const rest = word.slice(flag.length);
-    const option = this.#option(flag);
+    const option = this.#option(flag) ?? (lengthOfFlag(flag) > 0 ? leadingOption(flag) : undefined);
     if (option === undefined) return;
     this.#usedOptions.add(option);
     if (option.required || option.optional) this.#pending = rest === '' ? option : null;
@@ -111,6 +112,11 @@ class CommandLine {
     const values = valuesFor(argument?.argChoices, argument?.name());
     return { ...values, candidates: [...candidates, ...values.candidates] };
   }
+}
+
+/** A flag that belongs to a command that has not been typed yet. */
+function leadingOption(flag: string): Option {
+  return new Option(`${flag} <${flag === '--kubeconfig' ? 'file' : 'name'}>`);
 }
 
 function startingWith(prefix: string, all: Completions): Completions {

@@ -61,6 +61,7 @@ describe('completion', () => {
     ['certs rotate --w', ['--wait']],
     ['lint -o', ['-o']],
     ['certs --', ['--help']],
+    ['-n team --context=C lo', ['locks']],
     ['explain ', []],
     ['explain lease/x --ou', ['--output']],
     ['lint --output json --o', []],

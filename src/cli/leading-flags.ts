@@ -1,0 +1,20 @@
+/** kubectl takes its flags for the cluster before the command as well, and shell aliases rely on that. */
+
+/** Each of them takes a value. */
+const leadingFlag = /^(?:-n(?<attached>.+)?|--(?:namespace|context|kubeconfig)(?<assigned>=.*)?)$/s;
+
+/** Turns `-n team locks -A` into `locks -n team -A`. If no command follows the flags, the words stay as they are. */
+export function withCommandFirst(words: readonly string[], commands: readonly string[]): readonly string[] {
+  let end = 0;
+  while (lengthOfFlag(words[end]) > 0) end += lengthOfFlag(words[end]);
+  const command = words[end];
+  if (command === undefined || !commands.includes(command)) return words;
+  return [command, ...words.slice(0, end), ...words.slice(end + 1)];
+}
+
+/** The number of words that the flag and its value take, or 0 if it is not one of these flags. */
+export function lengthOfFlag(word = ''): number {
+  const parts = leadingFlag.exec(word)?.groups;
+  if (parts === undefined) return 0;
+  return (parts['attached'] ?? parts['assigned']) === undefined ? 2 : 1;
+}
