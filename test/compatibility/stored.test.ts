@@ -136,14 +136,14 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
 
   if (format < 3) return;
 
-  it('the suspension, whose binding grants what the admission policies ask for', () => {
+  it('the suspension, whose binding grants what the webhook entries ask for', () => {
     const binding = object('RoleBinding-lockwarden-suspended');
     const suspension = readSuspension(binding);
     expect(suspension).toMatchObject({ by: 'sandbox-admin', reason: 'INC-42' });
     expect(Date.parse(suspension.until ?? '') - Date.parse(suspension.since)).toBeCloseTo(7_200_000, -4);
     expect(binding).toMatchObject(suspensionObject('lockwarden-system', suspension));
     expect(object('Role-lockwarden-suspended')['rules']).toEqual([suspensionRule]);
-    expect(isSuspendable(object('ValidatingAdmissionPolicy-lockwarden-switch'))).toBe(true);
+    expect(isSuspendable(object('ValidatingWebhookConfiguration-lockwarden'))).toBe(true);
   });
 
   it.each([
