@@ -14,6 +14,8 @@ export interface TableOptions {
   readonly colour?: boolean;
   /** Longer text is cut. */
   readonly textMax?: number;
+  /** Fits lines into `width` by shortening the columns with these titles. Leave out those with names that a user must copy. */
+  readonly fit?: { readonly width: number; readonly shorten: readonly string[] } | undefined;
 }
 
 interface Cell {
@@ -23,27 +25,35 @@ interface Cell {
 
 /** LIMIT: a wider column would push the next one off the screen. */
 const widthMax = 60;
+/** LIMIT: the start of a pod's name, and the five characters that tell it from its siblings. */
+const shortenedMin = 14;
+const gap = '  ';
 
 /** Prints rows in aligned columns. Cells are escaped here, so they may contain untrusted text. */
 export class Table<Row> {
   readonly #columns: readonly Column<Row>[];
   readonly #textMax: number;
   readonly #paint: Paint;
-  /** Empty until the titles are printed. Columns only grow. */
+  readonly #fit: TableOptions['fit'];
+  /** Empty until the titles are printed. Columns only grow, unless they must fit. */
   readonly #widths: number[] = [];
 
-  constructor(columns: readonly Column<Row>[], { colour = false, textMax = widthMax }: TableOptions = {}) {
+  constructor(
+    columns: readonly Column<Row>[],
+    { colour = false, textMax = widthMax, fit }: TableOptions = {},
+  ) {
     this.#columns = columns;
     this.#textMax = textMax;
     this.#paint = painter(colour);
+    this.#fit = fit;
   }
 
   /** Prints rows, each with a final newline. The first rows come with the titles; later ones stay in the same columns. */
   print(rows: readonly Row[]): string {
     if (rows.length === 0) return '';
     const lines = rows.map((row) =>
-      this.#columns.map(([, text, style]) => ({
-        text: printable(text(row), this.#textMax),
+      this.#columns.map(([title, text, style]) => ({
+        text: printable(text(row), this.#mayShorten(title) ? Infinity : this.#textMax),
         style: style?.(row) ?? null,
       })),
     );
@@ -52,15 +62,44 @@ export class Table<Row> {
       for (const [column, { text }] of cells.entries())
         this.#widths[column] = Math.max(this.#widths[column] ?? 0, Math.min(widthMax, text.length));
     }
+    this.#narrow();
     return lines.map((cells) => this.#line(cells)).join('');
   }
 
+  #mayShorten(title = ''): boolean {
+    return this.#fit?.shorten.includes(title) === true;
+  }
+
+  /** Takes from the widest of the columns that may be shortened, until the lines fit or none can give more. */
+  #narrow(): void {
+    const widths = this.#widths;
+    const total = widths.reduce((sum, width) => sum + gap.length + width);
+    for (let excess = total - (this.#fit?.width ?? Infinity); excess > 0; excess -= 1) {
+      const spare = this.#columns.map(([title], column) =>
+        this.#mayShorten(title) ? (widths[column] ?? 0) - Math.max(shortenedMin, title.length) : 0,
+      );
+      const most = Math.max(...spare);
+      if (most <= 0) return;
+      const column = spare.indexOf(most);
+      widths[column] = (widths[column] ?? 0) - 1;
+    }
+  }
+
   #line(cells: readonly Cell[]): string {
-    const padded = cells.map(({ text, style }, column) => {
+    const padded = cells.map(({ text: whole, style }, column) => {
+      const width = this.#widths[column] ?? 0;
+      const text = this.#mayShorten(this.#columns[column]?.[0]) ? withoutMiddle(whole, width) : whole;
       // Colour codes have no width, so the padding is computed from the plain text.
-      const padding = ''.padEnd((this.#widths[column] ?? 0) - text.length);
+      const padding = ''.padEnd(width - text.length);
       return `${style === null ? text : this.#paint(style, text)}${padding}`;
     });
-    return `${padded.join('  ').trimEnd()}\n`;
+    return `${padded.join(gap).trimEnd()}\n`;
   }
+}
+
+/** Generated names differ at their ends. */
+function withoutMiddle(text: string, width: number): string {
+  if (text.length <= width) return text;
+  const endLength = Math.floor((width - 1) / 2);
+  return `${text.slice(0, width - 1 - endLength)}…${text.slice(-endLength)}`.toWellFormed();
 }

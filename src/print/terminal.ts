@@ -4,6 +4,7 @@ import { styleText } from 'node:util';
 /** The parts of a stream that are used. */
 export interface Printed {
   readonly isTTY?: boolean | undefined;
+  readonly columns?: number | undefined;
   write(text: string): unknown;
 }
 
@@ -13,6 +14,14 @@ export function takesColour(
   env: Readonly<Partial<Record<string, string>>>,
 ): boolean {
   return isTTY === true && (env['NO_COLOR'] ?? '') === '' && env['TERM'] !== 'dumb';
+}
+
+/** LIMIT: output in a pipe or a log is mostly read in a window of at least this width. */
+const usualWidth = 100;
+
+/** How many characters a line of a table may have. */
+export function widthOf({ columns = 0 }: Pick<Printed, 'columns'>): number {
+  return columns > 0 ? columns : usualWidth;
 }
 
 export type Style = 'green' | 'yellow' | 'red' | 'gray' | 'bold' | 'dim';
