@@ -1,22 +1,14 @@
-/** `lockwarden fence suggest`: derives a fence for a lock from its holder's pod and that pod's writes in an audit log. */
-import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
-import { podNamedBy } from '../../api-server/holder-requester.ts';
-import { describeLock } from '../../core/lock.ts';
-import { usageError } from '../../errors.ts';
-import { lockFence } from '../../fence/api.ts';
-import { quote } from '../../core/message.ts';
-import { identityPattern, isIdentityOf, podNameMax, workloadNameMax, workloadsOf } from '../../fence/pods.ts';
-import { leftOpen, suggestedEntries } from '../../fence/suggest.ts';
+/** `lockwarden fence suggest`: prints a fence that fits the writes of a lock's holder. */
+import { createKubeClient } from '../../api-server/client.ts';
 import { eventsOfUser, ReadCounts } from '../../history/audit-reader.ts';
 import { damagedEvents } from '../../history/caveats.ts';
-import { listAt, textAt } from '../../locks/json.ts';
-import { apiVersion } from '../../policy/api.ts';
+import { suggestFence } from '../../inspect/fence/suggest.ts';
+import type { JsonObject } from '../../locks/json.ts';
 import { printData } from '../../print/data.ts';
 import { printable } from '../../print/text.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
 import { processIo, type Io } from '../io.ts';
 import { auditEvents, unusable } from '../shared/audit-logs.ts';
-import { PodWrites } from '../../inspect/fence/pod-writes.ts';
 
 export interface FenceSuggestOptions extends LockOptions {
   /** A file, or `-` for standard input. */
@@ -26,116 +18,19 @@ export interface FenceSuggestOptions extends LockOptions {
 /** Prints a fence that only warns. Resolves to the exit code. @throws LockwardenError if the lock cannot be fenced */
 export async function fenceSuggest(options: FenceSuggestOptions, io: Io = processIo()): Promise<number> {
   const { lock, config } = lockAndConfig(options);
-  const { kind, namespace, name } = lock;
-  if (kind !== 'Lease') throw unfenceable(describeLock(lock), 'only Leases can be fenced');
   const client = createKubeClient(config);
   try {
-    const { pod, serviceAccount, workload, since } = await holderOf(client, namespace, name);
-    const user = `system:serviceaccount:${namespace}:${serviceAccount}`;
-    const log = new PodWrites({ namespace, lock: name, pod, sinceMs: Date.parse(since) });
-    await readInto(log, options.auditLog, user, io);
-    const writes = suggestedEntries(pod, log.writes);
-    const open = [...leftOpen(pod, log.writes)].map(([resource, why]) => `${resource} is left out: ${why}`);
-    if (writes.length === 0) throw unfenceable(describeLock(lock), whyNothing(log, user, pod, open));
-    for (const note of [...open, ...(log.missesStart ? [missedStart] : [])])
-      io.stderr.write(`lockwarden: ${printable(note)}\n`);
-    const candidates = { serviceAccount, ...(workload !== serviceAccount && { workload }) };
-    // The name must be a DNS label, which cannot end with `-`.
-    const metadata = {
-      name: name
-        .replaceAll('.', '-')
-        .slice(0, 63)
-        .replace(/(?<!-)-+$/, ''),
-      namespace,
-    };
-    const spec = { lock: name, candidates, writes, enforcement: 'Warn' };
-    io.stdout.write(printData({ apiVersion, kind: lockFence.kind, metadata, spec }, 'yaml'));
+    const { fence, notes } = await suggestFence(client, lock, (user) => eventsIn(options.auditLog, user, io));
+    for (const note of notes) io.stderr.write(`lockwarden: ${printable(note)}\n`);
+    io.stdout.write(printData(fence, 'yaml'));
     return 0;
   } finally {
     client.close();
   }
 }
 
-const missedStart =
-  'the audit log begins after the holder took the lock, so it does not show what a new pod writes first: watch the warnings during a rollout before you set Deny';
-
-function whyNothing(log: PodWrites, user: string, pod: string, open: readonly string[]): string {
-  if (log.events === 0) return `the audit log has no requests of \`${user}\``;
-  if (log.eventsOfPods === 0)
-    return 'the audit log does not say which pod made a request, so the leader’s writes cannot be told from the others';
-  const none = `the audit log has no writes that only \`${pod}\` has made since it took the lock`;
-  return printable([none, ...open].join('; '));
-}
-
-function unfenceable(lock: string, why: string): Error {
-  return usageError(`no fence can be suggested for ${lock}: ${why}`);
-}
-
-interface Holder {
-  readonly pod: string;
-  readonly serviceAccount: string;
-  readonly workload: string;
-  /** The Lease's raw `acquireTime`. */
-  readonly since: string;
-}
-
-async function holderOf(client: KubeClient, namespace: string, name: string): Promise<Holder> {
-  const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
-  const [leases, pods] = await Promise.all([
-    client.request({ method: 'GET', path }),
-    client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}/pods` }),
-  ]);
-  const holders = listAt(leases.body, 'items').map((lease) => ({
-    lock: textAt(lease, 'metadata', 'name'),
-    identity: textAt(lease, 'spec', 'holderIdentity'),
-    since: textAt(lease, 'spec', 'acquireTime'),
-  }));
-  const lock = `lease/${name}`;
-  const own = holders.find((each) => each.lock === name);
-  if (own === undefined) throw unfenceable(lock, 'it does not exist');
-  if (own.identity === '') throw unfenceable(lock, 'nobody holds it');
-  const nameOf = (each: unknown): string => textAt(each, 'metadata', 'name');
-  // `operator-0-backup-0` also begins with the name of `operator-0`.
-  const [found] = listAt(pods.body, 'items')
-    .filter((each) => isIdentityOf(nameOf(each), own.identity))
-    .sort((a, b) => nameOf(b).length - nameOf(a).length);
-  if (found === undefined)
-    throw unfenceable(lock, whyNoPod(own.identity, namespace, listAt(pods.body, 'items')));
-  const pod = nameOf(found);
-  const [workload] = workloadsOf(pod);
-  if (workload === undefined) throw unfenceable(lock, whyNoWorkload(pod));
-  const isOfWorkload = new RegExp(identityPattern(workload));
-  if (!isOfWorkload.test(own.identity))
-    throw unfenceable(
-      lock,
-      `a fence cannot tell ${quote(own.identity)} from a pod of another workload, because a \`-\` follows the name of its pod`,
-    );
-  const other = holders.find((each) => each.lock !== name && isOfWorkload.test(each.identity));
-  if (other !== undefined)
-    throw unfenceable(lock, `pods of \`${workload}\` hold lease/${other.lock} as well, and may share work`);
-  return { pod, workload, serviceAccount: textAt(found, 'spec', 'serviceAccountName'), since: own.since };
-}
-
-function whyNoPod(identity: string, namespace: string, pods: readonly unknown[]): string {
-  const holder = `its holder ${quote(identity)}`;
-  const nodes = pods.map((pod) => textAt(pod, 'spec', 'nodeName')).filter((name) => name !== '');
-  // A host name is often the first label of the node's name.
-  const node = nodes.find((name) => isIdentityOf(name.split('.')[0] ?? name, identity));
-  if (node !== undefined)
-    return `${holder} is named after the node \`${node}\`, and a fence recognises only the names of pods`;
-  if (podNamedBy(identity, namespace) === null) return `${holder} is not named after a pod`;
-  return `${holder} is not named after a pod in the namespace \`${namespace}\`: the pod is gone, or runs in another namespace, and a fence covers only pods in the namespace of their lock`;
-}
-
-function whyNoWorkload(pod: string): string {
-  return pod.length < podNameMax
-    ? `\`${pod}\` belongs to no Deployment, StatefulSet or DaemonSet`
-    : `the name of \`${pod}\` is shortened so much that it cannot be told from other workloads: a Deployment’s name may have ${workloadNameMax} characters`;
-}
-
-async function readInto(log: PodWrites, file: string, user: string, io: Io): Promise<void> {
+async function* eventsIn(file: string, user: string, io: Io): AsyncIterable<JsonObject> {
   const counts = new ReadCounts();
-  for await (const events of auditEvents([file], io, { counts, filter: eventsOfUser(user) }))
-    for (const event of events) log.add(event);
+  for await (const events of auditEvents([file], io, { counts, filter: eventsOfUser(user) })) yield* events;
   if (counts.damaged.count > 0) throw unusable([file], damagedEvents(counts));
 }

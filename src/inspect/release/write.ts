@@ -12,8 +12,8 @@ import { releaseManager, releaseReasonAnnotation } from '../../locks/write.ts';
 import { apiVersionOf, releasedLock } from '../../locks/lock-object.ts';
 import { mergePatch } from '../../locks/merge-patch.ts';
 import { printable } from '../../print/text.ts';
-import { pathOfLock } from '../../inspect/cluster/one-lock.ts';
-import type { ClusterScope } from '../../inspect/cluster/read.ts';
+import { pathOfLock } from '../cluster/one-lock.ts';
+import type { ClusterScope } from '../cluster/read.ts';
 
 export interface Release {
   readonly scope: ClusterScope;
