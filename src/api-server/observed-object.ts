@@ -1,9 +1,9 @@
 /** The latest state of one object of the cluster, by a watch. */
 import type { KubeClient, KubeRequest, KubeResponse } from './client.ts';
 import { nullIf, type KubeError } from './errors.ts';
-import type { JsonObject } from '../locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../locks/json.ts';
 import type { Logger, MonotonicClock, Sleep } from './ports.ts';
-import { watchedObject, type WatchedObject } from './resource.ts';
+import { isOlder, selectorsOf, watchedObject, type WatchedObject, type WatchedResource } from './resource.ts';
 import { Watch, type WatchSink } from './watch.ts';
 
 /** `collection` is the path of the object's collection, including the namespace if it has one. */
@@ -28,20 +28,25 @@ export interface ObservedObjectOptions {
 export class ObservedObject {
   readonly #client: KubeClient;
   readonly #path: string;
+  readonly #resource: WatchedResource;
   readonly #watch: Watch;
   readonly #onChange: () => void;
   #latest: WatchedObject | null = null;
   #known = false;
   /** Counts the updates from the watch and from direct responses. */
   #changes = 0;
+  /** The version of the last poll. A watch that lags may still bring events from before it. */
+  #polledVersion = '';
 
   constructor(place: ObjectPlace, options: ObservedObjectOptions) {
     this.#client = options.client;
     this.#path = `${place.collection}/${place.name}`;
     this.#onChange = options.onChange;
     const { client, clock, logger, what, onLost, sleep } = options;
-    const resource = { path: place.collection, fieldSelector: `metadata.name=${place.name}` };
-    const update = (object: WatchedObject): void => this.#update(object);
+    this.#resource = { path: place.collection, fieldSelector: `metadata.name=${place.name}` };
+    const update = (event: WatchedObject, object: WatchedObject | null = event): void => {
+      if (!isOlder(event.resourceVersion, this.#polledVersion)) this.#update(object);
+    };
     const sink: WatchSink = {
       listed: (objects) => {
         for (const object of objects) this.#latest = object;
@@ -53,18 +58,20 @@ export class ObservedObject {
       },
       added: update,
       modified: update,
-      deleted: () => this.#update(null),
+      deleted: (event) => update(event, null),
       // No `onChange` yet: the list may still show a new object of the same name, and `synced` reports both changes.
       deletedUnseen: () => {
         this.#latest = null;
       },
       connected: () => undefined,
       disconnected: ({ message: reason, kind }, retryInMs) => {
+        // etcd may come back from a backup, with lower versions.
+        this.#polledVersion = '';
         logger.warn({ object: what, reason, retryInMs }, 'watch of an object interrupted');
         onLost?.(reason, retryInMs, kind);
       },
     };
-    this.#watch = new Watch(client, resource, sink, { clock, logger, sleep });
+    this.#watch = new Watch(client, this.#resource, sink, { clock, logger, sleep });
   }
 
   /** Whether it is known if the object exists. It stays known when the watch is lost: what was last seen counts. */
@@ -95,6 +102,17 @@ export class ObservedObject {
     await this.#updateFrom(
       this.#client.request({ method: 'GET', path: this.#path }).catch(nullIf('not-found')),
     );
+  }
+
+  /** Corrects a watch that hangs. It needs only the right to list, and `onChange` is called only for a change. @throws KubeError */
+  async poll(limits: Pick<KubeRequest, 'timeoutMs' | 'signal'>): Promise<void> {
+    const before = this.#changes;
+    const [{ path }, query] = [this.#resource, selectorsOf(this.#resource)];
+    const { body } = await this.#client.request({ method: 'GET', path, query, ...limits });
+    if (this.#changes !== before) return;
+    this.#polledVersion = textAt(body, 'metadata', 'resourceVersion');
+    const stored = watchedObject(listAt(body, 'items')[0]);
+    if ((stored?.resourceVersion ?? '') !== this.resourceVersion) this.#update(stored);
   }
 
   /** Writes the object. What was stored is known at once, and not only when the watch shows it. @throws KubeError */

@@ -1,5 +1,5 @@
 /** Follows the RoleBinding that suspends lockwarden, reports its changes, and deletes it when its time is over. Every replica does this. */
-import { nullIf } from '../api-server/errors.ts';
+import { isKind, nullIf } from '../api-server/errors.ts';
 import type { EventRecorder } from '../api-server/event-recorder.ts';
 import { Loop } from '../api-server/loop.ts';
 import { ObservedObject } from '../api-server/observed-object.ts';
@@ -9,8 +9,13 @@ import { readSuspension, suspensionEvent, suspensionPlace, type Suspension } fro
 import { objectAt } from '../locks/json.ts';
 import type { Context } from './context.ts';
 
-/** LIMIT: the end of a suspension is compared with the API server's clock, which may be stepped meanwhile. */
-const checkMaxMs = 60_000;
+/**
+ * LIMIT: `suspend` and `resume` take effect within three seconds, but a watch that hangs is noticed only after minutes. So the RoleBinding
+ * is also read this often. Readiness does not depend on that: an outage of the API server would take all replicas out.
+ */
+const pollMs = 2_000;
+/** LIMIT: a replica with the rights of an earlier release should not fill the audit log with refusals. */
+const forbiddenMs = 60_000;
 
 export class SuspensionWatch {
   readonly #context: Context;
@@ -34,9 +39,10 @@ export class SuspensionWatch {
       },
     });
     this.#loop = new Loop({
-      check: (signal) => this.#endIfDue(signal),
+      check: (signal) => this.#check(signal),
       onError: (error, retryInMs) =>
         logger.warn({ reason: messageOf(error), retryInMs }, 'suspension not ended'),
+      retryMs: pollMs,
       sleep,
     });
     sync.addRequired('Suspension');
@@ -66,7 +72,7 @@ export class SuspensionWatch {
 
   #report(suspension: Suspension | null): void {
     const { config, metrics, logger, readiness } = this.#context;
-    // A replica whose watch is interrupted learns late of the end, so each says what it acts on.
+    // A replica that cannot reach the API server learns late of the end, so each says what it acts on.
     readiness.setDetail(
       'suspension',
       suspension === null,
@@ -83,11 +89,21 @@ export class SuspensionWatch {
     metrics.protection.suspension.set({ user: by, reason, until: until ?? 'somebody resumes' }, 1);
   }
 
+  async #check(signal: AbortSignal): Promise<number> {
+    try {
+      await this.#observed.poll({ timeoutMs: pollMs, signal });
+    } catch (error) {
+      // The watch and the canary log why the API server does not answer.
+      return isKind(error, 'forbidden') ? forbiddenMs : pollMs;
+    }
+    return this.#endIfDue(signal);
+  }
+
   async #endIfDue(signal: AbortSignal): Promise<number> {
     const { config, controls, client, serverTime } = this.#context;
     const until = controls.suspension?.until ?? null;
     const leftMs = until === null ? Infinity : Date.parse(until) - serverTime.estimateMs;
-    if (leftMs > 0) return Math.min(leftMs, checkMaxMs);
+    if (leftMs > 0) return Math.min(leftMs, pollMs);
     // The preconditions spare a suspension that somebody has just prolonged.
     const { uid, resourceVersion } = objectAt(this.#observed.object, 'metadata');
     const { path } = suspensionPlace(config.namespace);
@@ -96,6 +112,6 @@ export class SuspensionWatch {
       .request({ method: 'DELETE', path, body, signal })
       .catch(nullIf('not-found'))
       .catch(nullIf('conflict'));
-    return checkMaxMs;
+    return pollMs;
   }
 }
