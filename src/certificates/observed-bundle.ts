@@ -17,6 +17,8 @@ export interface ClusterFacts {
   readonly bundleSinceMs: number;
   /** The live replicas, each with the fingerprint of the leaf that it serves. */
   readonly replicas: readonly { readonly name: string; readonly servesLeaf: string | null }[];
+  /** The replicas that have stopped reporting without taking leave. They may be dead, or only cut off. */
+  readonly unheard?: ClusterFacts['replicas'];
   /** The DNS names and IP addresses that API servers call. */
   readonly hosts: readonly string[];
   readonly lifetimes: Lifetimes;
@@ -26,6 +28,7 @@ interface ClusterViewOptions extends Pick<ClusterFacts, 'hosts' | 'lifetimes'> {
   readonly clock: MonotonicClock;
   readonly nowMs: () => number | null;
   readonly replicas: () => ClusterFacts['replicas'];
+  readonly unheard?: () => ClusterFacts['replicas'];
 }
 
 export class ClusterView {
@@ -49,12 +52,13 @@ export class ClusterView {
 
   /** Null until the webhook configuration and the API server's time are known. */
   facts(): ClusterFacts | null {
-    const { clock, replicas, hosts, lifetimes } = this.#options;
+    const { clock, replicas, unheard, hosts, lifetimes } = this.#options;
     const nowMs = this.#options.nowMs();
     if (nowMs === null || this.#observed === null) return null;
     // The age is monotonic, so that a clock that is set back does not extend the wait.
     const bundleSinceMs = nowMs - (clock.monotonicMs() - this.#observed.at);
-    return { nowMs, bundles: this.bundles, bundleSinceMs, replicas: replicas(), hosts, lifetimes };
+    const roster = { replicas: replicas(), unheard: unheard?.() ?? [] };
+    return { nowMs, bundles: this.bundles, bundleSinceMs, ...roster, hosts, lifetimes };
   }
 }
 

@@ -200,8 +200,28 @@ function prepareStep(state: AuthorityState, facts: AuthorityFacts): Step {
 
 function confirmStep(state: AuthorityState, facts: AuthorityFacts): Step {
   if (state.leaf === null || state.confirmedAtMs !== null) return null;
-  const wait = waitForReplicas('confirm', state, facts);
+  const wait = waitForReplicas('confirm', state, facts) ?? waitForUnheard(state, facts);
   return wait ?? due('confirm', 'every live replica serves a leaf of the authority in use');
+}
+
+/**
+ * A CA that was lost with the Secret is dropped right after `confirm`, while a retired one stays trusted. So this step waits for a replica
+ * that may only be cut off, and would come back with a leaf of the lost CA.
+ */
+function waitForUnheard(state: AuthorityState, facts: ClusterFacts): Next | null {
+  const { unheard = [], bundleSinceMs, nowMs, lifetimes } = facts;
+  const names = notServing(
+    state.leaf,
+    unheard.filter(({ servesLeaf }) => servesLeaf !== null),
+  );
+  const isOver = nowMs >= bundleSinceMs + lifetimes.retireAfterMs;
+  if (names.length === 0 || isOver || extraAuthorities(bundleFor(state, nowMs), facts).length === 0)
+    return null;
+  return waiting(
+    'confirm',
+    null,
+    `waits some minutes for ${names.join(', ')}, which may still need the lost authority`,
+  );
 }
 
 function retireStep(state: AuthorityState, facts: AuthorityFacts): Step {

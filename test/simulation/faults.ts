@@ -186,7 +186,6 @@ export const disturbances = {
       `${collectionPath('ConfigMap', ownNamespace)}/lockwarden-replicas`,
       `${collectionPath('Secret', ownNamespace)}/${authoritySecretName}`,
     ]);
-    if (path.endsWith(authoritySecretName)) cluster.invariants.secretDeletedAt = cluster.scheduler.now;
     void kubectl(cluster, { method: 'DELETE', path });
     return path.split('/').slice(-2).join('/');
   },

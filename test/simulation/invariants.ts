@@ -32,7 +32,6 @@ export class Invariants {
   /** When something last changed the CA bundle behind lockwarden's back. */
   trustEditedAt = -Infinity;
   restoredAt = -Infinity;
-  secretDeletedAt = -Infinity;
   /** The last jump of the API server's clock. */
   clockJump = { at: -Infinity, ms: 0 };
   readonly #cluster: Cluster;
@@ -76,12 +75,9 @@ export class Invariants {
     for (const ledger of this.#ledgers.values()) ledger.tampered();
   }
 
-  untrusted({ name, process }: Replica, why: string): void {
+  untrusted({ name }: Replica, why: string): void {
     const { protection, trace } = this.#cluster;
-    // A lost CA is dropped once the live replicas have a new leaf. One that was out of reach still has the old one (docs/certificates.md).
-    const wasLeftBehind =
-      protection.calmAt <= this.secretDeletedAt && process.troubledAt >= this.secretDeletedAt;
-    if (protection.calmAt > this.trustEditedAt && !wasLeftBehind)
+    if (protection.calmAt > this.trustEditedAt)
       trace.fail('every served certificate is trusted', `${name}: ${why}`);
   }
 

@@ -5,11 +5,12 @@ import { loadAuthority } from '../../src/certificates/authority.ts';
 import { carryOut } from '../../src/certificates/carry-out.ts';
 import { issueLeaf } from '../../src/certificates/leaf.ts';
 import { defaultLifetimes } from '../../src/certificates/lifetimes.ts';
-import { fenceIn, rotateAnnotation } from '../../src/certificates/secret-store.ts';
+import { authoritySecretName, fenceIn, rotateAnnotation } from '../../src/certificates/secret-store.ts';
 import { objectAt, textAt } from '../../src/locks/json.ts';
 import { mergePatch } from '../../src/locks/merge-patch.ts';
+import { presenceName } from '../../src/stored/presence.ts';
 import { readingOf } from './dialects.ts';
-import { crash, inject, pause } from './faults.ts';
+import { crash, cutOff, inject, pause } from './faults.ts';
 import { webhookHost } from './replica.ts';
 import { play, type Scenario } from './scenario.ts';
 
@@ -38,7 +39,8 @@ async function rotateUntil(scenario: Scenario, step: string): Promise<string> {
   const token = rotate(scenario, 'authority');
   const isDone = (): boolean =>
     scenario.logged('authority step', now).some(({ fields }) => fields['step'] === step);
-  await scenario.within(rotationMs, step, isDone);
+  // The next step may follow within milliseconds.
+  await scenario.within(rotationMs, step, isDone, 1);
   return token;
 }
 
@@ -125,6 +127,43 @@ describe('the Secret', () => {
       expect(scenario.logged('canary not proven')).toEqual([]);
     }),
   );
+
+  test.for([['Secret'], ['Secret', 'ConfigMap']])(
+    'is deleted while a replica is cut off: its certificate is trusted when it returns (%j)',
+    (kinds) =>
+      play(
+        async (scenario) => {
+          const { cluster, leader } = scenario;
+          const { process, certPem } = cluster.replicas.find((each) => each !== leader)!;
+          cluster.protection.disturb(80_000);
+          cutOff(cluster, process, 60_000);
+          for (const watch of cluster.network.watches) if (watch.process === process) watch.hold(80_000);
+          await scenario.wait(20_000);
+          for (const kind of kinds)
+            cluster.api.etcd.delete(
+              scenario.own(kind, kind === 'Secret' ? authoritySecretName : presenceName)!,
+            );
+          await scenario.wait(55_000);
+          expect(cluster.replicas.filter((each) => each.certPem === certPem)).toHaveLength(1);
+          await scenario.untilAllIsWell(rotationMs);
+        },
+        { flags: { retireAfter: '24h' } },
+      ),
+  );
+
+  test('is deleted after a replica has died: the lost CA is dropped within six minutes', () =>
+    play(
+      async (scenario) => {
+        const { cluster, leader } = scenario;
+        const follower = cluster.replicas.find((each) => each !== leader)!;
+        follower.process.end();
+        cluster.addReplica(follower);
+        cluster.api.etcd.delete(scenario.secret);
+        await scenario.wait(290_000);
+        await scenario.untilAllIsWell(70_000);
+      },
+      { replicas: 2, flags: { retireAfter: '24h' } },
+    ));
 });
 
 describe('the Lease of the election', () => {

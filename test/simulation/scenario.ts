@@ -47,11 +47,11 @@ export class Scenario {
   }
 
   /** Fails unless `condition` comes true within `ms`. */
-  async within(ms: number, what: string, condition: () => boolean): Promise<void> {
+  async within(ms: number, what: string, condition: () => boolean, stepMs = 50): Promise<void> {
     const endsAt = this.now + ms;
     while (!condition()) {
       if (this.now > endsAt) throw new Error(`not within ${ms} ms: ${what}`);
-      await this.wait(50);
+      await this.wait(stepMs);
     }
   }
 

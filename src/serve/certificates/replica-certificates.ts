@@ -59,6 +59,7 @@ export class ReplicaCertificates implements LeaderTask {
       lifetimes: source.kind === 'own' ? source.lifetimes : externalLifetimes(source.publishDwellMs),
       nowMs: () => serverTime.atLeastMs,
       replicas: () => dependencies.roster.living(),
+      unheard: () => dependencies.roster.unheard(),
     });
     [this.#source, this.#rotator] = this.#createSource();
     this.serving = new ServingCertificate({

@@ -23,7 +23,7 @@ type Lines = Readonly<Record<string, string | null>>;
 
 /** LIMIT: five replicas that report every five seconds make one small write a second. */
 const intervalMs = 5_000;
-/** LIMIT: a dead replica's line stays long after the leader stops waiting for it, so that an operator can still see it. */
+/** LIMIT: a dead replica's line stays long after the leader stops waiting for it, so that an operator can still see it. By then, Kubernetes evicts the pods of a node that is cut off. */
 const forgottenMs = 5 * 60_000;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const removeTimeoutMs = 1_000;
@@ -39,6 +39,8 @@ export class Roster {
   readonly #loop: Loop;
   #state: ReplicaState | null = null;
   #parsed: { readonly object: JsonObject | null; readonly replicas: readonly Replica[] } | null = null;
+  /** The lines of a list that was deleted. A replica that is cut off cannot write its own again. */
+  #lost: readonly Replica[] = [];
   #reports: OwnReports | null = null;
   #isLeaving = false;
   /** Whether the current failure was already logged. */
@@ -100,7 +102,12 @@ export class Roster {
   /** All lines. They are read several times a second, and change less often. */
   get #replicas(): readonly Replica[] {
     const { object } = this.#observed;
-    if (this.#parsed?.object !== object) this.#parsed = { object, replicas: readReplicas(object) };
+    if (this.#parsed?.object !== object) {
+      const replicas = readReplicas(object);
+      const lost = object === null ? [...this.#lost, ...(this.#parsed?.replicas ?? [])] : this.#lost;
+      this.#lost = lost.filter(({ name }) => !replicas.some((each) => each.name === name));
+      this.#parsed = { object, replicas };
+    }
     return this.#parsed.replicas;
   }
 
@@ -108,6 +115,14 @@ export class Roster {
   living(): readonly Replica[] {
     if (!this.#context.isStandalone) return living(this.#replicas, judgedAtMs(this.#reports, this.#nowMs));
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
+  }
+
+  /** The replicas that have stopped reporting without taking leave, until they are forgotten. */
+  unheard(): readonly Replica[] {
+    const names = new Set(this.living().map(({ name }) => name));
+    return [...this.#replicas, ...this.#lost].filter(
+      (each) => !names.has(each.name) && each.leaves !== true && !this.#isForgotten(each),
+    );
   }
 
   /**
@@ -130,13 +145,17 @@ export class Roster {
 
   /** Removes the lines of replicas that were killed. Never rejects. */
   async removeDead(): Promise<void> {
-    const dead = this.#replicas.filter(({ saidAtMs }) => this.#nowMs - saidAtMs > forgottenMs);
+    const dead = this.#replicas.filter((each) => this.#isForgotten(each));
     if (dead.length === 0) return;
     try {
       await this.#write(Object.fromEntries(dead.map(({ name }) => [name, null])));
     } catch (error) {
       this.#context.logger.warn({ reason: messageOf(error) }, 'roster not tidied');
     }
+  }
+
+  #isForgotten({ saidAtMs }: Replica): boolean {
+    return this.#nowMs - saidAtMs > forgottenMs;
   }
 
   /** If the time is unknown, all listed replicas count as live. */
