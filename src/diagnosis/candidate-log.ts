@@ -3,12 +3,12 @@
  * throws, because a log may contain anything.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (and v0.31.0 for the older wording)
  */
+import { hostOf } from '../core/pod-names.ts';
 import { recordsIn } from '../input/log-records.ts';
 import { at, textAt, type JsonObject } from '../locks/json.ts';
 import { printable } from '../print/text.ts';
 import { lossOf, namespaceOfLock, textMax, type Evidence, type FactOf } from './evidence.ts';
 import { errorKindOf } from './failure.ts';
-import { hostOf } from './pod-facts.ts';
 
 type Failure = FactOf<'failed'>;
 

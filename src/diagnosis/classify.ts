@@ -5,10 +5,10 @@
  */
 import type { Cause, FactOf } from './evidence.ts';
 import type { ErrorKind } from './failure.ts';
-import { roundingMs, type Scene } from './scene.ts';
+import { roundingMs, type Circumstances } from './circumstances.ts';
 
 /** The order matters: a leader that cannot renew exits, the pod of a lost node is deleted, and no node reports during an outage. */
-const rules: readonly ((scene: Scene) => Cause | null)[] = [
+const rules: readonly ((around: Circumstances) => Cause | null)[] = [
   handover,
   deletion,
   outage,
@@ -22,28 +22,28 @@ const rules: readonly ((scene: Scene) => Cause | null)[] = [
 /** Causes that say nothing about a Lease that is not known to be an election. */
 const weakCauses: readonly Cause[] = ['Unknown', 'HolderStalled', 'NoCandidate', 'ControlPlaneUnavailable'];
 
-/** The causes of the incidents in a scene: none if the holder kept its lock, and two if the lock stayed vacant for another reason. */
-export function causesOf(scene: Scene): readonly Cause[] {
-  const { loss, end } = scene;
+/** The causes of the incidents in the circumstances: none if the holder kept its lock, and two if the lock stayed vacant for another reason. */
+export function causesOf(around: Circumstances): readonly Cause[] {
+  const { loss, end } = around;
   // After a pause, the same identity goes on. It has lost the lock only if its process says so, or is another one.
   if (loss.ending === 'paused' && loss.gaveUpMs === null && end?.isOnly !== true) return [];
-  const cause = firstCause(scene);
+  const cause = firstCause(around);
   const isFinished = cause === 'Crashed' && end?.exitCode === 0;
   if (!loss.isElection) return weakCauses.includes(cause) || isFinished ? [] : [cause];
-  const later = whyVacant(scene);
+  const later = whyVacant(around);
   if (later === null || later === cause) return [cause];
   return ['Released', 'HolderStalled', 'Unknown'].includes(cause) ? [later] : [cause, later];
 }
 
-function firstCause(scene: Scene): Cause {
+function firstCause(around: Circumstances): Cause {
   for (const rule of rules) {
-    const cause = rule(scene);
+    const cause = rule(around);
     if (cause !== null) return cause;
   }
   return 'Unknown';
 }
 
-function handover({ loss, leaseMs, end, deletion }: Scene): Cause | null {
+function handover({ loss, leaseMs, end, deletion }: Circumstances): Cause | null {
   const { ending, gaveUpMs, next } = loss;
   if (ending === 'taken') {
     const stoppedMs = Math.min(gaveUpMs ?? Infinity, (end?.atMs ?? Infinity) + roundingMs);
@@ -55,12 +55,12 @@ function handover({ loss, leaseMs, end, deletion }: Scene): Cause | null {
   return isPrompt || deletion !== null ? 'Released' : null;
 }
 
-function deletion(scene: Scene): Cause | null {
+function deletion(around: Circumstances): Cause | null {
   // Without the end of the term, it is not known whether the pod released its lock.
-  return scene.deletion !== null && scene.loss.ending !== 'replaced' ? 'PodDeleted' : null;
+  return around.deletion !== null && around.loss.ending !== 'replaced' ? 'PodDeleted' : null;
 }
 
-function outage({ outage, loss, leaseMs, end, failures }: Scene): Cause | null {
+function outage({ outage, loss, leaseMs, end, failures }: Circumstances): Cause | null {
   if (outage === null || loss.ending === 'blocked') return null;
   if (end !== null && (end.atMs + roundingMs <= outage.fromMs || end.reason === 'OOMKilled')) return null;
   const first = failures[0];
@@ -84,7 +84,7 @@ export const causeByError: Readonly<Partial<Record<ErrorKind, Cause>>> = {
  * The failure that tells most. It is the first one with a clear error: an API server that has just started refuses requests for a moment.
  * The rate limiter counts only by itself, because it also fails a request whose time other failures have used up.
  */
-export function tellingFailure({ failures }: Pick<Scene, 'failures'>): FactOf<'failed'> | null {
+export function tellingFailure({ failures }: Pick<Circumstances, 'failures'>): FactOf<'failed'> | null {
   const clear = failures.find(({ error }) => error !== 'noAnswer' && error !== 'limiter');
   const limited = failures.filter(({ error }) => error === 'limiter');
   const isLimited = limited.length >= 2 && limited.length > failures.length / 2;
@@ -95,15 +95,15 @@ export function tellingFailure({ failures }: Pick<Scene, 'failures'>): FactOf<'f
 const reactionMs = 3_000;
 
 /** One failure that the holder outlived explains nothing. */
-function lastingFailure(scene: Scene): FactOf<'failed'> | null {
-  const { failures, loss, end } = scene;
+function lastingFailure(around: Circumstances): FactOf<'failed'> | null {
+  const { failures, loss, end } = around;
   const stoppedMs = loss.gaveUpMs ?? (end === null || wasKilled(end) ? Infinity : end.atMs);
   const isLasting = failures.length > 1 || stoppedMs - (failures[0]?.atMs ?? 0) <= reactionMs;
-  return isLasting ? tellingFailure(scene) : null;
+  return isLasting ? tellingFailure(around) : null;
 }
 
-function failedRequests(scene: Scene): Cause | null {
-  const failure = lastingFailure(scene);
+function failedRequests(around: Circumstances): Cause | null {
+  const failure = lastingFailure(around);
   return failure && (causeByError[failure.error] ?? null);
 }
 
@@ -112,9 +112,9 @@ export function wasKilled({ exitCode }: FactOf<'ended'>): boolean {
   return exitCode > 128 && exitCode < 160;
 }
 
-function containerEnd(scene: Scene): Cause | null {
-  const { end, loss, dueMs, leaseMs } = scene;
-  if (end === null || loss.gaveUpMs !== null || scene.deletion !== null) return null;
+function containerEnd(around: Circumstances): Cause | null {
+  const { end, loss, dueMs, leaseMs } = around;
+  if (end === null || loss.gaveUpMs !== null || around.deletion !== null) return null;
   const isOom = end.reason === 'OOMKilled';
   const cause = isOom ? 'OutOfMemory' : 'Crashed';
   if (dueMs === null) {
@@ -130,21 +130,21 @@ function containerEnd(scene: Scene): Cause | null {
 /** LIMIT: a kubelet reports four times in each lease. One report may be late; after two, the node is away. */
 const [nodeLate, nodeLost] = [0.3, 0.6];
 
-function isSilent({ nodeSilence: node }: Scene, share: number): boolean {
+function isSilent({ nodeSilence: node }: Circumstances, share: number): boolean {
   return node !== null && node.toMs - node.fromMs >= share * node.leaseMs;
 }
 
-function lostNode(scene: Scene): Cause | null {
-  return isSilent(scene, nodeLost) && scene.loss.releasedMs === null ? 'NodeLost' : null;
+function lostNode(around: Circumstances): Cause | null {
+  return isSilent(around, nodeLost) && around.loss.releasedMs === null ? 'NodeLost' : null;
 }
 
-function unreachable(scene: Scene): Cause | null {
-  const failure = lastingFailure(scene);
-  if (failure === null || scene.served !== null) return null;
-  return failure.error === 'refused' || wasAwayForOthers(scene) ? 'ControlPlaneUnavailable' : null;
+function unreachable(around: Circumstances): Cause | null {
+  const failure = lastingFailure(around);
+  if (failure === null || around.served !== null) return null;
+  return failure.error === 'refused' || wasAwayForOthers(around) ? 'ControlPlaneUnavailable' : null;
 }
 
-function wasAwayForOthers({ failures, othersFailed }: Scene): boolean {
+function wasAwayForOthers({ failures, othersFailed }: Circumstances): boolean {
   const has = (...errors: readonly ErrorKind[]): boolean =>
     othersFailed.some(({ error }) => errors.includes(error));
   if (has('refused', 'unavailable')) return true;
@@ -159,23 +159,23 @@ function wasAwayForOthers({ failures, othersFailed }: Scene): boolean {
 const reportMs = 2_000;
 
 /** Whether the pod's status shows that the holder's process still ran at `atMs`. The status of a silent node's pods is stale. */
-function ranAt(scene: Scene, atMs: number): boolean {
-  const isCurrent = scene.hasNodeReported !== false && !isSilent(scene, nodeLate);
-  return isCurrent && (scene.ranUntilMs ?? 0) >= atMs;
+function ranAt(around: Circumstances, atMs: number): boolean {
+  const isCurrent = around.hasNodeReported !== false && !isSilent(around, nodeLate);
+  return isCurrent && (around.ranUntilMs ?? 0) >= atMs;
 }
 
-function stall(scene: Scene): Cause | null {
-  const { loss, leaseMs, failures, served } = scene;
+function stall(around: Circumstances): Cause | null {
+  const { loss, leaseMs, failures, served } = around;
   if (!loss.isLastRenewal || loss.ending === 'freed' || loss.ending === 'failing') return null;
   const expiredMs = loss.atMs + leaseMs;
   if (failures.length === 0 && loss.isLogged && (loss.gaveUpMs ?? 0) > expiredMs) return 'HolderStalled';
-  if (served === null || isSilent(scene, nodeLate)) return null;
-  if (failures.length === 0) return ranAt(scene, expiredMs + reportMs) ? 'HolderStalled' : null;
+  if (served === null || isSilent(around, nodeLate)) return null;
+  if (failures.length === 0) return ranAt(around, expiredMs + reportMs) ? 'HolderStalled' : null;
   // A timeout may come from a webhook or a queue in the API server. It did not if the audit log has no such request.
   const isCutOff = failures.every(({ error, isAudited }) =>
     served.isAudited ? !isAudited && causeByError[error] === undefined : error === 'refused',
   );
-  return isCutOff && loss.gaveUpMs !== null && !wasAwayForOthers(scene) ? 'HolderStalled' : null;
+  return isCutOff && loss.gaveUpMs !== null && !wasAwayForOthers(around) ? 'HolderStalled' : null;
 }
 
 /** How long a lock may be without a leader before nobody is standing: a new candidate waits for a whole lease, and then tries again. */
@@ -184,7 +184,7 @@ export function graceMs(leaseMs: number): number {
 }
 
 /** When a candidate should have taken the lock at the latest. */
-export function overdueMs({ loss, leaseMs, outage }: Scene): number {
+export function overdueMs({ loss, leaseMs, outage }: Circumstances): number {
   return Math.max(loss.releasedMs ?? loss.atMs + leaseMs, outage?.toMs ?? 0) + graceMs(leaseMs);
 }
 
@@ -192,21 +192,21 @@ export function overdueMs({ loss, leaseMs, outage }: Scene): number {
 const retryMaxMs = 60_000;
 
 /** Why nobody has taken the lock; null if somebody has, or it is too early to ask. */
-function whyVacant(scene: Scene): Cause | null {
-  const { loss, leaseMs, lastFailure } = scene;
-  if (loss.next !== null || loss.vacantMs === null || loss.vacantMs < overdueMs(scene)) return null;
+function whyVacant(around: Circumstances): Cause | null {
+  const { loss, leaseMs, lastFailure } = around;
+  if (loss.next !== null || loss.vacantMs === null || loss.vacantMs < overdueMs(around)) return null;
   const openMs = loss.releasedMs ?? loss.atMs + leaseMs;
   if (lastFailure !== null && lastFailure.atMs > Math.max(openMs, loss.vacantMs - retryMaxMs))
     return causeByError[lastFailure.error] ?? null;
   // A process that was restarted may be trying and failing, so only one that has run all along counts.
-  return ranAt(scene, overdueMs(scene)) ? 'NoCandidate' : null;
+  return ranAt(around, overdueMs(around)) ? 'NoCandidate' : null;
 }
 
 /** False while a later look at the holder's pod and node could still change the cause. */
-export function isSettled(scene: Scene, nowMs: number): boolean {
-  const { loss, leaseMs, end, ranUntilMs } = scene;
-  if (end !== null || !['Unknown', 'HolderStalled'].includes(firstCause(scene))) return true;
+export function isSettled(around: Circumstances, nowMs: number): boolean {
+  const { loss, leaseMs, end, ranUntilMs } = around;
+  if (end !== null || !['Unknown', 'HolderStalled'].includes(firstCause(around))) return true;
   const stoppedMs = Math.min(loss.atMs + leaseMs, loss.next?.atMs ?? Infinity);
   if (loss.ending === 'paused' || ranUntilMs === null) return nowMs >= stoppedMs + reportMs;
-  return ranUntilMs >= stoppedMs + reportMs && scene.hasNodeReported !== false;
+  return ranUntilMs >= stoppedMs + reportMs && around.hasNodeReported !== false;
 }

@@ -2,10 +2,10 @@
 import { describeLock, type LockRef, type LockState } from '../core/lock.ts';
 import { promisedAt, recordOf } from '../core/stamps.ts';
 import { builtInSettings, isNodeLease, unguardedNamespaces } from '../policy/built-in.ts';
-import { lossOf, type Evidence } from './evidence.ts';
-import { podNamedBy } from './pod-facts.ts';
-import { roundingMs } from './scene.ts';
-import { isOutsider, toleranceMs } from './term.ts';
+import { cutIdentity, lossOf, type Evidence } from './evidence.ts';
+import { podOfHolder } from './pod-facts.ts';
+import { roundingMs } from './circumstances.ts';
+import { isOutsider, toleranceMs } from './tenure.ts';
 
 /** Includes the elections of the control plane, which are not judged. lockwarden reports its own election by itself. */
 export function mayElect(lock: LockRef, ownNamespace: string): boolean {
@@ -20,7 +20,8 @@ export function addStored(evidence: Evidence, ref: LockRef, state: LockState, no
   const record = recordOf(state);
   const stamp = promisedAt(state);
   if (record === null || stamp === null) return;
-  const { holder, leaseDurationMs: leaseMs, transitions } = record;
+  const { leaseDurationMs: leaseMs, transitions } = record;
+  const holder = cutIdentity(record.holder);
   const lock = describeLock(ref);
   const [acquiredMs, renewedMs] = [record.acquireTime?.at ?? null, record.renewTime?.at ?? null];
   const isClockOff = renewedMs !== null && Math.abs(renewedMs - stamp) > 2 * roundingMs;
@@ -35,7 +36,7 @@ export function addStored(evidence: Evidence, ref: LockRef, state: LockState, no
   if (leaseMs === null) return;
   // Some clients write both times anew with each renewal.
   const isElection = acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= roundingMs;
-  const pod = podNamedBy(lock, holder);
+  const pod = podOfHolder(lock, holder);
   if (isElection && !isClockOff) {
     evidence.acquisitions.push({ lock, atMs: acquiredMs, holder, pod, isElection, isLogged: false });
     const replaced = { lock, atMs: acquiredMs, leaseMs, isElection, next: { holder, atMs: acquiredMs } };

@@ -3,7 +3,7 @@ import { parseJson, textAt } from '../locks/json.ts';
 import { printable } from '../print/text.ts';
 import { textMax, type Evidence } from './evidence.ts';
 import { addObserved, incidentAnnotation, parseObserved } from './incident-record.ts';
-import { podNamedBy, timeAt, usualGraceMs } from './pod-facts.ts';
+import { podOfHolder, timeAt, usualGraceMs } from './pod-facts.ts';
 
 export function addEvent(evidence: Evidence, event: unknown): void {
   const [kind = '', namespace = '', name = ''] = ['kind', 'namespace', 'name'].map((key) =>
@@ -21,7 +21,7 @@ export function addEvent(evidence: Evidence, event: unknown): void {
   // SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/resourcelock/leaselock.go (RecordEvent)
   if (reason === 'LeaderElection' && kind === 'Lease' && message.endsWith(' became leader')) {
     const holder = printable(message.slice(0, -' became leader'.length), textMax);
-    const pod = podNamedBy(lock, holder);
+    const pod = podOfHolder(lock, holder);
     evidence.acquisitions.push({ lock, atMs, holder, pod, isElection: true, isLogged: false });
   }
   // A failed probe has the same reason, but another message.

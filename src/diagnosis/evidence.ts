@@ -80,10 +80,10 @@ export const lossSchema = z.object({
 
 export type Loss = Readonly<z.infer<typeof lossSchema>>;
 
-/** A loss of which only these keys are known. */
+/** A loss of which only these keys are known. A tenant chooses the identities, so they are cut here. */
 export function lossOf(known: Pick<Loss, 'lock' | 'ending' | 'atMs'> & Partial<Loss>): Loss {
+  const { holder = null, next = null } = known;
   return {
-    holder: null,
     pod: null,
     isLastRenewal: false,
     heldMs: null,
@@ -94,10 +94,15 @@ export function lossOf(known: Pick<Loss, 'lock' | 'ending' | 'atMs'> & Partial<L
     releasedMs: null,
     gaveUpMs: null,
     isLogged: false,
-    next: null,
     vacantMs: null,
     ...known,
+    holder: cutIdentity(holder),
+    next: next && { ...next, holder: cutIdentity(next.holder) },
   };
+}
+
+export function cutIdentity(holder: string | null): string | null {
+  return holder && printable(holder, textMax);
 }
 
 const period = { fromMs: ms, toMs: ms };

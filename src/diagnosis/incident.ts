@@ -3,7 +3,7 @@ import { causeByError, causesOf, tellingFailure } from './classify.ts';
 import type { Cause, Evidence } from './evidence.ts';
 import { admitterIn } from './failure.ts';
 import { mergedLosses } from './merge.ts';
-import { Facts, type Scene } from './scene.ts';
+import { FactIndex, type Circumstances } from './circumstances.ts';
 import { advice, duration, evidenceOf } from './sentences.ts';
 
 /** docs/diagnose.md describes the keys. Times are RFC 3339. */
@@ -24,19 +24,19 @@ export interface Incident {
 
 /** Oldest first. */
 export function incidentsIn(evidence: Evidence): readonly Incident[] {
-  const facts = new Facts(evidence.facts);
-  const incidents = mergedLosses(evidence).flatMap((loss) => incidentsOf(facts.sceneOf(loss)));
+  const facts = new FactIndex(evidence.facts);
+  const incidents = mergedLosses(evidence).flatMap((loss) => incidentsOf(facts.circumstancesOf(loss)));
   return withOutagesGrouped(incidents.sort((a, b) => Date.parse(a.time) - Date.parse(b.time)));
 }
 
-export function incidentsOf(scene: Scene): readonly Incident[] {
-  const { lock, holder, pod, next, vacantMs } = scene.loss;
-  const stoppedMs = stoppedLeadingMs(scene);
+export function incidentsOf(around: Circumstances): readonly Incident[] {
+  const { lock, holder, pod, next, vacantMs } = around.loss;
+  const stoppedMs = stoppedLeadingMs(around);
   const untilMs = next?.atMs ?? vacantMs;
-  return causesOf(scene).map((cause) => ({
+  return causesOf(around).map((cause) => ({
     lock,
     cause,
-    time: new Date(stoppedMs ?? next?.atMs ?? scene.loss.atMs).toISOString(),
+    time: new Date(stoppedMs ?? next?.atMs ?? around.loss.atMs).toISOString(),
     holder,
     pod,
     nextHolder: next?.holder ?? null,
@@ -44,22 +44,26 @@ export function incidentsOf(scene: Scene): readonly Incident[] {
     leaderlessMs:
       stoppedMs === null || untilMs === null ? null : Math.max(0, Math.round(untilMs - stoppedMs)),
     ongoing: next === null && vacantMs !== null,
-    ...wordsOf(cause, scene),
+    ...wordsOf(cause, around),
   }));
 }
 
-function wordsOf(cause: Cause, whole: Scene): Pick<Incident, 'group' | 'evidence' | 'advice'> {
+function wordsOf(cause: Cause, whole: Circumstances): Pick<Incident, 'group' | 'evidence' | 'advice'> {
   const { lastFailure } = whole;
-  const isAbout = (failure: Scene['lastFailure']): boolean =>
+  const isAbout = (failure: Circumstances['lastFailure']): boolean =>
     failure !== null && causeByError[failure.error] === cause;
   // The cause may be a failure of the candidates that came after the holder.
   const isLater = lastFailure !== null && isAbout(lastFailure) && !isAbout(tellingFailure(whole));
-  const scene = isLater ? { ...whole, failures: [lastFailure] } : whole;
-  return { group: groupOf(cause, scene), evidence: evidenceOf(cause, scene), advice: advice[cause](scene) };
+  const around = isLater ? { ...whole, failures: [lastFailure] } : whole;
+  return {
+    group: groupOf(cause, around),
+    evidence: evidenceOf(cause, around),
+    advice: advice[cause](around),
+  };
 }
 
 /** When the holder stopped leading: it released, gave up or ended. If it did none of these, its last renewal counts. */
-function stoppedLeadingMs({ loss, end, leaseMs }: Scene): number | null {
+function stoppedLeadingMs({ loss, end, leaseMs }: Circumstances): number | null {
   const { ending, atMs, next, isLastRenewal } = loss;
   if (ending === 'blocked') return atMs;
   const signs = [ending === 'released' ? loss.releasedMs : null, loss.gaveUpMs, end?.atMs ?? null];
@@ -70,10 +74,10 @@ function stoppedLeadingMs({ loss, end, leaseMs }: Scene): number | null {
 }
 
 /** The key that the incidents of a common cause share. */
-function groupOf(cause: Cause, scene: Scene): string {
-  if (cause === 'NodeLost') return `the node ${scene.nodeSilence?.node ?? ''}`;
-  const admitter = cause === 'BlockedByAdmission' ? admitterIn(tellingFailure(scene)?.message ?? '') : null;
-  return admitter ?? scene.loss.lock;
+function groupOf(cause: Cause, around: Circumstances): string {
+  if (cause === 'NodeLost') return `the node ${around.nodeSilence?.node ?? ''}`;
+  const admitter = cause === 'BlockedByAdmission' ? admitterIn(tellingFailure(around)?.message ?? '') : null;
+  return admitter ?? around.loss.lock;
 }
 
 /** LIMIT: the leaders that one outage costs give up within their leases, of which few are longer. */

@@ -2,8 +2,8 @@
 import { printable } from '../print/text.ts';
 import { lossOf, textMax, type Evidence, type FactOf, type Loss } from './evidence.ts';
 import { errorKindOf } from './failure.ts';
-import { podNamedBy } from './pod-facts.ts';
-import { toleranceMs } from './term.ts';
+import { podOfHolder } from './pod-facts.ts';
+import { toleranceMs } from './tenure.ts';
 
 /** docs/review.md describes the keys. */
 interface Judged {
@@ -102,7 +102,7 @@ function endingOf(change: Change, isLastRenewal: boolean): Loss['ending'] | null
     case 'release':
       return change.releaseReason !== null || change.requester.endsWith(':lockwarden') ? 'freed' : 'released';
     case 'delete':
-      return podNamedBy(lockOfRecord(change), holder ?? '') === `${change.namespace}/${pod ?? ''}`
+      return podOfHolder(lockOfRecord(change), holder ?? '') === `${change.namespace}/${pod ?? ''}`
         ? 'released'
         : null;
     case 'takeover':

@@ -1,7 +1,7 @@
 /** Joins what several sources say about the same loss, and finds the losses that only a new holder reveals. Pure. */
 import { lossOf, type Acquisition, type Evidence, type Loss } from './evidence.ts';
-import { podNamedBy } from './pod-facts.ts';
-import { usualLeaseMs } from './scene.ts';
+import { podOfHolder } from './pod-facts.ts';
+import { usualLeaseMs } from './circumstances.ts';
 
 /** LIMIT: sources date the same write by a stamp of whole seconds, by its arrival, or by the holder's clock. */
 const sameMs = 2_000;
@@ -186,5 +186,5 @@ function isLed({ atMs }: Loss, losses: readonly Loss[], taken: readonly Acquisit
 function withPod(loss: Loss): Loss {
   return loss.pod !== null || loss.holder === null
     ? loss
-    : { ...loss, pod: podNamedBy(loss.lock, loss.holder) };
+    : { ...loss, pod: podOfHolder(loss.lock, loss.holder) };
 }

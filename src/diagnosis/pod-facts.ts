@@ -1,9 +1,10 @@
-/** Reads facts from Pods and from the Leases of nodes, and finds the pod behind an identity. */
+/** Reads facts from Pods and from the Leases of nodes. */
+import { resolvePod } from '../core/holder-pod.ts';
 import { promisedAt, recordOf } from '../core/stamps.ts';
 import { at, listAt, objectAt, textAt } from '../locks/json.ts';
 import { readLock } from '../locks/registry.ts';
 import { printable } from '../print/text.ts';
-import { namespaceOfLock, textMax, type Fact, type FactOf } from './evidence.ts';
+import { textMax, type Fact, type FactOf } from './evidence.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination */
 export const usualGraceMs = 30_000;
@@ -88,23 +89,9 @@ export function timeAt(value: unknown, ...path: readonly string[]): number | nul
   return ms > 0 ? ms : null;
 }
 
-const randomSuffix = /[-_][0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$|_.*/s;
-const controlPlaneLock = /^lease\/kube-system\/(kube-scheduler|kube-controller-manager)$/;
-
-/**
- * The pod that an identity would name, in the lock's namespace. Most programs use their host name and a random suffix. The static pods of
- * the control plane use the name of their node. The pod need not exist, so this alone is no evidence.
- */
-export function podNamedBy(lock: string, holder: string): string | null {
-  const host = hostOf(holder);
-  if (host === null) return null;
-  const component = controlPlaneLock.exec(lock)?.[1];
-  const name = component === undefined || host.startsWith(component) ? host : `${component}-${host}`;
-  return `${namespaceOfLock(lock)}/${name}`;
-}
-
-/** An identity without its random suffix; null if that is no host name. */
-export function hostOf(holder: string): string | null {
-  const host = holder.replace(randomSuffix, '');
-  return /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/.test(host) ? host : null;
+/** The likely pod of a holder, as evidence names it. The pod need not exist, so this alone is no evidence. */
+export function podOfHolder(lock: string, holder: string): string | null {
+  const [, namespace = '', name = ''] = lock.split('/');
+  const pod = resolvePod({ namespace, name }, holder);
+  return pod && `${pod.namespace}/${pod.name}`;
 }

@@ -2,7 +2,7 @@
 import { listAt, textAt, type JsonObject } from '../locks/json.ts';
 import { lossOf, type Evidence, type FactOf } from './evidence.ts';
 import type { Incident } from './incident.ts';
-import { podFacts, podNamedBy, timeAt } from './pod-facts.ts';
+import { podFacts, podOfHolder, timeAt } from './pod-facts.ts';
 
 /** LIMIT: the kubelet waits at most five minutes before it restarts a container, and the new process waits for a lease. */
 const returnMaxMs = 420_000;
@@ -20,7 +20,7 @@ export function addRestarts(
     ({ lock }) => lock,
   );
   for (const [lock, holder] of holders) {
-    const key = podNamedBy(lock, holder ?? '') ?? '';
+    const key = podOfHolder(lock, holder ?? '') ?? '';
     const [pod, endedMs, acquiredMs] = [pods.get(key), lastEnds.get(key), taken.get(lock)?.at(-1)?.atMs];
     if (pod === undefined || endedMs === undefined || acquiredMs === undefined) continue;
     const startedMs = timeAt(listAt(pod, 'status', 'containerStatuses')[0], 'state', 'running', 'startedAt');

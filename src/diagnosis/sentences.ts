@@ -1,11 +1,11 @@
-/** Puts a scene into words: what is known, and what to change. Pure. */
+/** Puts the circumstances into words: what is known, and what to change. Pure. */
 import { seconds } from '../core/message.ts';
 import { span } from '../core/span.ts';
 import { counted, instant } from '../print/words.ts';
 import { tellingFailure, wasKilled } from './classify.ts';
 import type { Cause, Loss } from './evidence.ts';
 import { admitterIn } from './failure.ts';
-import { roundingMs, type Scene } from './scene.ts';
+import { roundingMs, type Circumstances } from './circumstances.ts';
 
 /** Tenths of a second matter only in short times. */
 export function duration(ms: number): string {
@@ -16,17 +16,17 @@ function clockTime(ms: number): string {
   return instant(ms).slice(11, 19);
 }
 
-export function evidenceOf(cause: Cause, scene: Scene): readonly string[] {
-  const { loss, deletion, outage, served, nodeSilence: node, othersFailed } = scene;
+export function evidenceOf(cause: Cause, around: Circumstances): readonly string[] {
+  const { loss, deletion, outage, served, nodeSilence: node, othersFailed } = around;
   const isOutage = cause === 'ControlPlaneUnavailable';
   const isOpen = cause === 'HolderStalled' || cause === 'Unknown';
   const sentences = [
     endings[loss.ending](loss),
     deletion &&
       `The pod was ${deletion.reason === '' ? 'deleted' : `removed (${deletion.reason})`} at ${clockTime(deletion.fromMs)}.`,
-    failuresOf(scene),
+    failuresOf(around),
     loss.gaveUpMs !== null && `The holder gave up at ${clockTime(loss.gaveUpMs)}.`,
-    containerOf(cause, scene),
+    containerOf(cause, around),
     isOutage &&
       outage &&
       `${outage.isAudited ? 'The audit log has no write to any lock' : 'The API server did not answer lockwarden'} for ${duration(outage.toMs - outage.fromMs)}, from ${clockTime(outage.fromMs)}.`,
@@ -66,17 +66,17 @@ const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
   blocked: ({ pod }) => `${pod === null ? 'A candidate' : `The pod ${pod}`} could not stand for election.`,
 };
 
-function failuresOf(scene: Scene): string | null {
-  const failure = tellingFailure(scene);
+function failuresOf(around: Circumstances): string | null {
+  const failure = tellingFailure(around);
   if (failure === null) return null;
   const count = counted(
-    scene.failures.filter((each) => each.isAudited === failure.isAudited).length,
+    around.failures.filter((each) => each.isAudited === failure.isAudited).length,
     'request',
   );
   return `${count} for the lock failed, at ${clockTime(failure.atMs)} with: ${failure.message}`;
 }
 
-function containerOf(cause: Cause, { end, loss, ranUntilMs }: Scene): string | null {
+function containerOf(cause: Cause, { end, loss, ranUntilMs }: Circumstances): string | null {
   if (end === null || cause === 'HolderStalled' || cause === 'NoCandidate') {
     const matters = ['HolderStalled', 'NoCandidate', 'Unknown'].includes(cause) && ranUntilMs !== null;
     return matters ? `The pod’s status showed no restart until ${clockTime(ranUntilMs)}.` : null;
@@ -94,21 +94,21 @@ function successorOf({ next, holder, vacantMs }: Loss): string | null {
   return `${next.holder ?? 'A candidate'} took the lock at ${clockTime(next.atMs)}.`;
 }
 
-function waitLess({ loss }: Scene): string {
+function waitLess({ loss }: Circumstances): string {
   return loss.releasedMs === null
     ? ' A policy with `deadHolder: {action: Release}` shortens the wait for the next leader.'
     : '';
 }
 
-export const advice: Readonly<Record<Cause, (scene: Scene) => string>> = {
+export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> = {
   Released: () => 'Nothing: this was an orderly handover.',
   PodDeleted: () =>
     'Release the lock at shutdown (client-go: ReleaseOnCancel; controller-runtime: LeaderElectionReleaseOnCancel), so that the next leader need not wait.',
-  OutOfMemory: (scene) =>
-    `Raise the memory limit${scene.end?.memoryLimit == null ? '' : ` of ${scene.end.memoryLimit}`}, or find what uses the memory.${waitLess(scene)}`,
-  Crashed: (scene) => {
-    const isKilled = scene.end?.exitCode === 137;
-    return `${isKilled ? 'Find what killed the process; a liveness probe leaves an Event on the pod' : `Read why it ended${previousLog(scene)}`}.${waitLess(scene)}`;
+  OutOfMemory: (around) =>
+    `Raise the memory limit${around.end?.memoryLimit == null ? '' : ` of ${around.end.memoryLimit}`}, or find what uses the memory.${waitLess(around)}`,
+  Crashed: (around) => {
+    const isKilled = around.end?.exitCode === 137;
+    return `${isKilled ? 'Find what killed the process; a liveness probe leaves an Event on the pod' : `Read why it ended${previousLog(around)}`}.${waitLess(around)}`;
   },
   HolderStalled: ({ failures }) =>
     failures.length > 0
@@ -117,17 +117,17 @@ export const advice: Readonly<Record<Cause, (scene: Scene) => string>> = {
   NodeLost: ({ nodeSilence }) =>
     `Check the node ${nodeSilence?.node ?? ''}, and spread the candidates over several nodes.`,
   ControlPlaneUnavailable: outlast,
-  Throttled: (scene) =>
-    tellingFailure(scene)?.error === 'limiter'
+  Throttled: (around) =>
+    tellingFailure(around)?.error === 'limiter'
       ? 'Give the election a client of its own, or raise the QPS of the one that it shares.'
-      : 'Send this account’s requests for Leases to the priority level `leader-election`, with a FlowSchema.',
-  Forbidden: (scene) =>
-    /Unauthorized|credentials|\b401\b/.test(tellingFailure(scene)?.message ?? '')
+      : 'Give the elections of workloads a priority level of their own: manifests/examples/election-level.yaml is an example. Do not use the level `leader-election`: slow writes there cost the control plane its leaders.',
+  Forbidden: (around) =>
+    /Unauthorized|credentials|\b401\b/.test(tellingFailure(around)?.message ?? '')
       ? 'The token was not accepted. Check that its ServiceAccount exists, and that the program reads the token file again.'
-      : `Grant the candidates get, create and update on ${scene.loss.lock}.`,
-  BlockedByAdmission: (scene) => {
+      : `Grant the candidates get, create and update on ${around.loss.lock}.`,
+  BlockedByAdmission: (around) => {
     const admitter =
-      admitterIn(tellingFailure(scene)?.message ?? '') ??
+      admitterIn(tellingFailure(around)?.message ?? '') ??
       'the slow webhook, which the API server’s log names';
     return admitter.includes('lockwarden')
       ? `\`lockwarden review\` and \`lockwarden status\` show why ${admitter} refused.`
@@ -140,7 +140,7 @@ export const advice: Readonly<Record<Cause, (scene: Scene) => string>> = {
   Unknown: missing,
 };
 
-function previousLog({ loss, end }: Scene): string {
+function previousLog({ loss, end }: Circumstances): string {
   const [namespace, name] = loss.pod?.split('/') ?? [];
   if (name === undefined || end === null) return '';
   return `: \`kubectl logs --previous -n ${namespace ?? ''} ${name} -c ${end.container}\``;
@@ -149,7 +149,7 @@ function previousLog({ loss, end }: Scene): string {
 /** LIMIT: a lease that outlasts more makes each real failover take minutes. */
 const outlastMaxMs = 120_000;
 
-function outlast({ outage, loss }: Scene): string {
+function outlast({ outage, loss }: Circumstances): string {
   if (outage === null)
     return 'Check the API server and etcd at that time. A renew deadline longer than the outage keeps the leader.';
   const awayMs = outage.toMs - outage.fromMs;
@@ -164,14 +164,14 @@ function outlast({ outage, loss }: Scene): string {
 }
 
 /** Says which evidence would tell. */
-function missing(scene: Scene): string {
-  const { loss, end, failures } = scene;
+function missing(around: Circumstances): string {
+  const { loss, end, failures } = around;
   if (failures.length > 0)
     return 'The network, a slow webhook and a busy API server all look like this. The audit log (--audit-log) or the logs of other leaders would tell.';
   if (loss.gaveUpMs !== null)
     return 'No request failed, so another candidate had the lock. lockwarden’s log or the audit log (--audit-log) would tell whether it came early.';
   if (end !== null && !wasKilled(end) && loss.isLastRenewal)
-    return `A leader exits like this when it misses its renew deadline; a longer deadline and lease outlast short faults. Its log would tell why${previousLog(scene)}.`;
+    return `A leader exits like this when it misses its renew deadline; a longer deadline and lease outlast short faults. Its log would tell why${previousLog(around)}.`;
   if (loss.ending === 'replaced')
     return 'The audit log (--audit-log) would tell, and so would lockwarden’s log if it ran at that time.';
   return 'The holder’s log (--log), the status of its pod or the audit log (--audit-log) would tell.';

@@ -3,13 +3,13 @@ import type { LockState } from '../core/lock.ts';
 import { promisedAt, recordOf, writtenEntry } from '../core/stamps.ts';
 import { samePair, type Stored } from '../core/stored.ts';
 import { stampResolutionMs } from '../core/time.ts';
-import { isOutsider, type TermWrite } from './term.ts';
+import { isOutsider, type TenureWrite } from './tenure.ts';
 
 /** LIMIT: a stamp is up to a second early, and a request may take another. */
 const agreeMs = 2_000;
 
 /** Null if the promise is the same as before. `nowMs` dates a write that has no stamp. */
-export function termWriteOf(before: Stored | null, after: Stored, nowMs: () => number): TermWrite | null {
+export function tenureWriteOf(before: Stored | null, after: Stored, nowMs: () => number): TenureWrite | null {
   const record = recordOf(after.state);
   const isRepeat = before !== null && samePair(before, after);
   if (isRepeat && recordOf(before.state)?.leaseDurationMs === record?.leaseDurationMs) return null;
@@ -41,7 +41,7 @@ function isSteady(before: Stored, after: Stored): boolean {
 }
 
 /** The field manager tells programs apart, but not the pods of one program. */
-function writerOf(before: LockState, after: LockState): TermWrite['by'] {
+function writerOf(before: LockState, after: LockState): TenureWrite['by'] {
   const known = new Map(before.stamps.entries.map(({ key, at }) => [key, at]));
   const { manager } =
     writtenEntry(before, after) ??

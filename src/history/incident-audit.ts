@@ -11,16 +11,16 @@ import { lossOf, noEvidence, textMax, type Evidence, type FactOf, type Loss } fr
 import { mayElect } from '../diagnosis/elections.ts';
 import { errorKindOf } from '../diagnosis/failure.ts';
 import { usualGraceMs } from '../diagnosis/pod-facts.ts';
-import { usualLeaseMs } from '../diagnosis/scene.ts';
+import { usualLeaseMs } from '../diagnosis/circumstances.ts';
 import {
   afterWrite,
   endedAs,
   isOutsider,
   lateAfterMs,
   vacancyOf,
-  type Term,
-  type TermWrite,
-} from '../diagnosis/term.ts';
+  type Tenure,
+  type TenureWrite,
+} from '../diagnosis/tenure.ts';
 import { at, listAt, textAt, type JsonObject } from '../locks/json.ts';
 import { printable } from '../print/text.ts';
 import { setNewest } from '../records/lru.ts';
@@ -37,7 +37,7 @@ interface Client {
 }
 
 interface Followed {
-  term: Term | null;
+  tenure: Tenure | null;
   known: KnownState | null;
   /** The requester of the last write for the holder. */
   writer: Client | null;
@@ -127,18 +127,20 @@ export class IncidentAudit {
     return { ...this.#evidence, facts: facts.concat(this.#contact.facts()) };
   }
 
-  #lossAtEnd(key: string, { term, failures, isBlind, blindMs }: Followed): Loss | null {
-    if (term === null) return blockedLoss(key, failures);
-    const vacancy = blindMs >= term.renewedMs ? null : vacancyOf(key, term, this.#lastMs);
+  #lossAtEnd(key: string, { tenure, failures, isBlind, blindMs }: Followed): Loss | null {
+    if (tenure === null) return blockedLoss(key, failures);
+    const vacancy = blindMs >= tenure.renewedMs ? null : vacancyOf(key, tenure, this.#lastMs);
     if (vacancy !== null) return vacancy;
-    const failingMs = (failures.findLast(({ isHolder }) => isHolder)?.atMs ?? 0) - term.renewedMs;
-    return failingMs >= deadlineShare * term.leaseMs ? blinded(endedAs(key, term, 'failing'), isBlind) : null;
+    const failingMs = (failures.findLast(({ isHolder }) => isHolder)?.atMs ?? 0) - tenure.renewedMs;
+    return failingMs >= deadlineShare * tenure.leaseMs
+      ? blinded(endedAs(key, tenure, 'failing'), isBlind)
+      : null;
   }
 
   #open(lock: LockRef): Followed {
     const key = describeLock(lock);
     const followed = this.#followed.get(key) ?? {
-      term: null,
+      tenure: null,
       known: null,
       writer: null,
       isBlind: false,
@@ -167,22 +169,22 @@ export class IncidentAudit {
     const isBlind = write.shows === 'nothing';
     if (isBlind) followed.blindMs = atMs;
     // Somebody else's write may be a mere label. The next object will show whether the term has ended.
-    if (isBlind && !followed.isBlind && followed.term !== null && !isSameClient(followed.writer, client)) {
+    if (isBlind && !followed.isBlind && followed.tenure !== null && !isSameClient(followed.writer, client)) {
       followed.known = null;
       return;
     }
     // Without objects, the writer stands for the holder, so a change of the audit level would look like a change of holder.
-    const comparable = isBlind === followed.isBlind ? followed.term : null;
-    const { term, loss } = afterWrite(key, comparable, termWriteOf(write, known, followed, client));
-    const isUnblocked = followed.term === null && followed.failures.some(({ pod }) => pod === client.pod);
+    const comparable = isBlind === followed.isBlind ? followed.tenure : null;
+    const { tenure, loss } = afterWrite(key, comparable, tenureWriteOf(write, known, followed, client));
+    const isUnblocked = followed.tenure === null && followed.failures.some(({ pod }) => pod === client.pod);
     const blocked = isUnblocked ? blockedLoss(key, followed.failures) : null;
-    const found = blocked === null ? loss : { ...blocked, next: { holder: term?.holder ?? null, atMs } };
+    const found = blocked === null ? loss : { ...blocked, next: { holder: tenure?.holder ?? null, atMs } };
     if (found !== null) this.#evidence.losses.push(blinded(found, isBlind));
-    if (term?.release == null) {
+    if (tenure?.release == null) {
       if (found !== null) this.#evidence.facts.push(...followed.failures);
       Object.assign(followed, { failures: [], writer: client });
     }
-    Object.assign(followed, { term, known, isBlind });
+    Object.assign(followed, { tenure, known, isBlind });
   }
 
   /** A write was stored. If it is the first for a while, and several leaders were due meanwhile, the API server was away. */
@@ -190,10 +192,10 @@ export class IncidentAudit {
     const lastMs = this.#contact.servedMs ?? atMs;
     if (atMs - lastMs >= holeMinMs && this.#admissionMs < lastMs) {
       const silent = new Set<string>();
-      for (const { term } of this.#followed.values()) {
-        if (term?.release !== null || term.gapsMs.length === 0) continue;
-        const lateMs = term.renewedMs + lateAfterMs(term);
-        if (lateMs > lastMs && lateMs < atMs) silent.add(term.pod ?? term.holder);
+      for (const { tenure } of this.#followed.values()) {
+        if (tenure?.release !== null || tenure.gapsMs.length === 0) continue;
+        const lateMs = tenure.renewedMs + lateAfterMs(tenure);
+        if (lateMs > lastMs && lateMs < atMs) silent.add(tenure.pod ?? tenure.holder);
       }
       if (silent.size >= silentLeadersMin) this.#contact.failed(atMs);
     }
@@ -219,12 +221,12 @@ export class IncidentAudit {
       return;
     if (kind !== 'Lease' && !this.#followed.has(describeLock(lock))) return;
     if (error === 'admission') this.#admissionMs = atMs;
-    const { failures, writer, term } = this.#open(lock);
+    const { failures, writer, tenure } = this.#open(lock);
     const client = clientOf(event);
     const sentHolder = textAt(event, 'requestObject', 'spec', 'holderIdentity');
     const isHolder =
       isSameClient(writer, client) &&
-      (sentHolder === '' || sentHolder === term?.holder || client.pod !== null);
+      (sentHolder === '' || sentHolder === tenure?.holder || client.pod !== null);
     const how = { isHolder, isRead: verb === 'get', isAudited: true, error };
     const message = printable(
       `${status} ${said}${webhookMs === null ? '' : ` (webhooks took ${seconds(webhookMs)})`}`.trim(),
@@ -251,12 +253,12 @@ export class IncidentAudit {
   }
 }
 
-function termWriteOf(
+function tenureWriteOf(
   write: LoggedWrite,
   after: KnownState | null,
   { known: before, writer }: Followed,
   client: Client,
-): TermWrite {
+): TenureWrite {
   const common = { atMs: write.storedAt, acquiredMs: null, isClockOff: false, by: 'holder' } as const;
   if (write.shows === 'nothing') {
     const record = { holder: client.pod ?? client.user, leaseDurationMs: usualLeaseMs };

@@ -281,6 +281,13 @@ describe('the incident recorder', () => {
     expect(world.lines).toEqual([]);
   });
 
+  it('cuts identities of any length before it logs them', async () => {
+    const world = await new World().lead('a'.repeat(60_000));
+    await world.failOver('b'.repeat(60_000));
+    expect(world.lines).toHaveLength(1);
+    expect(JSON.stringify([world.lines, world.events]).length).toBeLessThan(8_000);
+  });
+
   it('ignores a Lease that is never renewed', async () => {
     const world = new World();
     world.write('cooldown', 'a');

@@ -10,7 +10,7 @@ import { addEvent } from '../../diagnosis/event-facts.ts';
 import { noEvidence, type Evidence } from '../../diagnosis/evidence.ts';
 import { incidentsIn, type Incident } from '../../diagnosis/incident.ts';
 import { mergedLosses } from '../../diagnosis/merge.ts';
-import { nodeFacts, podFacts, podNamedBy } from '../../diagnosis/pod-facts.ts';
+import { nodeFacts, podFacts, podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { restartsOf } from '../../diagnosis/restarts.ts';
 import type { LockStore } from '../../history/lock-store.ts';
 import { textAt, type JsonObject } from '../../locks/json.ts';
@@ -39,7 +39,7 @@ export async function briefOf(scope: ClusterScope, locks: LockStore, agoMs = rec
     if (last === null || !mayElect(lock, ownNamespace)) continue;
     addStored(evidence, lock, last.state, nowMs);
     const [key, pod] = [describeLock(lock), history.holderPod()];
-    holders.set(key, pod === null ? podNamedBy(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`);
+    holders.set(key, pod === null ? podOfHolder(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`);
   }
   const events = { path: '/api/v1/events', fieldSelector: 'involvedObject.kind=Lease' };
   const add = ({ object }: { object: JsonObject }): void => addEvent(evidence, object);

@@ -6,7 +6,7 @@ import { addStored, mayElect } from '../../diagnosis/elections.ts';
 import { addEvent } from '../../diagnosis/event-facts.ts';
 import { namespaceOfLock, type Evidence } from '../../diagnosis/evidence.ts';
 import { mergedLosses } from '../../diagnosis/merge.ts';
-import { nodeFacts, podFacts, podKey, podNamedBy } from '../../diagnosis/pod-facts.ts';
+import { nodeFacts, podFacts, podKey, podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { addRestarts } from '../../diagnosis/restarts.ts';
 import { LockStore } from '../../history/lock-store.ts';
 import { at, listAt, textAt, type JsonObject } from '../../locks/json.ts';
@@ -125,7 +125,7 @@ export class ClusterEvidence {
 
   /** The pods whose logs may tell something, the most likely first. In one namespace, a candidate may be any pod. */
   #candidates(): readonly JsonObject[] {
-    const holders = [...this.holders].flatMap(([lock, holder]) => podNamedBy(lock, holder ?? '') ?? []);
+    const holders = [...this.holders].flatMap(([lock, holder]) => podOfHolder(lock, holder ?? '') ?? []);
     const known = [...this.#losers(), ...holders]
       .map((key) => this.#pods.get(key))
       .filter((pod) => pod !== undefined);

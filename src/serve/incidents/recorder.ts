@@ -17,10 +17,10 @@ import { Contact } from '../../diagnosis/contact.ts';
 import type { Fact, Loss } from '../../diagnosis/evidence.ts';
 import { mayElect } from '../../diagnosis/elections.ts';
 import { isForeignRelease, lockOfRecord, refusalFacts, type Refusal } from '../../diagnosis/judged-writes.ts';
-import { podNamedBy } from '../../diagnosis/pod-facts.ts';
-import { afterLeaseMs, Facts, type Scene } from '../../diagnosis/scene.ts';
-import { afterWrite, lateAfterMs, vacancyOf, type Term, type TermWrite } from '../../diagnosis/term.ts';
-import { termWriteOf } from '../../diagnosis/watched-write.ts';
+import { podOfHolder } from '../../diagnosis/pod-facts.ts';
+import { afterLeaseMs, FactIndex, type Circumstances } from '../../diagnosis/circumstances.ts';
+import { afterWrite, lateAfterMs, vacancyOf, type Tenure, type TenureWrite } from '../../diagnosis/tenure.ts';
+import { tenureWriteOf } from '../../diagnosis/watched-write.ts';
 import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
 import { IncidentLookups, type LookupOptions } from './lookups.ts';
 import type { IncidentReporter } from './reporter.ts';
@@ -35,7 +35,7 @@ export interface IncidentRecorderOptions extends LookupOptions {
 
 interface Followed {
   readonly lock: LockRef;
-  term: Term;
+  tenure: Tenure;
   /** The state of the last renewal, and the latest one. They differ after a release. */
   renewed: Stored;
   latest: Stored;
@@ -128,26 +128,26 @@ export class IncidentRecorder {
       this.#forget(key);
       return;
     }
-    const write = termWriteOf(before, after, this.#options.nowMs);
+    const write = tenureWriteOf(before, after, this.#options.nowMs);
     if (write === null) return;
-    if (after.stampedAt !== null) this.#contact.served(write.atMs, known?.term.renewedMs);
+    if (after.stampedAt !== null) this.#contact.served(write.atMs, known?.tenure.renewedMs);
     if (known === undefined && !mayElect(lock, this.#options.ownNamespace)) return;
-    const { term, loss } = afterWrite(
+    const { tenure, loss } = afterWrite(
       key,
-      known?.term ?? null,
+      known?.tenure ?? null,
       known === undefined ? write : withKnown(write, known),
     );
-    if (term === null) {
+    if (tenure === null) {
       this.#forget(key);
       return;
     }
-    const followed = known ?? { lock, term, renewed: after, latest: after, refusals: [], vacancy: null };
-    if (term.release === null) this.#close(followed, loss);
+    const followed = known ?? { lock, tenure, renewed: after, latest: after, refusals: [], vacancy: null };
+    if (tenure.release === null) this.#close(followed, loss);
     // The pod is known soon after it has taken the lock, and no longer once another has.
-    followed.term = term.pod === null && term.gapsMs.length < 3 ? this.#withPod(lock, term) : term;
+    followed.tenure = tenure.pod === null && tenure.gapsMs.length < 3 ? this.#withPod(lock, tenure) : tenure;
     followed.latest = after;
-    if (followed.refusals.length > 0 && term.release === null) followed.refusals = [];
-    if (term.release === null) followed.renewed = after;
+    if (followed.refusals.length > 0 && tenure.release === null) followed.refusals = [];
+    if (tenure.release === null) followed.renewed = after;
     if (known === undefined) this.#followed.set(key, followed);
   }
 
@@ -160,12 +160,12 @@ export class IncidentRecorder {
     if (isForeignRelease(record)) followed.foreignReleaseMs = Date.parse(record.lastSeen);
   }
 
-  #withPod(lock: LockRef, term: Term): Term {
-    const pod = term.release === null ? this.#options.holderPodOf(lock) : null;
+  #withPod(lock: LockRef, tenure: Tenure): Tenure {
+    const pod = tenure.release === null ? this.#options.holderPodOf(lock) : null;
     // A pod may also write a lock for somebody else.
-    return pod !== null && isOfOnePod(term.holder, pod)
-      ? { ...term, pod: `${pod.namespace}/${pod.name}` }
-      : term;
+    return pod !== null && isOfOnePod(tenure.holder, pod)
+      ? { ...tenure, pod: `${pod.namespace}/${pod.name}` }
+      : tenure;
   }
 
   #forget(key: string): void {
@@ -210,7 +210,7 @@ export class IncidentRecorder {
     const looks: Promise<void>[] = [];
     for (const each of due.slice(0, casesPerTick)) {
       const { loss } = each;
-      const causes = causesOf(this.#sceneOf(each));
+      const causes = causesOf(this.#circumstancesOf(each));
       const isTaken = loss.next !== null;
       if (isTaken && causes[0] === 'Released') this.#report(each);
       else if (looks.length < looksAtOnce && this.#looks.take(this.#options.clock.monotonicMs()))
@@ -225,15 +225,16 @@ export class IncidentRecorder {
   #findVacancies(nowMs: number): boolean {
     let isAnyLate = false;
     for (const [key, followed] of this.#followed) {
-      const { term, vacancy } = followed;
-      const silentMs = nowMs - term.renewedMs;
-      if (silentMs < term.leaseMs / 3 || term.gapsMs.length === 0 || vacancy?.countsUntilMs != null) continue;
-      isAnyLate ||= term.release === null && silentMs > lateAfterMs(term);
-      const loss = vacancy === null ? vacancyOf(key, term, nowMs) : null;
+      const { tenure, vacancy } = followed;
+      const silentMs = nowMs - tenure.renewedMs;
+      if (silentMs < tenure.leaseMs / 3 || tenure.gapsMs.length === 0 || vacancy?.countsUntilMs != null)
+        continue;
+      isAnyLate ||= tenure.release === null && silentMs > lateAfterMs(tenure);
+      const loss = vacancy === null ? vacancyOf(key, tenure, nowMs) : null;
       if (loss === null) continue;
       followed.vacancy = this.#open(followed, loss, []);
       if (followed.vacancy !== null && loss.ending === 'released')
-        followed.vacancy.dueMs = (loss.releasedMs ?? 0) + graceMs(term.leaseMs);
+        followed.vacancy.dueMs = (loss.releasedMs ?? 0) + graceMs(tenure.leaseMs);
     }
     return isAnyLate;
   }
@@ -247,18 +248,18 @@ export class IncidentRecorder {
     const found = pod === null ? [] : await this.#lookups.factsAbout(pod, version, signal).catch(orNull);
     open.facts = distinct([...open.facts, ...(found ?? [])]);
     if (!this.#cases.has(open)) return;
-    const scene = this.#sceneOf(open);
-    if (next === null && (open.loss.vacantMs ?? 0) < overdueMs(scene)) open.dueMs = overdueMs(scene);
-    else if ((found !== null && isSettled(scene, nowMs())) || ++open.looks >= looksMax) this.#report(open);
+    const around = this.#circumstancesOf(open);
+    if (next === null && (open.loss.vacantMs ?? 0) < overdueMs(around)) open.dueMs = overdueMs(around);
+    else if ((found !== null && isSettled(around, nowMs())) || ++open.looks >= looksMax) this.#report(open);
   }
 
   /** Whether the lock really has no leader. A watch that lags shows healthy leaders as silent. */
   async #confirm(open: Case, signal: AbortSignal): Promise<boolean> {
-    const { lock, term, latest } = open.followed;
+    const { lock, tenure, latest } = open.followed;
     const askedMs = this.#options.nowMs();
     const state = await this.#lookups.stored(lock, signal).catch(orNull);
     if (recordOf(state) === null || !samePair(pairOf(state), latest)) return false;
-    const loss = vacancyOf(open.loss.lock, term, askedMs);
+    const loss = vacancyOf(open.loss.lock, tenure, askedMs);
     if (loss === null || open.followed.vacancy !== open) return false;
     open.loss = withPod(loss);
     open.isConfirmed = true;
@@ -274,13 +275,13 @@ export class IncidentRecorder {
     ];
   }
 
-  #sceneOf(open: Case): Scene {
-    return new Facts(this.#factsOf(open)).sceneOf(open.loss);
+  #circumstancesOf(open: Case): Circumstances {
+    return new FactIndex(this.#factsOf(open)).circumstancesOf(open.loss);
   }
 
   #report(open: Case): void {
     const { loss, followed, renewed } = open;
-    const cause = causesOf(this.#sceneOf(open)).at(-1) ?? 'Released';
+    const cause = causesOf(this.#circumstancesOf(open)).at(-1) ?? 'Released';
     const forMs = cause === 'PodDeleted' ? afterDeletionMaxMs : leaderlessMaxMs;
     const heldForMs = loss.atMs - (recordOf(renewed.state)?.acquireTime?.at ?? 0);
     const mayBeMutex = loss.ending === 'released' && cause === 'NoCandidate' && heldForMs < mutexMaxMs;
@@ -292,7 +293,7 @@ export class IncidentRecorder {
 }
 
 /** Adds what the watch does not show. */
-function withKnown(write: TermWrite, { vacancy, foreignReleaseMs = 0 }: Followed): TermWrite {
+function withKnown(write: TenureWrite, { vacancy, foreignReleaseMs = 0 }: Followed): TenureWrite {
   const isForeign = Math.abs(write.atMs - foreignReleaseMs) <= sameWriteMs;
   if (!isForeign && vacancy?.isConfirmed !== true) return write;
   return {
@@ -304,7 +305,7 @@ function withKnown(write: TermWrite, { vacancy, foreignReleaseMs = 0 }: Followed
 }
 
 function withPod(loss: Loss): Loss {
-  return { ...loss, pod: loss.pod ?? podNamedBy(loss.lock, loss.holder ?? '') };
+  return { ...loss, pod: loss.pod ?? podOfHolder(loss.lock, loss.holder ?? '') };
 }
 
 function orNull(error: unknown): null {

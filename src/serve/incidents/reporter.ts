@@ -12,7 +12,7 @@ import {
   type Observed,
 } from '../../diagnosis/incident-record.ts';
 import { incidentsOf } from '../../diagnosis/incident.ts';
-import { Facts } from '../../diagnosis/scene.ts';
+import { FactIndex } from '../../diagnosis/circumstances.ts';
 import { setNewest } from '../../records/lru.ts';
 import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
 import type { Context } from '../context.ts';
@@ -30,11 +30,18 @@ type Dependencies = Pick<Context, 'clock' | 'logger' | 'metrics'>;
 export class IncidentReporter {
   readonly #context: Dependencies;
   readonly #recorder: Pick<EventRecorder, 'record'>;
+  readonly #keep: (observed: Observed) => void;
   readonly #byLock = new Map<string, TokenBucket>();
   readonly #lines = new TokenBucket(lines);
   readonly #events = new TokenBucket(events);
 
-  constructor(context: Dependencies, recorder: Pick<EventRecorder, 'record'>) {
+  /** `keep` gets every incident and recovery, also those that the log has no room for. */
+  constructor(
+    context: Dependencies,
+    recorder: Pick<EventRecorder, 'record'>,
+    keep: (observed: Observed) => void = () => undefined,
+  ) {
+    this.#keep = keep;
     this.#context = context;
     this.#recorder = recorder;
   }
@@ -42,7 +49,9 @@ export class IncidentReporter {
   /** `version` is that of the last renewal, which all replicas agree on. */
   lost(observed: Observed, lock: LockRef & { readonly uid: string }, version: string): void {
     const { clock, logger, metrics } = this.#context;
-    for (const [index, incident] of incidentsOf(new Facts(observed.facts).sceneOf(observed.loss)).entries()) {
+    const incidents = incidentsOf(new FactIndex(observed.facts).circumstancesOf(observed.loss));
+    if (incidents.length > 0) this.#keep(observed);
+    for (const [index, incident] of incidents.entries()) {
       metrics.incidents.total.inc({ cause: incident.cause });
       if (!this.#mayLog(incident.lock)) continue;
       logger.info(incidentFields(incident, observed), incidentMessage);
@@ -54,6 +63,7 @@ export class IncidentReporter {
   }
 
   recovered(loss: Loss): void {
+    this.#keep({ loss, facts: [] });
     if (this.#mayLog(loss.lock)) this.#context.logger.info(recoveryFields(loss), recoveryMessage);
   }
 

@@ -3,7 +3,7 @@ import type { LockRecord } from '../core/lock.ts';
 import { lossOf, type Loss } from './evidence.ts';
 
 /** One stored state of a lock. */
-export interface TermWrite {
+export interface TenureWrite {
   readonly record: Pick<LockRecord, 'holder' | 'leaseDurationMs'>;
   /** By the API server's clock. */
   readonly atMs: number;
@@ -19,7 +19,7 @@ export interface TermWrite {
 }
 
 /** The term of the last holder. It is kept after a release, until the next holder comes. */
-export interface Term {
+export interface Tenure {
   readonly holder: string;
   readonly pod: string | null;
   readonly leaseMs: number;
@@ -27,11 +27,11 @@ export interface Term {
   /** The latest times between renewals that came in time. */
   readonly gapsMs: readonly number[];
   readonly isClockOff: boolean;
-  readonly release: Pick<TermWrite, 'atMs' | 'isNext' | 'by'> | null;
+  readonly release: Pick<TenureWrite, 'atMs' | 'isNext' | 'by'> | null;
 }
 
 export interface Step {
-  readonly term: Term | null;
+  readonly tenure: Tenure | null;
   readonly loss: Loss | null;
 }
 
@@ -40,78 +40,79 @@ export const toleranceMs = 1_500;
 /** LIMIT: some clients release a lock by shortening its lease to one second. */
 const releasedLeaseMs = 1_000;
 
-export function afterWrite(lock: string, term: Term | null, write: TermWrite): Step {
+export function afterWrite(lock: string, tenure: Tenure | null, write: TenureWrite): Step {
   const { holder, leaseDurationMs: leaseMs } = write.record;
-  const isSame = holder === term?.holder;
-  if (holder === null || (isSame && leaseMs === releasedLeaseMs && term.leaseMs > leaseMs))
-    return { term: term && { ...term, release: term.release ?? write }, loss: null };
+  const isSame = holder === tenure?.holder;
+  if (holder === null || (isSame && leaseMs === releasedLeaseMs && tenure.leaseMs > leaseMs))
+    return { tenure: tenure && { ...tenure, release: tenure.release ?? write }, loss: null };
   // A record without a duration promises nothing.
-  if (leaseMs === null) return { term: null, loss: null };
+  if (leaseMs === null) return { tenure: null, loss: null };
   const { atMs: renewedMs, isClockOff } = write;
-  const goesOn = isSame && term.release === null;
-  const gapMs = renewedMs - (term?.renewedMs ?? 0);
+  const goesOn = isSame && tenure.release === null;
+  const gapMs = renewedMs - (tenure?.renewedMs ?? 0);
   // One write after the lease has run out may be a stalled request of a process that has ended since.
-  const known = goesOn && (gapMs <= term.leaseMs + toleranceMs || !write.isNext) ? term.gapsMs : [];
+  const known = goesOn && (gapMs <= tenure.leaseMs + toleranceMs || !write.isNext) ? tenure.gapsMs : [];
   const gapsMs =
-    goesOn && write.isNext && gapMs >= 0 && gapMs <= term.leaseMs ? [...known, gapMs].slice(-3) : known;
-  const pod = write.pod ?? (goesOn ? term.pod : null);
+    goesOn && write.isNext && gapMs >= 0 && gapMs <= tenure.leaseMs ? [...known, gapMs].slice(-3) : known;
+  const pod = write.pod ?? (goesOn ? tenure.pod : null);
   const next = { holder, pod, leaseMs, renewedMs, gapsMs, isClockOff, release: null };
-  const ending = term && (goesOn ? endOfPause(term, write) : endOfTerm(term, write));
-  if (term === null || ending === null) return { term: next, loss: null };
+  const ending = tenure && (goesOn ? endOfPause(tenure, write) : endOfTenure(tenure, write));
+  if (tenure === null || ending === null) return { tenure: next, loss: null };
   const { acquiredMs } = write;
   // The first write that is seen may not be the one that took the lock.
-  const wasMissed = acquiredMs !== null && acquiredMs > term.renewedMs + (write.isNext ? term.leaseMs : 0);
+  const wasMissed =
+    acquiredMs !== null && acquiredMs > tenure.renewedMs + (write.isNext ? tenure.leaseMs : 0);
   const atMs = wasMissed ? Math.min(acquiredMs, renewedMs) : renewedMs;
-  return { term: next, loss: { ...endedAs(lock, term, ending), next: { holder, atMs } } };
+  return { tenure: next, loss: lossOf({ ...endedAs(lock, tenure, ending), next: { holder, atMs } }) };
 }
 
 /** The loss of a lock that nobody has taken by `nowMs`; null while it is live. */
-export function vacancyOf(lock: string, term: Term, nowMs: number): Loss | null {
-  if (term.release === null && nowMs - term.renewedMs <= term.leaseMs + toleranceMs) return null;
-  return { ...endedAs(lock, term, releaseOf(term) ?? 'expired'), vacantMs: nowMs };
+export function vacancyOf(lock: string, tenure: Tenure, nowMs: number): Loss | null {
+  if (tenure.release === null && nowMs - tenure.renewedMs <= tenure.leaseMs + toleranceMs) return null;
+  return { ...endedAs(lock, tenure, releaseOf(tenure) ?? 'expired'), vacantMs: nowMs };
 }
 
 /** How long a holder must be silent for its renewal to be late. */
-export function lateAfterMs(term: Term): number {
-  const [gapMs, thirdMs] = [usualGapMs(term) ?? Infinity, term.leaseMs / 3];
-  return Math.min(term.leaseMs, gapMs + thirdMs, Math.max(thirdMs, 3 * gapMs));
+export function lateAfterMs(tenure: Tenure): number {
+  const [gapMs, thirdMs] = [usualGapMs(tenure) ?? Infinity, tenure.leaseMs / 3];
+  return Math.min(tenure.leaseMs, gapMs + thirdMs, Math.max(thirdMs, 3 * gapMs));
 }
 
-export function endedAs(lock: string, term: Term, ending: Loss['ending']): Loss {
-  const { holder, pod, leaseMs, renewedMs, isClockOff, release } = term;
+export function endedAs(lock: string, tenure: Tenure, ending: Loss['ending']): Loss {
+  const { holder, pod, leaseMs, renewedMs, isClockOff, release } = tenure;
   const isLastRenewal = ending !== 'replaced' && release?.isNext !== false;
   const known = { lock, ending, holder, pod, leaseMs, isClockOff, isLastRenewal };
   return lossOf({
     ...known,
     atMs: renewedMs,
     heldMs: renewedMs,
-    everyMs: usualGapMs(term),
-    isElection: term.gapsMs.length > 0,
+    everyMs: usualGapMs(tenure),
+    isElection: tenure.gapsMs.length > 0,
     releasedMs: release?.atMs ?? null,
   });
 }
 
-function endOfPause(term: Term, { atMs, isNext }: TermWrite): Loss['ending'] | null {
-  const gapMs = atMs - term.renewedMs;
+function endOfPause(tenure: Tenure, { atMs, isNext }: TenureWrite): Loss['ending'] | null {
+  const gapMs = atMs - tenure.renewedMs;
   // The first comparison spares nearly all renewals the second.
-  if (gapMs <= term.leaseMs / 3 || gapMs <= lateAfterMs(term)) return null;
-  return isNext && gapMs > term.leaseMs + toleranceMs ? 'expired' : 'paused';
+  if (gapMs <= tenure.leaseMs / 3 || gapMs <= lateAfterMs(tenure)) return null;
+  return isNext && gapMs > tenure.leaseMs + toleranceMs ? 'expired' : 'paused';
 }
 
-function endOfTerm(term: Term, { atMs, isNext }: TermWrite): Loss['ending'] {
-  if (term.release === null && !isNext) return 'replaced';
-  const isEarly = atMs - term.renewedMs < term.leaseMs - toleranceMs;
+function endOfTenure(tenure: Tenure, { atMs, isNext }: TenureWrite): Loss['ending'] {
+  if (tenure.release === null && !isNext) return 'replaced';
+  const isEarly = atMs - tenure.renewedMs < tenure.leaseMs - toleranceMs;
   // Emptying another's lock and then taking it is a takeover in two steps.
-  if (isEarly && isNext && term.release?.by === 'stranger') return 'taken';
-  return releaseOf(term) ?? (isEarly ? 'taken' : 'expired');
+  if (isEarly && isNext && tenure.release?.by === 'stranger') return 'taken';
+  return releaseOf(tenure) ?? (isEarly ? 'taken' : 'expired');
 }
 
-function releaseOf({ release }: Term): 'released' | 'freed' | null {
+function releaseOf({ release }: Tenure): 'released' | 'freed' | null {
   return release && (release.by === 'holder' ? 'released' : 'freed');
 }
 
 /** The median, because client-go renews at once after it has taken a lock, and one renewal may be slow. */
-function usualGapMs({ gapsMs }: Term): number | null {
+function usualGapMs({ gapsMs }: Tenure): number | null {
   if (gapsMs.length < 2) return null;
   return gapsMs.toSorted((a, b) => a - b)[1] ?? null;
 }

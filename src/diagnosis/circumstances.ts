@@ -3,7 +3,7 @@ import type { Fact, FactOf, Loss } from './evidence.ts';
 
 type Failure = FactOf<'failed'>;
 
-export interface Scene {
+export interface Circumstances {
   readonly loss: Loss;
   /** The lease duration, or client-go's default if it is not known. */
   readonly leaseMs: number;
@@ -46,7 +46,7 @@ const backOffMs = 300_000;
 export const [holeMinMs, afterLeaseMs] = [3_000, 1_500];
 
 /** The facts of a diagnosis, indexed so that many losses can be looked up. */
-export class Facts {
+export class FactIndex {
   readonly #byPod: ReadonlyMap<string | null, readonly Fact[]>;
   readonly #failures: readonly Failure[];
   readonly #failuresByLock: ReadonlyMap<string | null, readonly Failure[]>;
@@ -61,7 +61,7 @@ export class Facts {
     this.#outages = ofKind(facts, 'outage').sort((a, b) => a.fromMs - b.fromMs);
   }
 
-  sceneOf(loss: Loss): Scene {
+  circumstancesOf(loss: Loss): Circumstances {
     const leaseMs = loss.leaseMs ?? usualLeaseMs;
     const everyMs = loss.everyMs ?? leaseMs / 5;
     // The jitter must not reach the renew deadline, at which a leader exits by itself.
@@ -89,7 +89,7 @@ export class Facts {
     };
   }
 
-  #outageOf(loss: Loss, fromMs: number, stoppedMs: number): Scene['outage'] {
+  #outageOf(loss: Loss, fromMs: number, stoppedMs: number): Circumstances['outage'] {
     const outages = this.#outages.filter((each) => each.fromMs <= stoppedMs && each.toMs > fromMs);
     // Of several reports of one outage, the last has seen its end.
     const outage = outages.toSorted((a, b) => a.toMs - b.toMs).at(-1);
@@ -105,7 +105,7 @@ export class Facts {
   }
 
   /** Null if the period has a hole in which a holder might have been unable to renew. */
-  #servedDuring(fromMs: number, toMs: number): Scene['served'] {
+  #servedDuring(fromMs: number, toMs: number): Circumstances['served'] {
     const periods = this.#served.filter((each) => each.toMs >= fromMs && each.fromMs <= toMs + afterLeaseMs);
     const holeMaxMs = Math.max(holeMinMs, 0.4 * (toMs - fromMs));
     let untilMs = fromMs;
@@ -125,7 +125,7 @@ function ofKind<Kind extends Fact['kind']>(facts: readonly Fact[], kind: Kind): 
 }
 
 /** The period in which a failed request may have cost the lock. */
-function troubleOf(loss: Loss, leaseMs: number, end: Scene['end']): readonly [number, number] {
+function troubleOf(loss: Loss, leaseMs: number, end: Circumstances['end']): readonly [number, number] {
   const { ending, atMs, gaveUpMs, next } = loss;
   if (ending === 'blocked') return [atMs - 1, next?.atMs ?? Infinity];
   if (!loss.isLastRenewal)
@@ -144,7 +144,7 @@ function isOfHolder(failure: Failure, { lock, pod, ending }: Loss): boolean {
   return failure.lock === lock && (failure.isHolder || ending === 'blocked');
 }
 
-function endOf(loss: Loss, leaseMs: number, ends: readonly FactOf<'ended'>[]): Scene['end'] {
+function endOf(loss: Loss, leaseMs: number, ends: readonly FactOf<'ended'>[]): Circumstances['end'] {
   const { atMs, heldMs, gaveUpMs, next } = loss;
   const sinceMs = loss.isLastRenewal ? atMs : (gaveUpMs ?? heldMs ?? atMs - backOffMs - 2 * leaseMs);
   const untilMs = Math.max(next?.atMs ?? atMs + 2 * leaseMs, (gaveUpMs ?? 0) + leaseMs);
@@ -157,7 +157,7 @@ function deletionOf(
   loss: Loss,
   stoppedMs: number | null,
   deletions: readonly FactOf<'deleted'>[],
-): Scene['deletion'] {
+): Circumstances['deletion'] {
   const beforeMs = stoppedMs ?? loss.releasedMs ?? loss.next?.atMs ?? loss.atMs;
   const aliveMs = loss.isLastRenewal ? loss.atMs : (stoppedMs ?? loss.heldMs ?? loss.atMs);
   return deletions.find(({ fromMs, toMs }) => fromMs <= beforeMs && toMs + afterGraceMs >= aliveMs) ?? null;
@@ -177,7 +177,7 @@ function nodeOf(
   { atMs }: Loss,
   dueMs: number | null,
   reports: readonly FactOf<'node'>[],
-): Pick<Scene, 'nodeSilence' | 'hasNodeReported'> {
+): Pick<Circumstances, 'nodeSilence' | 'hasNodeReported'> {
   const sinceMs = (dueMs ?? atMs) + roundingMs;
   const silences = reports.filter(({ fromMs, toMs }) => fromMs <= sinceMs && toMs > atMs);
   return {
