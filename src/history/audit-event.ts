@@ -5,8 +5,10 @@
 import { at, isObject, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import type { LockKind, LockRef, Requester } from '../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../core/time.ts';
+import { instantOf as millisecondsOf } from '../locks/recorded-time.ts';
 import { lockKindOf } from '../locks/registry.ts';
 import { requesterOf } from '../locks/write.ts';
+import type { Request } from './audit-line.ts';
 import type { AuditedRequest, SeenWrite } from './seen-write.ts';
 
 /**
@@ -46,7 +48,11 @@ export function isAuditEvent(value: JsonObject): boolean {
 
 /** Whether an event is about a write to a kind of lock, in any stage and with any result. */
 export function isLockWrite(event: JsonObject): boolean {
-  return kindOf(event) !== null && verbs.includes(textAt(event, 'verb'));
+  return kindOf(event) !== null && isWriteVerb(textAt(event, 'verb'));
+}
+
+export function isWriteVerb(verb: string): boolean {
+  return verbs.includes(verb);
 }
 
 /** Whether the API server has left out the objects, because the event was too large. */
@@ -77,10 +83,20 @@ export function readAuditEvent(event: JsonObject): readonly LoggedWrite[] | Skip
   });
 }
 
-function kindOf(event: JsonObject): LockKind | null {
-  const kind = kindsByResource.get(textAt(event, 'objectRef', 'resource'));
-  if (kind === undefined || textAt(event, 'objectRef', 'subresource') !== '') return null;
-  return lockKindOf({ group: textAt(event, 'objectRef', 'apiGroup'), kind });
+function kindOf({ objectRef }: JsonObject): LockKind | null {
+  return lockKindIn({
+    apiGroup: textAt(objectRef, 'apiGroup'),
+    resource: textAt(objectRef, 'resource'),
+    subresource: textAt(objectRef, 'subresource'),
+  });
+}
+
+/** The kind of lock that a request is for, or null. */
+export function lockKindIn(target: Pick<Request, 'apiGroup' | 'resource' | 'subresource'>): LockKind | null {
+  const kind = kindsByResource.get(target.resource);
+  return kind === undefined || target.subresource !== ''
+    ? null
+    : lockKindOf({ group: target.apiGroup, kind });
 }
 
 function failureOf(event: JsonObject, status: number): SkipReason {
@@ -193,8 +209,8 @@ function lockOf(event: JsonObject, kind: LockKind, object: JsonObject | null): L
 
 /** Parses a time to fractional Unix milliseconds, because two writes may arrive in the same millisecond. Null if invalid. */
 export function instantOf(text: string): MonotonicMs | null {
-  const [, whole = '', fraction = '0', offset = ''] =
-    /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:?\d\d)$/.exec(text) ?? [];
-  const wholeMs = Date.parse(`${whole}${offset}`);
-  return Number.isNaN(wholeMs) ? null : monotonicMs(wholeMs + Number(`0.${fraction}`) * 1_000);
+  const ms = millisecondsOf(text);
+  if (ms === null) return null;
+  const fraction = /\.\d+/.exec(text)?.[0] ?? '0';
+  return monotonicMs(Math.floor(ms / 1_000) * 1_000 + Number(fraction) * 1_000);
 }

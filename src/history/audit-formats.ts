@@ -1,4 +1,5 @@
 /** Recognises audit events in the forms in which they are exported, and converts them to `audit.k8s.io/v1`. Never throws. */
+import { cellsOf } from '../input/csv.ts';
 import { numberOf } from '../input/spellings.ts';
 import { at, isObject, listAt, textAt, type JsonObject } from '../locks/json.ts';
 import { isAuditEvent } from './audit-event.ts';
@@ -76,20 +77,6 @@ export function csvReaderFor(header: string): CsvReader | null {
   };
 }
 
-function cellsOf(line: string, separator: string): readonly string[] {
-  const cells: string[] = [];
-  let isQuoted = false;
-  let start = 0;
-  for (let end = 0; end <= line.length; end += 1) {
-    if (line[end] === '"') isQuoted = !isQuoted;
-    if (isQuoted || (end < line.length && line[end] !== separator)) continue;
-    const cell = line.slice(start, end).trim();
-    cells.push(cell.startsWith('"') ? cell.slice(1, -1).replaceAll('""', '"') : cell);
-    start = end + 1;
-  }
-  return cells;
-}
-
 /** Marks the events that were converted from Cloud Logging. */
 export const googleApiVersion = 'google.cloud.audit';
 
@@ -116,6 +103,9 @@ function fromGoogle(entry: JsonObject): JsonObject | null {
     stage: isUnfinished ? 'ResponseStarted' : 'ResponseComplete',
     verb,
     user: { username: textAt(payload, 'authenticationInfo', 'principalEmail') },
+    sourceIPs: [textAt(payload, 'requestMetadata', 'callerIp')],
+    // An entry has no URI, and marks a dry run with a label.
+    requestURI: textAt(entry, 'labels', 'command.gke.io/dryRun') === '' ? '' : '?dryRun=All',
     userAgent: textAt(payload, 'requestMetadata', 'callerSuppliedUserAgent'),
     objectRef: { apiGroup: group === 'core' ? '' : group, namespace, resource, name, subresource },
     responseStatus: { code: status, message: textAt(payload, 'status', 'message') },

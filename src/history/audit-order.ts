@@ -1,7 +1,9 @@
 /** Puts audit events into the order in which their writes were stored, and drops repeated ones. */
 import { sortLines } from '../input/sort-lines.ts';
 import { isObject, listAt, textAt, type JsonObject } from '../locks/json.ts';
+import { instantOf } from '../locks/recorded-time.ts';
 import { isTruncated } from './audit-event.ts';
+import type { Outline } from './audit-line.ts';
 import { levels } from './audit-repair.ts';
 
 /** LIMIT: more than the clocks of API servers differ by, and than an answer is delayed after its write. */
@@ -9,56 +11,98 @@ const windowMs = 5_000;
 /** LIMIT: 5,000 nodes renew their Leases 2,500 times in that window. */
 const windowEventsMax = 4_096;
 
-/** The events must have been repaired, so that their times sort as text. @throws LockwardenError if the disk is needed and fails */
-export async function* inStorageOrder(
-  batches: AsyncIterable<readonly JsonObject[]>,
-  onRepeated: () => void,
-): AsyncGenerator<JsonObject, void, void> {
-  const window = new VersionWindow();
+/** A line with one event about a Lease, which is parsed only after sorting. */
+export class UnparsedLine {
+  readonly text: string;
+  readonly outline: Outline;
+  readonly lineNumber: number;
+
+  constructor(text: string, outline: Outline, lineNumber: number) {
+    this.text = text;
+    this.outline = outline;
+    this.lineNumber = lineNumber;
+  }
+}
+
+/** An event must have been repaired, so that its times sort as text. */
+export type Entry = JsonObject | UnparsedLine;
+
+export interface OrderSink {
+  /** Returns the repaired events of an `UnparsedLine`. */
+  readonly parse: (text: string, lineNumber: number) => readonly JsonObject[];
+  readonly onEvent: (event: JsonObject) => void;
+  readonly onRepeated: () => void;
+}
+
+/** @throws LockwardenError if the disk is needed and fails */
+export async function inStorageOrder(
+  batches: AsyncIterable<readonly Entry[]>,
+  { parse, onEvent, onRepeated }: OrderSink,
+): Promise<void> {
+  const window = new VersionWindow(onEvent);
   const seen = new Copies();
   let times = '';
-  for await (const line of sortLines(linesOf(batches))) {
-    if (!line.startsWith(times) || seen.size >= windowEventsMax) seen.clear();
-    times = line.slice(0, line.indexOf(' '));
-    const event = JSON.parse(line.slice(line.indexOf('{'))) as JsonObject;
-    if (seen.isRepeated(event)) onRepeated();
-    else yield* window.push(event);
-  }
-  yield* window.flush();
+  for await (const lines of sortLines(linesOf(batches)))
+    for (const line of lines) {
+      if (!line.startsWith(times) || seen.size >= windowEventsMax) seen.clear();
+      times = line.slice(0, line.indexOf(' '));
+      const start = line.indexOf('{');
+      const lineNumber = Number(line.slice(line.indexOf('#') + 1, start));
+      const text = line.slice(start);
+      for (const event of lineNumber === 0 ? [JSON.parse(text) as JsonObject] : parse(text, lineNumber)) {
+        const [key, version] = [objectKeyOf(event), versionOf(event)];
+        if (seen.isRepeated(event, key, version)) onRepeated();
+        else window.push(event, key, version);
+      }
+    }
+  window.flush();
 }
 
 /** Two backends may log one request at different levels. The copy with less content would make the state of its lock unknown. */
 class Copies extends Map<string, { readonly rank: number; readonly versions: Set<string> }> {
   /** Events must come in the order of their ranks. */
-  isRepeated(event: JsonObject): boolean {
+  isRepeated(event: JsonObject, objectKey: string, version: string): boolean {
     // A client may choose the audit ID, so that alone does not identify a request.
-    const key = JSON.stringify([event['auditID'], event['stage'], event['verb'], objectKeyOf(event)]);
-    const first = this.get(key) ?? { rank: rankOf(event), versions: new Set() };
+    const key = JSON.stringify([event['auditID'], event['stage'], event['verb'], objectKey]);
+    const rank = rankOf(event);
+    const first = this.get(key) ?? { rank, versions: new Set() };
     this.set(key, first);
-    const isRepeated = first.rank !== rankOf(event) || first.versions.has(versionOf(event));
-    first.versions.add(versionOf(event));
+    const isRepeated = first.rank !== rank || first.versions.has(version);
+    first.versions.add(version);
     return isRepeated;
   }
 }
 
 /** One digit, which is lower for more content. */
 function rankOf(event: JsonObject): number {
-  return levels.length - (isTruncated(event) ? 0 : levels.indexOf(event['level']));
+  return rankOfLevel(isTruncated(event) ? levels[0] : event['level']);
 }
 
-/** Between events with the same times, the rank decides, and then the position in the input. */
-async function* linesOf(batches: AsyncIterable<readonly JsonObject[]>): AsyncGenerator<readonly string[]> {
+function rankOfLevel(level: unknown): number {
+  return levels.length - levels.indexOf(level);
+}
+
+/**
+ * Lines of the form `TIMES RANK POSITION#NUMBER{…}`. So between events with the same times, the rank decides, and then the position in the
+ * input. Only an unparsed line has a number.
+ */
+async function* linesOf(batches: AsyncIterable<readonly Entry[]>): AsyncGenerator<readonly string[]> {
   let position = 0;
-  for await (const events of batches)
-    yield events.map((event) => {
+  for await (const entries of batches)
+    yield entries.map((entry) => {
       position += 1;
-      const times = `${textAt(event, 'stageTimestamp')}${textAt(event, 'requestReceivedTimestamp')}`;
-      const { requestObject, responseObject } = event;
+      const place = String(position).padStart(12, '0');
+      if (entry instanceof UnparsedLine) {
+        const { stageTimestamp, requestReceivedTimestamp, level } = entry.outline;
+        return `${stageTimestamp}${requestReceivedTimestamp} ${rankOfLevel(level)}${place}#${entry.lineNumber}${entry.text}`;
+      }
+      const times = `${textAt(entry, 'stageTimestamp')}${textAt(entry, 'requestReceivedTimestamp')}`;
+      const { requestObject, responseObject } = entry;
       const bodies = {
         requestObject: withoutData(requestObject),
         responseObject: withoutData(responseObject),
       };
-      return `${times} ${rankOf(event)}${String(position).padStart(12, '0')}${JSON.stringify({ ...event, ...bodies })}`;
+      return `${times} ${rankOf(entry)}${place}#${JSON.stringify({ ...entry, ...bodies })}`;
     });
 }
 
@@ -94,11 +138,14 @@ interface Slot {
 class VersionWindow {
   readonly #slots: Slot[] = [];
   readonly #newest = new Map<string, Slot>();
+  readonly #onLeave: (event: JsonObject) => void;
 
-  /** Returns the events that have left the window. */
-  push(event: JsonObject): readonly JsonObject[] {
-    const [key, version] = [objectKeyOf(event), versionOf(event)];
-    const atMs = Date.parse(textAt(event, 'stageTimestamp'));
+  constructor(onLeave: (event: JsonObject) => void) {
+    this.#onLeave = onLeave;
+  }
+
+  push(event: JsonObject, key: string, version: string): void {
+    const atMs = instantOf(textAt(event, 'stageTimestamp')) ?? NaN;
     const added: Slot = { event, version, key, atMs, previous: undefined };
     this.#slots.push(added);
     if (version !== '') {
@@ -106,21 +153,21 @@ class VersionWindow {
       this.#newest.set(key, added);
       moveBack(added);
     }
-    const staying = this.#slots.findIndex((slot) => slot.atMs >= atMs - windowMs);
-    return this.#take(Math.max(staying, this.#slots.length - windowEventsMax));
+    this.#takeWhile((oldest) => oldest.atMs < atMs - windowMs || this.#slots.length > windowEventsMax);
   }
 
-  flush(): readonly JsonObject[] {
-    return this.#take(this.#slots.length);
+  flush(): void {
+    this.#takeWhile(() => true);
   }
 
-  #take(count: number): readonly JsonObject[] {
-    return this.#slots.splice(0, count).map((slot) => {
+  #takeWhile(isDue: (oldest: Slot) => boolean): void {
+    for (let [slot] = this.#slots; slot !== undefined && isDue(slot); [slot] = this.#slots) {
+      this.#slots.shift();
       if (this.#newest.get(slot.key) === slot) this.#newest.delete(slot.key);
       // No write moves back past an empty version.
       [slot.version, slot.previous] = ['', undefined];
-      return slot.event;
-    });
+      this.#onLeave(slot.event);
+    }
   }
 }
 

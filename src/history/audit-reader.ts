@@ -1,11 +1,15 @@
 /** Extracts events and writes to locks from the pieces of an audit log, and counts unusable input. Never throws, whatever the log contains. */
 import { refusalMark } from '../fence/expressions.ts';
-import { isObject, textAt, type JsonObject } from '../locks/json.ts';
+import { isObject, type JsonObject } from '../locks/json.ts';
 import type { Piece } from '../input/log-pieces.ts';
 import { recordsIn } from '../input/log-records.ts';
 import { FormatDetector } from '../input/looks-like.ts';
-import { isLockWrite, readAuditEvent, type LoggedWrite } from './audit-event.ts';
+import { timeOf } from '../input/spellings.ts';
+import { readAuditEvent, type LoggedWrite } from './audit-event.ts';
+import { lockWrites, requestIn, type EventFilter } from './audit-filters.ts';
 import { csvReaderFor, eventsOfRecord, googleApiVersion, type CsvReader } from './audit-formats.ts';
+import { outlineOf } from './audit-line.ts';
+import { UnparsedLine, type Entry } from './audit-order.ts';
 import { repaired, withRequestRepaired } from './audit-repair.ts';
 
 /** SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/ */
@@ -31,58 +35,39 @@ export class ReadCounts {
   isFromGke = false;
   /** One message for each file without audit events. */
   readonly wrongFiles: string[] = [];
+  #firstDamagedLine = Infinity;
+  /** As the API server writes times, so they compare as text. */
+  #firstTime = '';
+  #lastTime = '';
+
+  /** The times of the first and last event in Unix milliseconds, skipped ones included. Null if no event has a time. */
+  get span(): { readonly fromMs: number; readonly toMs: number } | null {
+    if (this.#lastTime === '') return null;
+    return { fromMs: Date.parse(this.#firstTime), toMs: Date.parse(this.#lastTime) };
+  }
+
+  addTime(time: string): void {
+    if (time > this.#lastTime) this.#lastTime = time;
+    if (time < this.#firstTime || this.#firstTime === '') this.#firstTime = time;
+  }
+
+  /** Lines are not parsed in the order of the files, so the first is found by its number. */
+  addDamaged(why: string, lineNumber: number): void {
+    this.damaged.count += 1;
+    if (lineNumber >= this.#firstDamagedLine) return;
+    this.#firstDamagedLine = lineNumber;
+    this.damaged.why = why;
+  }
 }
 
-/** The events that a command needs. */
-export interface EventFilter {
-  /** A fast test of a line in the API server's format. It must pass every line that has a matching event. */
-  readonly mayMatch: (line: Buffer) => boolean;
-  /** Only the verb, the users, `objectRef` and `responseStatus` have been repaired at this point. */
-  readonly matches: (event: JsonObject) => boolean;
+const hasEventMarks = (line: string): boolean => line.includes('audit.k8s.io/') && line.includes('auditID');
+
+/** The time of an unparsed event. Its key has as many backslashes as `auditID`, unlike the same text inside a value. */
+function stageTimeIn(line: string): string | undefined {
+  const quote = /auditID(\\*")/.exec(line)?.[1] ?? '"';
+  const keyAt = line.lastIndexOf(`stageTimestamp${quote}`);
+  return keyAt === -1 ? undefined : line.slice(keyAt, keyAt + 100).split(quote)[2];
 }
-
-/**
- * Most events are of no interest, and searching for a few words costs a hundredth of parsing them.
- *
- * INVARIANT: this finds a JSON string that starts with one of the words, in any layout. The closing quote is omitted, because it is
- * escaped if the event is a string inside another object. No encoder escapes letters.
- */
-function hasAnyOf(words: readonly string[]): (line: Buffer) => boolean {
-  const marks = words.map((word) => Buffer.from(`"${word}`));
-  return (line) => marks.some((mark) => line.includes(mark));
-}
-
-const lockResources = ['leases', 'configmaps', 'endpoints'];
-const hasLockResource = hasAnyOf(lockResources);
-const hasWriteVerb = hasAnyOf(['update', 'patch', 'create', 'delete']);
-const hasPods = hasAnyOf(['pods']);
-
-export const lockWrites: EventFilter = {
-  mayMatch: (line) => hasLockResource(line) && hasWriteVerb(line),
-  matches: isLockWrite,
-};
-
-/** Every request for a kind of lock, and writes to pods. */
-export const lockAndPodEvents: EventFilter = {
-  mayMatch: (line) => hasLockResource(line) || (hasPods(line) && hasWriteVerb(line)),
-  matches: (event) => {
-    const resource = textAt(event, 'objectRef', 'resource');
-    const isWrite = /^(?:update|patch|create|delete)/.test(textAt(event, 'verb'));
-    return lockResources.includes(resource) || (resource === 'pods' && isWrite);
-  },
-};
-
-/** The requests of one user. */
-export function eventsOfUser(username: string): EventFilter {
-  return {
-    mayMatch: hasAnyOf([username]),
-    matches: (event) => textAt(event, 'user', 'username') === username,
-  };
-}
-
-const eventMarks = ['audit.k8s.io/', 'auditID'].map((text) => Buffer.from(text));
-const hasEventMarks = (line: Buffer): boolean => eventMarks.every((mark) => line.includes(mark));
-const fenceMark = Buffer.from(refusalMark);
 
 /** Reads the pieces of one file. */
 export class AuditReader {
@@ -102,32 +87,62 @@ export class AuditReader {
     return this.eventsIn(piece).flatMap((event) => writesIn(event, this.#counts));
   }
 
+  /**
+   * Like `eventsIn`, with a short way for lines in the API server's own layout. Those of no interest are only counted. Those about
+   * Leases are passed on unparsed, because they would be written as text again for sorting.
+   */
+  entriesIn(piece: Piece): readonly Entry[] {
+    if ('tooLong' in piece || !piece.complete || !this.format.hasRecords) return this.eventsIn(piece);
+    const text = piece.bytes.toString('utf8');
+    const outline = text.includes(refusalMark) ? null : outlineOf(text);
+    if (outline === null) return this.#eventsInText(text, true);
+    const isWanted = this.#filter.matches(outline);
+    // The data of other kinds must be removed before it reaches the disk.
+    if (isWanted && outline.resource !== 'leases') return this.#eventsInText(text, true);
+    this.#counts.addTime(outline.stageTimestamp);
+    if (!isWanted) return this.#skipLine('other');
+    this.#counts.lines += 1;
+    return [new UnparsedLine(text, outline, this.#counts.lines)];
+  }
+
   /** The events that match the filter, as an API server writes them, whatever the export has made of them. */
   eventsIn(piece: Piece): readonly JsonObject[] {
-    if ('tooLong' in piece) {
-      this.format.skippedLongLine();
-      return this.#skipLine('tooLong');
-    }
-    const { bytes, complete } = piece;
-    const mayBeFenced = bytes.includes(fenceMark);
-    if (complete && !mayBeFenced && hasEventMarks(bytes) && !this.#filter.mayMatch(bytes)) {
-      this.format.found();
-      return this.#skipLine('other');
-    }
-    const text = bytes.toString('utf8');
-    if (text.trim() === '') return [];
+    if (!('tooLong' in piece)) return this.#eventsInText(piece.bytes.toString('utf8'), piece.complete);
+    this.format.skippedLongLine();
+    return this.#skipLine('tooLong');
+  }
+
+  /** The events of a line that is counted already. */
+  eventsInLine(text: string, lineNumber: number, complete = true): readonly JsonObject[] {
     const events = this.#parse(text);
     if (typeof events === 'string') {
       this.format.foundNothingIn(text);
-      if (this.#beginsBinaryPart(text)) this.#countDamaged(binaryPart);
-      else if (complete && hasEventMarks(bytes) && this.#filter.mayMatch(bytes))
-        this.#countDamaged(brokenLine(text));
-      return this.#skipLine(events === 'torn' && !complete ? 'cut' : 'notEvents');
+      this.#addTime(stageTimeIn(text));
+      if (this.#beginsBinaryPart(text)) this.#counts.addDamaged(binaryPart, lineNumber);
+      else if (complete && hasEventMarks(text) && this.#filter.mayMatch(text))
+        this.#counts.addDamaged(brokenLine(text), lineNumber);
+      this.#counts.skipped[events === 'torn' && !complete ? 'cut' : 'notEvents'] += 1;
+      return [];
     }
-    this.#counts.lines += 1;
     this.format.found();
-    if (mayBeFenced) this.#counts.fenced += events.filter(isFenced).length;
-    return events.flatMap((event) => this.#select(withRequestRepaired(event)));
+    if (text.includes(refusalMark)) this.#counts.fenced += events.filter(isFenced).length;
+    return events.flatMap((event) => this.#select(withRequestRepaired(event), lineNumber));
+  }
+
+  #eventsInText(text: string, complete: boolean): readonly JsonObject[] {
+    if (complete && hasEventMarks(text) && !text.includes(refusalMark) && !this.#filter.mayMatch(text)) {
+      this.format.found();
+      this.#addTime(stageTimeIn(text));
+      return this.#skipLine('other');
+    }
+    if (text.trim() === '') return [];
+    this.#counts.lines += 1;
+    return this.eventsInLine(text, this.#counts.lines, complete);
+  }
+
+  #addTime(written: unknown): void {
+    const time = timeOf(written);
+    if (time !== null) this.#counts.addTime(time.text);
   }
 
   /** A compressed or UTF-16 file was appended to a plain one. A run of zeros alone is what a rotation or a crash leaves. */
@@ -135,11 +150,6 @@ export class AuditReader {
     if (this.#hasBinaryPart || !this.format.hasRecords) return false;
     this.#hasBinaryPart = /[^\0]\0+[^\0]/.test(text);
     return this.#hasBinaryPart;
-  }
-
-  #countDamaged(why: string): void {
-    this.#counts.damaged.count += 1;
-    this.#counts.damaged.why ||= why;
   }
 
   #parse(text: string): readonly JsonObject[] | 'torn' | 'none' {
@@ -152,19 +162,20 @@ export class AuditReader {
     return csv === null ? found : [];
   }
 
-  #select(given: JsonObject): readonly JsonObject[] {
+  #select(given: JsonObject, lineNumber: number): readonly JsonObject[] {
     const { skipped } = this.#counts;
     this.#counts.isFromGke ||= given['apiVersion'] === googleApiVersion;
+    this.#addTime(given['stageTimestamp'] ?? given['requestReceivedTimestamp']);
     const isFlat =
       !isObject(given['objectRef']) && Object.keys(given).some((key) => /^objectRef[._]/i.test(key));
-    if (!isFlat && !this.#filter.matches(given)) {
+    if (!isFlat && !this.#filter.matches(requestIn(given))) {
       skipped.other += 1;
       return [];
     }
     const event = isFlat ? 'the fields were flattened; export the original message' : repaired(given);
     if (typeof event !== 'string') return [event];
     skipped.notEvents += 1;
-    this.#countDamaged(event);
+    this.#counts.addDamaged(event, lineNumber);
     return [];
   }
 

@@ -7,31 +7,36 @@ import { isLockWrite } from './audit-event.ts';
 
 type Repair = (value: unknown) => unknown;
 
-/** Repairs some fields of an object, which may have been stored as JSON text. */
+/** Repairs some fields of an object, which may have been stored as JSON text. Few events need repair, so only those are copied. */
 function fields(repairs: Readonly<Record<string, Repair>>): Repair {
-  const entries = Object.entries(repairs);
+  const entries = Object.entries(repairs).map(([key, repair]) => ({ key, repair }));
   return (given) => {
     const value = typeof given === 'string' ? parseJson(given) : given;
     if (!isObject(value)) return value;
-    const repaired = { ...value };
-    for (const [key, repair] of entries) if (key in value) repaired[key] = repair(value[key]);
-    return repaired;
+    let result = value;
+    for (const { key, repair } of entries) {
+      const before = value[key];
+      const after = before === undefined ? before : repair(before);
+      if (after !== before) result = { ...result, [key]: after };
+    }
+    return result;
   };
 }
 
 const each =
   (repair: Repair): Repair =>
   (value) =>
-    Array.isArray(value) ? value.map(repair) : value;
+    Array.isArray(value) && value.some((item) => repair(item) !== item) ? value.map(repair) : value;
 
 const number: Repair = (value) => numberOf(value) ?? value;
 const text: Repair = (value) => (typeof value === 'number' || value === true ? String(value) : value);
 const list: Repair = (value) => (typeof value === 'string' ? [value] : value);
-const microTime: Repair = (value) => timeOf(value)?.text ?? value;
+const hasLength = (time: unknown, length: number): boolean =>
+  typeof time === 'string' && time.length === length && time[10] === 'T' && time.endsWith('Z');
+const microTime: Repair = (value) =>
+  hasLength(value, 27) && String(value)[19] === '.' ? value : (timeOf(value)?.text ?? value);
 const secondTime: Repair = (value) =>
-  typeof value === 'string' && /^.{10}T.{8}Z$/.test(value)
-    ? value
-    : (timeOf(value)?.text.replace(/\.\d+/, '') ?? value);
+  hasLength(value, 20) ? value : (timeOf(value)?.text.replace(/\.\d+/, '') ?? value);
 
 /** Shippers replace the dots in keys for Elasticsearch. The prefix of a key is a DNS name, so it had no underscores. */
 const prefixedKeys =
@@ -39,6 +44,8 @@ const prefixedKeys =
   (given) => {
     const value = typeof given === 'string' ? parseJson(given) : given;
     if (!isObject(value)) return value;
+    const isIntact = (key: string): boolean => !key.includes('_') && repair(value[key]) === value[key];
+    if (Object.keys(value).every(isIntact)) return value;
     const restore = (key: string): string => key.replace(/^[^/]*\//, (prefix) => prefix.replaceAll('_', '.'));
     return Object.fromEntries(Object.entries(value).map(([key, entry]) => [restore(key), repair(entry)]));
   };
@@ -96,12 +103,11 @@ export function repaired(given: JsonObject): JsonObject | string {
     return 'the objects are text that was cut off; raise the shipper’s limit for fields';
   if (event['stage'] === 'ResponseComplete' && typeof at(event, 'responseStatus', 'code') !== 'number')
     return '`responseStatus.code` is missing; export all fields';
-  return {
-    ...event,
-    level: levels.includes(event['level']) ? event['level'] : levelOf(event),
-    requestReceivedTimestamp: arrived.text,
-    stageTimestamp: (timeOf(event['stageTimestamp']) ?? arrived).text,
-  };
+  const level = levels.includes(event['level']) ? event['level'] : levelOf(event);
+  const stageTimestamp = (timeOf(event['stageTimestamp']) ?? arrived).text;
+  if (level === event['level'] && arrived.text === written && stageTimestamp === event['stageTimestamp'])
+    return event;
+  return { ...event, level, requestReceivedTimestamp: arrived.text, stageTimestamp };
 }
 
 /** Shippers put their own severity into `level`. The objects show what it was. */

@@ -87,8 +87,8 @@ export function leftOut(read: ReadCounts, { notJudged }: History): string | null
 
 const policyAdvice =
   'record leases, configmaps and endpoints at the level RequestResponse (docs/replay.md has a policy)';
-const managedAdvice =
-  'If the audit policy cannot be changed, as in GKE, EKS and AKS, watch the cluster with `lockwarden preflight`, or install manifests/overlays/audit-only, which refuses nothing';
+export const managedAdvice =
+  'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only judges every write without refusing any';
 
 /** Why an audit log is of no use, and what to do; null if it is usable. */
 export function whyUnusable(read: ReadCounts, { counts, notJudged }: History): string | null {

@@ -115,8 +115,9 @@ export class IncidentAudit {
     }
   }
 
-  /** Ends the log. */
-  evidence(): Evidence {
+  /** Ends the log. `endMs` is the time of its last event of any kind. */
+  evidence(endMs = 0): Evidence {
+    this.#lastMs = Math.max(this.#lastMs, endMs);
     const { losses, facts } = this.#evidence;
     for (const [key, followed] of this.#followed) {
       const loss = this.#lossAtEnd(key, followed);

@@ -21,11 +21,11 @@ interface Run {
   readonly end: number;
 }
 
-/** Yields the lines in ascending order. They must not contain line feeds. @throws LockwardenError `StorageFailed` */
+/** Yields the lines in ascending order, in batches. They must not contain line feeds. @throws LockwardenError `StorageFailed` */
 export async function* sortLines(
   batches: AsyncIterable<readonly string[]>,
   runLength = runLengthDefault,
-): AsyncGenerator<string, void, void> {
+): AsyncGenerator<readonly string[], void, void> {
   const file = new RunFile(runLength / blocksPerRun);
   let [lines, length] = [[] as string[], 0];
   try {
@@ -38,7 +38,7 @@ export async function* sortLines(
       await file.write(lines.sort());
       [lines, length] = [[], 0];
     }
-    if (file.runs.length === 0) yield* lines.sort();
+    if (file.runs.length === 0) yield lines.sort();
     else {
       await file.write(lines.splice(0).sort());
       yield* merge(file);
@@ -48,16 +48,23 @@ export async function* sortLines(
   }
 }
 
-async function* merge(file: RunFile): AsyncGenerator<string, void, void> {
-  const heads = file.runs.map((run) => ({ line: run.first, rest: file.read(run), isOpen: false }));
-  // Descending, so that the next line is the last entry, and is usually put back there.
+async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, void> {
+  // `lines` is the unread part of a run's current block, in descending order. `line` does not sort after any unread line of the run.
+  const heads = file.runs.map((run) => ({ line: run.first, lines: [] as string[], blocks: file.read(run) }));
+  // Descending, so that the next line is in the last entry, which is usually put back there.
   heads.sort((a, b) => (a.line < b.line ? 1 : -1));
+  const merged: string[] = [];
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
-    if (head.isOpen) yield head.line;
-    const next = await head.rest.next();
-    if (next.done === true) continue;
-    const place = heads.findLastIndex(({ line }) => line >= next.value) + 1;
-    heads.splice(place, 0, { line: next.value, rest: head.rest, isOpen: true });
+    const taken = head.lines.pop();
+    if (taken !== undefined) merged.push(taken);
+    if (head.lines.length === 0) {
+      yield merged.splice(0);
+      head.lines = (await head.blocks.next()).value?.reverse() ?? [];
+    }
+    const next = head.lines.at(-1);
+    if (next === undefined) continue;
+    head.line = next;
+    heads.splice(heads.findLastIndex(({ line }) => line >= next) + 1, 0, head);
   }
 }
 
@@ -99,12 +106,12 @@ class RunFile {
     });
   }
 
-  async *read({ start, end }: Run): AsyncGenerator<string, void, void> {
+  async *read({ start, end }: Run): AsyncGenerator<string[], undefined, void> {
     for (let position = start; position < end;) {
       const length = (await this.#bytesAt(position, headerBytes)).readUInt32BE();
       const block = await this.#bytesAt(position + headerBytes, length);
       position += headerBytes + length;
-      yield* zstdDecompressSync(block).toString().split('\n');
+      yield zstdDecompressSync(block).toString().split('\n');
     }
   }
 

@@ -6,8 +6,9 @@ import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { sortLines } from '../../src/input/sort-lines.ts';
 
-const sort = (batches: readonly (readonly string[])[], runLength: number): AsyncGenerator<string> =>
-  sortLines(Readable.from(batches), runLength);
+async function* sort(batches: readonly (readonly string[])[], runLength: number): AsyncGenerator<string> {
+  for await (const lines of sortLines(Readable.from(batches), runLength)) yield* lines;
+}
 
 afterEach(() => void vi.unstubAllEnvs());
 

@@ -6,8 +6,8 @@ import { namespaceOf } from '../../config.ts';
 import { noEvidence, type Evidence } from '../../diagnosis/evidence.ts';
 import { incidentsIn, type Incident } from '../../diagnosis/incident.ts';
 import { LockwardenError, usageError } from '../../errors.ts';
-import { inStorageOrder } from '../../history/audit-order.ts';
-import { lockAndPodEvents, ReadCounts } from '../../history/audit-reader.ts';
+import { lockAndPodEvents } from '../../history/audit-filters.ts';
+import { readAuditLogs as readEvents, unusable } from '../../history/audit-log.ts';
 import { caveatsOfInput, damagedEvents } from '../../history/caveats.ts';
 import { IncidentAudit } from '../../history/incident-audit.ts';
 import { nameOf, readLog } from '../../input/files.ts';
@@ -17,7 +17,7 @@ import { printable } from '../../print/text.ts';
 import { counted, instant } from '../../print/words.ts';
 import { processIo, type Io } from '../io.ts';
 import { contextNamespace, parseLock } from '../lock-name.ts';
-import { auditEvents, unusable } from '../shared/audit-logs.ts';
+import { auditSource } from '../shared/audit-logs.ts';
 import { parseSince } from '../shared/review-io.ts';
 import { ClusterEvidence } from '../../inspect/diagnose/cluster.ts';
 import { readsCluster } from './sources.ts';
@@ -163,16 +163,14 @@ async function readAuditLogs(
   evidence: Evidence,
   io: Io,
 ): Promise<readonly string[]> {
-  const counts = new ReadCounts();
   const audit = new IncidentAudit(namespaceOf(options.lockwardenNamespace));
-  const events = auditEvents(options.auditLog, io, { counts, filter: lockAndPodEvents });
-  let hasEvents = false;
-  for await (const event of inStorageOrder(events, () => undefined)) {
+  let hasEvents = false as boolean;
+  const counts = await readEvents(auditSource(options.auditLog, io), lockAndPodEvents, (event) => {
     hasEvents = true;
     audit.read(event);
-  }
+  });
   if (!hasEvents && counts.damaged.count > 0) throw unusable(options.auditLog, damagedEvents(counts));
-  const { losses, facts } = audit.evidence();
+  const { losses, facts } = audit.evidence(counts.span?.toMs);
   for (const loss of losses) evidence.losses.push(loss);
   for (const fact of facts) evidence.facts.push(fact);
   const scope = scopeOf(options);

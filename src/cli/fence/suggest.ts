@@ -1,6 +1,8 @@
 /** `lockwarden fence suggest`: prints a fence that fits the writes of a lock's holder. */
 import { createKubeClient } from '../../api-server/client.ts';
-import { eventsOfUser, ReadCounts } from '../../history/audit-reader.ts';
+import { eventsOfUser } from '../../history/audit-filters.ts';
+import { auditEvents, unusable } from '../../history/audit-log.ts';
+import { ReadCounts } from '../../history/audit-reader.ts';
 import { damagedEvents } from '../../history/caveats.ts';
 import { suggestFence } from '../../inspect/fence/suggest.ts';
 import type { JsonObject } from '../../locks/json.ts';
@@ -8,7 +10,7 @@ import { printData } from '../../print/data.ts';
 import { printable } from '../../print/text.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
 import { processIo, type Io } from '../io.ts';
-import { auditEvents, unusable } from '../shared/audit-logs.ts';
+import { auditSource } from '../shared/audit-logs.ts';
 
 export interface FenceSuggestOptions extends LockOptions {
   /** A file, or `-` for standard input. */
@@ -31,6 +33,6 @@ export async function fenceSuggest(options: FenceSuggestOptions, io: Io = proces
 
 async function* eventsIn(file: string, user: string, io: Io): AsyncIterable<JsonObject> {
   const counts = new ReadCounts();
-  for await (const events of auditEvents([file], io, { counts, filter: eventsOfUser(user) })) yield* events;
+  yield* auditEvents(auditSource([file], io), eventsOfUser(user), counts);
   if (counts.damaged.count > 0) throw unusable([file], damagedEvents(counts));
 }

@@ -19,9 +19,9 @@ import { watchLocks } from '../../inspect/cluster/locks.ts';
 import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
 import { Progress } from '../progress.ts';
-import { judgeAndDiagnose } from '../shared/audit-incidents.ts';
+import { judgeAndDiagnose, refuseUnjudged } from '../../history/judge-logs.ts';
 import { briefOf } from '../../inspect/diagnose/brief.ts';
-import { printLeftOut, refuseUnjudged } from '../shared/audit-logs.ts';
+import { printLeftOut, sourceToJudge } from '../shared/audit-logs.ts';
 import { refuseExisting, writePolicies } from './policy-files.ts';
 import { preflightTable } from './table.ts';
 
@@ -102,7 +102,7 @@ async function fromLogs(
   io: Io,
 ): Promise<PreflightReport> {
   const history = new History({ ...scope, store: new PolicyStore(scope.ownNamespace) });
-  const { read, incidents } = await judgeAndDiagnose(files, history, io);
+  const { read, incidents } = await judgeAndDiagnose(sourceToJudge(files, io), history);
   // The conclusion itself says so if only other namespaces had writes.
   if (history.counts.writes > 0 || history.counts.elsewhere === 0) refuseUnjudged(files, read, history);
   printLeftOut(read, history, output, io);

@@ -2,8 +2,9 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { preflight } from '../../../src/cli/preflight/preflight.ts';
-import { judgeAuditLogs } from '../../../src/cli/shared/audit-logs.ts';
 import { replay, type ReplayOptions } from '../../../src/cli/replay/replay.ts';
+import { lockAndPodEvents } from '../../../src/history/audit-filters.ts';
+import { readAuditLogs } from '../../../src/history/audit-log.ts';
 import type { ReplayReport } from '../../../src/history/replay-report.ts';
 import { at, isObject, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { mergePatch } from '../../../src/locks/merge-patch.ts';
@@ -15,7 +16,6 @@ import {
   replaced,
   withTheft,
 } from '../../history/support/audit-events.ts';
-import { newHistory } from '../../history/support/reports.ts';
 import { resultOf, testIo, type Result } from '../support/io.ts';
 
 const lockwardenNamespace = 'lockwarden-system';
@@ -180,7 +180,9 @@ describe('the same events', () => {
     const forbidden = { ...first, verb: 'get', level: 'Metadata', responseStatus: { code: '403' } };
     const seen: JsonObject[] = [];
     const input = linesOf([...events.slice(1).toReversed(), forbidden]);
-    await judgeAuditLogs(['-'], newHistory(), testIo({ input }), (event) => seen.push(event));
+    await readAuditLogs({ files: ['-'], stdin: testIo({ input }).stdin }, lockAndPodEvents, (event) =>
+      seen.push(event),
+    );
     expect(seen.map((event) => event['auditID'])).toEqual(events.map((event) => event['auditID']));
     expect(seen[0]).toMatchObject({ verb: 'get', responseStatus: { code: 403 } });
   });
