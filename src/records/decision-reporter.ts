@@ -25,6 +25,11 @@ export interface DecisionReporterOptions {
   readonly log: Pick<Logger, 'info' | 'warn'>;
   readonly events: Pick<EventRecorder, 'record'>;
   readonly recent: Pick<RecentRejections, 'add'>;
+  /** Gets every record before any limit of the log applies, because those limits are not fair between tenants. */
+  readonly summary?: {
+    violated(record: RejectionRecord): void;
+    changed(namespace: string, atMs: number): void;
+  };
   readonly memories: {
     shown(lock: LockRef, at: MonotonicMs): { readonly state: { readonly uid: string } } | null;
   };
@@ -78,17 +83,19 @@ export class DecisionReporter {
 
   /** Reports the decision about one review. */
   report(write: LockWrite, decision: Decision, reviewUid: string): void {
-    const { instance, nowMs, clock, log, policies, dropped } = this.#options;
+    const { instance, nowMs, clock, log, policies, dropped, summary } = this.#options;
     const now = clock.monotonicMs();
     const judged = { reviewUid, instance, atMs: nowMs() };
     if (decision.outcome === 'Deny') policies.countRejection(decision.policy);
     const violation = rejectionRecord(write, decision, judged);
     if (violation !== null) {
+      summary?.violated(violation);
       if (!this.#violations.add(violation, now)) dropped.inc({ record: 'violation' });
       this.#write(this.#violations.due(now));
     }
     const change = changeRecord(write, decision, judged);
     if (change === null) return;
+    summary?.changed(change.namespace, judged.atMs);
     // The key uses the record's truncated names, because a review may hold names of any length.
     const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
     const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);

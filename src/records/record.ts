@@ -23,6 +23,9 @@ export const rejectionMessage = recordMessages.Deny;
 /** The message of the log line of a change of holder that was allowed. */
 export const changeMessage = 'lock changed hands';
 
+/** The message of the first log line of a process. */
+export const startMessage = 'health port listening';
+
 export interface Judged {
   readonly reviewUid: string;
   readonly instance: string;

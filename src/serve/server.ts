@@ -17,6 +17,7 @@ import { ReadApi } from '../read-api/read-api.ts';
 import { DecisionReporter } from '../records/decision-reporter.ts';
 import type { Log } from '../records/logger.ts';
 import { RecentRejections } from '../records/recent-rejections.ts';
+import { startMessage } from '../records/record.ts';
 import type { Readiness } from '../webhook/readiness.ts';
 import { Canary } from './canary/canary.ts';
 import { connect } from './connect.ts';
@@ -39,6 +40,7 @@ import { Roster } from './certificates/roster.ts';
 import { SharedFacts } from './facts/shared-facts.ts';
 import { shutDown } from './shutdown.ts';
 import { StandInKeeper } from '../stand-in/keeper.ts';
+import { SummaryWriter } from './summary/writer.ts';
 import { SuspensionWatch } from './suspension-watch.ts';
 import { createWebhookServer } from './webhook-server.ts';
 import { WebhookWriter } from './webhook-writer.ts';
@@ -63,9 +65,10 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
   );
   const state = createState(context);
   const listeners = createListeners(context, platform, state);
-  const incidents = createIncidentRecorder(context, listeners.recent, state.lockEvents);
+  const incidents = createIncidentRecorder(context, listeners.recent, state);
   const tasks = createTasks(context, platform, state, listeners.servers);
-  const { events, lockEvents, locks, facts, policies, checks, statistics, lockouts, failover } = state;
+  const { events, lockEvents, locks, facts, policies, checks, statistics, lockouts, failover, summary } =
+    state;
   const { leadership, roster, certificates, webhookWriter, heartbeat, protection, statuses } = tasks;
 
   // The two ways to stop lockwarden.
@@ -101,8 +104,8 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     lockouts,
     incidents,
   ];
-  const background = [...watchers, webhookWriter, statuses, events, lockEvents];
-  return { ...listeners, ...tasks, context, deletionWatch, watchers, background };
+  const background = [...watchers, webhookWriter, statuses, events, lockEvents, summary];
+  return { ...listeners, ...tasks, context, summary, deletionWatch, watchers, background };
 }
 
 type State = ReturnType<typeof createState>;
@@ -123,6 +126,7 @@ function createState(context: Context) {
     checks: new PolicyChecks(context, policies.store),
     statistics: new LockStatistics(context),
     lockouts: new Lockouts(context),
+    summary: new SummaryWriter(context),
     failover: createFailover(context, policies.store, lockEvents),
   };
 }
@@ -130,11 +134,11 @@ function createState(context: Context) {
 function createListeners(
   context: Context,
   platform: Platform,
-  { policies, checks, lockouts, lockEvents }: State,
+  { policies, checks, lockouts, lockEvents, summary }: State,
 ) {
   const { config, readiness, metrics } = context;
   const recent = new RecentRejections();
-  const reporter = createReporter(context, policies, recent, lockEvents);
+  const reporter = createReporter(context, policies, recent, lockEvents, summary);
   const report: Report = (write, decision, reviewUid) => {
     reporter.report(write, decision, reviewUid);
     lockouts.decided(write, decision);
@@ -208,12 +212,13 @@ export class Server {
    */
   async start(): Promise<void> {
     const { context, watchers, reporter, leadership, leaderTasks } = this.#components;
-    const { webhookWriter, standInKeeper, heartbeat, canary } = this.#components;
+    const { webhookWriter, standInKeeper, heartbeat, canary, roster, summary } = this.#components;
     const { signal } = this.#stopping;
     const port = await this.#listen();
     await connect(context, signal);
     if (signal.aborted) return;
 
+    summary.start({ canary, roster });
     for (const component of [context.sync, ...watchers, reporter, heartbeat]) component?.start();
     webhookWriter.start(port);
     leadership.start(leaderTasks);
@@ -240,7 +245,7 @@ export class Server {
     const { context, health, webhook, readApi } = this.#components;
     const { config, client, logger } = context;
     const healthPort = await health.listen(config.healthPort, config.bindAddress);
-    logger.info({ healthPort }, 'health port listening');
+    logger.info({ healthPort }, startMessage);
     const port = await webhook.listen(config.port, config.bindAddress);
     logger.info({ port, server: client.server }, 'webhook listening');
     const readPort = await readApi?.listen(config.readPort ?? 0, config.bindAddress);
@@ -316,14 +321,14 @@ function createFenceKeeper(context: Context, store: PolicyStore, checks: PolicyC
 function createIncidentRecorder(
   context: Context,
   recent: RecentRejections,
-  events: EventRecorder,
+  { lockEvents, summary }: State,
 ): IncidentRecorder {
   const recorder = new IncidentRecorder({
     ...context,
     ownNamespace: context.config.namespace,
     holderPodOf: (lock) => context.memories.holderPod(lock),
     nowMs: () => context.serverTime.estimateMs,
-    reporter: new IncidentReporter(context, events),
+    reporter: new IncidentReporter(context, lockEvents, (observed) => summary.observed(observed)),
   });
   recent.subscribe(({ record }) => recorder.refused(record));
   context.metrics.incidents.leaderless.follow(() => recorder.leaderless);
@@ -335,6 +340,7 @@ function createReporter(
   policies: Policies,
   recent: RecentRejections,
   events: EventRecorder,
+  summary: SummaryWriter,
 ): DecisionReporter {
   const { config, memories, metrics, serverTime, clock, sleep, logger: log } = context;
   return new DecisionReporter({
@@ -343,6 +349,7 @@ function createReporter(
     policies,
     recent,
     events,
+    summary,
     dropped: metrics.reviewsDropped,
     nowMs: () => serverTime.estimateMs,
     clock,

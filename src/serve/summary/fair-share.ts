@@ -1,0 +1,40 @@
+/** Fits rows into a number of bytes, so that the flood of one tenant displaces only its own rows. Pure. */
+
+export interface Owner {
+  readonly namespace: string;
+  readonly lock: string;
+  readonly lastMs: number;
+}
+
+/** Namespaces share the space equally, and so do the locks of a namespace. Each lock keeps its newest rows. */
+export function fairShare<Row>(
+  rows: readonly Row[],
+  bytesMax: number,
+  ownerOf: (row: Row) => Owner,
+): Record<'kept' | 'dropped', Row[]> {
+  const sized = rows
+    .map((row) => ({ row, ...ownerOf(row), bytes: Buffer.byteLength(JSON.stringify(row)) + 1 }))
+    .sort((a, b) => b.lastMs - a.lastMs);
+  const queue = inTurns(
+    inTurns(sized, ({ namespace, lock }) => `${namespace}/${lock}`),
+    ({ namespace }) => namespace,
+  );
+  let total = 0;
+  const end = queue.findIndex(({ bytes }) => (total += bytes) > bytesMax);
+  const kept = queue.map(({ row }) => row);
+  return { kept, dropped: end < 0 ? [] : kept.splice(end) };
+}
+
+/** Fair queueing: orders items by the bytes that their owner has used before them, and then as they were. */
+function inTurns<Item extends { readonly bytes: number }>(
+  items: readonly Item[],
+  ownerOf: (item: Item) => string,
+): readonly Item[] {
+  const used = new Map<string, number>();
+  const turns = items.map((item) => {
+    const before = used.get(ownerOf(item)) ?? 0;
+    used.set(ownerOf(item), before + item.bytes);
+    return { item, before };
+  });
+  return turns.sort((a, b) => a.before - b.before).map(({ item }) => item);
+}

@@ -1,0 +1,100 @@
+/**
+ * The summary: what replicas have seen, in one ConfigMap that outlives their pods and logs. All replicas add to it, and commands read it
+ * where logs end. Times are Unix milliseconds of the API server.
+ *
+ * The keys are stored, so they must keep their names. Unknown keys are kept, because releases run side by side.
+ */
+import { z } from 'zod';
+import { parseJson, textAt, type JsonObject } from '../locks/json.ts';
+
+export const summaryName = 'lockwarden-summary';
+export const summaryKey = 'summary.json';
+
+export function summaryPlace(ownNamespace: string): Record<'collection' | 'path', string> {
+  const collection = `/api/v1/namespaces/${ownNamespace}/configmaps`;
+  return { collection, path: `${collection}/${summaryName}` };
+}
+
+/** LIMIT: a replica with nothing new writes this often. Each write moves the end of the time that is known to be watched. */
+export const saveEveryMs = 300_000;
+
+/** LIMIT: up to the year 9999, so that every time can be printed. */
+const ms = z.number().min(0).max(253_402_300_799_000);
+const period = { fromMs: ms, toMs: ms };
+
+/** Counts over time, oldest first: the first time, the last time and the number of writes between them. */
+const tally = z.array(z.tuple([ms, ms, z.int().min(1)])).min(1);
+
+/** One process of a replica. */
+const run = z.looseObject({
+  /** Empty for a process that only other replicas have seen: it is of an older release, or could not save. */
+  id: z.string(),
+  replica: z.string(),
+  /** The summary has all that this process judged between these two times. */
+  fromMs: ms,
+  savedMs: ms,
+  /** The number of its last saved batch, so that a repeated write adds nothing. */
+  batch: z.int(),
+  /** The last time at which it is known to have run. */
+  aliveMs: ms,
+  /** It saved everything when it stopped. */
+  hasEnded: z.boolean(),
+  /** Whether the API server called it at `savedMs`. */
+  isWatching: z.boolean(),
+  /** Whether its log level shows all violations, so that its log can tell what happened after `savedMs`. */
+  isLogging: z.boolean(),
+});
+
+/** The fields of a violation record that tell rows apart. */
+const violationIdentity = z.looseObject({
+  lockKind: z.string(),
+  namespace: z.string(),
+  name: z.string(),
+  requester: z.string(),
+  pod: z.string().nullable(),
+  enforcement: z.string(),
+  reason: z.string(),
+  alsoViolated: z.array(z.string()),
+});
+
+const summarySchema = z.looseObject({
+  /** When at least one replica was ready, and the API server called it. */
+  watched: z.array(z.object(period)),
+  runs: z.array(run),
+  /** `record` is the first write. */
+  violations: z.array(z.looseObject({ record: violationIdentity, tally })),
+  /** Changes of holder that were judged and allowed. */
+  changes: z.array(z.looseObject({ namespace: z.string(), tally })),
+  /** `observed` is as in the log line of an incident. */
+  incidents: z.array(
+    z.looseObject({
+      lock: z.string(),
+      holder: z.string().nullable(),
+      atMs: ms,
+      isOrderly: z.boolean(),
+      isOver: z.boolean(),
+      observed: z.looseObject({ facts: z.array(z.unknown()) }),
+    }),
+  ),
+  /** The times of rows that had no room. An empty namespace stands for any. */
+  dropped: z.array(z.looseObject({ of: z.string(), namespace: z.string(), ...period })),
+});
+
+export type Summary = z.infer<typeof summarySchema>;
+export type Run = Summary['runs'][number];
+export type Tally = z.infer<typeof tally>;
+
+export function emptySummary(): Summary {
+  return { watched: [], runs: [], violations: [], changes: [], incidents: [], dropped: [] };
+}
+
+/** Null if any part is damaged. A summary without its violations must not vouch for the time that it watched. */
+export function parseSummary(configMap: JsonObject): Summary | null {
+  return summarySchema.safeParse(parseJson(textAt(configMap, 'data', summaryKey))).data ?? null;
+}
+
+/** Writes share a row if the same writer broke the same rules on the same lock, with the same outcome. */
+export function violationKey(record: JsonObject): string {
+  const keys = [...Object.keys(violationIdentity.shape), 'neverRefusedFor'];
+  return JSON.stringify(keys.map((key) => record[key] ?? null));
+}
