@@ -22,7 +22,7 @@ import { comebackOf } from '../src/lint/lock-out.ts';
 import { callClasses } from '../src/policy/classes.ts';
 import type { PolicyRef } from '../src/policy/policy-ref.ts';
 import { PolicyStore } from '../src/policy/store.ts';
-import { standInScope } from '../src/stand-in/terms.ts';
+import { standInScope } from '../src/stand-in/scope-of-policies.ts';
 import { collectedHeapBytes } from '../test/support/heap.ts';
 import { writeResult } from './support/result.ts';
 

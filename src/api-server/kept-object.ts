@@ -99,7 +99,7 @@ export class KeptObject {
   remove(isOurs: (stored: JsonObject) => boolean, signal: AbortSignal): Promise<boolean> {
     const { client } = this.#options;
     return retryOnConflict(async () => {
-      const stored = await this.#read(signal);
+      const stored = await this.read(signal);
       if (stored === null || !isOurs(stored)) return false;
       const { uid, resourceVersion } = objectAt(stored, 'metadata');
       const preconditions = { uid, resourceVersion };
@@ -113,7 +113,7 @@ export class KeptObject {
     const { drift } = this.#options;
     // INVARIANT: reset before the read, so that a change during the read causes another one.
     this.#mayHaveChanged = false;
-    const stored = await this.#read(conditions.signal);
+    const stored = await this.read(conditions.signal);
     const wanted = stored === null ? desired : withManagerOf(stored, desired);
     const changed = stored === null ? ['the whole object'] : drift(stored, wanted);
     if (changed.length > 0) {
@@ -135,7 +135,8 @@ export class KeptObject {
     return { kind: 'kept', changed, wasEdited: isApplied && changed.length > 0 };
   }
 
-  async #read(signal: AbortSignal): Promise<JsonObject | null> {
+  /** The stored object; null: it does not exist. @throws KubeError */
+  async read(signal: AbortSignal): Promise<JsonObject | null> {
     try {
       const { body } = await this.#options.client.request({ method: 'GET', path: this.#path, signal });
       return objectAt(body);

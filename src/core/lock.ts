@@ -89,6 +89,8 @@ export interface StampEntry {
   readonly ownsRenewTime: boolean;
   /** Whether the entry owns the holder: `f:spec.f:holderIdentity` of a Lease, the lock annotation of the others. */
   readonly ownsHolder: boolean;
+  /** The entry of a Lease also owns labels, annotations or references. A write of those moves its stamp too. */
+  readonly ownsMetadata?: true;
 }
 
 /** `metadata.managedFields`: `entries` holds at most `stampEntriesMax`, and then the owners of renew time and holder first. `count` is the true length. */

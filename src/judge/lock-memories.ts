@@ -125,6 +125,11 @@ export class LockMemories {
     return { state: stored.state, observation: observationOf(stored, at, this.#clock.steppedAt) };
   }
 
+  /** The memory that a write to the lock would be judged with, while its watch is up to date. */
+  memoryOf(lock: LockRef): LockMemory {
+    return this.#memories.get(describeLock(lock)) ?? emptyMemory;
+  }
+
   /** The pod that was seen to take a lock for its present holder; null: nobody holds it, or nobody knows. */
   holderPod(lock: LockRef): PodRef | null {
     const { stored, known } = this.#memories.get(describeLock(lock)) ?? emptyMemory;

@@ -1,19 +1,35 @@
 /**
- * The protection that a lock has against theft right now. Pure.
+ * Answers what happens to a theft of a lock now, by trying each known way to steal it (`thefts.ts`). Pure.
  *
  * INVARIANT: every report of protection comes from here: `status`, `explain`, `locks`, the page, the metrics and the conditions of policies.
  */
-import type { LockRef, LockState } from '../core/lock.ts';
-import type { Enforcement } from '../core/reasons.ts';
-import type { Settings } from '../core/settings.ts';
-import { recordOf } from '../core/stamps.ts';
-import { builtInSettings } from '../policy/built-in.ts';
+import { nothingKnown } from '../core/facts.ts';
+import { accountOf, isExempt } from '../core/identity.ts';
+import type { LockRef, Requester } from '../core/lock.ts';
+import { builtInDefaults, type Settings } from '../core/settings.ts';
+import { authorsOf, lastPod } from '../core/stored.ts';
 import type { Effective } from '../policy/effective.ts';
-import type { PolicyStore } from '../policy/store.ts';
+import { readsRequester } from '../policy/policy.ts';
+import { causeOf, type Cause, type Gap } from './gaps.ts';
+import {
+  attempt,
+  clockLagMs,
+  isHeld,
+  isUntracked,
+  mayTakeOverInTime,
+  requesterNamed,
+  takeoverByStamps,
+  victimOf,
+  waysFor,
+  type Attempt,
+  type Target,
+  type Way,
+} from './thefts.ts';
 
 /** Each state with its name and meaning for people. The keys are public: JSON, metric labels and reasons of conditions have them. */
 export const protectionStates = {
-  Enforcing: ['enforcing', 'a theft is refused'],
+  Enforcing: ['protected', 'every theft is refused'],
+  Partial: ['partly protected', 'an early takeover is refused, but a theft in two steps passes'],
   WarningOnly: ['warning only', 'a theft passes with a warning'],
   AuditOnly: ['audit only', 'a theft passes, and is recorded'],
   Suspended: ['suspended', 'a theft passes until lockwarden is resumed'],
@@ -25,7 +41,7 @@ export const protectionStates = {
     'failing closed',
     'every takeover is refused, also an honest one, until lockwarden answers',
   ],
-  Nothing: ['nothing', 'a theft passes'],
+  Nothing: ['not protected', 'a theft passes'],
 } as const;
 
 export type ProtectionState = keyof typeof protectionStates;
@@ -35,93 +51,192 @@ export type ProtectionCounts = Record<ProtectionState, number>;
 
 export const protectionOrder = Object.keys(protectionStates) as readonly ProtectionState[];
 
-/** The state of an installation, as far as it decides about protection. */
+/** The state of an installation, as far as it decides about protection. It comes from the objects that are installed. */
 export interface Guard {
   /** `called`: a canary has just proven it. `silent`: it is registered, but there is no such proof. `absent`: it is not registered. */
   readonly webhook: 'called' | 'silent' | 'absent';
   readonly isSuspended: boolean;
-  /** Whether the stand-in is in place and awake, and covers this lock. */
-  readonly standsInFor: (lock: LockRef) => boolean;
+  /** The failure policy of the webhook entries that select a lock; null: none does. */
+  readonly failurePolicyFor: (lock: LockRef) => Effective['failurePolicy'] | null;
+  /** The stand-in's settings for a lock; null: it does not cover the lock. */
+  readonly standInFor: (lock: LockRef) => Pick<Settings, 'toleranceMs' | 'exempt'> | null;
+  readonly isStandInAwake: boolean;
 }
 
-const byEnforcement: Readonly<Record<Enforcement, ProtectionState>> = {
-  Deny: 'Enforcing',
-  Warn: 'WarningOnly',
-  Audit: 'AuditOnly',
-};
+export interface Protection {
+  readonly state: ProtectionState;
+  /** The ways to steal that pass, by their cause. Every other way is refused. */
+  readonly gaps: readonly Gap[];
+}
 
-/** @param stored null if the lock does not exist */
-export function protectionStateOf(
+/** @param settings null if the lock is not judged */
+export function protectionOf(guard: Guard, target: Target, settings: Settings | null): Protection {
+  const open = (state: ProtectionState, cause: Cause): Protection => ({
+    state,
+    gaps: [{ cause, ways: waysFor(target.lock), subjects: [] }],
+  });
+  if (guard.isSuspended) return settings ? open('Suspended', 'Suspended') : open('Nothing', 'NotGuarded');
+  if (guard.webhook === 'called') {
+    if (settings === null) return open('Nothing', 'NotGuarded');
+    if (guard.failurePolicyFor(target.lock) === null) return open('Nothing', 'NotSent');
+    return protectionWhileCalled(target, settings);
+  }
+  const { by } = protectionWhileDown(guard, target, settings);
+  if (by === 'Closed') return { state: 'FailingClosed', gaps: [] };
+  if (by === 'Nothing' || !guard.isStandInAwake)
+    return open('Nothing', settings ? 'NotCalled' : 'NotGuarded');
+  const ways = waysFor(target.lock).filter((way) => way !== 'Take');
+  return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
+}
+
+/** A lock's tenure stays the same object while its holder renews, so each holder is tried once. */
+const tried = new WeakMap<object, { readonly inputs: readonly unknown[]; readonly result: Protection }>();
+const enforcing: Protection = { state: 'Enforcing', gaps: [] };
+
+/** The protection of a lock whose writes reach a replica. */
+export function protectionWhileCalled(target: Target, settings: Settings): Protection {
+  const { stored, known } = target.memory;
+  if (stored === null) return tryAll(target, settings);
+  const { holder, leaseDurationMs, renewTime } = victimOf(target);
+  const ofLock = [holder, leaseDurationMs, renewTime === null, isUntracked(target), stored.state.terminating];
+  const inputs = [settings, known, target.holder?.username, target.holderProcess, ...ofLock];
+  const earlier = tried.get(stored.tenure);
+  if (earlier?.inputs.every((each, index) => each === inputs[index]) === true) return earlier.result;
+  const result = tryAll(target, settings);
+  tried.set(stored.tenure, { inputs, result });
+  return result;
+}
+
+function tryAll(target: Target, settings: Settings): Protection {
+  const thief = thiefOf(target, settings);
+  const passed = waysFor(target.lock)
+    .map((way) => ({ way, ...attemptAsCandidate(way, target, settings, thief) }))
+    .filter(({ isRefused }) => !isRefused)
+    .map((each) => ({ ...each, ...causeOf(each, target, settings, thief) }));
+  const [first] = passed;
+  if (first === undefined) return enforcing;
+  const gaps = [...Map.groupBy(passed, ({ cause }) => cause)].map(([cause, all]) => ({
+    cause,
+    ways: all.map(({ way }) => way),
+    subjects: [...new Set(all.flatMap(({ subjects }) => subjects))],
+  }));
+  if (first.way !== 'Take') return { state: 'Partial', gaps };
+  const strictest = first.decisions[0]?.violations[0]?.enforcement;
+  return {
+    state: strictest === undefined ? 'Nothing' : strictest === 'Warn' ? 'WarningOnly' : 'AuditOnly',
+    gaps,
+  };
+}
+
+/**
+ * A thief is a candidate like any other, so it meets the policy's requirements for candidates, whatever its made-up name is. A condition
+ * counts only if it does not ask who writes, and lets the same thief take the lock after the lease has run out.
+ */
+function attemptAsCandidate(way: Way, target: Target, settings: Settings, thief: Requester): Attempt {
+  const { candidates, leaseDurationMs } = builtInDefaults;
+  const plain = { ...settings, candidates, leaseDurationMs, conditions: [] };
+  const result = attempt(way, target, plain, thief);
+  if (result.isRefused || settings.conditions.length === 0) return result;
+  const conditions = settings.conditions.filter(
+    (condition) =>
+      !readsRequester(condition) && mayTakeOverInTime(target, { ...plain, conditions: [condition] }, thief),
+  );
+  return attempt(way, target, { ...plain, conditions }, thief);
+}
+
+/** Whether the answer depends on `Target.holder`, which takes a request to find out. */
+export function dependsOnHolder({ exempt }: Pick<Settings, 'exempt'>): boolean {
+  return exempt.usernames.some((username) => username.startsWith('system:serviceaccount:'));
+}
+
+/**
+ * The candidate with the best chances. Candidates are the other pods of the holder's ServiceAccount, and those that a policy names. If the
+ * holder's is not known, any ServiceAccount of its namespace may be it.
+ */
+export function thiefOf(
+  target: Target,
+  { exempt, candidates }: Pick<Settings, 'exempt' | 'candidates'>,
+): Requester {
+  const { stored, known } = target.memory;
+  const holder = isHeld(target) ? (target.holder ?? null) : null;
+  const pod = stored && lastPod(authorsOf(stored, known.asserted));
+  const { namespace } = pod ?? target.lock;
+  // Pods of one workload differ in the end of their names.
+  const sibling = pod === null ? 'thief' : `${pod.name.slice(0, -1)}${pod.name.endsWith('2') ? 4 : 2}`;
+  const asThief = (username: string): Requester => requesterNamed(username, sibling);
+  const peers =
+    holder === null
+      ? exempt.usernames.map(asThief).filter((each) => accountOf(each)?.namespace === namespace)
+      : [{ ...asThief(holder.username), groups: holder.groups }];
+  const ordinary = asThief(`system:serviceaccount:${namespace}:-`);
+  const all = [...(candidates.usernames?.map(asThief) ?? peers), ordinary];
+  return all.find((each) => isExempt(each, exempt)) ?? all[0] ?? ordinary;
+}
+
+/** A description of each kind of protection while lockwarden is down. The keys are public. */
+export const protectionsWhileDown = {
+  Switch: 'the stand-in refuses early takeovers, and failover works',
+  Closed: 'a policy fails closed, so the lock does not change hands at all',
+  Nothing: 'whoever may write the lock may take it',
+} as const;
+
+export interface ProtectionWhileDown {
+  readonly by: keyof typeof protectionsWhileDown;
+  /** Why an early takeover passes. With `Switch`, it passes only for some users or near the end of the lease. */
+  readonly gap: Gap | null;
+}
+
+/** The protection that is left if no replica answers. */
+export function protectionWhileDown(
   guard: Guard,
-  lock: LockRef,
-  effective: Pick<Effective, 'settings' | 'failurePolicy'> | null,
-  stored: LockState | null,
-): ProtectionState {
-  if (effective === null) return 'Nothing';
-  if (guard.isSuspended) return 'Suspended';
-  if (guard.webhook === 'silent' && effective.failurePolicy === 'Fail') return 'FailingClosed';
-  const state = stateWhileCalled(lock, effective.settings, stored);
-  if (guard.webhook === 'called') return state;
-  return state === 'Enforcing' && guard.standsInFor(lock) ? 'StandInOnly' : 'Nothing';
+  target: Target,
+  settings: Settings | null,
+): ProtectionWhileDown {
+  const gap = (cause: Cause, subjects: readonly string[] = []): Gap => ({ cause, ways: ['Take'], subjects });
+  if (guard.isSuspended) return { by: 'Nothing', gap: gap('Suspended') };
+  // The updates of a lock without stamps always fail open, because its renewals cannot be recognised.
+  const failsClosed = guard.failurePolicyFor(target.lock) === 'Fail';
+  if (failsClosed)
+    return isUntracked(target) ? { by: 'Nothing', gap: gap('NoStamps') } : { by: 'Closed', gap: null };
+  const installed = guard.standInFor(target.lock);
+  if (installed === null) return { by: 'Nothing', gap: gap('NoStandIn') };
+  const asInstalled = { ...builtInDefaults, ...installed };
+  const thief = thiefOf(target, { ...asInstalled, candidates: (settings ?? builtInDefaults).candidates });
+  const decision = takeoverByStamps(target, asInstalled, thief);
+  if (decision.outcome === 'Allow') {
+    const { cause, subjects } = causeOf(
+      { decisions: [decision], bindings: nothingKnown.bindings },
+      target,
+      asInstalled,
+      thief,
+    );
+    const isByClock = (cause === 'ShortLease' || cause === 'Tolerance') && clockLagMs(target) > 0;
+    return { by: 'Nothing', gap: isByClock ? gap('SlowClock') : gap(cause, subjects) };
+  }
+  const milder = settings === null ? [] : milderThan(settings, installed);
+  return { by: 'Switch', gap: milder.length === 0 ? null : gap('MilderStandIn', milder) };
 }
 
-function stateWhileCalled(lock: LockRef, settings: Settings, stored: LockState | null): ProtectionState {
-  const record = recordOf(stored);
-  // No takeover is too early for a lease that is not longer than the tolerance, or that has no times.
-  const promisedMs = record?.renewTime == null ? 0 : (record.leaseDurationMs ?? 0);
-  if (record?.holder != null && promisedMs <= settings.toleranceMs) return 'Nothing';
-  const state = byEnforcement[settings.enforcement.PrematureTakeover];
-  const everybody = [
-    'system:authenticated',
-    'system:serviceaccounts',
-    `system:serviceaccounts:${lock.namespace}`,
+function milderThan(
+  wanted: Settings,
+  { toleranceMs, exempt }: Pick<Settings, 'toleranceMs' | 'exempt'>,
+): readonly string[] {
+  const exempted = [
+    ...exempt.usernames.filter((each) => !wanted.exempt.usernames.includes(each)),
+    ...exempt.groups.filter((each) => !wanted.exempt.groups.includes(each)),
   ];
-  const exemptsAll = settings.exempt.groups.some((group) => everybody.includes(group));
-  // Without stamps, only the replica that has judged the last renewal knows its age. The others must doubt.
-  const isUntracked = record?.holder != null && stored?.stamps.count === 0;
-  return state === 'Enforcing' && (exemptsAll || isUntracked) ? 'WarningOnly' : state;
+  const tolerance = toleranceMs > wanted.toleranceMs ? [`a tolerance of ${toleranceMs / 1_000}s`] : [];
+  return [...tolerance, ...exempted.map((each) => `${each} is exempt`)];
 }
 
 export function noLocks(): ProtectionCounts {
   return Object.fromEntries(protectionOrder.map((state) => [state, 0])) as ProtectionCounts;
 }
 
-/** `enforcing for 12, audit only for 1`. Empty if there are no locks. */
+/** `12 protected, 1 audit only`. Empty if there are no locks. */
 export function describeCounts(counts: ProtectionCounts): string {
   return protectionOrder
     .filter((state) => counts[state] > 0)
-    .map((state) => `${protectionStates[state][0]} for ${counts[state]}`)
+    .map((state) => `${counts[state]} ${protectionStates[state][0]}`)
     .join(', ');
-}
-
-export interface ClusterProtection {
-  /** The state of a Lease that no policy singles out by its name or namespace. */
-  readonly byDefault: ProtectionState;
-  readonly locks: ProtectionCounts;
-  /** The locks that the built-in defaults would protect, but whose theft passes or meets only the stand-in. */
-  readonly weakened: readonly LockRef[];
-}
-
-/** An ordinary lock. No namespace can have this name, so only policies for all namespaces cover it. */
-const anyLock: LockRef = { kind: 'Lease', namespace: '-', name: '-' };
-
-export function clusterProtection(
-  guard: Guard,
-  store: PolicyStore,
-  ownNamespace: string,
-  locks: Iterable<readonly [LockRef, LockState | null]>,
-): ClusterProtection {
-  const counts = noLocks();
-  const weakened: LockRef[] = [];
-  for (const [lock, stored] of locks) {
-    const state = protectionStateOf(guard, lock, store.effectiveFor(lock), stored);
-    counts[state] += 1;
-    const builtIn = state === 'Enforcing' ? null : builtInSettings(lock, ownNamespace);
-    if (builtIn !== null && stateWhileCalled(lock, builtIn, stored) === 'Enforcing') weakened.push(lock);
-  }
-  return {
-    byDefault: protectionStateOf(guard, anyLock, store.resolve(anyLock), null),
-    locks: counts,
-    weakened,
-  };
 }

@@ -39,5 +39,6 @@ function readEntry(entry: unknown, fields: OwnedFields): StampEntry {
     at: instantOf(textAt(entry, 'time')),
     ownsRenewTime: isObject(at(owned, ...fields.renewTime)),
     ownsHolder: isObject(at(owned, ...fields.holder)),
+    ...(fields.holder[0] === 'f:spec' && isObject(at(owned, 'f:metadata')) && { ownsMetadata: true }),
   };
 }

@@ -1,5 +1,5 @@
 /** Computes the status of a policy. Pure. */
-import { apiVersion, type PolicyStatus } from './api.ts';
+import { apiVersion, type deadHolderActions, type PolicyStatus } from './api.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { Conflict } from './effective.ts';
 import { isUnread, type StoredPolicy } from './group.ts';
@@ -14,15 +14,27 @@ export interface StatusFacts {
   readonly whileDown: Readonly<Partial<Record<string, number>>>;
   /** Whether the policy is too large for the admission policies that stand in for lockwarden. */
   readonly isTooLarge: boolean;
-  /** The number of its locks, by what would happen if their holders died now. Keys look like `Release: REASON`. */
-  readonly ifHoldersDied: Readonly<Partial<Record<string, number>>>;
-  /** The protection of its locks now: the states that occur, and a sentence with their numbers. */
-  readonly protection?: { readonly states: readonly string[]; readonly counts: string };
+  /** One clause for each cause that lets an early takeover pass while lockwarden is down. */
+  readonly gapsWhileDown?: readonly string[];
+  readonly ifHoldersDied: readonly HolderOutlooks[];
+  /** The protection of its locks now: the states that occur, their numbers in words, and one clause for each cause that lets a theft pass. */
+  readonly protection?: {
+    readonly states: readonly string[];
+    readonly counts: string;
+    readonly gaps: readonly string[];
+  };
   readonly isSuspended?: boolean;
   /** Whether the holders of its locks could take them again. Absent if the policy does not restrict who may. */
   readonly comebacks?: Comebacks | undefined;
   /** Its `lint` errors. */
   readonly mistakes?: readonly string[] | undefined;
+}
+
+/** The number of locks that would get the same action for the same reason, if their holders died now. */
+export interface HolderOutlooks {
+  readonly action: (typeof deadHolderActions)[number];
+  readonly why: string;
+  readonly locks: number;
 }
 
 export interface Comebacks {
@@ -104,13 +116,13 @@ function conflicted({ policy, conflicts }: StatusFacts): Condition {
 const tooLarge =
   'while lockwarden is down, nothing guards its locks: the policies for them are too long to be included in the API server’s own. Shorten the lists of names, users and groups';
 
-function enforcing({ states, counts }: NonNullable<StatusFacts['protection']>): Condition {
+function enforcing({ states, counts, gaps }: NonNullable<StatusFacts['protection']>): Condition {
   if (states.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
   const reason = commonReason(states);
-  return [reason === 'Enforcing' ? 'True' : 'False', reason, `a theft of its locks meets: ${counts}`];
+  return [reason === 'Enforcing' ? 'True' : 'False', reason, firstOf([`its locks: ${counts}`, ...gaps])];
 }
 
-function standIn({ whileDown, isTooLarge, isSuspended = false }: StatusFacts): Condition {
+function standIn({ whileDown, gapsWhileDown = [], isTooLarge, isSuspended = false }: StatusFacts): Condition {
   if (isSuspended) return ['False', 'Suspended', 'lockwarden is suspended, and its stand-in with it'];
   const protections = Object.keys(whileDown).sort();
   const hasGap = protections.includes('Nothing');
@@ -118,18 +130,20 @@ function standIn({ whileDown, isTooLarge, isSuspended = false }: StatusFacts): C
   if (protections.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
   const counts = protections.map((protection) => `${protection} for ${whileDown[protection] ?? 0}`);
   const message = `while lockwarden is down, its locks are guarded by: ${counts.join(', ')}`;
-  return [hasGap ? 'False' : 'True', commonReason(protections), message];
+  if (!hasGap && gapsWhileDown.length > 0) return ['False', 'Milder', firstOf([message, ...gapsWhileDown])];
+  return [hasGap ? 'False' : 'True', commonReason(protections), firstOf([message, ...gapsWhileDown])];
 }
 
 function earlyRelease({ ifHoldersDied }: StatusFacts): Condition {
-  const outlooks = Object.keys(ifHoldersDied).sort();
-  if (outlooks.length === 0) return ['Unknown', 'NoLocks', 'nobody holds a lock that the policy covers'];
-  const counts = outlooks.slice(0, shownMax).map((outlook) => {
-    const locks = ifHoldersDied[outlook] ?? 0;
-    return `${outlook} (${locks} ${locks === 1 ? 'lock' : 'locks'})`;
-  });
-  const actions = outlooks.map((outlook) => outlook.split(':')[0] ?? '');
-  const status = actions.every((action) => action.startsWith('Release')) ? 'True' : 'False';
+  if (ifHoldersDied.length === 0) return ['Unknown', 'NoLocks', 'nobody holds a lock that the policy covers'];
+  const counts = ifHoldersDied
+    .map(({ action, why, locks }) => `${action}: ${why} (${locks} ${locks === 1 ? 'lock' : 'locks'})`)
+    .sort()
+    .slice(0, shownMax);
+  const actions = ifHoldersDied.map(({ action }) => action);
+  const status = actions.every((action) => action === 'Release' || action === 'ReleaseSilent')
+    ? 'True'
+    : 'False';
   return [status, commonReason(actions), `if the holders of its locks died now: ${counts.join('; ')}`];
 }
 

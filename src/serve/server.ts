@@ -181,7 +181,7 @@ function createTasks(
   const heartbeat = config.standIn ? new Heartbeat(context) : null;
   const canary = new Canary(context, webhookWriter, heartbeat);
   const guards = { webhookWriter, standInKeeper, heartbeat, canary };
-  const protection = new ProtectionReport(context, { store, ...guards });
+  const protection = new ProtectionReport(context, { store, holders: checks.holders, ...guards });
   const sources = { policies, checks, leadership, failover, standInKeeper, protection };
   const statuses = new PolicyStatusWriter(context, sources);
 

@@ -1,36 +1,76 @@
 /** Derives the state of an installation from its objects, in the same way for replicas and commands. Pure. */
+import { canaryEntryName } from '../cel/webhook-configuration.ts';
+import type { LockRef } from '../core/lock.ts';
 import type { LeaseRecord } from '../election/record.ts';
 import type { Guard } from '../judge/protection.ts';
-import { listAt, textAt, type JsonObject } from '../locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { instantOf } from '../locks/recorded-time.ts';
+import { notLocks } from '../policy/built-in.ts';
+import { selects } from '../policy/selector.ts';
+import type { PolicyStore } from '../policy/store.ts';
 import { heartbeatSeconds } from './heartbeat-record.ts';
-import { standsInFor, type StandInScope } from './scope.ts';
+import { standInSettingsFor, type StandInScope } from './scope.ts';
 
 export interface GuardFacts {
-  /** The webhook configuration; null if it does not exist. */
-  readonly configuration: JsonObject | null;
+  /** The webhook configuration; null if it does not exist. If it may not be read, it is taken to follow the policies. */
+  readonly configuration: JsonObject | 'unread' | null;
   readonly heartbeat: LeaseRecord | null;
   /** Whether a canary attempt was refused just now. Null: none was made, so the heartbeat must tell. */
   readonly isProven: boolean | null;
   readonly isSuspended: boolean;
-  /** Null if the stand-in is off or missing. */
+  /** The scope of the installed objects. Null if the stand-in is off or missing. */
   readonly standIn: StandInScope | null;
+  /** For the labels of namespaces. */
+  readonly store: Pick<PolicyStore, 'labelsOf' | 'effectiveFor'>;
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: number;
 }
 
 export function guardOf(facts: GuardFacts): Guard {
-  const { configuration, heartbeat, isProven, isSuspended, standIn, nowMs } = facts;
+  const { configuration, heartbeat, isProven, isSuspended, standIn, store, nowMs } = facts;
   const isAsleep = isBeating(heartbeat, nowMs);
   // Replicas also renew the heartbeat while there is no configuration. Such a renewal proves nothing about a new one.
   const createdMs = instantOf(textAt(configuration, 'metadata', 'creationTimestamp')) ?? 0;
   const isCalled = isProven ?? (isAsleep && (instantOf(heartbeat?.renewTime ?? '') ?? 0) >= createdMs);
-  const isRegistered = listAt(configuration, 'webhooks').length > 0;
+  const isRegistered = configuration === 'unread' || listAt(configuration, 'webhooks').length > 0;
   return {
     webhook: !isRegistered ? 'absent' : isCalled ? 'called' : 'silent',
     isSuspended,
-    standsInFor: (lock) => !isAsleep && standIn !== null && standsInFor(standIn, lock),
+    failurePolicyFor:
+      configuration === 'unread'
+        ? (lock) => store.effectiveFor(lock)?.failurePolicy ?? null
+        : failurePolicies(listAt(configuration, 'webhooks'), store),
+    standInFor: (lock) =>
+      standIn !== null && selects(standIn.selector ?? {}, store.labelsOf(lock.namespace))
+        ? standInSettingsFor(standIn, lock)
+        : null,
+    isStandInAwake: !isAsleep,
   };
+}
+
+/** Entries select namespaces, so a policy that fails closed for one lock does so for its neighbours too. */
+function failurePolicies(entries: readonly unknown[], store: GuardFacts['store']): Guard['failurePolicyFor'] {
+  const known = new Map<string, ReturnType<Guard['failurePolicyFor']>>();
+  return (lock) => {
+    if (notLocks.some(({ name }) => name === lock.name) && store.effectiveFor(lock) === null) return null;
+    const key = `${lock.kind} ${lock.namespace}`;
+    if (!known.has(key)) {
+      const selecting = entries.filter((entry) => isFor(entry, lock, store));
+      const fails = selecting.some((entry) => textAt(entry, 'failurePolicy') === 'Fail');
+      known.set(key, selecting.length === 0 ? null : fails ? 'Fail' : 'Ignore');
+    }
+    return known.get(key) ?? null;
+  };
+}
+
+const resources = { Lease: 'leases', ConfigMap: 'configmaps', Endpoints: 'endpoints' };
+
+function isFor(entry: unknown, { kind, namespace }: LockRef, store: GuardFacts['store']): boolean {
+  return (
+    textAt(entry, 'name') !== canaryEntryName &&
+    listAt(entry, 'rules').some((rule) => listAt(rule, 'resources').includes(resources[kind])) &&
+    selects(objectAt(entry, 'namespaceSelector'), store.labelsOf(namespace))
+  );
 }
 
 /** Whether the heartbeat is recent enough to keep the stand-in asleep. */

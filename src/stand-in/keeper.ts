@@ -21,9 +21,10 @@ import { specDrift } from '../cel/webhook-drift.ts';
 import { writeLimitsOf, type LeaderTask } from '../election/leader-task.ts';
 import { anchorObjects } from '../cel/anchors.ts';
 import { collectionOf, describeObject, isPolicy, nameOf, pathOf } from '../cel/admission-paths.ts';
+import { installedScope, refusingObjects } from './installed.ts';
 import { inertObjects, isInert, standInObjects } from './policies.ts';
 import type { StandInScope } from './scope.ts';
-import { standInScope } from './terms.ts';
+import { standInScope } from './scope-of-policies.ts';
 import { Derived } from '../policy/derived.ts';
 import type { PolicyStore } from '../policy/store.ts';
 
@@ -60,17 +61,18 @@ export class StandInKeeper implements LeaderTask {
   #resyncedAt = -Infinity;
   /** Whether the last check found all objects in place and not inert. */
   #standsIn = false;
+  #installed: StandInScope | null = null;
+  /** Whether `#installed` must be read again, if it does not come from this keeper's own writes. */
+  #mayHaveChanged = true;
 
   constructor(options: StandInKeeperOptions, store: PolicyStore) {
     this.#options = options;
     this.#scope = new Derived(store, options.clock, () => standInScope(store, options.config.namespace));
   }
 
-  /** The locks that the stand-in guards while lockwarden is down; null if it is off or missing. */
+  /** The scope of the installed objects, as far as this replica has seen them as leader; null if the stand-in is off or missing. */
   get activeScope(): StandInScope | null {
-    const { standIn, generatePolicies } = this.#options.config;
-    // Externally managed admission policies are assumed to exist.
-    return standIn && (this.#standsIn || !generatePolicies) ? this.#scope.read().value : null;
+    return this.#options.config.standIn ? this.#installed : null;
   }
 
   /** Call this once the webhook is registered and all policies are known. Until then, no active stand-in is written. */
@@ -125,23 +127,47 @@ export class StandInKeeper implements LeaderTask {
   async #check(term: Term): Promise<number> {
     const { config, controls, client, identity } = this.#options;
     const isWanted = config.standIn && !controls.isTurnedOff;
-    if (!config.generatePolicies || (isWanted && !this.#isEnabled)) return resyncMs;
+    if (config.generatePolicies ? isWanted && !this.#isEnabled : !isWanted) return resyncMs;
     this.#resyncIfDue();
+    if (!config.generatePolicies) return this.#follow(term);
     try {
       identity.username ??= await ownName(client, term.signal);
       const scope = isWanted ? this.#scope.read() : null;
       const desired = scope ? this.#objectsFor(scope.value, identity.username) : inertObjects;
       const waitMs = await this.#keepAll(desired, term);
+      if (this.#standsIn && waitMs === Infinity) this.#installed = scope?.value ?? null;
+      else this.#installed = isInert(desired) ? null : await this.#readInstalled(term);
       if (this.#options.isStandalone && this.#standsIn) await this.#createAnchors(term);
       this.#watch(desired);
       return Math.min(waitMs, scope?.dueInMs ?? Infinity, resyncMs);
     } catch (error) {
-      this.#standsIn = false;
+      this.#installed = null;
       // An object that the API server rejects as invalid may become valid after a policy change.
       if (!isKind(error, 'invalid')) throw error;
       this.#warn('switch not written', { reason: messageOf(error) });
       return slowRetryMs;
     }
+  }
+
+  /** Somebody else manages the objects, so they are only read. */
+  async #follow(term: Term): Promise<number> {
+    if (!this.#mayHaveChanged) return resyncMs;
+    this.#mayHaveChanged = false;
+    try {
+      this.#installed = await this.#readInstalled(term);
+      this.#watch(refusingObjects);
+      return resyncMs;
+    } catch (error) {
+      this.#installed = null;
+      this.#mayHaveChanged = true;
+      throw error;
+    }
+  }
+
+  async #readInstalled({ signal }: Term): Promise<StandInScope | null> {
+    return installedScope(
+      await Promise.all(refusingObjects.map((object) => this.#keptFor(object).read(signal))),
+    );
   }
 
   /** The keeper is woken far more often than its scope changes. */
@@ -156,6 +182,7 @@ export class StandInKeeper implements LeaderTask {
     const now = this.#options.clock.monotonicMs();
     if (now - this.#resyncedAt < resyncMs) return;
     this.#resyncedAt = now;
+    this.#mayHaveChanged = true;
     for (const kept of this.#kept.values()) kept.invalidate();
   }
 
@@ -217,6 +244,7 @@ export class StandInKeeper implements LeaderTask {
       const sink = changeSink(
         () => {
           this.#keptFor(object).invalidate();
+          this.#mayHaveChanged = true;
           this.wake();
         },
         ({ message: reason }, retryInMs) =>

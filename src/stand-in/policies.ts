@@ -23,7 +23,7 @@ import {
 import { all, any, isNamed, listOf, literal, not, variablesOf } from '../cel/cel.ts';
 import { printableName } from '../cel/lease-cel.ts';
 import { mayBeRefused, secondsLeft, standInVariables } from './expressions.ts';
-import { termsVariables } from './tables.ts';
+import { tableVariables } from './tables.ts';
 import type { StandInScope } from './scope.ts';
 
 /** The heartbeat Lease. Its renewals show that the API server is calling the webhook. */
@@ -106,7 +106,7 @@ function inertSpec(resourceRules: readonly JsonObject[]): JsonObject {
 function lockPolicy(scope: StandInScope): JsonObject {
   return {
     matchConditions: [{ name: 'may-be-refused', expression: mayBeRefused }],
-    variables: [...termsVariables(scope), ...variablesOf(standInVariables)],
+    variables: [...tableVariables(scope), ...variablesOf(standInVariables)],
     validations: [
       keepsEvidence('strips', 'U7', 'StrippedTiming'),
       keepsEvidence('floods', 'U19', 'EvidenceTampered'),

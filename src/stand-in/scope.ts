@@ -1,17 +1,14 @@
-/** The locks that the stand-in covers, and its settings (`Terms`) for them. */
+/** The locks that the stand-in covers, and its settings for them. */
 import type { LockRef } from '../core/lock.ts';
 import type { Settings } from '../core/settings.ts';
 import { knownLockNames } from '../policy/built-in.ts';
 import { matchesPattern } from '../policy/pattern.ts';
+import type { LabelSelector } from '../policy/selector.ts';
 
-/** The stand-in's settings for the locks of some namespaces. */
-export interface Terms {
+/** How the stand-in judges a lock. */
+export interface StandInSettings {
   /** How early a takeover may be, in milliseconds. */
   readonly toleranceMs: number;
-  /** Patterns of the lock names that it covers (`*` is any run of characters); null: all. */
-  readonly names: readonly string[] | null;
-  /** Patterns of the lock names that it excludes. */
-  readonly excludeNames: readonly string[];
   /** Requesters whom it never refuses. */
   readonly exempt: Settings['exempt'];
   /** Whether it also stops other clients from shortening a lease (`ForeignRelease`). */
@@ -20,9 +17,25 @@ export interface Terms {
   readonly stamps: boolean;
 }
 
-/** Terms and the namespaces that they hold for. */
-export interface TermsClass {
-  readonly terms: Terms;
+/** Other settings for the locks whose names match one of the patterns. */
+export interface Override {
+  readonly names: readonly string[];
+  readonly settings: StandInSettings;
+}
+
+/** The locks of a namespace that the stand-in covers, and its usual settings for them. */
+export interface Coverage extends StandInSettings {
+  /** Patterns of the lock names that it covers (`*` is any run of characters); null: all. */
+  readonly names: readonly string[] | null;
+  /** Patterns of the lock names that it excludes. */
+  readonly excludeNames: readonly string[];
+  /** The first one that matches a lock applies. */
+  readonly overrides?: readonly Override[];
+}
+
+/** Namespaces with equal coverage. */
+export interface CoverageClass {
+  readonly coverage: Coverage;
   readonly namespaces: readonly string[];
 }
 
@@ -30,33 +43,57 @@ export interface TermsClass {
 export interface StandInScope {
   /** Namespaces that it never covers. */
   readonly unguarded: readonly string[];
-  /** The terms for all namespaces that are not listed. Null if those are not covered. */
-  readonly others: Terms | null;
-  readonly classes: readonly TermsClass[];
+  /** The coverage of all namespaces that are not listed. Null if those are not covered. */
+  readonly others: Coverage | null;
+  readonly classes: readonly CoverageClass[];
   /**
-   * Namespaces that are not covered because their terms are too large. The empty string stands for `others`. It is also the namespace of
+   * Namespaces that are not covered because their policies are too large. The empty string stands for `others`. It is also the namespace of
    * cluster-wide policies.
    */
   readonly leftOut: readonly string[];
+  /** The namespace selector of the binding, if the scope was read from installed objects. */
+  readonly selector?: LabelSelector;
 }
 
-/** Caches each scope's terms by namespace, because thousands of locks are looked up among thousands of namespaces. */
-const cache = new WeakMap<StandInScope, ReadonlyMap<string, Terms | null>>();
+/** Caches each scope's coverage by namespace, because thousands of locks are looked up among thousands of namespaces. */
+const cache = new WeakMap<StandInScope, ReadonlyMap<string, Coverage | null>>();
 
-/** Whether the stand-in stands in for a lock. */
-export function standsInFor(scope: StandInScope, lock: LockRef): boolean {
-  if (lock.kind !== 'Lease') return false;
-  const byNamespace = cache.get(scope) ?? termsByNamespace(scope);
+/** The stand-in's settings for a lock; null: it does not cover the lock. */
+export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInSettings | null {
+  if (lock.kind !== 'Lease') return null;
+  const byNamespace = cache.get(scope) ?? coverageByNamespace(scope);
   cache.set(scope, byNamespace);
   const own = byNamespace.get(lock.namespace);
-  const terms = own === undefined ? scope.others : own;
-  if (terms === null) return false;
+  const coverage = own === undefined ? scope.others : own;
+  if (coverage === null) return null;
   const matches = (pattern: string): boolean => matchesPattern(pattern, lock.name);
-  if (knownLockNames.some(matches)) return false;
-  return (terms.names?.some(matches) ?? true) && !terms.excludeNames.some(matches);
+  if (knownLockNames.some(matches) || coverage.excludeNames.some(matches)) return null;
+  if (coverage.names?.some(matches) === false) return null;
+  const { toleranceMs, exempt, shortening, stamps } =
+    coverage.overrides?.find(({ names }) => names.some(matches))?.settings ?? coverage;
+  return { toleranceMs, exempt, shortening, stamps };
 }
 
-function termsByNamespace({ unguarded, classes }: StandInScope): ReadonlyMap<string, Terms | null> {
-  const own = classes.flatMap(({ terms, namespaces }) => namespaces.map((name) => [name, terms] as const));
-  return new Map<string, Terms | null>([...own, ...unguarded.map((name) => [name, null] as const)]);
+/** The strictest settings that refuse nothing that one of `all` allows. */
+export function mildestOf(all: readonly StandInSettings[]): StandInSettings {
+  return {
+    toleranceMs: Math.max(...all.map(({ toleranceMs }) => toleranceMs)),
+    exempt: {
+      usernames: union(all.map(({ exempt }) => exempt.usernames)),
+      groups: union(all.map(({ exempt }) => exempt.groups)),
+    },
+    shortening: all.every(({ shortening }) => shortening),
+    stamps: all.every(({ stamps }) => stamps),
+  };
+}
+
+export function union(lists: readonly (readonly string[])[]): readonly string[] {
+  return [...new Set(lists.flat())].sort();
+}
+
+function coverageByNamespace({ unguarded, classes }: StandInScope): ReadonlyMap<string, Coverage | null> {
+  const own = classes.flatMap(({ coverage, namespaces }) =>
+    namespaces.map((name) => [name, coverage] as const),
+  );
+  return new Map<string, Coverage | null>([...own, ...unguarded.map((name) => [name, null] as const)]);
 }

@@ -1,15 +1,16 @@
 /**
- * Encodes the stand-in's terms as CEL maps: from namespaces to numbers, and from numbers to terms. Only these maps depend on lock policies.
+ * Encodes the stand-in's scope as CEL maps: from namespaces to numbers, and from numbers to coverage. Only these maps depend on lock policies.
  * So the deciding expressions are the same for any number of policies, and no policy can break them.
  *
- * Terms have two parts: lock names, which often differ per namespace, and settings, which most namespaces share.
+ * Lock names often differ per namespace, and settings are mostly shared. So each settings value is stored once, and referred to by index.
+ * INVARIANT: `installed.ts` reads these maps back, also those of earlier releases.
  */
 import { apiServer } from '../core/identity.ts';
 import { longhornAccount } from '../core/succession.ts';
 import { before } from '../cel/lease-cel.ts';
 import { knownLockNames } from '../policy/built-in.ts';
 import { all, listOf, literal, not, type Variable } from '../cel/cel.ts';
-import type { StandInScope, Terms, TermsClass } from './scope.ts';
+import { mildestOf, type Coverage, type Override, type StandInScope, type StandInSettings } from './scope.ts';
 
 /** LIMIT: CEL allows 100,000 characters per expression. A larger map is split over several variables. */
 const expressionMax = 90_000;
@@ -17,58 +18,98 @@ const expressionMax = 90_000;
 const tablesMax = 1_200_000;
 
 /**
- * Reduces a scope until it fits into one object. The namespaces with the longest terms are dropped first, so that one tenant's policies
- * cannot push out those of others.
+ * Reduces a scope until it fits into one object. The largest namespaces give way first, so that one tenant's policies cannot push out those
+ * of others. Their locks first share the mildest of their settings. If that is not enough, they are left out.
  */
-export function fitToSizeLimit({ unguarded, others, classes }: StandInScope): StandInScope {
+export function fitToSizeLimit({ unguarded, others: wanted, classes }: StandInScope): StandInScope {
   const listingSize = sizeOfNamespaces([...unguarded, ...classes.flatMap(({ namespaces }) => namespaces)]);
-  // If `others` is kept, dropped namespaces must still be listed, or its terms would apply to them.
-  const keepsOthers =
-    others !== null && fitExpression(namesOf(others), settingsOf(others)) && listingSize < tablesMax;
+  const room = new Room(tablesMax - listingSize);
+  // If `others` is kept, dropped namespaces must still be listed, or its settings would apply to them.
+  const others = wanted && room.admit(wanted, 0);
+  if (others === null) room.free += listingSize;
   const smallestFirst = classes
-    .map((group) => ({ group, names: namesOf(group.terms), settings: settingsOf(group.terms) }))
-    .sort((a, b) => sizeOf([a.names, a.settings]) - sizeOf([b.names, b.settings]));
-
-  let free = tablesMax - (keepsOthers ? listingSize : 0);
-  const dropped = new Set<TermsClass>();
-  const storedSettings = new Set<string>();
-  for (const { group, names, settings } of smallestFirst) {
-    const needed =
-      sizeOf([`${classes.length}: ${names}`]) +
-      (storedSettings.has(settings) ? 0 : sizeOf([settings])) +
-      (keepsOthers ? 0 : sizeOfNamespaces(group.namespaces));
-    if (needed <= free && fitExpression(names, settings)) {
-      free -= needed;
-      storedSettings.add(settings);
-    } else dropped.add(group);
-  }
-
-  const leftOut = [...dropped].flatMap(({ namespaces }) => namespaces).sort();
-  const kept = classes.filter((group) => !dropped.has(group));
-  return keepsOthers
+    .map((group) => ({ group, size: sizeOf(entriesOf(group.coverage).flat()) }))
+    .sort((a, b) => a.size - b.size);
+  const admitted = new Map(
+    smallestFirst.map(({ group }) => [
+      group,
+      room.admit(group.coverage, others === null ? sizeOfNamespaces(group.namespaces) : 0),
+    ]),
+  );
+  const leftOut = classes.flatMap((group) => (admitted.get(group) ? [] : group.namespaces)).sort();
+  const kept = classes.flatMap((group) => {
+    const coverage = admitted.get(group);
+    return coverage ? { ...group, coverage } : [];
+  });
+  return others !== null
     ? { unguarded: [...unguarded, ...leftOut].sort(), others, classes: kept, leftOut }
-    : { unguarded, others: null, classes: kept, leftOut: others === null ? leftOut : ['', ...leftOut] };
+    : { unguarded, others, classes: kept, leftOut: wanted === null ? leftOut : ['', ...leftOut] };
 }
 
-/** Looks up the terms for the request's namespace: `variables.names` (empty if it is not covered) and `variables.settings`. */
-export function termsVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
+/** LIMIT: for the key of an entry, and for indexes of up to six digits. */
+const keySize = 16;
+
+/** The space that is left in the tables. */
+class Room {
+  free: number;
+  readonly #storedSettings = new Set<string>();
+
+  constructor(free: number) {
+    this.free = free;
+  }
+
+  /** Takes the space for a coverage, or else for its merged form. Returns the one that fits, or null. */
+  admit(coverage: Coverage, extraSize: number): Coverage | null {
+    const [names, settings] = entriesOf(coverage);
+    const added = [...new Set(settings)].filter((each) => !this.#storedSettings.has(each));
+    const needed = sizeOf([...names, ...added]) + keySize * settings.length + extraSize;
+    if (needed <= this.free && [...names, ...settings].every(({ length }) => length <= expressionMax)) {
+      this.free -= needed;
+      for (const each of added) this.#storedSettings.add(each);
+      return coverage;
+    }
+    const { overrides, ...usual } = coverage;
+    if (overrides === undefined) return null;
+    return this.admit(
+      { ...usual, ...mildestOf([usual, ...overrides.map((each) => each.settings)]) },
+      extraSize,
+    );
+  }
+}
+
+function entriesOf(coverage: Coverage): [names: readonly string[], settings: readonly string[]] {
+  const { overrides = [] } = coverage;
+  const names = [namesOf(coverage, 0), ...(overrides.length > 0 ? [overridesOf(overrides, () => 0)] : [])];
+  return [names, [coverage, ...overrides.map(({ settings }) => settings)].map(settingsOf)];
+}
+
+/** Looks up the request's lock: `variables.names` (empty if its namespace is not covered) and `variables.settings`. */
+export function tableVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
   const numbers = [
     ...unguarded.map((name) => entryOf(name)),
     ...classes.flatMap(({ namespaces }, index) => namespaces.map((name) => entryOf(name, index + 1))),
   ];
+  const indexes = new Map<string, number>();
+  const indexOf = (settings: StandInSettings): number => {
+    const list = settingsOf(settings);
+    if (!indexes.has(list)) indexes.set(list, indexes.size);
+    return indexes.get(list) ?? 0;
+  };
   const names: string[] = [];
-  const indexOf = new Map<string, number>();
-  for (const [number, terms] of [others, ...classes.map((group) => group.terms)].entries()) {
-    if (terms === null) continue;
-    const list = settingsOf(terms);
-    if (!indexOf.has(list)) indexOf.set(list, indexOf.size);
-    names.push(`${number}: ${namesOf(terms, indexOf.get(list))}`);
+  const overrides: string[] = [];
+  for (const [number, coverage] of [others, ...classes.map((group) => group.coverage)].entries()) {
+    if (coverage === null) continue;
+    names.push(`${number}: ${namesOf(coverage, indexOf(coverage))}`);
+    if (coverage.overrides?.length) overrides.push(`${number}: ${overridesOf(coverage.overrides, indexOf)}`);
   }
-  const settings = [...indexOf].map(([list, index]) => `${index}: ${list}`);
+  const settings = [...indexes].map(([list, index]) => `${index}: ${list}`);
+  const matching = `variables.overrides.filter(each, ${isNamedIn('each[1]')})`;
+  const first = overrides.length === 0 ? 'variables.names' : `(${matching} + [variables.names])[0]`;
   return [
     ...lookUp('number', 'request.namespace', numbers, '0'),
     ...lookUp('names', 'variables.number', names, '[]'),
-    ...lookUp('settings', 'int(variables.names[0])', settings, '[]'),
+    ...(overrides.length === 0 ? [] : lookUp('overrides', 'variables.number', overrides, '[]')),
+    ...lookUp('settings', `int(${first}[0])`, settings, '[]'),
   ];
 }
 
@@ -95,18 +136,23 @@ export const isCovered = all(
   not(`${user}.?groups.orValue([]).exists(group, group in variables.settings[2])`),
 );
 
-/** Whether the stand-in covers the lock, and its terms enable an optional rule. */
+/** Whether the stand-in covers the lock, and its settings enable an optional rule. */
 export function enforces(rule: 'shortening' | 'stamps'): string {
   return all('variables.isCovered', `${literal(rule)} in variables.settings[0]`);
 }
 
 /** A CEL list: the index of the settings, the pattern of included names, and the pattern of excluded names. */
-function namesOf({ names, excludeNames }: Terms, settings = 0): string {
+function namesOf({ names, excludeNames }: Coverage, settings: number): string {
   return listOf([String(settings), names === null ? '.*' : patternOf(names), patternOf(excludeNames)]);
 }
 
+/** A CEL list with a pair for each: the index of its settings, and the pattern of its names. */
+function overridesOf(overrides: readonly Override[], indexOf: (settings: StandInSettings) => number): string {
+  return `[${overrides.map(({ names, settings }) => listOf([String(indexOf(settings)), patternOf(names)])).join(', ')}]`;
+}
+
 /** All values are strings, because CEL does not allow lists of mixed types. */
-function settingsOf({ toleranceMs: ms, exempt, shortening, stamps }: Terms): string {
+function settingsOf({ toleranceMs: ms, exempt, shortening, stamps }: StandInSettings): string {
   const rules = [...(shortening ? ['shortening'] : []), ...(stamps ? ['stamps'] : [])];
   return `[${[[String(ms), ...rules], exempt.usernames, exempt.groups].map(listOf).join(', ')}]`;
 }
@@ -125,10 +171,6 @@ function patternOf(patterns: readonly string[]): string {
 /** The default number marks a namespace that is not covered. */
 function entryOf(namespace: string, number = -1): string {
   return `${literal(namespace)}: ${number}`;
-}
-
-function fitExpression(...lists: readonly string[]): boolean {
-  return lists.every(({ length }) => length <= expressionMax);
 }
 
 function sizeOfNamespaces(namespaces: readonly string[]): number {

@@ -12,7 +12,7 @@ import { PolicyStore } from '../../src/policy/store.ts';
 import { changeMessage } from '../../src/records/record.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { Elector } from '../../src/sandbox/demo/elector.ts';
-import { standInScope } from '../../src/stand-in/terms.ts';
+import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
 import { failureOf, microTime, Namespace, withRecord, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';

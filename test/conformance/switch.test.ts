@@ -10,7 +10,7 @@ import type { KubeError } from '../../src/api-server/errors.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
-import type { StandInScope, Terms } from '../../src/stand-in/scope.ts';
+import type { StandInScope, Coverage } from '../../src/stand-in/scope.ts';
 import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
@@ -19,7 +19,7 @@ import { comparedWithWebhook } from './support/stand-in-table.ts';
 import { bindClusterRole } from './support/requests.ts';
 import { changeSwitch, installSwitch, ownNamespace, scopeOfTenants } from './support/switch.ts';
 
-const terms: Terms = {
+const coverage: Coverage = {
   toleranceMs: 1_000,
   names: null,
   excludeNames: ['left-out', 'known-*'],
@@ -29,7 +29,7 @@ const terms: Terms = {
 };
 const scope: StandInScope = {
   unguarded: ['kube-system', ownNamespace],
-  others: terms,
+  others: coverage,
   classes: [],
   leftOut: [],
 };
@@ -426,7 +426,10 @@ describe('with arbitrary writes', () => {
 test('the policies of ten thousand tenants do not affect each other, whatever they contain', async () => {
   const odd = { usernames: ['carriage\rreturn', `'"\\ \u0000 \u2028 \ud800`], groups: [] };
   const tenantsScope = scopeOfTenants(10_000);
-  const classes = [...tenantsScope.classes, { namespaces: [ns.name], terms: { ...terms, exempt: odd } }];
+  const classes = [
+    ...tenantsScope.classes,
+    { namespaces: [ns.name], coverage: { ...coverage, exempt: odd } },
+  ];
   expect(tenantsScope.leftOut).toEqual([]);
   const last = await Namespace.create(client, 'tenant-9999');
   await changeSwitch(client, { ...tenantsScope, classes });

@@ -1,87 +1,190 @@
-/** Each claim of protection, made false in turn. test/conformance/suspend.test.ts compares the claims with real thefts. */
+/** Each claim of protection, made false in turn. test/conformance/claims.test.ts compares the claims with real thefts. */
 import { describe, expect, it } from 'vitest';
-import { verdictOf } from '../../src/inspect/cluster/verdict.ts';
-import type { LockRecord, LockRef } from '../../src/core/lock.ts';
+import { selectNamespaces } from '../../src/cel/admission-objects.ts';
+import type { LockRecord, LockRef, LockState } from '../../src/core/lock.ts';
+import type { Reason } from '../../src/core/reasons.ts';
+import { builtInDefaults } from '../../src/core/settings.ts';
+import { monotonicMs, secondOf, serverMs } from '../../src/core/time.ts';
 import { LockStore } from '../../src/history/lock-store.ts';
-import {
-  clusterProtection,
-  protectionStateOf,
-  type Guard,
-  type ProtectionState,
-} from '../../src/judge/protection.ts';
+import { verdictOf, type Verdict } from '../../src/inspect/cluster/verdict.ts';
+import { protectionOf, protectionWhileDown, type Guard } from '../../src/judge/protection.ts';
+import { requesterNamed, type Target } from '../../src/judge/thefts.ts';
 import type { LockPolicySpec } from '../../src/policy/api.ts';
 import { enforcementLabel } from '../../src/policy/built-in.ts';
 import type { PolicyStore } from '../../src/policy/store.ts';
 import { guardOf, type GuardFacts } from '../../src/stand-in/guard.ts';
 import { neverRenewed } from '../../src/stand-in/heartbeat-record.ts';
-import { standInScope } from '../../src/stand-in/terms.ts';
-import { lease } from '../history/support/leases.ts';
+import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
+import { lease, t0 as listedAt, type Written } from '../history/support/leases.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from '../policy/policies.ts';
-import { monotonicMs } from '../../src/core/time.ts';
-import { record, t0, heldByA, stored, untracked } from '../support/locks.ts';
+import { record, stored, t0 } from '../support/locks.ts';
+import { called, down, memoryOf } from './guards.ts';
 
-const called: Guard = { webhook: 'called', isSuspended: false, standsInFor: () => false };
-const down: Guard = { ...called, webhook: 'silent', standsInFor: () => true };
-const held = record({ holder: 'a' });
+const pod = { namespace: 'team', name: 'a', uid: 'uid-a' };
+const account = 'system:serviceaccount:team:operator';
 
-describe('a theft meets', () => {
-  it.each<[ProtectionState, string, Guard, LockPolicySpec, Partial<LockRecord>?]>([
-    ['Enforcing', 'by default', called, {}],
-    ['WarningOnly', 'under Warn', called, { enforcement: 'Warn' }],
-    ['AuditOnly', 'under Audit', called, { enforcement: 'Audit' }],
+interface Situation extends Partial<Omit<Target, 'memory'>> {
+  readonly guard?: Guard;
+  readonly spec?: LockPolicySpec;
+  readonly record?: Partial<LockRecord>;
+  readonly state?: Partial<LockState>;
+  readonly isPodKnown?: boolean;
+}
+
+function argumentsOf({ guard = called, spec = {}, isPodKnown = true, ...given }: Situation) {
+  const state = { ...stored({ ...record({ holder: 'a' }), ...given.record }, t0, 'a'), ...given.state };
+  const target = { lock, now: secondOf(t0), ...given, memory: memoryOf(state, isPodKnown ? pod : null) };
+  return [guard, target, storeWith(team(spec)).effectiveFor(target.lock)?.settings ?? null] as const;
+}
+
+const mild = (reason: Reason): LockPolicySpec => ({ rules: [{ reason, enforcement: 'Audit' }] });
+const untracked = { stamps: { entries: [], count: 0 } };
+const closed: Guard = { ...down, failurePolicyFor: () => 'Fail' };
+const twoSteps = 'EmptyAndTake ShortenAndTake DeleteAndCreate';
+const exempting = { exempt: { users: [account] } };
+
+describe('a theft now', () => {
+  it.each<[string, string, Situation]>([
+    ['by default', 'Enforcing', {}],
+    ['of a ConfigMap', 'Enforcing', { lock: { ...lock, kind: 'ConfigMap' } }],
+    ['under Strict', 'Enforcing', { spec: { profile: 'Strict' } }],
+    ['without a tolerance', 'Enforcing', { spec: { tolerance: '0s' } }],
+    ['under Warn', 'WarningOnly MildRule', { spec: { enforcement: 'Warn' } }],
+    ['under Audit', 'AuditOnly MildRule', { spec: { enforcement: 'Audit' } }],
+    ['if takeovers are only recorded', 'AuditOnly MildRule', { spec: mild('PrematureTakeover') }],
+    ['if releases are', 'Partial MildRule EmptyAndTake ShortenAndTake', { spec: mild('ForeignRelease') }],
     [
-      'AuditOnly',
-      'if only that rule is relaxed',
-      called,
-      { rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }] },
+      'if releases are, and there is no tolerance',
+      'Partial MildRule EmptyAndTake ShortenAndTake',
+      { spec: { ...mild('ForeignRelease'), tolerance: '0s' } },
     ],
-    ['WarningOnly', 'if everybody is exempt', called, { exempt: { groups: ['system:authenticated'] } }],
+    ['if re-creations are', 'Partial MildRule DeleteAndCreate', { spec: mild('PrematureRecreation') }],
     [
-      'WarningOnly',
-      'if all pods of the namespace are exempt',
-      called,
-      { exempt: { groups: ['system:serviceaccounts:team'] } },
-    ],
-    ['Enforcing', 'if one team is exempt', called, { exempt: { groups: ['sre'] } }],
-    [
-      'Nothing',
-      'if the tolerance covers the lease',
-      called,
-      { tolerance: '10s' },
-      { leaseDurationMs: 10_000 },
-    ],
-    ['Nothing', 'if the record has no duration', called, {}, { leaseDurationMs: null }],
-    [
+      'but deletions are refused',
       'Enforcing',
-      'after a release, which leaves a lease of one second',
-      called,
-      {},
-      { holder: null, leaseDurationMs: 1_000 },
+      { spec: { ...mild('PrematureRecreation'), deletion: 'Deny' } },
     ],
-    ['Suspended', 'during a suspension', { ...down, isSuspended: true }, { failurePolicy: 'Fail' }],
-    ['StandInOnly', 'while lockwarden is down', down, {}],
-    ['Nothing', 'while it is down and the stand-in is not awake', { ...called, webhook: 'silent' }, {}],
-    ['FailingClosed', 'while it is down and the policy fails closed', down, { failurePolicy: 'Fail' }],
+    ['if times may be removed', 'Partial MildRule StripTimesAndTake', { spec: mild('StrippedTiming') }],
+    ['if a Lease’s record may be removed', 'Enforcing', { spec: mild('StrippedRecord') }],
     [
-      'Nothing',
-      'without a webhook that could fail',
-      { ...called, webhook: 'absent' },
-      { failurePolicy: 'Fail' },
+      'if an annotation may be removed',
+      'Partial MildRule StripRecordAndTake',
+      { spec: mild('StrippedRecord'), lock: { ...lock, kind: 'Endpoints' } },
     ],
-  ])('%s %s', (state, _, guard, spec, changes = {}) =>
-    expect(
-      protectionStateOf(
-        guard,
-        lock,
-        storeWith(team(spec)).effectiveFor(lock),
-        stored({ ...held, ...changes }, t0, 'a'),
-      ),
-    ).toBe(state),
-  );
+    [
+      'if everybody is exempt',
+      'WarningOnly Exempt',
+      { spec: { exempt: { groups: ['system:authenticated'] } } },
+    ],
+    ['if people are exempt', 'Enforcing', { spec: { exempt: { groups: ['sre'], users: ['oncall'] } } }],
+    [
+      'if the holder’s peers are',
+      'WarningOnly Exempt',
+      { spec: exempting, holder: requesterNamed(account, 'a') },
+    ],
+    ['if they may be', 'WarningOnly Exempt', { spec: exempting }],
+    ['if another account is', 'Enforcing', { spec: exempting, holder: requesterNamed(`${account}-2`, 'a') }],
+    [
+      'if the tolerance covers the lease',
+      'Nothing Tolerance',
+      { spec: { tolerance: '10s' }, record: { leaseDurationMs: 10_000 } },
+    ],
+    ['of a lease of two seconds', 'WarningOnly ShortLease', { record: { leaseDurationMs: 2_000 } }],
+    ['of a lease of three seconds', 'Enforcing', { record: { leaseDurationMs: 3_000 } }],
+    ['of a record without a duration', 'Nothing Untimed', { record: { leaseDurationMs: null } }],
+    ['of a lock without stamps', 'WarningOnly NoStamps', { state: untracked }],
+    ['after a release', 'Enforcing', { record: { holder: null, leaseDurationMs: 1_000 } }],
+    ['after the lease has run out', 'Enforcing', { isPodKnown: false, now: secondOf(t0 + 60_000) }],
+    ['if the holder’s pod is not known', `Partial HolderUnknown ${twoSteps}`, { isPodKnown: false }],
+    [
+      'and deletions are refused',
+      'Partial HolderUnknown EmptyAndTake ShortenAndTake',
+      { isPodKnown: false, spec: { deletion: 'Deny' } },
+    ],
+    [
+      'if the holder goes by its node',
+      `Partial SharedIdentity ${twoSteps}`,
+      { record: { holder: 'node-1' } },
+    ],
+    ['if the holder’s pod is gone', `Partial HolderPodGone ${twoSteps}`, { holderProcess: 'unknown' }],
+    [
+      'if a condition forbids every write to a live lock',
+      'Enforcing',
+      { isPodKnown: false, spec: { conditions: [{ name: 'wait', expression: "lease.state != 'live'" }] } },
+    ],
+    [
+      'if a condition only asks for names that real candidates have',
+      `Partial HolderUnknown ${twoSteps}`,
+      {
+        isPodKnown: false,
+        spec: { conditions: [{ name: 'form', expression: "!after.held || like(after.holder, 'op-*')" }] },
+      },
+    ],
+    ['during a suspension', 'Suspended Suspended', { guard: { ...closed, isSuspended: true } }],
+    [
+      'if no entry selects the lock',
+      'Nothing NotSent',
+      { guard: { ...called, failurePolicyFor: () => null } },
+    ],
+    ['while lockwarden is down', `StandInOnly NotCalled ${twoSteps} StripTimesAndTake`, { guard: down }],
+    ['before the stand-in wakes', 'Nothing NotCalled', { guard: { ...down, isStandInAwake: false } }],
+    ['while a policy fails closed', 'FailingClosed', { guard: closed }],
+    ['of a lock without stamps, which fails open', 'Nothing NotCalled', { guard: closed, state: untracked }],
+  ])('%s: %s', (_, expected, situation) => {
+    const { state, gaps } = protectionOf(...argumentsOf(situation));
+    const causes = gaps.flatMap(({ cause, ways }) => [cause, ...(ways.includes('Take') ? [] : ways)]);
+    expect([state, ...causes].join(' ')).toBe(expected);
+  });
+
+  it('is tried again when the settings of the same holder change', () => {
+    const [guard, target, settings] = argumentsOf({});
+    const [, , audited] = argumentsOf({ spec: { enforcement: 'Audit' } });
+    const states = [settings, audited, settings].map((each) => protectionOf(guard, target, each).state);
+    expect(states).toEqual(['Enforcing', 'AuditOnly', 'Enforcing']);
+  });
 });
 
-it('a theft may meet only a warning if the lock has no stamps', () =>
-  expect(protectionStateOf(called, lock, storeWith().effectiveFor(lock), untracked)).toBe('WarningOnly'));
+describe('an early takeover while lockwarden is down', () => {
+  const installed = (changes: object): Guard => ({
+    ...called,
+    standInFor: () => ({ ...builtInDefaults, ...changes }),
+  });
+  const behind = { renewTime: { raw: 'behind', at: serverMs(t0 - 60_000) } };
+  const owner = { key: 'a', manager: 'a', at: serverMs(t0), ownsRenewTime: true, ownsHolder: true };
+  const labelled = { stamps: { entries: [{ ...owner, ownsMetadata: true as const }], count: 1 } };
+
+  it.each<[string, string, Situation]>([
+    ['by default', 'Switch', {}],
+    ['of a ConfigMap', 'Nothing NoStandIn', { lock: { ...lock, kind: 'ConfigMap' } }],
+    ['of a lock without stamps', 'Nothing NoStamps', { state: untracked }],
+    ['of a record without a duration', 'Nothing Untimed', { record: { leaseDurationMs: null } }],
+    ['if the holder’s clock is behind', 'Switch', { record: behind }],
+    ['if the holder writes labels', 'Switch', { state: labelled }],
+    ['if both are true', 'Nothing SlowClock', { record: behind, state: labelled }],
+    ['if no replica has acted on a mild policy', 'Switch', { spec: { enforcement: 'Audit' } }],
+    ['if no replica has acted on a closed one', 'Switch', { spec: { failurePolicy: 'Fail' } }],
+    ['if a neighbour fails closed', 'Closed', { guard: closed }],
+    [
+      'if the installed tolerance is longer',
+      'Switch MilderStandIn',
+      { guard: installed({ toleranceMs: 5_000 }) },
+    ],
+    ['if it covers the lease', 'Nothing Tolerance', { guard: installed({ toleranceMs: 15_000 }) }],
+    [
+      'if it exempts one more person',
+      'Switch MilderStandIn',
+      { guard: installed({ exempt: { usernames: ['x'], groups: [] } }) },
+    ],
+    [
+      'if it exempts the candidates',
+      'Nothing Exempt',
+      { guard: installed({ exempt: { usernames: [account], groups: [] } }) },
+    ],
+  ])('%s: %s', (_, expected, situation) => {
+    const { by, gap } = protectionWhileDown(...argumentsOf(situation));
+    expect(`${by} ${gap?.cause ?? ''}`.trim()).toBe(expected);
+  });
+});
 
 describe('the guard', () => {
   const beat = (agoMs: number) => ({
@@ -95,6 +198,7 @@ describe('the guard', () => {
     isProven: null,
     isSuspended: false,
     standIn: standInScope(storeWith(), ownNamespace),
+    store: storeWith(),
     nowMs: t0,
   };
   const created = { webhooks: [{}], metadata: { creationTimestamp: new Date(t0 - 1_000).toISOString() } };
@@ -109,7 +213,27 @@ describe('the guard', () => {
     ['a heartbeat from before the configuration was created', { configuration: created }, 'silent', false],
   ])('with %s', (_, changes, webhook, standsIn) => {
     const guard = guardOf({ ...healthy, ...changes });
-    expect([guard.webhook, guard.standsInFor(lock)]).toEqual([webhook, standsIn]);
+    expect([guard.webhook, guard.isStandInAwake && guard.standInFor(lock) !== null]).toEqual([
+      webhook,
+      standsIn,
+    ]);
+  });
+
+  it('takes the failure policy from the entries that select a lock', () => {
+    const entry = (failurePolicy: string, operator: 'In' | 'NotIn', names: string[]) => ({
+      failurePolicy,
+      rules: [{ resources: ['leases'] }],
+      namespaceSelector: selectNamespaces(operator, names),
+    });
+    const webhooks = [entry('Ignore', 'NotIn', ['team', 'excluded']), entry('Fail', 'In', ['team'])];
+    const { failurePolicyFor } = guardOf({ ...healthy, configuration: { webhooks } });
+    const others = [{}, { namespace: 'other' }, { namespace: 'excluded' }, { kind: 'ConfigMap' }] as const;
+    expect(others.map((each) => failurePolicyFor({ ...lock, ...each }))).toEqual([
+      'Fail',
+      'Ignore',
+      null,
+      null,
+    ]);
   });
 });
 
@@ -120,11 +244,16 @@ describe('a cluster', () => {
     { kind: 'Lease', namespace: 'istio-system', name: 'istio-leader' },
   ];
 
-  function answer(store: PolicyStore, refs: readonly LockRef[], policyDoubt: string | null = null): string {
+  function verdict(
+    store: PolicyStore,
+    refs: readonly LockRef[],
+    policyDoubt: string | null = null,
+    written: Written = { holder: null },
+  ): Verdict {
     const locks = new LockStore();
-    for (const ref of refs) locks.found(ref, lease(ref), monotonicMs(0));
+    for (const ref of refs) locks.found(ref, lease(ref, written), monotonicMs(0));
     const reading = {
-      nowMs: t0,
+      nowMs: listedAt,
       guard: called,
       obstacle: null,
       lastProof: null,
@@ -132,23 +261,34 @@ describe('a cluster', () => {
       standIn: 'Ready',
       doubt: null,
     } as const;
-    const verdict = verdictOf(reading, { store, locks, ownNamespace, policyDoubt });
-    return `${verdict.answer}: ${verdict.sentence}`;
+    return verdictOf(reading, { store, locks, ownNamespace, policyDoubt });
   }
 
-  it('is protected in spite of the built-in exceptions, which are counted', () => {
-    expect(answer(storeWith(), [lock, ...builtInExceptions])).toMatch(/^yes: /);
-    const locks = [lock, ...builtInExceptions].map((ref) => [ref, heldByA] as const);
-    expect(clusterProtection(called, storeWith(), ownNamespace, locks).locks).toMatchObject({
-      Enforcing: 1,
-      WarningOnly: 1,
-      Nothing: 1,
-    });
-  });
+  function answer(...given: Parameters<typeof verdict>): string {
+    const { answer: word, sentence } = verdict(...given);
+    return `${word}: ${sentence}`;
+  }
+
+  it('is protected in spite of the built-in exceptions, which are counted', () =>
+    expect(verdict(storeWith(), [lock, ...builtInExceptions])).toMatchObject({
+      answer: 'yes',
+      locks: { Enforcing: 1, WarningOnly: 1, Nothing: 1 },
+      leftOut: { Enforcing: 0, WarningOnly: 1, Nothing: 1 },
+    }));
+
+  it('is protected in spite of Leases that elect nobody', () =>
+    expect(answer(storeWith(), [lock], null, { durationS: null })).toMatch(/^yes: /));
+
+  it('is only partly protected if a holder’s pod is not known, although its policies enforce', () =>
+    expect(verdict(storeWith(), [lock, other], null, {})).toMatchObject({
+      answer: 'partly',
+      isEnforced: true,
+      exposed: [{ cause: 'HolderUnknown', locks: ['lease/other/orders', 'lease/team/orders'] }],
+    }));
 
   it('is only partly protected if a policy lets one theft pass, and not at all if that is every lock', () => {
     const store = storeWith(team({ enforcement: 'Audit' }));
-    expect(answer(store, [lock, other])).toMatch(/^partly: .* 1 lock pass; .*lease\/team\/orders/);
+    expect(answer(store, [lock, other])).toMatch(/^partly: 1 lock can be stolen; .*lease\/team\/orders/);
     expect(answer(store, [lock])).toMatch(/^no: /);
   });
 

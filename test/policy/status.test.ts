@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { lockPolicy } from '../../src/policy/api.ts';
-import { statusOf, statusPath, type StatusFacts } from '../../src/policy/status.ts';
+import { statusOf, statusPath, type HolderOutlooks, type StatusFacts } from '../../src/policy/status.ts';
 import { cluster, team } from './policies.ts';
 
 const { ref } = team({});
@@ -13,7 +13,7 @@ const facts: StatusFacts = {
   conflicts: [],
   whileDown: { Switch: 3 },
   isTooLarge: false,
-  ifHoldersDied: {},
+  ifHoldersDied: [],
 };
 
 it('reports a policy that is in force, as the schema defines', () => {
@@ -31,7 +31,8 @@ it('reports a policy that is in force, as the schema defines', () => {
 const guardedBy = 'while lockwarden is down, its locks are guarded by:';
 const winner = { ...ref, name: 'q' };
 const releasing = { ...policy, inForce: team({ deadHolder: { action: 'Release' } }) };
-const ifDied = (ifHoldersDied: Record<string, number>) => ({ policy: releasing, ifHoldersDied });
+const released = { action: 'Release', why: 'a', locks: 2 } as const;
+const ifDied = (...ifHoldersDied: HolderOutlooks[]) => ({ policy: releasing, ifHoldersDied });
 
 it.each<[string, Partial<StatusFacts>, string]>([
   [
@@ -55,10 +56,15 @@ it.each<[string, Partial<StatusFacts>, string]>([
     { whileDown: { Switch: 2, Nothing: 1 } },
     `${guardedBy} Nothing for 1, Switch for 2`,
   ],
+  ['StandIn False Milder', { gapsWhileDown: ['oncall is exempt'] }, 'Switch for 3; oncall is exempt'],
   ['StandIn Unknown NoLocks', { whileDown: {} }, 'there is no lock that the policy covers'],
-  ['EarlyRelease Unknown NoLocks', ifDied({}), 'nobody holds a lock that the policy covers'],
-  ['EarlyRelease True Release', ifDied({ 'Release: a': 2 }), 'Release: a (2 locks)'],
-  ['EarlyRelease False Mixed', ifDied({ 'Wait: b': 1, 'Release: a': 2 }), 'a (2 locks); Wait: b (1 lock)'],
+  ['EarlyRelease Unknown NoLocks', ifDied(), 'nobody holds a lock that the policy covers'],
+  ['EarlyRelease True Release', ifDied(released), 'Release: a (2 locks)'],
+  [
+    'EarlyRelease False Mixed',
+    ifDied({ action: 'Wait', why: 'b', locks: 1 }, released),
+    'a (2 locks); Wait: b (1 lock)',
+  ],
 ])('reports %s', (summary, change, message) => {
   const { conditions = [] } = statusOf({ ...facts, ...change }, {}, 'now');
   const found = conditions.find(({ type, status, reason }) => `${type} ${status} ${reason}` === summary);

@@ -8,6 +8,7 @@ import { LockWatches } from '../../src/serve/lock-watch.ts';
 import { Policies } from '../../src/serve/policies/policies.ts';
 import { PolicyChecks } from '../../src/serve/policies/policy-checks.ts';
 import { PolicyStatusWriter } from '../../src/serve/policies/policy-status.ts';
+import { called, fullyProtected } from '../judge/guards.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { cluster, lock, team } from '../policy/policies.ts';
 import { context, server, time } from './fixture.ts';
@@ -59,10 +60,7 @@ async function conditionOf(spec: object, type = 'LocksOut'): Promise<string> {
     leadership: { leads: true },
     failover: { outlook: () => null },
     standInKeeper: { activeScope: null },
-    protection: {
-      guard: { webhook: 'called', isSuspended: false, standsInFor: () => false } as const,
-      stateOf: () => 'Enforcing' as const,
-    },
+    protection: { guard: called, of: () => fullyProtected },
   };
   await new PolicyStatusWriter(context, sources).refresh();
   const conditions = listAt(request.mock.lastCall?.[0].body, 'status', 'conditions');

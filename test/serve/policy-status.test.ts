@@ -6,7 +6,8 @@ import { KubeError } from '../../src/api-server/errors.ts';
 import { objectAt, type JsonObject } from '../../src/locks/json.ts';
 import type { PolicyRef } from '../../src/policy/policy-ref.ts';
 import { context, logger, server, time } from './fixture.ts';
-import { standInScope } from '../../src/stand-in/terms.ts';
+import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
+import { called, fullyProtected } from '../judge/guards.ts';
 import { LockWatches } from '../../src/serve/lock-watch.ts';
 import { Policies } from '../../src/serve/policies/policies.ts';
 
@@ -43,8 +44,11 @@ beforeEach(() => {
   leadership = { leads: true };
   const standInKeeper = { activeScope: standInScope(policies.store, 'own') };
   const failover = { outlook: () => null };
-  const guard = { webhook: 'called', isSuspended: false, standsInFor: () => false } as const;
-  const protection = { guard, stateOf: () => 'Enforcing' as const };
+  const unguarded = { ...fullyProtected, whileDown: { by: 'Nothing', gap: null } } as const;
+  const protection = {
+    guard: called,
+    of: ({ kind }: LockRef) => (kind === 'Lease' ? fullyProtected : unguarded),
+  };
   writer = new PolicyStatusWriter(context, { policies, leadership, standInKeeper, failover, protection });
   observe({});
 });

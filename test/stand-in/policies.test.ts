@@ -4,7 +4,7 @@ import { parseAllDocuments } from 'yaml';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { inertObjects, isInert, standInNames, standInObjects } from '../../src/stand-in/policies.ts';
 import { collectionOf, describeObject, pathOf } from '../../src/cel/admission-paths.ts';
-import { standInScope } from '../../src/stand-in/terms.ts';
+import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
 import { read } from '../style/tree.ts';
 import { cluster, ownNamespace, storeWith } from '../policy/policies.ts';
 

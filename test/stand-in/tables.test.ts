@@ -1,9 +1,9 @@
 /** The size limits of the switch. */
 import { describe, expect, it } from 'vitest';
-import type { StandInScope, Terms } from '../../src/stand-in/scope.ts';
-import { fitToSizeLimit, termsVariables } from '../../src/stand-in/tables.ts';
+import type { StandInScope, Coverage } from '../../src/stand-in/scope.ts';
+import { fitToSizeLimit, tableVariables } from '../../src/stand-in/tables.ts';
 
-const terms: Terms = {
+const coverage: Coverage = {
   toleranceMs: 1_000,
   names: null,
   excludeNames: [],
@@ -13,22 +13,22 @@ const terms: Terms = {
 };
 
 /** Terms with a list of users of about so many characters. */
-const withUsers = (characters: number, name = 'user'): Terms => {
+const withUsers = (characters: number, name = 'user'): Coverage => {
   const usernames = Array.from({ length: characters / 50 }, (_, index) => `${name}-${index}`.padEnd(46, '-'));
-  return { ...terms, exempt: { usernames, groups: [] } };
+  return { ...coverage, exempt: { usernames, groups: [] } };
 };
 
 const scopeOf = (
-  classes: readonly (readonly [namespace: string, terms: Terms])[],
-  others: Terms | null = terms,
+  classes: readonly (readonly [namespace: string, coverage: Coverage])[],
+  others: Coverage | null = coverage,
 ): StandInScope => ({
   unguarded: ['kube-system'],
   others,
-  classes: classes.map(([namespace, each]) => ({ namespaces: [namespace], terms: each })),
+  classes: classes.map(([namespace, each]) => ({ namespaces: [namespace], coverage: each })),
   leftOut: [],
 });
 
-const sizeOf = (scope: StandInScope): number => Buffer.byteLength(JSON.stringify(termsVariables(scope)));
+const sizeOf = (scope: StandInScope): number => Buffer.byteLength(JSON.stringify(tableVariables(scope)));
 
 describe('fitToSizeLimit', () => {
   it('keeps a small scope', () => {
@@ -46,7 +46,18 @@ describe('fitToSizeLimit', () => {
     expect(leftOut).toEqual(['greedy']);
     expect(unguarded).toEqual(['greedy', 'kube-system']);
     expect(classes.map(({ namespaces }) => namespaces)).toEqual([['modest']]);
-    expect(others).toEqual(terms);
+    expect(others).toEqual(coverage);
+  });
+
+  it('merges the settings of a namespace before it drops it', () => {
+    const settings = { ...withUsers(50), toleranceMs: 5_000 };
+    const overrides = Array.from({ length: 400 }, (_, index) => ({
+      names: [String(index).padEnd(250, 'x')],
+      settings,
+    }));
+    const { classes, leftOut } = fitToSizeLimit(scopeOf([['team', { ...coverage, overrides }]]));
+    expect(leftOut).toEqual([]);
+    expect(classes).toEqual([{ namespaces: ['team'], coverage: settings }]);
   });
 
   it('leaves out those with the longest terms first, and fits into an object of etcd', () => {
@@ -62,7 +73,7 @@ describe('fitToSizeLimit', () => {
   });
 
   it('drops the terms for unlisted namespaces if they are too long', () => {
-    const scope = fitToSizeLimit(scopeOf([['team', terms]], withUsers(100_000)));
+    const scope = fitToSizeLimit(scopeOf([['team', coverage]], withUsers(100_000)));
     expect(scope).toMatchObject({ others: null, leftOut: [''] });
     expect(scope.classes).toHaveLength(1);
   });
@@ -72,8 +83,8 @@ describe('the variables', () =>
   it('stay within CEL’s length limit', () => {
     const classes = Array.from(
       { length: 5_000 },
-      (_, index) => [`team-${index}`, { ...terms, toleranceMs: index }] as const,
+      (_, index) => [`team-${index}`, { ...coverage, toleranceMs: index }] as const,
     );
-    for (const { name, expression } of termsVariables(scopeOf(classes)))
+    for (const { name, expression } of tableVariables(scopeOf(classes)))
       expect(expression.length, name).toBeLessThan(100_000);
   }));

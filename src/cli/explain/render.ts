@@ -1,6 +1,5 @@
 /** Prints an explanation as a table, JSON or YAML. */
-import { protectionStates } from '../../judge/protection.ts';
-import { protections } from '../../stand-in/protection.ts';
+import { protectionStates, protectionsWhileDown } from '../../judge/protection.ts';
 import { quote } from '../../core/message.ts';
 import { describeOutlook } from '../../failover/outlook.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
@@ -36,7 +35,7 @@ export function render(explanation: Explanation, format: OutputFormat): string {
     policies.length === 0
       ? 'No policy covers it: the built-in defaults hold.'
       : `Policies, the most specific last: ${policies.join(', ')}.`,
-    `While lockwarden is down: ${whileDown}${whileDown === 'Unknown' ? '' : `, ${protections[whileDown]}`}.`,
+    `While lockwarden is down: ${whileDown}${whileDown === 'Unknown' ? '' : `, ${protectionsWhileDown[whileDown]}`}.`,
     ...fenceSentences(explanation),
     ...faults,
     ...(ifHolderDies === null ? [] : [describeOutlook(ifHolderDies)]),

@@ -7,7 +7,7 @@ import { policiesOf } from '../../lint/lint.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { standInObjects } from '../../stand-in/policies.ts';
-import { standInScope } from '../../stand-in/terms.ts';
+import { standInScope } from '../../stand-in/scope-of-policies.ts';
 import { printable } from '../../print/text.ts';
 import { choiceOf } from '../choice.ts';
 import { readPolicies } from '../../inspect/cluster/policies.ts';

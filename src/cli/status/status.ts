@@ -42,7 +42,7 @@ export async function status(options: StatusOptions, io: Io = processIo()): Prom
     const colour = takesColour(io.stdout, io.env);
     io.stdout.write(output === 'table' ? statusTable(report, colour) : printData(report, output));
     const works = report.called && report.suspension === null && report.lockedOut.length === 0;
-    return works && (report.protected || !enforcing) ? 0 : 1;
+    return works && (report.protection.isEnforced || !enforcing) ? 0 : 1;
   } finally {
     client.close();
   }
@@ -55,6 +55,6 @@ async function awaited(scope: ClusterScope, enforcing: boolean): Promise<string 
   if (obstacle !== null) return obstacle.awaited;
   // The stand-in refuses until a replica has made its own first proof.
   if (lastProof?.replica === '') return 'the first heartbeat of a replica';
-  const why = enforcing ? (await readStatus(scope)).why : null;
-  return why && `enforcement (${why})`;
+  const verdict = enforcing ? (await readStatus(scope)).protection : null;
+  return verdict === null || verdict.isEnforced ? null : `enforcement (${verdict.sentence})`;
 }

@@ -1,20 +1,22 @@
 /** Reads whether the API server calls lockwarden, whether it is suspended, and whether its stand-in is in place. It stores nothing. */
 import type { KubeClient } from '../../api-server/client.ts';
-import { isPolicy, pathOf } from '../../cel/admission-paths.ts';
+import { nameOf, pathOf } from '../../cel/admission-paths.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
+import type { Requester } from '../../core/lock.ts';
 import { span } from '../../core/span.ts';
 import { recordOf, type LeaseRecord } from '../../election/record.ts';
 import type { Guard } from '../../judge/protection.ts';
 import { readSuspension, suspensionPlace, type Suspension } from '../../judge/suspension.ts';
 import type { JsonObject } from '../../locks/json.ts';
 import { instantOf } from '../../locks/recorded-time.ts';
+import type { StandInScope } from '../../stand-in/scope.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { instant } from '../../print/words.ts';
 import { CanaryLease } from '../../stored/canary-lease.ts';
 import { isConclusive, remedies, type CanaryFailure } from '../../stored/canary-outcome.ts';
 import { guardOf, isBeating } from '../../stand-in/guard.ts';
-import { heartbeatLeaseName, inertObjects, isInert } from '../../stand-in/policies.ts';
-import { standInScope } from '../../stand-in/terms.ts';
+import { installedScope } from '../../stand-in/installed.ts';
+import { heartbeatLeaseName, inertObjects, standInNames } from '../../stand-in/policies.ts';
 import { readObject, timeOf, type ObjectReadResult } from './installation.ts';
 import { namespaceOfCanary } from './own-namespace.ts';
 
@@ -27,6 +29,7 @@ export interface Proof {
 
 /** Why the API server is not known to call lockwarden: as a sentence, and as the noun of a wait. */
 export interface Obstacle {
+  readonly kind: 'NotInstalled' | 'Elsewhere' | 'Starting' | 'Down' | 'Unread';
   readonly why: string;
   readonly awaited: string;
 }
@@ -45,6 +48,8 @@ export interface GuardReading {
   readonly standIn: StandInState;
   /** Why `guard` may be wrong: a read that RBAC denies. Null if it is certain. */
   readonly doubt: string | null;
+  /** By lock, the users that holders write as. `readProtection` adds those that matter. */
+  readonly holders?: ReadonlyMap<string, Requester | null>;
 }
 
 interface Objects {
@@ -76,14 +81,18 @@ export async function readGuard(
   const installedIn = namespaceOfCanary(objectOf(configuration)) ?? namespace;
   const isSuspended = binding.kind === 'found' && installedIn === namespace;
   const record = heartbeat.kind === 'found' ? recordOf(heartbeat.object['spec']) : null;
-  const standIn = standInState(standInObjects, heartbeat, isBeating(record, nowMs));
+  const refusing = standInObjects.map(objectOf).filter((each) => each && nameOf(each) === standInNames.locks);
+  // Without its parameter, the heartbeat, the stand-in refuses nothing.
+  const scope = record && installedScope(refusing);
+  const standIn = standInState(standInObjects, heartbeat, scope, isBeating(record, nowMs));
   const guard = guardOf({
     // A user who may not read the configuration can still see a proof.
-    configuration: configuration.kind === 'refused' ? { webhooks: [{}] } : objectOf(configuration),
+    configuration: configuration.kind === 'refused' ? 'unread' : objectOf(configuration),
     heartbeat: record,
     isProven: attempt === 'proven' ? true : failure && false,
     isSuspended,
-    standIn: standIn === 'Ready' || standIn === 'Awake' ? standInScope(store, namespace) : null,
+    standIn: scope,
+    store,
     nowMs,
   });
   const lastProof = proofOf(record, nowMs);
@@ -92,9 +101,7 @@ export async function readGuard(
   return {
     nowMs,
     guard,
-    obstacle: isCalled
-      ? null
-      : ((await missingNamespace(client, objects)) ?? obstacleOf(objects, guard, lastProof)),
+    obstacle: isCalled ? null : await obstacleOf(client, objects, guard, lastProof),
     lastProof,
     suspension: isSuspended ? readSuspension(binding.object) : null,
     standIn,
@@ -109,6 +116,7 @@ function objectOf(read: ObjectReadResult): JsonObject | null {
 function standInState(
   objects: readonly ObjectReadResult[],
   heartbeat: ObjectReadResult,
+  scope: StandInScope | null,
   isAsleep: boolean,
 ): StandInState {
   // Replicas that want no stand-in keep no heartbeat.
@@ -116,7 +124,7 @@ function standInState(
   if ([heartbeat, ...objects].some(({ kind }) => kind === 'refused')) return 'Unknown';
   const found = objects.map(objectOf).filter((each) => each !== null);
   if (found.length < objects.length) return 'Missing';
-  if (found.some((object) => isPolicy(object) && isInert([object]))) return 'Off';
+  if (scope === null) return 'Off';
   return isAsleep ? 'Ready' : 'Awake';
 }
 
@@ -132,31 +140,34 @@ function doubtOf(binding: ObjectReadResult, heartbeat: ObjectReadResult | null):
   return binding.kind === 'refused' ? `whether lockwarden is suspended is not known: ${binding.why}` : null;
 }
 
-async function missingNamespace(
+async function obstacleOf(
   client: KubeClient,
-  { namespace, heartbeat }: Objects,
-): Promise<Obstacle | null> {
-  if (heartbeat.kind !== 'missing') return null;
-  if ((await readObject(client, `/api/v1/namespaces/${namespace}`)).kind !== 'missing') return null;
-  const awaited = `the namespace \`${namespace}\``;
-  return { awaited, why: `${awaited} does not exist: give lockwarden’s own with -n` };
-}
-
-function obstacleOf(objects: Objects, guard: Guard, proof: Proof | null): Obstacle {
-  const { namespace, installedIn } = objects;
+  objects: Objects,
+  guard: Guard,
+  proof: Proof | null,
+): Promise<Obstacle> {
+  const { namespace, installedIn, configuration, heartbeat } = objects;
   if (installedIn !== namespace)
     return {
+      kind: 'Elsewhere',
       awaited: `an installation in \`${namespace}\``,
       why: `lockwarden is installed in \`${installedIn}\`, not in \`${namespace}\`: leave out -n`,
     };
+  const isEmpty = heartbeat.kind === 'missing';
+  if (isEmpty && (await readObject(client, `/api/v1/namespaces/${namespace}`)).kind === 'missing') {
+    const awaited = `the namespace \`${namespace}\``;
+    return { kind: 'NotInstalled', awaited, why: `${awaited} does not exist` };
+  }
   const name = 'the webhook configuration `lockwarden`';
-  if (objects.configuration.kind === 'missing')
-    return { awaited: name, why: `${name} does not exist: apply lockwarden’s manifests` };
+  if (configuration.kind === 'missing')
+    return { kind: 'NotInstalled', awaited: name, why: `${name} does not exist` };
   if (guard.webhook === 'absent') {
     const why = `${name} has no entries yet: the leader fills it in once it can serve`;
-    return { awaited: `the leader to fill in ${name}`, why };
+    return { kind: 'Starting', awaited: `the leader to fill in ${name}`, why };
   }
-  return { awaited: 'proof that an API server asks lockwarden', why: whyUnproven(objects, proof) };
+  const isUnread = heartbeat.kind === 'refused' && objects.failure === null;
+  const kind = isUnread ? 'Unread' : 'Down';
+  return { kind, awaited: 'proof that an API server asks lockwarden', why: whyUnproven(objects, proof) };
 }
 
 function whyUnproven({ heartbeat, failure }: Objects, proof: Proof | null): string {

@@ -2,10 +2,10 @@
 import { describeLock } from '../../core/lock.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
 import { lockoutsName, readLockouts } from '../../judge/lockout.ts';
-import { protectionStateOf } from '../../judge/protection.ts';
 import type { ClusterView } from '../locks/cluster-view.ts';
 import type { GuardReading } from './guard.ts';
 import { readObject, type ObjectReadResult } from './installation.ts';
+import { protectionIn, type LocksInView } from './protection.ts';
 
 export interface LockedOut {
   readonly lock: string;
@@ -19,10 +19,11 @@ export function readLockoutReports({ scope, ownNamespace }: ClusterView): Promis
 /** Replicas report the candidates that they refuse. While none answers, the API server refuses those of locks that fail closed. */
 export function lockedOut(
   reports: ObjectReadResult,
-  { guard, nowMs }: GuardReading,
-  { store }: Pick<ClusterView, 'store'>,
+  reading: GuardReading,
+  view: LocksInView,
   rows: readonly LockRow[],
 ): readonly LockedOut[] {
+  const { guard, nowMs } = reading;
   const isCurrent = reports.kind === 'found' && guard.webhook === 'called' && !guard.isSuspended;
   const led = new Set(rows.filter(({ lease }) => lease === 'live').map(describeLock));
   const refused = (isCurrent ? readLockouts(reports.object, nowMs) : [])
@@ -33,7 +34,7 @@ export function lockedOut(
     }));
   const closed = rows
     .filter(({ lease }) => lease === 'free' || lease === 'expired')
-    .filter((row) => protectionStateOf(guard, row, store.effectiveFor(row), null) === 'FailingClosed')
+    .filter((row) => guard.webhook === 'silent' && protectionIn(reading, view, row).state === 'FailingClosed')
     .map((row) => ({
       lock: describeLock(row),
       message: 'its policy fails closed, and lockwarden does not answer',

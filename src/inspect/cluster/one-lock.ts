@@ -8,6 +8,7 @@ import { scopedToNamespace } from '../../api-server/resource.ts';
 import { sampleServerTime } from '../../api-server/server-time.ts';
 import { questionAbout } from '../../core/decide.ts';
 import type { PodRef, Tombstone } from '../../core/facts.ts';
+import type { LockMemory } from '../../core/lock-memory.ts';
 import { recordKinds, type LockRef, type LockState, type LockWrite, type LockKind } from '../../core/lock.ts';
 import { processState, type PodReport, type ProcessState } from '../../core/process.ts';
 import type { Interval } from '../../core/time.ts';
@@ -22,6 +23,8 @@ export interface FoundLock {
   /** As the API server sent it; null: there is none. */
   readonly object: JsonObject | null;
   readonly state: LockState | null;
+  /** The lock as a replica that has just started would remember it. */
+  readonly memory: LockMemory;
   /** The pod that lockwarden saw acquire the lock, even if the lock was deleted since. Null if unknown. */
   readonly holderPod: PodRef | null;
   /** The state of the holder's process in that pod. */
@@ -72,7 +75,17 @@ export async function findLock(scope: ClusterScope, lock: LockRef): Promise<Foun
   const question = questionAbout(holderPod, currentPod === null ? (tombstone?.state ?? null) : state);
   const holderReport = question && (await new HolderProcesses(client).report(question));
   const holderProcess = question === null ? 'unknown' : processState(holderReport, question.tenancy);
-  return { object, state, holderPod, holderProcess, holderReport, tombstone, now, caveat };
+  return {
+    object,
+    state,
+    memory: history.memory,
+    holderPod,
+    holderProcess,
+    holderReport,
+    tombstone,
+    now,
+    caveat,
+  };
 }
 
 /** The kind of another lock that the holder of a Lease has under its name. A lock that cannot be read counts as absent. */

@@ -1,45 +1,97 @@
 /** Sums up the protection of a cluster in one word and one sentence, for `status`, `resume` and the page. Pure. */
 import { describeLock } from '../../core/lock.ts';
+import { emptyMemory } from '../../core/lock-memory.ts';
+import { builtInDefaults } from '../../core/settings.ts';
 import { span } from '../../core/span.ts';
-import { clusterProtection, protectionStates, type ClusterProtection } from '../../judge/protection.ts';
+import { causesInLock, describeGap, type Cause, type GapText } from '../../judge/gaps.ts';
+import {
+  noLocks,
+  protectionOf,
+  protectionStates,
+  type ProtectionCounts,
+  type ProtectionState,
+} from '../../judge/protection.ts';
 import { describeSuspension } from '../../judge/suspension.ts';
-import { enforcementLabel } from '../../policy/built-in.ts';
+import { mayBeLock } from '../../locks/registry.ts';
+import { builtInSettings, enforcementLabel } from '../../policy/built-in.ts';
 import { counted } from '../../print/words.ts';
 import type { ClusterView } from '../locks/cluster-view.ts';
 import type { GuardReading } from './guard.ts';
+import { protectionIn, type LocksInView } from './protection.ts';
 
-export interface Verdict extends Pick<ClusterProtection, 'byDefault' | 'locks'> {
-  /** `yes` only if a theft is refused wherever the built-in defaults would refuse it. */
+/** The locks that can be stolen for one cause. The text is about the first of them. */
+export interface Exposure extends GapText {
+  readonly cause: Cause;
+  readonly locks: readonly string[];
+}
+
+export interface Verdict {
+  /** `yes` only if every theft of every election lock is refused, except those that are left out on purpose. */
   readonly answer: 'yes' | 'partly' | 'no' | 'not known';
   readonly sentence: string;
   /** False if the user may not read something that the states depend on. */
   readonly isCertain: boolean;
+  /** Whether the installation and its policies let no theft pass. A lock may still be exposed by the way its holder writes. */
+  readonly isEnforced: boolean;
+  /** The state of a Lease that no policy singles out by its name or namespace. */
+  readonly byDefault: ProtectionState;
+  readonly locks: ProtectionCounts;
+  /** Of `locks`, those that are left out on purpose: by the built-in defaults, or because they promise no time and so elect nobody. */
+  readonly leftOut: ProtectionCounts;
+  /** Empty while lockwarden is suspended or not called, because that is then the one cause. */
+  readonly exposed: readonly Exposure[];
 }
 
-type View = Pick<ClusterView, 'store' | 'locks' | 'ownNamespace' | 'policyDoubt'>;
+type View = Pick<ClusterView, 'ownNamespace' | 'policyDoubt'> & LocksInView;
+type Survey = Pick<Verdict, 'byDefault' | 'locks' | 'leftOut' | 'exposed'>;
 
 export function verdictOf(reading: GuardReading, view: View): Verdict {
-  const locks = [...view.locks.all()].flatMap(({ lock, last }) =>
-    last === null ? [] : [[lock, last.state] as const],
-  );
-  const protection = clusterProtection(reading.guard, view.store, view.ownNamespace, locks);
-  const [answer, sentence] = answerOf(reading, protection, view);
-  return {
-    answer,
-    sentence,
-    isCertain: (reading.doubt ?? view.policyDoubt) === null,
-    byDefault: protection.byDefault,
-    locks: protection.locks,
-  };
+  const survey = surveyOf(reading, view);
+  const [answer, sentence] = answerOf(reading, survey, view);
+  const isOnlyByHolders = survey.exposed.every(({ cause }) => causesInLock.includes(cause));
+  const isEnforced =
+    answer === 'yes' || (answer === 'partly' && survey.byDefault === 'Enforcing' && isOnlyByHolders);
+  return { answer, sentence, isCertain: (reading.doubt ?? view.policyDoubt) === null, isEnforced, ...survey };
 }
 
-function answerOf(
-  reading: GuardReading,
-  protection: ClusterProtection,
-  view: View,
-): [Verdict['answer'], string] {
+/** An ordinary lock. No namespace can have this name, so only policies for all namespaces cover it. */
+const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
+
+function surveyOf(reading: GuardReading, view: View): Survey {
+  const { guard } = reading;
+  const [locks, leftOut] = [noLocks(), noLocks()];
+  const exposed = new Map<Cause, Exposure & { readonly locks: string[] }>();
+  const existing = [...view.locks.all()].filter(
+    ({ lock, last }) => last !== null && mayBeLock(lock.kind, last.object),
+  );
+  for (const { lock } of existing.sort((a, b) => (describeLock(a.lock) < describeLock(b.lock) ? -1 : 1))) {
+    const { state, gaps } = protectionIn(reading, view, lock);
+    locks[state] += 1;
+    const isException = builtInSettings(lock, view.ownNamespace) !== builtInDefaults;
+    const isMeant =
+      isException && view.store.effectiveFor(lock)?.settings.enforcement.PrematureTakeover !== 'Deny';
+    if (isMeant || gaps[0]?.cause === 'Untimed') leftOut[state] += 1;
+    else if (guard.webhook === 'called' && !guard.isSuspended)
+      for (const gap of gaps) {
+        const exposure = exposed.get(gap.cause) ?? { cause: gap.cause, ...describeGap(gap), locks: [] };
+        exposed.set(gap.cause, exposure);
+        exposure.locks.push(describeLock(lock));
+      }
+  }
+  const target = { lock: anyLock, memory: emptyMemory, now: null };
+  // A provider may restrict the webhook to namespaces with some label, which the made-up one lacks.
+  const selectsAll = { ...guard, failurePolicyFor: () => guard.failurePolicyFor(anyLock) ?? 'Ignore' };
+  const { state: byDefault } = protectionOf(
+    selectsAll,
+    target,
+    view.store.resolve(anyLock)?.settings ?? null,
+  );
+  return { byDefault, locks, leftOut, exposed: [...exposed.values()] };
+}
+
+function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['answer'], string] {
   const { suspension, obstacle, lastProof } = reading;
-  const { byDefault, locks, weakened } = protection;
+  const { byDefault, locks, exposed } = survey;
   if (suspension !== null) {
     const isOverdue = Date.parse(suspension.until ?? '') < reading.nowMs;
     return [
@@ -50,15 +102,18 @@ function answerOf(
   if (obstacle !== null) return ['no', obstacle.why];
   const doubt = reading.doubt ?? view.policyDoubt;
   if (doubt !== null) return ['not known', `an API server asks lockwarden, but ${doubt}`];
-  const answer =
-    locks.Enforcing === 0 && (byDefault !== 'Enforcing' || weakened.length > 0) ? 'no' : 'partly';
+  const refusesAny = locks.Enforcing + locks.Partial > 0;
   if (byDefault !== 'Enforcing')
-    return [answer, `${protectionStates[byDefault].join(': ')}; ${remedyOf(view)}`];
-  const [first] = weakened;
+    return [
+      refusesAny || byDefault === 'Partial' ? 'partly' : 'no',
+      `${protectionStates[byDefault].join(': ')}; ${remedyOf(view)}`,
+    ];
+  const stealable = [...new Set(exposed.flatMap((each) => each.locks))];
+  const [first] = stealable;
   if (first !== undefined)
     return [
-      answer,
-      `policies let the theft of ${counted(weakened.length, 'lock')} pass; see \`lockwarden explain ${describeLock(first)}\``,
+      refusesAny || exposed.every(({ cause }) => causesInLock.includes(cause)) ? 'partly' : 'no',
+      `${counted(stealable.length, 'lock')} can be stolen; see \`lockwarden explain ${first}\``,
     ];
   const when = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
   return ['yes', `an API server asked lockwarden ${when}`];

@@ -1,8 +1,9 @@
 /** Finds what does not work as its author meant for one lock: fences with gaps, policies that are not in force, and a holder that is locked out. */
 import type { KubeClient } from '../../api-server/client.ts';
 import { nullIf } from '../../api-server/errors.ts';
-import { podNamedBy, requesterOf } from '../../api-server/holder-requester.ts';
+import { requesterOf } from '../../api-server/holder-requester.ts';
 import { collectionOf } from '../../cel/admission-paths.ts';
+import { resolvePod } from '../../core/holder-pod.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { recordOf } from '../../core/stamps.ts';
 import { describeFence, lockFence } from '../../fence/api.ts';
@@ -47,14 +48,15 @@ export async function faultsOf(
   ];
 }
 
-async function holdingOf(
+/** Null if nobody holds the lock. @throws KubeError */
+export async function holdingOf(
   client: KubeClient,
   lock: LockRef,
   { state, holderPod }: FoundLock,
 ): Promise<Holding | null> {
   const record = recordOf(state);
   if (record?.holder == null) return null;
-  const pod = holderPod ?? podNamedBy(record.holder, lock.namespace);
+  const pod = resolvePod(lock, record.holder, holderPod);
   return { record, requester: pod && (await requesterOf(client, pod).catch(nullIf('forbidden'))) };
 }
 

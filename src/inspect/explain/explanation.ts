@@ -8,6 +8,7 @@ import {
   type LockState,
   type LockWrite,
   type LockKind,
+  type Requester,
 } from '../../core/lock.ts';
 import { releaseCommand } from '../../core/message.ts';
 import type { ProcessState } from '../../core/process.ts';
@@ -17,12 +18,12 @@ import { recordOf } from '../../core/stamps.ts';
 import { serverMs } from '../../core/time.ts';
 import { outlookOf, type Outlook } from '../../failover/outlook.ts';
 import type { Fencing } from '../../failover/plan.ts';
-import { protectionStateOf, type Guard, type ProtectionState } from '../../judge/protection.ts';
+import { describeGap, type Gap, type GapText } from '../../judge/gaps.ts';
+import type { Protection, ProtectionState, ProtectionWhileDown } from '../../judge/protection.ts';
 import { suspendedSettings } from '../../judge/suspension.ts';
 import { waiting, type SingleField } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Effective, Field } from '../../policy/effective.ts';
-import type { Protection } from '../../stand-in/protection.ts';
 import type { FoundLock } from '../cluster/one-lock.ts';
 
 /** One value, and what set it. */
@@ -47,6 +48,8 @@ interface ExplainedTakeover {
   readonly onlyIf: readonly string[];
 }
 
+export type ExplainedGap = Gap & GapText;
+
 /** If the lock is not judged, `guarded` is false and there are no policies, values or rules. */
 export interface Explanation {
   readonly lock: string;
@@ -62,6 +65,8 @@ export interface Explanation {
   readonly takeover: ExplainedTakeover | null;
   /** The lock's protection now. `Unknown` if the state of the installation may not be read. */
   readonly protection: ProtectionState | 'Unknown';
+  /** The thefts that pass now, by their cause. */
+  readonly gaps: readonly ExplainedGap[];
   /** The state of the holder's process, according to the cluster. */
   readonly holderProcess: ProcessState;
   /** What would happen if its holder died now, and why; null: nobody holds it. */
@@ -69,7 +74,9 @@ export interface Explanation {
   /** The command that frees it by hand. */
   readonly releaseCommand: string;
   /** The protection while lockwarden is down. `Unknown` if it could not be read. */
-  readonly whileDown: Protection | 'Unknown';
+  readonly whileDown: ProtectionWhileDown['by'] | 'Unknown';
+  /** Why an early takeover passes while lockwarden is down; null: it does not. */
+  readonly gapWhileDown: ExplainedGap | null;
   /** The fences that refuse late writes of an old leader; null: they may not be read. */
   readonly fences: readonly string[] | null;
   /** Problems of the configuration: fences with gaps, policies that are not in force, a holder that is locked out. */
@@ -78,7 +85,8 @@ export interface Explanation {
   readonly limit: string | null;
 }
 
-export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'whileDown' | 'fences'> {
+export interface Subject
+  extends Omit<FoundLock, 'object' | 'memory'>, Pick<Explanation, 'whileDown' | 'fences'> {
   readonly lock: LockRef;
   readonly faults?: readonly string[];
   /** Null if the lock is not judged. */
@@ -89,8 +97,11 @@ export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'w
   readonly olderKind?: LockKind | null;
   /** Whether a fence refuses the holder's pod, if that is known. */
   readonly fencing?: Fencing | null;
-  /** The state of the installation, if it is known. */
-  readonly guard?: Guard;
+  /** Absent if the state of the installation is not known. */
+  readonly protection?: Protection;
+  readonly gapWhileDown?: Gap | null;
+  /** The candidate with the best chances. Default: somebody who is not exempt. */
+  readonly thief?: Requester;
 }
 
 const builtIn = 'built-in defaults';
@@ -100,16 +111,15 @@ export function explanationOf(subject: Subject): Explanation {
   const { holderReport: report = null, olderKind = null, fencing = null } = subject;
   const { deadHolder = waiting, policies = [], conflicts = [] } = effective ?? {};
   const holder = recordOf(state)?.holder ?? null;
-  const { guard } = subject;
-  const protection = guard === undefined ? 'Unknown' : protectionStateOf(guard, lock, effective, state);
-  const passesUnjudged =
-    protection === 'Suspended' || (protection === 'Nothing' && guard?.webhook !== 'called');
+  const { state: protection, gaps } = subject.protection ?? { state: 'Unknown' as const, gaps: [] };
+  const { gapWhileDown = null } = subject;
   return {
     lock: describeLock(lock),
     exists: state !== null,
     holder,
     unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
     whileDown: subject.whileDown,
+    gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
     holderProcess: subject.holderProcess,
     fences: subject.fences,
     faults: subject.faults ?? [],
@@ -126,12 +136,17 @@ export function explanationOf(subject: Subject): Explanation {
       ({ field, between, winner }) =>
         `${field}: ${between.map(describePolicy).join(' and ')} disagree; what ${describePolicy(winner)} says holds`,
     ),
-    takeover:
-      effective &&
-      takeoverOf(subject, passesUnjudged ? suspendedSettings(effective.settings) : effective.settings),
+    takeover: effective && takeoverOf(subject, effective.settings),
     protection,
+    gaps: gaps.map(explainGap),
   };
 }
+
+function explainGap(gap: Gap): ExplainedGap {
+  return { ...gap, ...describeGap(gap) };
+}
+
+const unjudged: readonly Gap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
 
 function valuesOf({ settings, renewals, failurePolicy, deadHolder, sources }: Effective): ExplainedValue[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
@@ -166,8 +181,18 @@ function rulesOf({ settings, sources }: Effective): readonly ExplainedRule[] {
 }
 
 /** Judges a takeover like a replica that has observed no renewals, and knows only the object, tombstone and holder process. */
-function takeoverOf(subject: Subject, settings: Settings): ExplainedTakeover {
-  const { now, tombstone, holderProcess, holderPod } = subject;
+function takeoverOf(subject: Subject, configured: Settings): ExplainedTakeover {
+  const { now, tombstone, holderProcess, holderPod, protection } = subject;
+  if (protection?.state === 'FailingClosed')
+    return {
+      outcome: 'Deny',
+      messages: ['its policy fails closed, and lockwarden does not answer'],
+      onlyIf: [],
+    };
+  const passesUnjudged = protection?.gaps.some(
+    ({ cause, ways }) => unjudged.includes(cause) && ways.includes('Take'),
+  );
+  const settings = passesUnjudged === true ? suspendedSettings(configured) : configured;
   const write = simulatedTakeover(subject);
   const bindings = { ...nothingKnown.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...nothingKnown, serverNow: now, tombstone, bindings };
@@ -206,7 +231,7 @@ function requirementsOf({ candidates, conditions, leaseDurationMs, enforcement }
 const leaseDurationMsDefault = 15_000;
 
 /** A simulated write in which another candidate takes the lock, whether it is held, free or missing. */
-function simulatedTakeover({ lock, state: before, now }: Subject): LockWrite {
+function simulatedTakeover({ lock, state: before, now, thief }: Subject): LockWrite {
   const record = recordOf(before) ?? emptyRecord;
   const at = serverMs(now.max);
   const time = { raw: new Date(at).toISOString(), at };
@@ -230,7 +255,7 @@ function simulatedTakeover({ lock, state: before, now }: Subject): LockWrite {
     createdAt: before?.createdAt ?? null,
     terminating: false,
   };
-  const requester = { username: 'another', groups: [], pod: null };
+  const requester = thief ?? { username: 'another', groups: [], pod: null };
   return { operation: before === null ? 'CREATE' : 'UPDATE', lock, before, after, requester, dryRun: true };
 }
 

@@ -1,7 +1,7 @@
 /** Reads what `status` reports from a cluster. */
-import { readGuard } from '../cluster/guard.ts';
 import { readInstallation } from '../cluster/installation.ts';
 import { readLockoutReports } from '../cluster/lockouts.ts';
+import { readProtection } from '../cluster/protection.ts';
 import { caveatIfDenied, type ClusterScope } from '../cluster/read.ts';
 import { ClusterView } from '../locks/cluster-view.ts';
 import { clusterStatus, type ClusterStatus } from './report.ts';
@@ -15,7 +15,7 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   // Read last, because a proof is out of date after ten seconds.
   const [installation, reading, lockouts] = await Promise.all([
     readInstallation(client, ownNamespace),
-    readGuard(client, ownNamespace, view.store),
+    readProtection(view),
     readLockoutReports(view),
   ]);
   const unread = lockouts.kind === 'refused' ? [`lockouts are not known: ${lockouts.why}`] : [];

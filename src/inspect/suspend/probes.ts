@@ -2,9 +2,11 @@
 import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
 import { expiryOf } from '../../core/expiry.ts';
+import { afterStored, emptyMemory } from '../../core/lock-memory.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { secondOf } from '../../core/time.ts';
-import { protectionStateOf } from '../../judge/protection.ts';
+import { monotonicMs, secondOf } from '../../core/time.ts';
+import { protectionWhileCalled } from '../../judge/protection.ts';
+import type { Target } from '../../judge/thefts.ts';
 import { microTime } from '../../locks/recorded-time.ts';
 import { readLock } from '../../locks/registry.ts';
 import { callClasses } from '../../policy/classes.ts';
@@ -33,7 +35,6 @@ const takeoversMax = 6;
 const identity = 'lockwarden-probe';
 const leases = '/apis/coordination.k8s.io/v1';
 const query = { dryRun: 'All', fieldManager: identity };
-const working = { webhook: 'called', isSuspended: false, standsInFor: () => false } as const;
 
 /** Takeovers of live Leases, and creations with a renew time in the past, which need no lock to exist. @throws KubeError */
 export async function chooseProbes(
@@ -49,7 +50,8 @@ export async function chooseProbes(
     if (effective === null || byPolicies.has(effective)) return;
     const state = readLock('Lease', object);
     const isLive = expiryOf(state, null, secondOf(nowMs), effective.settings.toleranceMs).verdict === 'live';
-    if (isLive && protectionStateOf(working, lock, effective, state) === 'Enforcing')
+    const memory = afterStored(emptyMemory, state, monotonicMs(0), false);
+    if (isLive && refusesTakeovers({ lock, memory, now: secondOf(nowMs) }, effective))
       byPolicies.set(effective, takeover(lock, nowMs));
   });
   await caveatIfDenied('', listed);
@@ -59,6 +61,10 @@ export async function chooseProbes(
   const namespaces = new Set(['default', ...closed.flatMap(({ namespaces }) => namespaces.slice(0, 1))]);
   const creations = [...namespaces].map((namespace) => staleCreation(namespace, store));
   return [...[...byPolicies.values()].slice(0, takeoversMax), ...creations];
+}
+
+function refusesTakeovers(target: Target, { settings }: Effective): boolean {
+  return protectionWhileCalled(target, settings).gaps.every(({ ways }) => !ways.includes('Take'));
 }
 
 function takeover(lock: LockRef, nowMs: number): Probe {
@@ -79,8 +85,9 @@ function staleCreation(namespace: string, store: PolicyStore): Probe {
   };
   const path = `${leases}/namespaces/${namespace}/leases`;
   const effective = store.resolve(lock);
-  const isEnforced = protectionStateOf(working, lock, effective, null) === 'Enforcing';
-  const isViolation = isEnforced && effective?.settings.enforcement.StaleRenewTime !== 'Audit';
+  const isEnforced =
+    effective !== null && refusesTakeovers({ lock, memory: emptyMemory, now: null }, effective);
+  const isViolation = isEnforced && effective.settings.enforcement.StaleRenewTime !== 'Audit';
   return {
     lock,
     isViolation,

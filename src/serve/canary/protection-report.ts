@@ -1,6 +1,7 @@
 /** The state of protection as this replica sees it. The leader also counts the locks in each state, for the metrics. */
 import { Loop } from '../../api-server/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
+import type { Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
 import type { Stored } from '../../core/stored.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
@@ -8,21 +9,27 @@ import type { Term } from '../../election/term.ts';
 import {
   noLocks,
   protectionOrder,
-  protectionStateOf,
+  dependsOnHolder,
+  protectionOf,
+  protectionWhileDown,
   type Guard,
+  type Protection,
   type ProtectionCounts,
-  type ProtectionState,
+  type ProtectionWhileDown,
 } from '../../judge/protection.ts';
+import type { Target } from '../../judge/thefts.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { guardOf } from '../../stand-in/guard.ts';
 import type { Heartbeat } from '../../stand-in/heartbeat.ts';
 import type { StandInKeeper } from '../../stand-in/keeper.ts';
 import type { Canary } from './canary.ts';
 import type { Context } from '../context.ts';
+import type { Holders } from '../facts/holders.ts';
 import type { WebhookWriter } from '../webhook-writer.ts';
 
 interface Sources {
   readonly store: PolicyStore;
+  readonly holders: Pick<Holders, 'holdingOf'>;
   readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
   readonly heartbeat: Pick<Heartbeat, 'record'> | null;
@@ -31,8 +38,11 @@ interface Sources {
 
 /** LIMIT: gauges are scraped every fifteen seconds or so. */
 const intervalMs = 5_000;
-/** LIMIT: resolving one lock takes about 10 us, so a batch blocks the event loop for only a few milliseconds. */
+/** LIMIT: a lock takes about 20 us, and ten times that when it has a new holder. A batch also ends after `sliceMs`. */
 const batchSize = 500;
+const sliceMs = 5;
+/** LIMIT: a lease that runs out, a holder's pod that is found, or an edit of the configuration causes no count. It shows within a minute. */
+const recountMs = 60_000;
 /** LIMIT: changes of policies wake the count up to ten times a second. It rests this long for each batch, but no longer than usual. */
 const restMsPerBatch = 50;
 
@@ -56,10 +66,27 @@ export class ProtectionReport implements LeaderTask {
     return guardOf(this.#facts());
   }
 
-  stateOf(lock: LockRef, guard: Guard): ProtectionState {
+  /** The protection of a lock now, and while lockwarden is down. */
+  of(
+    lock: LockRef,
+    guard = this.guard,
+  ): { readonly now: Protection; readonly whileDown: ProtectionWhileDown } {
+    const [target, settings] = this.#targetOf(lock, guard);
+    return {
+      now: protectionOf(guard, target, settings),
+      whileDown: protectionWhileDown(guard, target, settings),
+    };
+  }
+
+  #targetOf(lock: LockRef, guard: Guard): [Target, Settings | null] {
     const { memories, clock } = this.#context;
-    const stored = memories.shown(lock, clock.monotonicMs())?.state ?? null;
-    return protectionStateOf(guard, lock, this.#sources.store.effectiveFor(lock), stored);
+    const { store, holders } = this.#sources;
+    const settings = store.effectiveFor(lock)?.settings ?? null;
+    const needsHolder =
+      settings !== null && [settings, guard.standInFor(lock) ?? settings].some(dependsOnHolder);
+    const holder = needsHolder ? (holders.holdingOf(lock)?.requester ?? null) : null;
+    const now = memories.serverTimeAt(clock.monotonicMs());
+    return [{ lock, memory: memories.memoryOf(lock), now, holder }, settings];
   }
 
   /** Renewals change no state, so they cause no count. */
@@ -92,29 +119,35 @@ export class ProtectionReport implements LeaderTask {
 
   #facts() {
     const { controls, serverTime } = this.#context;
-    const { webhookWriter, standInKeeper, heartbeat, canary } = this.#sources;
+    const { webhookWriter, standInKeeper, heartbeat, canary, store } = this.#sources;
     return {
       configuration: webhookWriter.configuration,
       heartbeat: heartbeat?.record ?? null,
       isProven: canary.isProven,
       isSuspended: controls.suspension !== null,
       standIn: standInKeeper.activeScope,
+      store,
       nowMs: serverTime.estimateMs,
     };
   }
 
   async #count(signal: AbortSignal): Promise<number> {
-    const { memories, sleep } = this.#context;
+    const { memories, clock, sleep } = this.#context;
     const { guard } = this;
     // The stand-in matters only while the webhook is not called, and may wake at any time then.
-    const inputs = guard.webhook === 'called' ? `${guard.isSuspended} ${this.#sources.store.version}` : null;
+    const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
+    const inputs =
+      guard.webhook === 'called' ? `${guard.isSuspended} ${this.#sources.store.version} ${period}` : null;
     if (inputs !== null && inputs === this.#counted) return intervalMs;
     this.#counted = inputs;
     const counts = noLocks();
     const locks = [...memories.locks()];
+    let sliceEndsAt = clock.monotonicMs() + sliceMs;
     for (const [index, lock] of locks.entries()) {
-      counts[this.stateOf(lock, guard)] += 1;
-      if ((index + 1) % batchSize === 0) await sleep(0, signal);
+      counts[protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
+      if ((index + 1) % batchSize !== 0 && clock.monotonicMs() < sliceEndsAt) continue;
+      await sleep(0, signal);
+      sliceEndsAt = clock.monotonicMs() + sliceMs;
     }
     this.#counts = counts;
     const restMs = Math.min(restMsPerBatch * Math.floor(locks.length / batchSize), intervalMs);

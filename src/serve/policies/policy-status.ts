@@ -7,18 +7,18 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isKind, isUnanswered } from '../../api-server/errors.ts';
+import { describeGap, type Gap } from '../../judge/gaps.ts';
 import { describeCounts, noLocks, protectionOrder, type Guard } from '../../judge/protection.ts';
 import { objectAt } from '../../locks/json.ts';
 import { secondTime } from '../../api-server/times.ts';
-import { protectionOf } from '../../stand-in/protection.ts';
-import type { LockRef } from '../../core/lock.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
 import { messageOf } from '../../errors.ts';
 import type { Failover } from '../../failover/failover.ts';
 import { restricts, type Comeback } from '../../lint/lock-out.ts';
 import { clusterLockPolicy, type PolicyStatus } from '../../policy/api.ts';
 import type { Conflict, Effective } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import { statusOf, statusPath, type StatusFacts } from '../../policy/status.ts';
+import { statusOf, statusPath, type HolderOutlooks, type StatusFacts } from '../../policy/status.ts';
 import type { StoredPolicy } from '../../policy/store.ts';
 import { generationAt } from '../../policy/stored-object.ts';
 import type { Context } from '../context.ts';
@@ -33,7 +33,7 @@ interface Sources {
   readonly leadership: Pick<Leadership, 'leads'>;
   readonly failover: Pick<Failover, 'outlook'>;
   readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
-  readonly protection: Pick<ProtectionReport, 'guard' | 'stateOf'>;
+  readonly protection: Pick<ProtectionReport, 'guard' | 'of'>;
   readonly checks?: Pick<PolicyChecks, 'beginPass' | 'mistakesIn' | 'missingAccountsOf'>;
 }
 
@@ -43,7 +43,10 @@ class Coverage {
   readonly protection = noLocks();
   readonly conflicts = new Map<string, Conflict>();
   readonly whileDown: Record<string, number> = {};
-  readonly ifHoldersDied: Record<string, number> = {};
+  /** For each cause, the first lock that has such a gap, now and while lockwarden is down. */
+  readonly gaps = new Map<Gap['cause'], [string, Gap]>();
+  readonly gapsWhileDown = new Map<Gap['cause'], [string, Gap]>();
+  readonly ifHoldersDied = new Map<string, HolderOutlooks>();
   readonly refusedHolders: string[] = [];
   unknownHolders = 0;
 }
@@ -136,20 +139,27 @@ export class PolicyStatusWriter {
     coverages: Map<string, Coverage>,
     comebackOf: (lock: LockRef, effective: Effective) => Comeback | null,
   ): void {
-    const { policies, failover, standInKeeper } = this.#sources;
+    const { policies, failover, protection } = this.#sources;
     const effective = policies.store.effectiveFor(lock);
     if (effective === null || effective.policies.length === 0) return;
     const comeback = comebackOf(lock, effective);
-    const whileDown = protectionOf(lock, effective, standInKeeper.activeScope, guard);
-    const state = this.#sources.protection.stateOf(lock, guard);
+    const { now, whileDown } = protection.of(lock, guard);
     const outlook = failover.outlook(lock);
     for (const ref of effective.policies) {
       const coverage = coverages.get(describePolicy(ref)) ?? new Coverage();
       coverages.set(describePolicy(ref), coverage);
       coverage.locksMatched += 1;
-      coverage.protection[state] += 1;
-      increment(coverage.whileDown, whileDown);
-      if (outlook !== null) increment(coverage.ifHoldersDied, `${outlook.action}: ${outlook.why}`);
+      coverage.protection[now.state] += 1;
+      coverage.whileDown[whileDown.by] = (coverage.whileDown[whileDown.by] ?? 0) + 1;
+      for (const gap of now.gaps) keepExample(coverage.gaps, lock, gap);
+      if (whileDown.gap !== null) keepExample(coverage.gapsWhileDown, lock, whileDown.gap);
+      if (outlook !== null) {
+        const key = `${outlook.action} ${outlook.why}`;
+        coverage.ifHoldersDied.set(key, {
+          ...outlook,
+          locks: (coverage.ifHoldersDied.get(key)?.locks ?? 0) + 1,
+        });
+      }
       if (comeback?.kind === 'unknown') coverage.unknownHolders += 1;
       if (comeback?.kind === 'refused' && comeback.policy === describePolicy(ref))
         coverage.refusedHolders.push(comeback.why);
@@ -204,16 +214,22 @@ export class PolicyStatusWriter {
   }
 
   #status(policy: StoredPolicy, coverage: Coverage, rejections: number, before: PolicyStatus): PolicyStatus {
-    const { locksMatched, whileDown, ifHoldersDied } = coverage;
+    const { locksMatched, whileDown } = coverage;
+    const ifHoldersDied = [...coverage.ifHoldersDied.values()];
     const conflicts = [...coverage.conflicts.values()];
     const isTooLarge =
       this.#sources.standInKeeper.activeScope?.leftOut.includes(policy.ref.namespace) ?? false;
     const facts = { policy, locksMatched, rejections, conflicts, whileDown, isTooLarge, ifHoldersDied };
     const states = protectionOrder.filter((state) => coverage.protection[state] > 0);
-    const protection = { states, counts: describeCounts(coverage.protection) };
+    const protection = {
+      states,
+      counts: describeCounts(coverage.protection),
+      gaps: describeExamples(coverage.gaps),
+    };
+    const gapsWhileDown = describeExamples(coverage.gapsWhileDown);
     const isSuspended = this.#context.controls.suspension !== null;
     return statusOf(
-      { ...facts, ...this.#checked(policy, coverage), protection, isSuspended },
+      { ...facts, ...this.#checked(policy, coverage), protection, gapsWhileDown, isSuspended },
       before,
       secondTime(this.#context.serverTime.estimateMs),
     );
@@ -249,6 +265,16 @@ function hasUnsavedVersion(
   return faults.length > 0 ? inForce.generation > saved : leads && inForce.generation !== saved;
 }
 
-function increment(counts: Record<string, number>, key: string): void {
-  counts[key] = (counts[key] ?? 0) + 1;
+/** Keeps the lock that sorts first, so that a status does not change with the order of renewals. */
+function keepExample(examples: Coverage['gaps'], lock: LockRef, gap: Gap): void {
+  const name = describeLock(lock);
+  if (name <= (examples.get(gap.cause)?.[0] ?? name)) examples.set(gap.cause, [name, gap]);
+}
+
+function describeExamples(examples: Coverage['gaps']): readonly string[] {
+  const clauses = [...examples.values()].map(([lock, gap]) => {
+    const { thief, why, remedy } = describeGap(gap);
+    return `${lock}: ${thief}, because ${why} (${remedy})`;
+  });
+  return clauses.sort();
 }

@@ -40,7 +40,7 @@ describe('explain', () => {
     ['\nFences: lockfence/team/operator (Deny).\n', { fences }],
     ['\nFences: lockfence/team/operator (Deny).\n', { fences, namespace: 'kube-system' }],
     ['Fences: not known', { fences: null }],
-    ['While lockwarden is down: Switch, the API server refuses', {}],
+    ['While lockwarden is down: Switch, the stand-in refuses', {}],
     ['While lockwarden is down: Closed, a policy fails closed', { whileDown: 'Closed' }],
     ['While lockwarden is down: Nothing, whoever may', { whileDown: 'Nothing' }],
     ['While lockwarden is down: Unknown.', { whileDown: 'Unknown' }],

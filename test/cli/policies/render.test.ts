@@ -3,7 +3,7 @@ import { parseAllDocuments } from 'yaml';
 import { render, type RenderOptions } from '../../../src/cli/policies/render.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { inertObjects, standInObjects } from '../../../src/stand-in/policies.ts';
-import { standInScope } from '../../../src/stand-in/terms.ts';
+import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
 import { folder, policy, put } from '../../policy-tests/suites.ts';
 import { testIo, type Output } from '../support/io.ts';
 

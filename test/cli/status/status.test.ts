@@ -2,7 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { pathOf } from '../../../src/cel/admission-paths.ts';
 import { suspensionPlace } from '../../../src/judge/suspension.ts';
-import { inertObjects } from '../../../src/stand-in/policies.ts';
+import { PolicyStore } from '../../../src/policy/store.ts';
+import { standInObjects } from '../../../src/stand-in/policies.ts';
+import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
 import { status, type StatusOptions } from '../../../src/cli/status/status.ts';
 import type { ClusterStatus } from '../../../src/inspect/status/report.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
@@ -25,13 +27,24 @@ let objects: Cluster['objects'];
 const { kubeconfig } = clusterPerTest((started) => {
   cluster = started;
   objects = cluster.objects.set(own, {}).set(heartbeat, proof(2));
-  objects.set(configuration, { webhooks: [{ name: 'leases', clientConfig: { url: 'https://localhost' } }] });
+  objects.set(configuration, {
+    webhooks: [
+      { name: 'leases', clientConfig: { url: 'https://localhost' }, rules: [{ resources: ['leases'] }] },
+    ],
+  });
 });
 
 /** The guard Lease, renewed so many seconds ago. */
 function proof(agoSeconds: number, holderIdentity = 'replica-a'): JsonObject {
   const renewTime = new Date(t0 - agoSeconds * 1_000).toISOString().replace('Z', '000Z');
   return { spec: { holderIdentity, leaseDurationSeconds: 10, renewTime, leaseTransitions: 0 } };
+}
+
+function installStandIn(): void {
+  const ownNamespace = 'lockwarden-system';
+  const scope = standInScope(new PolicyStore(ownNamespace), ownNamespace);
+  for (const object of standInObjects({ scope, ownNamespace, username: 'lockwarden' }))
+    objects.set(pathOf(object), object);
 }
 
 /** `meanwhile` runs whenever the command waits. */
@@ -119,7 +132,7 @@ describe('lockwarden status', () => {
     [2, 'Ready'],
     [11, 'Awake'],
   ])('uses the last proof for the switch: after %i s it is %s', async (agoSeconds, state) => {
-    for (const object of inertObjects) objects.set(pathOf(object), { ...object, spec: { validations: [] } });
+    installStandIn();
     objects.delete(configuration);
     objects.set(heartbeat, proof(agoSeconds));
     expect(await data()).toMatchObject({ protected: false, switch: state });

@@ -118,7 +118,7 @@ describe('lockwarden ui', () => {
   it('says at the top of each page that nothing protects the locks', async () => {
     for (const path of ['/', '/lease/team/orders'])
       expect((await get(path)).body).toMatch(
-        /<main>\n<section id="protection".*Not protected.*A theft meets: nothing for 1000/,
+        /<main>\n<section id="protection".*Not protected.*1000 not protected/,
       );
   });
 

@@ -5,7 +5,7 @@ import { ownName } from '../../../src/api-server/own-user.ts';
 import { collectionOf, isPolicy, pathOf } from '../../../src/cel/admission-paths.ts';
 import { heartbeatLeaseName, standInObjects } from '../../../src/stand-in/policies.ts';
 import type { StandInScope } from '../../../src/stand-in/scope.ts';
-import { standInScope } from '../../../src/stand-in/terms.ts';
+import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { microTime, Namespace } from '../../api-server/support/cluster.ts';
 import { ownNamespace } from './requests.ts';

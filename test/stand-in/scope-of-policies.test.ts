@@ -1,23 +1,19 @@
 /** Which locks the switch covers, and on which terms. */
 import { describe, expect, it } from 'vitest';
-import { protectionOf } from '../../src/stand-in/protection.ts';
-import { standsInFor, type StandInScope, type Terms } from '../../src/stand-in/scope.ts';
-import { standInScope } from '../../src/stand-in/terms.ts';
-import type { LockRef } from '../../src/core/lock.ts';
+import { installedScope, refusingObjects } from '../../src/stand-in/installed.ts';
+import { standInNames, standInObjects } from '../../src/stand-in/policies.ts';
+import { nameOf } from '../../src/cel/admission-paths.ts';
+import { objectAt } from '../../src/locks/json.ts';
+import { standInSettingsFor, type StandInScope, type Coverage } from '../../src/stand-in/scope.ts';
+import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
 import type { Reason } from '../../src/core/reasons.ts';
 import type { LockPolicySpec } from '../../src/policy/api.ts';
 import type { Policy } from '../../src/policy/policy.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from '../policy/policies.ts';
 
 const unguarded = ['kube-node-lease', 'kube-public', 'kube-system', ownNamespace, 'longhorn-system'];
-const defaults: Terms = {
-  toleranceMs: 1_000,
-  names: null,
-  excludeNames: [],
-  exempt: { usernames: [], groups: [] },
-  shortening: true,
-  stamps: true,
-};
+const usual = { toleranceMs: 1_000, exempt: { usernames: [], groups: [] }, shortening: true, stamps: true };
+const defaults: Coverage = { ...usual, names: null, excludeNames: [] };
 const deny = { enforcement: 'Deny' } as const;
 const audit = { enforcement: 'Audit' } as const;
 const auditAll = cluster('audit', audit);
@@ -27,7 +23,7 @@ const named = (names: string[], spec: LockPolicySpec) => team({ ...spec, match: 
 
 describe('the scope of the switch', () => {
   it('covers all but the system’s namespaces and the built-in exceptions', () => {
-    const classes = [{ terms: { ...defaults, excludeNames: ['istio-*'] }, namespaces: ['istio-system'] }];
+    const classes = [{ coverage: { ...defaults, excludeNames: ['istio-*'] }, namespaces: ['istio-system'] }];
     const forOwn = cluster('p', { ...deny, match: { namespaces: [ownNamespace] } });
     for (const scope of [scopeWith(), scopeWith(cluster('p', deny)), scopeWith(forOwn)])
       expect(scope).toEqual({ unguarded, others: defaults, classes, leftOut: [] });
@@ -40,7 +36,7 @@ describe('the scope of the switch', () => {
 
   it('covers only namespaces that refuse takeovers', () => {
     const nothing = { unguarded, others: null, classes: [], leftOut: [] };
-    const classes = [{ terms: defaults, namespaces: ['team'] }];
+    const classes = [{ coverage: defaults, namespaces: ['team'] }];
     expect(scopeWith(team(audit))).toMatchObject({ unguarded: [...unguarded, 'team'], others: defaults });
     expect(scopeWith(cluster('p', { enforcement: 'Warn' }))).toEqual(nothing);
     expect(scopeWith(auditAll, team(deny))).toEqual({ ...nothing, classes });
@@ -56,8 +52,8 @@ describe('the scope of the switch', () => {
   it('covers a system namespace that a policy names', () => {
     const naming = cluster('p', { ...deny, match: { namespaces: ['kube-system'] } });
     for (const scope of [scopeWith(naming), scopeWith(auditAll, naming)]) {
-      expect(scope.classes).toContainEqual({ terms: defaults, namespaces: ['kube-system'] });
-      expect(standsInFor(scope, { ...lock, namespace: 'kube-system' })).toBe(true);
+      expect(scope.classes).toContainEqual({ coverage: defaults, namespaces: ['kube-system'] });
+      expect(standInSettingsFor(scope, { ...lock, namespace: 'kube-system' })).not.toBeNull();
     }
   });
 
@@ -65,7 +61,7 @@ describe('the scope of the switch', () => {
     const store = storeWith(cluster('p', { match: { namespaces: ['b', 'a'] }, tolerance: '5s' }));
     expect(standInScope(store, ownNamespace)).toEqual(scopeWith());
     for (const name of ['b', 'a', 'c']) store.putNamespace(name, {});
-    const group = { terms: { ...defaults, toleranceMs: 5_000 }, namespaces: ['a', 'b'] };
+    const group = { coverage: { ...defaults, toleranceMs: 5_000 }, namespaces: ['a', 'b'] };
     expect(standInScope(store, ownNamespace).classes).toEqual([...scopeWith().classes, group]);
   });
 });
@@ -75,19 +71,8 @@ describe('the terms of a namespace', () => {
   const denyMost = team({ ...deny, match: { excludeNames: ['legacy', 'old-*'] } });
   const lenient = { ...audit, tolerance: '10s', exempt: { users: ['x'] } };
 
-  it.each<[string, Policy[], Partial<Terms>]>([
+  it.each<[string, Policy[], Partial<Coverage>]>([
     ['have its tolerance', [team({ tolerance: '4s' })], { toleranceMs: 4_000 }],
-    ['have the longest tolerance of any lock', [named(['a'], { tolerance: '7s' })], { toleranceMs: 7_000 }],
-    [
-      'consider each name of a policy',
-      [named(['a*', 'b*'], { tolerance: '5s' }), named(['a*'], { tolerance: '1s' })],
-      { toleranceMs: 5_000 },
-    ],
-    [
-      'have the exemptions of all locks',
-      [team({ exempt: { groups: ['sre'], users: ['z'] } }), named(['orders'], { exempt: { users: ['a'] } })],
-      { exempt: { usernames: ['a', 'z'], groups: ['sre'] } },
-    ],
     ['exclude and ignore audited locks', [named(['c', 'b-*'], lenient)], { excludeNames: ['b-*', 'c'] }],
     [
       'include only the locks that a policy guards',
@@ -98,7 +83,10 @@ describe('the terms of a namespace', () => {
     [
       'include it if another policy guards it',
       [auditAll, denyMost, named(['legacy'], { ...deny, tolerance: '3s' })],
-      { toleranceMs: 3_000, excludeNames: ['old-*'] },
+      {
+        excludeNames: ['old-*'],
+        overrides: [{ names: ['legacy'], settings: { ...usual, toleranceMs: 3_000 } }],
+      },
     ],
     ['ignore other kinds of lock', [team({ ...audit, match: { names: ['a'], kinds: ['ConfigMap'] } })], {}],
     ['follow ForeignRelease', [warningOf('ForeignRelease')], { shortening: false }],
@@ -108,25 +96,58 @@ describe('the terms of a namespace', () => {
     const scope = scopeWith(...policies);
     const own = scope.classes.find(({ namespaces }) => namespaces.includes('team'));
     expect(scope.unguarded).not.toContain('team');
-    expect(own?.terms ?? scope.others).toEqual({ ...defaults, ...expected });
+    expect(own?.coverage ?? scope.others).toEqual({ ...defaults, ...expected });
   });
 });
 
-it.each<[string, Partial<LockRef>, LockPolicySpec]>([
-  ['Switch', {}, {}],
-  ['Switch', {}, { match: { names: ['a*'] }, enforcement: 'Warn' }],
-  ['Nothing', {}, { match: { names: ['o*'] }, enforcement: 'Warn' }],
-  ['Nothing', {}, audit],
-  ['Nothing', { kind: 'ConfigMap' }, {}],
-  ['Nothing', { namespace: 'kube-system' }, {}],
-  ['Nothing', { namespace: 'istio-system', name: 'istio-leader' }, {}],
-  ['Nothing', { name: 'istio-leader' }, {}],
-  ['Switch', { name: 'istio-operator-lock' }, {}],
-  ['Closed', {}, { failurePolicy: 'Fail' }],
-  ['Closed', { kind: 'ConfigMap' }, { failurePolicy: 'Fail' }],
-])('while lockwarden is down, %s protects the lock %j under the policy %j', (expected, other, spec) => {
-  const ref = { ...lock, ...other };
-  const effective = storeWith(team(spec)).effectiveFor(ref);
-  expect(protectionOf(ref, effective, scopeWith(team(spec)))).toBe(expected);
-  expect(protectionOf(ref, effective, null)).toBe(expected === 'Switch' ? 'Nothing' : expected);
+const installed = (scope: StandInScope) =>
+  standInObjects({ scope, ownNamespace, username: 'lockwarden' }).filter(
+    (each) => nameOf(each) === standInNames.locks,
+  );
+
+describe('the settings of one lock', () => {
+  const oncall = { exempt: { users: ['oncall', 'o\'brien \\ 1: "x"'] } };
+  const names = ['a', 'ab', 'a.b', 'abc', 'b', 'bc', 'c', 'other'];
+
+  it.each<[string, Policy[]]>([
+    ['an exemption for one name', [named(['a'], oncall), named(['b'], {})]],
+    ['a tolerance for a pattern', [named(['a*', 'a.b'], { tolerance: '10s' })]],
+    ['a stricter lock in a mild namespace', [team(oncall), named(['b*'], { exempt: {} })]],
+    [
+      'usual settings inside a mild pattern',
+      [named(['a*'], { tolerance: '5s' }), named(['ab*'], { tolerance: '1s' })],
+    ],
+    ['a name that a mild policy excludes', [team({ ...oncall, match: { excludeNames: ['c'] } })]],
+    ['patterns alone', [auditAll, named(['a*'], { ...deny, ...oncall }), named(['b*', 'c'], deny)]],
+  ])('are those of its policies, also when read back: %s', (_, policies) => {
+    const [store, scope] = [storeWith(...policies), scopeWith(...policies)];
+    for (const name of names) {
+      const { toleranceMs, exempt, enforcement } = store.effectiveFor({ ...lock, name })!.settings;
+      const sorted = { ...exempt, usernames: exempt.usernames.toSorted() };
+      const expected =
+        enforcement.PrematureTakeover === 'Deny' ? { ...usual, toleranceMs, exempt: sorted } : null;
+      expect(standInSettingsFor(scope, { ...lock, name }), name).toEqual(expected);
+      expect(standInSettingsFor(installedScope(installed(scope))!, { ...lock, name }), name).toEqual(
+        expected,
+      );
+    }
+  });
+
+  it('are never stricter than its policies if it matches two patterns that cross', () => {
+    const scope = scopeWith(
+      named(['a*'], { tolerance: '5s' }),
+      named(['*c'], { exempt: { users: ['oncall'] } }),
+    );
+    const expected = { toleranceMs: 5_000, exempt: { usernames: ['oncall'] } };
+    expect(standInSettingsFor(scope, { ...lock, name: 'abc' })).toMatchObject(expected);
+    expect(standInSettingsFor(scope, { ...lock, name: 'b' })).toEqual(usual);
+  });
+});
+
+it('reads no scope from objects that refuse nothing', () => {
+  const [policy = {}, binding = {}] = installed(scopeWith());
+  const warning = { ...binding, spec: { ...objectAt(binding, 'spec'), validationActions: ['Warn'] } };
+  expect(installedScope([policy, binding])).not.toBeNull();
+  for (const objects of [refusingObjects, [policy, null], [null, binding], [policy, warning]])
+    expect(installedScope(objects)).toBeNull();
 });

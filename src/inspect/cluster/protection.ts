@@ -1,0 +1,41 @@
+/** Asks `protectionOf` about the locks that a command has listed. */
+import { nullIf } from '../../api-server/errors.ts';
+import { requesterOf } from '../../api-server/holder-requester.ts';
+import { resolvePod } from '../../core/holder-pod.ts';
+import { emptyMemory } from '../../core/lock-memory.ts';
+import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
+import { secondOf } from '../../core/time.ts';
+import { dependsOnHolder, protectionOf, type Protection } from '../../judge/protection.ts';
+import type { ClusterView } from '../locks/cluster-view.ts';
+import { readGuard, type GuardReading } from './guard.ts';
+
+export type LocksInView = Pick<ClusterView, 'store' | 'locks'>;
+
+/** LIMIT: each is one request. For further locks, any exempt ServiceAccount of the namespace counts as the holder's. */
+const lookupsMax = 100;
+
+/** `readGuard`, with the ServiceAccounts of the holders whose policies exempt one. @throws KubeError */
+export async function readProtection(view: LocksInView & Pick<ClusterView, 'scope'>): Promise<GuardReading> {
+  const { client, ownNamespace } = view.scope;
+  const holders = new Map<string, Requester | null>();
+  for (const history of [...view.locks.all()]) {
+    const { lock, record } = history;
+    const settings = view.store.effectiveFor(lock)?.settings;
+    if (record?.holder == null || settings === undefined || !dependsOnHolder(settings)) continue;
+    const pod = resolvePod(lock, record.holder, history.holderPod());
+    if (pod !== null && holders.size < lookupsMax)
+      holders.set(describeLock(lock), await requesterOf(client, pod).catch(nullIf('forbidden')));
+  }
+  return { ...(await readGuard(client, ownNamespace, view.store)), holders };
+}
+
+/** The protection of a listed lock. Pure. */
+export function protectionIn(
+  { guard, nowMs, holders }: GuardReading,
+  { store, locks }: LocksInView,
+  lock: LockRef,
+): Protection {
+  const memory = locks.get(lock)?.memory ?? emptyMemory;
+  const target = { lock, memory, now: secondOf(nowMs), holder: holders?.get(describeLock(lock)) ?? null };
+  return protectionOf(guard, target, store.effectiveFor(lock)?.settings ?? null);
+}

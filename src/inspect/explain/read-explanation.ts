@@ -1,0 +1,78 @@
+/** Reads what `explain` reports from a cluster. */
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import type { ProcessState } from '../../core/process.ts';
+import type { Settings } from '../../core/settings.ts';
+import { protectionOf, protectionWhileDown, thiefOf } from '../../judge/protection.ts';
+import type { Target } from '../../judge/thefts.ts';
+import { readGuard, type GuardReading } from '../cluster/guard.ts';
+import { readFences, readObject } from '../cluster/installation.ts';
+import { findLock, type FoundLock } from '../cluster/one-lock.ts';
+import { requirePolicies } from '../cluster/policies.ts';
+import type { ClusterScope } from '../cluster/read.ts';
+import { faultsOf, holdingOf } from './cluster-faults.ts';
+import { hindrancesOf } from './early-release.ts';
+import { explanationOf, type Explanation, type Subject } from './explanation.ts';
+
+/** @throws KubeError */
+export async function readExplanation(scope: ClusterScope, lock: LockRef): Promise<Explanation> {
+  const { client, clock, ownNamespace } = scope;
+  const [{ store, conditions }, found, allFences] = await Promise.all([
+    requirePolicies(client, lock.namespace, ownNamespace),
+    findLock(scope, lock),
+    readFences(client),
+  ]);
+  const [reading, holding, holderProcess] = await Promise.all([
+    readGuard(client, ownNamespace, store),
+    holdingOf(client, lock, found),
+    processForReplicas(scope, found),
+  ]);
+  const fences = allFences === null ? null : (allFences.get(describeLock(lock)) ?? []);
+  const effective = store.effectiveFor(lock);
+  const isSuspended = reading.suspension !== null;
+  const known = { client, clock, ownNamespace, found, effective, conditions, isSuspended };
+  const target = {
+    lock,
+    memory: found.memory,
+    now: found.now,
+    holder: holding?.requester ?? null,
+    holderProcess,
+  };
+  return explanationOf({
+    ...found,
+    lock,
+    effective,
+    fences,
+    faults: await faultsOf(client, lock, { ...known, store, hasFences: (fences?.length ?? 0) > 0 }),
+    ...(await hindrancesOf(lock, known)),
+    ...claimsOf(reading, target, effective?.settings ?? null, found.caveat === null),
+  });
+}
+
+/** A replica may read pods. If this user may not, the holder's pod is taken to run. */
+async function processForReplicas({ client }: ClusterScope, found: FoundLock): Promise<ProcessState> {
+  const { holderPod: pod, holderProcess } = found;
+  if (pod === null || holderProcess !== 'unknown') return pod === null ? 'running' : holderProcess;
+  const read = await readObject(
+    client,
+    `/api/v1/namespaces/${pod.namespace}/pods/${encodeURIComponent(pod.name)}`,
+  );
+  return read.kind === 'refused' ? 'running' : 'unknown';
+}
+
+function claimsOf(
+  { guard, standIn, doubt }: GuardReading,
+  target: Target,
+  settings: Settings | null,
+  hasFacts: boolean,
+): Pick<Subject, 'protection' | 'whileDown' | 'gapWhileDown' | 'thief'> {
+  const protection = protectionOf(guard, target, settings);
+  const { by, gap } = protectionWhileDown(guard, target, settings);
+  // `Unknown` is reported only if the answer depends on something that could not be read.
+  const isDownKnown = standIn !== 'Unknown' || target.lock.kind !== 'Lease' || gap?.cause !== 'NoStandIn';
+  const isKnown = doubt === null && (hasFacts || protection.gaps[0]?.cause !== 'HolderUnknown');
+  return {
+    ...(isKnown && { protection }),
+    ...(isDownKnown ? { whileDown: by, gapWhileDown: gap } : { whileDown: 'Unknown' }),
+    ...(settings && { thief: thiefOf(target, settings) }),
+  };
+}
