@@ -15,6 +15,7 @@ import { isObject, objectAt, textAt } from '../locks/json.ts';
 import { jsonLines } from './json-lines.ts';
 import { listPages, presentVersion } from './list.ts';
 import type { Logger, MonotonicClock, Sleep } from './ports.ts';
+import { hasMissedNothing } from './quiet.ts';
 import {
   acceptFor,
   isOlder,
@@ -43,7 +44,7 @@ export interface WatchSink {
   deleted(object: WatchedObject): void;
   /** A list no longer has the object (or has another of its name): deleted at some time, in an unknown state. */
   deletedUnseen(object: VanishedObject): void;
-  /** The watch is connected or reconnected. After an idle timeout, this is called only once an event arrives. */
+  /** The watch is connected or reconnected. After an idle timeout, only an event or a list without news proves that. */
   connected(): void;
   /** The watch or list failed; the next attempt comes in `retryInMs`. Called for each failed attempt. */
   disconnected(error: KubeError, retryInMs: number): void;
@@ -70,7 +71,7 @@ export interface WatchOptions {
   readonly logger: Logger;
   readonly sleep: Sleep;
   readonly backoff?: BackoffOptions;
-  /** Silence after which a connection counts as dead. */
+  /** Silence after which a connection counts as dead, unless a list shows that there was nothing to send. */
   readonly idleMs?: number;
   readonly random?: () => number;
 }
@@ -100,6 +101,8 @@ const watchSecondsMin = 300;
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/storage/cacher/cacher.go (defaultBookmarkFrequency)
  */
 const idleMsDefault = 150_000;
+/** LIMIT: where bookmarks arrive, this part of the idle time never passes. The rest, 30 s by default, is enough for a long list. */
+const quietShare = 0.8;
 /** LIMIT: a watch that lived for ten seconds was healthy; one that ends sooner without an event is a failing server. */
 const stableMs = 10_000;
 /** LIMIT: the API server starts a watch's timeout shortly before its response arrives here. */
@@ -283,31 +286,60 @@ export class Watch {
   async #readEvents(stream: KubeStream): Promise<void> {
     const over = new AbortController();
     const silent = this.#closeWhenSilent(stream, over.signal);
+    const quiet = this.#closeWhenQuiet(stream, over.signal);
     try {
       for await (const value of jsonLines(stream.chunks, answerBytesMax)) this.#take(value);
     } catch (error) {
       over.abort();
+      if (await quiet) return;
       if (!(await silent)) throw error;
       this.#isSilent = true;
       throw new KubeError('timeout', `the watch was silent for ${this.#idleMs} ms`, { cause: error });
     } finally {
       over.abort();
       stream.close();
-      await silent;
+      await Promise.all([silent, quiet]);
     }
   }
 
   /** Resolves with whether it had to close the stream. */
   async #closeWhenSilent(stream: KubeStream, over: AbortSignal): Promise<boolean> {
-    for (;;) {
-      const heardAt = Math.max(this.#status.connectedSince ?? 0, this.#status.lastEventAt ?? 0);
-      const leftMs = heardAt + this.#idleMs - this.#clock.monotonicMs();
-      if (leftMs <= 0) break;
-      await this.#sleep(leftMs, over);
-      if (over.aborted) return false;
-    }
+    if (!(await this.#untilIdle(this.#idleMs, over))) return false;
     stream.close();
     return true;
+  }
+
+  /** Closes a stream that had nothing to send, and resolves to true. It is replaced, because it may have died unnoticed. */
+  async #closeWhenQuiet(stream: KubeStream, over: AbortSignal): Promise<boolean> {
+    const quietMs = this.#idleMs * quietShare;
+    while (await this.#untilIdle(quietMs, over)) {
+      // After a pause of this process, the idle timeout may be due as well.
+      if (this.#silentMs >= this.#idleMs) return false;
+      const progress = { version: this.#version, tracked: this.#tracked.size };
+      if (await hasMissedNothing(this.#client, this.#resource, progress, over)) {
+        this.#isSilent = false;
+        stream.close();
+        return true;
+      }
+      // Meanwhile the missed event arrives, or the idle timeout ends the watch.
+      await this.#sleep(quietMs, over);
+    }
+    return false;
+  }
+
+  /** Resolves to true once nothing has arrived for `ms`, and to false if the watch is over before. */
+  async #untilIdle(ms: number, over: AbortSignal): Promise<boolean> {
+    while (!over.aborted) {
+      const leftMs = ms - this.#silentMs;
+      if (leftMs <= 0) return true;
+      await this.#sleep(leftMs, over);
+    }
+    return false;
+  }
+
+  get #silentMs(): number {
+    const { connectedSince, lastEventAt } = this.#status;
+    return this.#clock.monotonicMs() - Math.max(connectedSince ?? 0, lastEventAt ?? 0);
   }
 
   #take(value: unknown): void {

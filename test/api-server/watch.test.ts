@@ -60,6 +60,11 @@ async function answerVersionCheck(version: number): Promise<void> {
   asked.reply(200, list(version, [object('any', 1)], 'more'));
 }
 
+async function retried(): Promise<void> {
+  await time.asleep(1, 10_000);
+  time.advance(10_000);
+}
+
 async function watching() {
   const asked = await server.next();
   const query = asked.url.searchParams;
@@ -217,11 +222,6 @@ describe('filter', () => {
 });
 
 describe('interruptions', () => {
-  async function retried(): Promise<void> {
-    await time.asleep(1, 10_000);
-    time.advance(10_000);
-  }
-
   test('an expired version causes a new list, which reports missed deletions', async () => {
     start();
     const { stream } = await listed(10, [object('a', 1), object('b', 2), object('c', 3)]);
@@ -422,11 +422,13 @@ describe('interruptions', () => {
     start();
     const { stream } = await listed(10, []);
     await time.asleep(150_000, 150_000);
-    time.advance(149_000);
+    time.advance(119_000);
     stream.event('BOOKMARK', { metadata: { resourceVersion: '20' } });
     stream.event('ADDED', object('a', 21));
     await sink.until('added ns/a@21');
     time.advance(149_000);
+    // The list that would excuse the silence gets no answer either.
+    await server.next();
     expect(watch.status().phase).toBe('watching');
     await time.asleep(1000, 1000);
     time.advance(1000);
@@ -497,3 +499,62 @@ describe('stop', () =>
     await watch.stop();
     expect(sink.lines).toHaveLength(lines);
   }));
+
+describe('a watch without bookmarks', () => {
+  const known = [object('a', 1), object('b', 2)];
+
+  /** Lets two minutes pass without an event, and takes the list that follows. */
+  async function checked() {
+    await time.asleep(120_000, 120_000);
+    sink.take();
+    time.advance(120_000);
+    return server.next();
+  }
+
+  test('stays connected for as long as lists show that nothing was written', async () => {
+    start();
+    await listed(10, known);
+    for (const version of [10, 500, 900]) {
+      (await checked()).reply(200, list(version, known));
+      expect((await resumed(version)).version).toBe('10');
+      await sink.until('connected');
+      expect(sink.lines).toEqual(['connected']);
+    }
+  });
+
+  test('counts only the objects that pass its filter', async () => {
+    start({ ...leases, passes: (each) => objectAt(each, 'metadata')['name'] === 'a' });
+    await listed(10, known);
+    (await checked()).reply(200, list(10, known));
+    await resumed(10);
+  });
+
+  test.each([
+    ['a write', 200, list(11, [object('a', 1), object('b', 11)])],
+    ['a write on the first of many pages', 200, list(11, [object('a', 11)], 'page-2')],
+    ['a deletion', 200, list(11, [object('a', 1)])],
+    ['a restore of etcd', 200, list(5, known)],
+    ['an error', 500, failure(500, 'InternalError')],
+  ])('is silent if the list shows %s', async (_, status, body) => {
+    start();
+    await listed(10, known);
+    const asked = await checked();
+    asked.reply(status, body);
+    await time.asleep(120_000, 120_000);
+    time.advance(30_000);
+    await sink.until('disconnected timeout');
+  });
+
+  test('is connected again after a silence, once a list shows that it has missed nothing', async () => {
+    start();
+    await listed(10, known);
+    await time.asleep(150_000, 150_000);
+    time.advance(150_000);
+    await sink.until('disconnected timeout');
+    await retried();
+    await resumed(10);
+    (await checked()).reply(200, list(10, known));
+    await resumed(10);
+    await sink.until('connected');
+  });
+});

@@ -1,0 +1,38 @@
+/**
+ * Tells a quiet watch from a dead one. An API server sends no bookmarks for a kind that nobody writes, unless etcd reports its progress,
+ * which by default it does every ten minutes.
+ * SOURCE: https://github.com/kubernetes/kubernetes/issues/75474
+ */
+import type { KubeClient } from './client.ts';
+import { KubeError } from './errors.ts';
+import { listPages } from './list.ts';
+import { isOlder, type WatchedObject, type WatchedResource } from './resource.ts';
+
+/** How far a watch has come: its version, and the number of objects that pass the resource's filter. */
+export interface Progress {
+  readonly version: string;
+  readonly tracked: number;
+}
+
+/** Whether a list shows that a watch has missed nothing. False if the list fails. It stops at the first page with a later write. */
+export async function hasMissedNothing(
+  client: KubeClient,
+  resource: WatchedResource,
+  { version, tracked }: Progress,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const missed = new AbortController();
+  let listed = 0;
+  const compare = (objects: readonly WatchedObject[], listVersion: string): void => {
+    const isRestored = isOlder(listVersion, version);
+    if (isRestored || objects.some((each) => isOlder(version, each.resourceVersion))) missed.abort();
+    listed += objects.filter(({ object }) => resource.passes?.(object) ?? true).length;
+  };
+  try {
+    await listPages(client, resource, compare, AbortSignal.any([signal, missed.signal]));
+  } catch (error) {
+    if (error instanceof KubeError) return false;
+    throw error;
+  }
+  return !missed.signal.aborted && listed === tracked;
+}
