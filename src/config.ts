@@ -51,6 +51,8 @@ export interface ServeConfig {
   readonly generatePolicies: boolean;
   /** Whether the leader maintains the admission policies for LockFences. */
   readonly fences: boolean;
+  /** Whether the canary's webhook entry for Leases has the failure policy `Ignore`. */
+  readonly canaryFailsOpen: boolean;
   /** The election of the replica that manages certificates and registration. Null if this process runs alone. */
   readonly election: ElectionConfig | null;
   /** The name of this replica's pod. */
@@ -76,6 +78,7 @@ export interface ServeOptions {
   readonly standIn?: boolean;
   readonly generatePolicies?: boolean;
   readonly fences?: boolean;
+  readonly canaryFailsOpen?: boolean;
   readonly leaderElect?: boolean;
   readonly leaderElectLeaseDuration?: string;
   readonly leaderElectRenewDeadline?: string;
@@ -112,6 +115,7 @@ export function serveConfigOf(options: ServeOptions): ServeConfig {
     standIn: options.standIn ?? true,
     generatePolicies: options.generatePolicies ?? true,
     fences: options.fences ?? false,
+    canaryFailsOpen: options.canaryFailsOpen ?? false,
     election,
     replicaName: replicaNameOf(options.replicaName ?? hostname()),
     certificates: certificatesOf(options),

@@ -11,6 +11,8 @@ export const configurationName = 'lockwarden';
 export const configurationsPath = `/apis/${apiVersion}/validatingwebhookconfigurations`;
 export const configurationPath = `${configurationsPath}/${configurationName}`;
 export const canaryEntryName = 'canary.lockwarden.dev';
+/** The entry that shows why calls fail, if the canary's own fails open. */
+export const causeEntryName = 'canary-cause.lockwarden.dev';
 
 const flagLabel = 'lockwarden.dev/enforcement-flag';
 
@@ -49,6 +51,8 @@ export interface ConfigurationOptions {
   readonly notLocks: readonly NotALock[];
   /** Whether LockFences are reviewed like policies. */
   readonly reviewsFences?: boolean;
+  /** Whether the canary's entry fails open, so that no entry for Leases fails closed unless a policy asks for it. */
+  readonly canaryFailsOpen?: boolean;
   /** Version of lockwarden, as a label, or none. */
   readonly version?: string;
   /** The value of `--enforcement`, as a label, so that commands can read it. */
@@ -88,7 +92,7 @@ export function desiredConfiguration(options: ConfigurationOptions): WebhookConf
     apiVersion,
     kind: 'ValidatingWebhookConfiguration',
     metadata: { name: configurationName, labels },
-    webhooks: [...forLocks, policiesEntry(options), canaryEntry(options)],
+    webhooks: [...forLocks, policiesEntry(options), ...canaryEntries(options)],
   };
 }
 
@@ -143,9 +147,13 @@ function policiesEntry(options: ConfigurationOptions): JsonObject {
 /**
  * The canary's entry has the same address and CA bundle as the others, so its result holds for them too. It fails closed, because the API
  * server then reports why a call failed. It matches only dry runs on that one Lease.
+ *
+ * Gardener does not hibernate a cluster with a webhook for Leases that fails closed, whatever its selectors. There, the entry that fails
+ * closed is a second one, for dry runs on a ConfigMap.
+ * SOURCE: https://github.com/gardener/gardener/blob/master/pkg/gardenlet/operation/botanist/matchers/matcher.go
  */
-function canaryEntry(options: ConfigurationOptions): JsonObject {
-  return {
+function canaryEntries(options: ConfigurationOptions): readonly JsonObject[] {
+  const entry = {
     name: canaryEntryName,
     ...commonFields(options),
     rules: [{ ...rules.leases, operations: ['UPDATE'] }],
@@ -153,6 +161,12 @@ function canaryEntry(options: ConfigurationOptions): JsonObject {
     namespaceSelector: selectNamespaces('In', [options.ownNamespace]),
     failurePolicy: 'Fail',
   };
+  if (options.canaryFailsOpen !== true) return [entry];
+  const configMaps = { ...ruleFor('', ['configmaps']), operations: ['CREATE'] };
+  return [
+    { ...entry, failurePolicy: 'Ignore' },
+    { ...entry, name: causeEntryName, rules: [configMaps] },
+  ];
 }
 
 function commonFields({ address, caBundle }: ConfigurationOptions): JsonObject {

@@ -200,6 +200,7 @@ export class WebhookWriter implements LeaderTask {
       enforcement: config.enforcement,
       ...calls,
       reviewsFences: config.fences,
+      canaryFailsOpen: config.canaryFailsOpen,
     });
     this.#built = { caBundle, calls, configuration: { ...configuration } };
     return this.#built.configuration;

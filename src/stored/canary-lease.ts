@@ -12,7 +12,13 @@ import { KubeError, nullIf } from '../api-server/errors.ts';
 import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { readLock } from '../locks/registry.ts';
 import { microTime } from '../api-server/times.ts';
-import { failureOfError, failureOfPass, isProof, type CanaryFailure } from './canary-outcome.ts';
+import {
+  failureOfCall,
+  failureOfError,
+  failureOfPass,
+  isProof,
+  type CanaryFailure,
+} from './canary-outcome.ts';
 
 /** The stored Lease, and the API server's time of the response, rounded down to whole seconds. */
 export interface CanaryReading {
@@ -31,11 +37,13 @@ export class CanaryLease {
   readonly #client: KubeClient;
   readonly #collection: string;
   readonly #path: string;
+  readonly #configMaps: string;
 
   constructor(client: KubeClient, namespace: string) {
     this.#client = client;
     this.#collection = `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases`;
     this.#path = `${this.#collection}/${canaryName}`;
+    this.#configMaps = `/api/v1/namespaces/${encodeURIComponent(namespace)}/configmaps`;
   }
 
   /** Returns a live Lease. Writes it first if it is missing, has another holder, or is past half of its duration. */
@@ -64,8 +72,9 @@ export class CanaryLease {
       .then(readingOf)
       .catch(() => null);
     if (found === null || !isProvablyLive(found)) return null;
-    return this.trySteal(found, signal).then(failureOfPass, (error: unknown) =>
-      isProof(error) ? 'proven' : failureOfError(error),
+    return this.trySteal(found, signal).then(
+      (warnings) => this.withCause(failureOfPass(warnings), signal),
+      (error: unknown) => (isProof(error) ? 'proven' : failureOfError(error)),
     );
   }
 
@@ -75,6 +84,20 @@ export class CanaryLease {
     const query = { dryRun: 'All' };
     const { warnings } = await this.#send({ method: 'PUT', path: this.#path, body, query, signal });
     return warnings;
+  }
+
+  /** An entry that fails open lets an attempt pass without a reason. A dry run that the second entry matches reveals it, if that exists. */
+  async withCause(failure: CanaryFailure, signal: AbortSignal): Promise<CanaryFailure> {
+    if (failure.cause !== 'allowed') return failure;
+    const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: canaryName } };
+    const request = {
+      method: 'POST',
+      path: this.#configMaps,
+      body,
+      query: { dryRun: 'All' },
+      signal,
+    } as const;
+    return (await this.#send(request).then(() => null, failureOfCall)) ?? failure;
   }
 
   async #create(signal: AbortSignal): Promise<CanaryReading> {

@@ -5,7 +5,7 @@
  * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's package net.
  */
 import { KubeError } from '../api-server/errors.ts';
-import { canaryEntryName } from '../cel/webhook-configuration.ts';
+import { canaryEntryName, causeEntryName } from '../cel/webhook-configuration.ts';
 
 /** What each cause means, and what to do about it: the sentence that goes into the log. */
 export const remedies = {
@@ -38,9 +38,11 @@ export interface CanaryFailure {
  * Patterns for the start of the API server's message (refusal or failed call), and for the tag at the end of lockwarden's own message. Only
  * the first quoted name counts. Later ones may be part of arbitrary text from another webhook or policy.
  */
-const entry = canaryEntryName.replaceAll('.', String.raw`\.`);
+const [entry, causeEntry] = [canaryEntryName, causeEntryName].map((name) =>
+  name.replaceAll('.', String.raw`\.`),
+) as [string, string];
 const refusedByCanary = new RegExp(`^[^"]*admission webhook "${entry}" denied the request: `, 'u');
-const canaryNotCalled = new RegExp(`^[^"]*failed calling webhook "${entry}": `, 'u');
+const canaryNotCalled = new RegExp(`^[^"]*failed calling webhook "(?:${entry}|${causeEntry})": `, 'u');
 const expectedRule = '[lockwarden U15 PrematureTakeover, ';
 
 /** Causes of a failed call, by the API server's message. The first match wins. */
@@ -78,6 +80,12 @@ export function failureOfError(error: unknown): CanaryFailure {
   if (canaryNotCalled.test(detail))
     return { cause: callFailures.find(([pattern]) => pattern.test(detail))?.[1] ?? 'callFailed', detail };
   return { cause: unreachableKinds.includes(kind) ? 'unreachable' : 'notPossible', detail };
+}
+
+/** Classifies the error of a dry run that only looks for the cause. Null if it is not about a call of lockwarden. */
+export function failureOfCall(error: unknown): CanaryFailure | null {
+  if (!(error instanceof KubeError)) throw error;
+  return canaryNotCalled.test(error.message) ? failureOfError(error) : null;
 }
 
 /** Whether a failed attempt shows that the API server does not call lockwarden. If none was possible, the webhook may still work. */

@@ -9,6 +9,7 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { freePorts, loopback } from '../../src/sandbox/free-port.ts';
+import { CanaryLease } from '../../src/stored/canary-lease.ts';
 import { failureOf, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { crdsPath, policyCrds } from './support/crds.ts';
@@ -62,6 +63,7 @@ interface Address {
   readonly webhookUrl?: string;
   readonly port?: number;
   readonly bindAddress?: string;
+  readonly canaryFailsOpen?: boolean;
 }
 
 /** Starts a server without waiting for the canary's proof. */
@@ -387,4 +389,28 @@ describe('the canary detects within ten seconds', () => {
       }
     },
   );
+});
+
+test('a canary that fails open needs no entry for Leases that fails closed, and still names the cause', async () => {
+  const [port = 0] = await freePorts(1);
+  const proxy = await startStallingProxy(port);
+  try {
+    const webhookUrl = `https://127.0.0.1:${proxy.port}`;
+    const { linesOf, lines } = await startProven({ port, webhookUrl, canaryFailsOpen: true });
+    const entries = listAt(await getObject(client, configurationPath), 'webhooks');
+    const closed = entries.filter((each) => textAt(each, 'failurePolicy') === 'Fail');
+    expect(closed).toMatchObject([{ rules: [{ resources: ['configmaps'] }] }]);
+
+    const from = lines.length;
+    proxy.stall('all');
+    expect(await until(() => linesOf('canary not proven', from).length > 0)).toBeLessThan(foundWithinMs);
+    expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'timeout' }]);
+    expect(await new CanaryLease(client, ownNamespace).probe()).toMatchObject({ cause: 'timeout' });
+    // The entry that fails closed must not keep replicas from writing their ConfigMaps.
+    expect(await failureOf(own.post('configmaps', lease, {}))).toBeNull();
+    proxy.pass();
+    await until(() => linesOf('canary proven', from).length > 0);
+  } finally {
+    await proxy.close();
+  }
 });

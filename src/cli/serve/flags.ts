@@ -25,6 +25,10 @@ function withServeFlags(command: CliCommand): CliCommand {
       'write the ValidatingAdmissionPolicies for --stand-in; use false if you apply the output of `lockwarden render`',
     ).default(true),
     booleanFlag('--fences', 'write the ValidatingAdmissionPolicies for LockFences').default(false),
+    booleanFlag(
+      '--canary-fails-open',
+      'register the canary with failurePolicy Ignore, as Gardener requires',
+    ).default(false),
     withWords(flag('--log-level <level>', 'lowest level that is logged'), logLevels).default('info'),
   ];
   const replicas = [

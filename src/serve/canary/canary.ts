@@ -112,7 +112,8 @@ export class Canary {
   async #trySteal(reading: CanaryReading, signal: AbortSignal): Promise<CanaryProof | CanaryFailure> {
     const sentAt = this.#context.clock.monotonicMs();
     try {
-      return failureOfPass(await this.#lease.trySteal(reading, signal));
+      const failure = failureOfPass(await this.#lease.trySteal(reading, signal));
+      return this.#context.config.canaryFailsOpen ? await this.#lease.withCause(failure, signal) : failure;
     } catch (error) {
       if (isProof(error)) return { serverAt: reading.serverMs, sentAt };
       throw error;
