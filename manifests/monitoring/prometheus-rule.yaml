@@ -159,6 +159,17 @@ spec:
               minutes: their programs lead in turns and get little done. Look at the candidates: crash loops,
               API servers that are slow to answer, leases that are too short.'
             runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockflapping
+        - alert: LockwardenNearMisses
+          expr: max by (cluster) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: Leaders have nearly lost their locks.
+            description:
+              At least three times within an hour, a leader did not renew for more than half of its lease. A
+              slightly longer pause will cost it the lock. `lockwarden locks -A` names the locks.
+            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennearmisses
         - alert: LockwardenLockWithoutLeader
           expr: max by (cluster) (lockwarden_leaderless_locks) > 0
           for: 5m

@@ -155,6 +155,18 @@ groups:
             {{ $value }} locks of kind {{ $labels.kind }} changed hands four times or more within ten minutes: their programs lead in turns
             and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short.
           runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockflapping
+      - alert: LockwardenNearMisses
+        # Three or more. `increase` extrapolates, so two can give a little more than 2.
+        expr: max by (cluster) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Leaders have nearly lost their locks.
+          description: >-
+            At least three times within an hour, a leader did not renew for more than half of its lease. A slightly longer pause
+            will cost it the lock. `lockwarden locks -A` names the locks.
+          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennearmisses
       - alert: LockwardenLockWithoutLeader
         expr: max by (cluster) (lockwarden_leaderless_locks) > 0
         for: 5m

@@ -58,6 +58,7 @@ export const healthy: Samples = {
   [refused('PrematureTakeover')]: '0+0.2x300',
   [refused('LiveLockDeleted')]: steady(0),
   'lockwarden_flapping_locks{kind="Lease", instance="a"}': steady(0),
+  'lockwarden_near_misses_total{kind="Lease", instance="a"}': steady(0),
   'lockwarden_leaderless_locks{instance="a"}': steady(0),
   'lockwarden_locked_out_locks{instance="a"}': steady(0),
   'lockwarden_watch_connected{kind="Lease", instance="a"}': steady(1),
@@ -242,6 +243,19 @@ export const cases: readonly Case[] = [
       { at: 15, fires: [] },
       { at: 34, fires: [] },
       { at: 36, fires: ['LockwardenLockFlapping'] },
+    ],
+  },
+  {
+    title: 'two near misses that both replicas count, and then a third of another kind',
+    changed: {
+      'lockwarden_near_misses_total{kind="Lease", instance="a"}': '0x19 2x280',
+      'lockwarden_near_misses_total{kind="Lease", instance="b"}': '0x19 2x280',
+      'lockwarden_near_misses_total{kind="ConfigMap", instance="a"}': then(0, 60, 1),
+    },
+    moments: [
+      { at: 29, fires: [] },
+      { at: 32, fires: ['LockwardenNearMisses'] },
+      { at: 72, fires: [] },
     ],
   },
   {

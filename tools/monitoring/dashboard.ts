@@ -212,6 +212,15 @@ const rows: readonly Row[] = [
         query(`max by (kind) (lockwarden_flapping_locks{${selector}})`, '{{kind}}'),
       ),
       graph(
+        'Near misses',
+        'A leader kept its lock after a gap of more than half its lease. `lockwarden locks -A` names the locks.',
+        'short',
+        query(
+          `max by (kind) (increase(lockwarden_near_misses_total{${selector}}[$__rate_interval]))`,
+          '{{kind}}',
+        ),
+      ),
+      graph(
         'Lost leaders',
         'Incidents by cause, and locks that have no leader now. `lockwarden diagnose -A` has the details.',
         'short',
