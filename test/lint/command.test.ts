@@ -60,9 +60,9 @@ describe('lockwarden lint', () => {
     expect(await run([path])).toEqual({
       exitCode: 1,
       text: [
+        '1 policy in 1 file: 1 error, 0 warnings',
         `${path}:4:18: error: \`spec.match\` has no field \`nmes\`; the API server would drop it [UnknownField]`,
         '  did you mean `names`?',
-        '1 policy in 1 file: 1 error, 0 warnings',
         '',
       ].join('\n'),
     });

@@ -56,7 +56,7 @@ describe('lockwarden test', () => {
       `a ${folder}/a/suite.locktest.yaml`,
       `orders ${folder}/b/deep/orders.locktest.yml`,
     ]);
-    expect(stdout).toMatch(/\n4 passed in 0 ms\n$/);
+    expect(stdout).toMatch(/^4 passed in 0 ms\n/);
   });
 
   it('passes the suites of the shipped policies', async () => {

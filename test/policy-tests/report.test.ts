@@ -34,7 +34,9 @@ const sentence =
 
 describe('a report', () => {
   it('is a tree for people, with expected and actual results', () =>
-    expect(treeOf(results, 12, painter(false))).toBe(`orders /suites/orders.locktest.yaml
+    expect(treeOf(results, 12, painter(false))).toBe(`3 failed, 1 passed in 12 ms
+
+orders /suites/orders.locktest.yaml
 ├─ ok an early takeover is refused (clusterlockpolicy/p)
 │         5s  b takeOver  deny PrematureTakeover
 │         6s  a renew     allow (lockwarden is not asked)
@@ -55,7 +57,7 @@ describe('a report', () => {
       lockwarden does not guard lease/kube-system/lock: nothing is tested (say \`coveredBy: []\` if that is meant)
       at /suites/orders.locktest.yaml:17
 
-3 failed, 1 passed in 12 ms
+Some FAILED. Next: correct the policy or the expectation; --run NAME repeats one test.
 `));
 
   it('is coloured on request', () => {

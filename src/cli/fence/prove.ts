@@ -4,9 +4,11 @@ import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { usageError } from '../../errors.ts';
 import { describeFence } from '../../fence/api.ts';
 import { isExpectedResult, proveFence, type Proof, type Trial } from '../../inspect/fence/prove.ts';
-import { Table } from '../../print/table.ts';
+import { Table, type Column } from '../../print/table.ts';
+import { widthOf } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import { processIo, type Io } from '../io.ts';
+import { paragraphs } from '../shared/report-text.ts';
 import { fencesOf } from './files.ts';
 
 export interface FenceProveOptions {
@@ -29,28 +31,44 @@ export async function fenceProve(options: FenceProveOptions, io: Io = processIo(
     const proofs: Proof[] = [];
     for (const fence of fences)
       proofs.push(await proveFence(fence, admin, servers, (server) => loadKubeconfig({ ...source, server })));
-    io.stdout.write(table().print(proofs.flatMap(({ trials }) => trials)));
-    for (const line of proofs.flatMap(linesOf)) io.stdout.write(`${printable(line)}\n`);
+    const trials = proofs.flatMap((proof) => proof.trials);
+    const table = tableOf(fences.length > 1, servers.length > 1, widthOf(io.stdout));
+    const verdicts = proofs.flatMap(linesOf).map((line) => printable(line));
+    io.stdout.write(paragraphs([verdicts.join('\n'), table.print(trials), nextStep(proofs)]));
     return proofs.every(({ isProven }) => isProven) ? 0 : 3;
   } finally {
     admin.close();
   }
 }
 
-function linesOf({ fence, isProven, notes }: Proof): readonly string[] {
-  const verdict = `${describeFence(fence)} is ${isProven ? 'proven' : 'not proven'}${notes.length === 0 ? '' : ':'}`;
-  return [verdict, ...notes.map((note) => `  ${note}`)];
+function linesOf({ fence, isProven, notes, trials }: Proof): readonly string[] {
+  const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
+  // All writes usually fail for the same reason.
+  const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
+  const verdict = `${describeFence(fence)} is ${isProven ? 'proven' : 'not proven'}${reasons.length === 0 ? '.' : ':'}`;
+  return [verdict, ...reasons.map((note) => `  ${note}`)];
 }
 
-function table(): Table<Trial> {
-  return new Table<Trial>([
-    ['FENCE', ({ fence }) => `${fence.namespace}/${fence.name}`],
-    ['API SERVER', ({ server }) => server],
+function nextStep(proofs: readonly Proof[]): string {
+  const open = proofs.filter(({ isProven }) => !isProven);
+  if (open.length === 0) return 'Next: nothing. Prove it again after a change of the fence or its workload.';
+  const isUnapplied = open.some(({ trials }) => trials.every(({ result }) => result === 'passes'));
+  return isUnapplied
+    ? 'Next: no write was refused. Apply the fence (`lockwarden fence FILE | kubectl apply -f -`), and check `lockwarden status` for a suspension.'
+    : 'Next: correct what is listed above, and prove it again.';
+}
+
+function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<Trial> {
+  const fence: Column<Trial> = ['FENCE', (trial) => `${trial.fence.namespace}/${trial.fence.name}`];
+  const server: Column<Trial> = ['API SERVER', (trial) => trial.server.replace('https://', '')];
+  const columns: readonly Column<Trial>[] = [
+    ...(hasFences ? [fence] : []),
+    ...(hasServers ? [server] : []),
     ['RESOURCE', ({ resource }) => resource],
     ['POD', ({ pod }) => pod],
-    ['HOLDS THE LOCK', ({ holds }) => (holds ? 'yes' : 'no')],
+    ['LEADS', ({ holds }) => (holds ? 'yes' : 'no')],
     ['WRITE', ({ result }) => result],
-    ['AS IT SHOULD', (trial) => (isExpectedResult(trial) ? 'yes' : 'no')],
-    ['WHY', ({ result, why }) => (result === 'failed' || result === 'forbidden' ? why : '')],
-  ]);
+    ['CORRECT', (trial) => (isExpectedResult(trial) ? 'yes' : 'no')],
+  ];
+  return new Table(columns, { fit: { width, shorten: ['FENCE', 'RESOURCE', 'POD'] } });
 }

@@ -38,13 +38,13 @@ export async function lint(options: LintOptions, io: Io = processIo()): Promise<
   if (format === 'json') {
     io.stdout.write(printData({ findings, files: files.length, policies, fences, errors, warnings }, 'json'));
   } else {
+    const andFences = fences === 0 ? '' : ` and ${counted(fences, 'fence')}`;
+    const checked = `${counted(policies, 'policy', 'policies')}${andFences} in ${counted(files.length, 'file')}`;
+    io.stdout.write(`${checked}: ${counted(errors, 'error')}, ${counted(warnings, 'warning')}\n`);
     for (const { file, line, column, severity, rule, message, suggestion } of findings) {
       const title = `${file}:${line}:${column}: ${severity}: ${message} [${rule}]`;
       for (const line of [title, `  ${suggestion}`]) io.stdout.write(`${withoutCommands(printable(line))}\n`);
     }
-    const andFences = fences === 0 ? '' : ` and ${counted(fences, 'fence')}`;
-    const checked = `${counted(policies, 'policy', 'policies')}${andFences} in ${counted(files.length, 'file')}`;
-    io.stdout.write(`${checked}: ${counted(errors, 'error')}, ${counted(warnings, 'warning')}\n`);
   }
   return errors === 0 ? 0 : 1;
 }

@@ -1,4 +1,5 @@
 /** The flags and help of `lockwarden release`. */
+import { Option } from 'commander';
 import type { CliCommand } from '../command.ts';
 
 const releaseHelp = `
@@ -14,13 +15,16 @@ until the old one notices. It works while lockwarden is down, too. The exit code
 export function addRelease(program: CliCommand): void {
   program
     .command('release')
-    .description('Release a lock by hand: show its holder, then remove the holder from it.')
+    .description('Release a lock by hand, unless its holder may still be at work.')
     .lockArguments()
     .clusterFlags()
     .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
     .requiredOption('--reason <text>', 'the reason, which is logged with your user name')
     .option('--force', 'release it even if its holder may still be running', false)
     .option('--dry-run', 'have the API server and lockwarden check the write, and store nothing', false)
+    // An optional value would take the lock in `--dry-run lease/NAME` for itself, so kubectl's forms are flags of their own.
+    .addOption(new Option('--dry-run=server', 'the same, as kubectl spells it').implies({ dryRun: true }))
+    .addOption(new Option('--dry-run=none').hideHelp())
     .outputFlag('text', 'json', 'yaml')
     .lockwardenNamespaceFlag()
     .addHelpText('after', releaseHelp)

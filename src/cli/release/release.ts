@@ -38,10 +38,8 @@ export async function release(options: ReleaseOptions, io: Io = processIo()): Pr
     const scope = { client, clock: io.clock, namespace: lock.namespace, ownNamespace };
     const task = { scope, config, lock, user: await ownUser(client), reason, force, dryRun };
     const result = await freeLock(task, (notice) => io.stderr.write(describeNotice(notice)));
-    if (output === 'text' && result.was !== null)
-      io.stdout.write(`${describeLock(lock)}\n${describeHolding(result.was)}`);
     const data = { lock, ...result, user: task.user.name, reason, force, dryRun };
-    io.stdout.write(output === 'text' ? `${describeOutcome(result, task)}\n` : printData(data, output));
+    io.stdout.write(output === 'text' ? describeOutcome(result, task) : printData(data, output));
     return result.outcome === 'Held' ? exitFound : 0;
   } finally {
     client.close();
@@ -52,8 +50,24 @@ function describeNotice({ kind, text }: Notice): string {
   return `${kind === 'warning' ? 'Warning' : 'lockwarden'}: ${printable(text, warningMax)}\n`;
 }
 
-function describeOutcome({ outcome, why }: Outcome, { lock, user, force, dryRun }: Release): string {
-  if (why !== null) return `not freed: ${why}${force ? '' : '; --force frees it all the same'}`;
-  if (outcome === 'Free') return `nobody holds ${describeLock(lock)}: any candidate may take it`;
-  return `${dryRun ? 'would be freed' : 'freed'} by ${user.name}: any candidate takes it at its next attempt`;
+function describeOutcome(result: Outcome, task: Release): string {
+  const holding = result.was === null || result.outcome === 'Free' ? '' : describeHolding(result.was);
+  return `${printable(verdictOf(result, task))}\n${holding}${nextStep(result, task)}\n`;
+}
+
+function verdictOf({ outcome, why }: Outcome, { lock, user, dryRun }: Release): string {
+  const name = describeLock(lock);
+  if (why !== null) return `${name} was not freed: ${why}`;
+  if (outcome === 'Free') return `${name} is free already: nobody holds it.`;
+  return `${name} ${dryRun ? 'would be' : 'was'} freed by ${user.name}.`;
+}
+
+function nextStep({ outcome }: Outcome, { lock, force, dryRun }: Release): string {
+  if (outcome === 'Held')
+    return force
+      ? `Next: \`lockwarden explain ${describeLock(lock)}\` shows its holder and its rules.`
+      : 'Next: stop its holder. Or use --force, and accept two leaders until the old one notices.';
+  if (outcome === 'Released' && dryRun)
+    return 'Next: nothing was stored, so run this again without --dry-run.';
+  return `Next: any candidate may take it. \`lockwarden locks -n ${lock.namespace} -w\` shows who does.`;
 }

@@ -72,7 +72,7 @@ async function write(
     for (const text of warnings) notify({ kind: 'warning', text });
   } catch (error) {
     if (!isKind(error, 'forbidden') || !error.message.includes('[lockwarden ')) throw error;
-    const advice = `; who forces it has to be allowed to impersonate himself and the group \`${releasersGroup}\``;
+    const advice = `; --force needs the right to impersonate your own user and the group \`${releasersGroup}\``;
     return `${error.message}${task.force ? advice : ''}`;
   }
   if (task.dryRun) return null;

@@ -17,7 +17,12 @@ export function treeOf(suites: readonly SuiteResult[], tookMs: number, paint: Pa
       ? paint('green', `${passed} passed`)
       : `${paint('red', `${failed} failed`)}, ${passed} passed`;
   const took = tookMs < 1_000 ? `${Math.round(tookMs)} ms` : `${(tookMs / 1_000).toFixed(1)} s`;
-  return [...lines.map(withoutCommands), `${counts} in ${took}\n`].join('\n');
+  // A long tree scrolls the first line away, so the last one repeats the result.
+  const next =
+    failed === 0
+      ? 'All passed. Next: apply the policies with kubectl.'
+      : 'Some FAILED. Next: correct the policy or the expectation; --run NAME repeats one test.';
+  return [`${counts} in ${took}`, '', ...lines.map(withoutCommands), `${next}\n`].join('\n');
 }
 
 function* suiteLines({ name, path, tests }: SuiteResult, paint: Paint): Generator<string> {

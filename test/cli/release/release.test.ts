@@ -1,5 +1,6 @@
 /** `lockwarden release` as it is called: what it writes, over what, as whom, and when it leaves a lock alone. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { buildProgram } from '../../../src/cli/program.ts';
 import { release, type ReleaseOptions } from '../../../src/cli/release/release.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import { objectAt } from '../../../src/locks/json.ts';
@@ -49,7 +50,7 @@ describe('lockwarden release', () => {
     const { exitCode, text, errors } = await run();
     expect({ exitCode, errors }).toEqual({ exitCode: 0, errors: '' });
     expect(text).toMatch(
-      /^lease\/team\/orders\n {2}holder {3}`a-0`\n {2}process .*\n {2}renewed {2}20s ago; its lease is 15 s\nfreed by jane/,
+      /^lease\/team\/orders was freed by jane.\n {2}holder {3}`a-0`\n {2}process .*\n {2}renewed {2}20s ago; its lease is 15 s\nNext: /,
     );
     const [write, event] = writes;
     expect(write).toMatchObject({
@@ -144,7 +145,7 @@ describe('lockwarden release', () => {
     answers = [forbidden, [403, refusal]];
     const { exitCode, text } = await run({ force: true });
     expect(exitCode).toBe(3);
-    expect(text).toContain('allowed to impersonate himself and the group `lockwarden:releasers`');
+    expect(text).toContain('right to impersonate your own user and the group `lockwarden:releasers`');
   });
 
   it('stores nothing, and records nothing, in a dry run', async () => {
@@ -155,11 +156,22 @@ describe('lockwarden release', () => {
     expect(writes.map(({ url }) => url.searchParams.get('dryRun'))).toEqual(['All']);
   });
 
+  it.each([
+    ['--dry-run', true],
+    ['--dry-run=server', true],
+    ['--dry-run=none', false],
+  ])('takes %s before the lock', (flag, dryRun) => {
+    const command = buildProgram('0.0.0').commands.find((each) => each.name() === 'release')!;
+    const given = vi.fn();
+    command.action(given).parse([flag, 'lease/orders', '--reason', 'x'], { from: 'user' });
+    expect(given.mock.calls[0]?.slice(0, 3)).toMatchObject(['lease/orders', undefined, { dryRun }]);
+  });
+
   it('has nothing to do for a lock that nobody holds', async () => {
     store({ holder: null });
     expect(await run()).toMatchObject({
       exitCode: 0,
-      text: 'nobody holds lease/team/orders: any candidate may take it\n',
+      text: expect.stringMatching(/^lease\/team\/orders is free already/) as string,
     });
     expect(writes).toEqual([]);
   });
