@@ -6,11 +6,14 @@ import { isNeighbour, neighbourAdvice } from '../core/neighbours.ts';
 import type { Settings } from '../core/settings.ts';
 import { span } from '../core/span.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
+import { mayElect } from '../diagnosis/elections.ts';
 import type { Incident } from '../diagnosis/incident.ts';
 import { instant } from '../print/words.ts';
 import { printable } from '../print/text.ts';
+import { nearMissRemedy } from '../records/near-miss.ts';
 import type { HolderPod } from './pods.ts';
 import type { LockHistory } from './lock-history.ts';
+import type { Sighting } from './lock-renewals.ts';
 import type { LockView } from '../judge/lock-view.ts';
 import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
 
@@ -18,9 +21,13 @@ import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRe
 export const findingCodes = [
   'expired',
   'no-candidate',
+  'shared-identity',
   'pod-gone',
+  'stuck-rollout',
   'restarts',
   'flapping',
+  'near-miss',
+  'webhook',
   'clock-off',
   'durations',
   'untimed',
@@ -33,8 +40,28 @@ export type FindingCode = (typeof findingCodes)[number];
 
 export interface LockFinding {
   readonly code: FindingCode;
+  /** The evidence. */
   readonly message: string;
+  /** What to do about it, unless the message says so. */
+  readonly remedy?: string;
 }
+
+/** The evidence for findings that comes from other objects than the lock: webhooks, pods and Events. */
+export type Hazards = Readonly<
+  Partial<Record<'no-candidate' | 'stuck-rollout' | 'near-miss' | 'webhook', string>>
+>;
+
+const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
+  'no-candidate':
+    'Restart the pods. Then make the program exit, or stand again, when it stops leading. For a lock that is used as a mutex, this is normal.',
+  'shared-identity':
+    'Give each process its own identity, such as the pod’s name and a UUID. With hostNetwork, the host name is the node’s.',
+  'stuck-rollout':
+    'If the readiness probe waits for leadership, make it pass without, or use the strategy Recreate. Deleting the leader’s pod lets a new pod take over.',
+  'near-miss': nearMissRemedy,
+  webhook:
+    'Exclude locks from that webhook’s rules, or give it `failurePolicy: Ignore` and a timeout below a third of the lease.',
+};
 
 interface FindingInputs {
   readonly view: LockView;
@@ -48,6 +75,7 @@ interface FindingInputs {
   readonly unguardedWhy: string | null;
   readonly ownNamespace: string;
   readonly diagnosed?: Diagnosed | undefined;
+  readonly hazards?: Hazards | undefined;
 }
 
 /** The findings of a diagnosis about a lock. */
@@ -63,15 +91,21 @@ const candidateRetryMs = 5_000;
 const changeEveryMs = 600_000;
 /** LIMIT: an average over fewer changes is meaningless. */
 const countedChangesMin = 10;
+/** LIMIT: as long as the Event of a near miss is kept. */
+const nearMissShownMs = 3_600_000;
+/** LIMIT: processes that share an identity show it anew within a minute, even after a hiccup. */
+const sharedShownMs = 60_000;
 /** LIMIT: the longest Kubernetes name. */
 const nameMax = 253;
 
 export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
   const { view, history, settings, unguardedWhy } = inputs;
   const held = history.record?.holder == null ? null : history.record;
-  const messages: Record<FindingCode, string | null> = {
+  const foreseen = foreseenMessages(history, inputs.ownNamespace, inputs.at, inputs.hazards);
+  return findingsOf({
+    ...foreseen,
     expired: expired(inputs),
-    'no-candidate': noCandidate(inputs),
+    'no-candidate': noCandidate(inputs) ?? foreseen['no-candidate'],
     'pod-gone': podGone(inputs),
     restarts: inputs.diagnosed?.restarts ?? null,
     flapping: flapping(inputs),
@@ -81,8 +115,44 @@ export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
     unreadable: unreadableRemark(history),
     'own-namespace': isNeighbour(view, inputs.ownNamespace) ? neighbourAdvice : null,
     unguarded: unguardedWhy && `it is not judged: ${unguardedWhy}`,
+  });
+}
+
+/** The findings that warn of a failing election, in all that a history has seen. */
+export function foreseenFindings(
+  history: LockHistory,
+  ownNamespace: string,
+  hazards?: Hazards,
+): readonly LockFinding[] {
+  return findingsOf(foreseenMessages(history, ownNamespace, -Infinity, hazards));
+}
+
+type Messages = Readonly<Partial<Record<FindingCode, string | null | undefined>>>;
+
+/** Leaves out what is old at `atMs`. */
+function foreseenMessages(
+  { lock, renewals, record }: LockHistory,
+  ownNamespace: string,
+  atMs: number,
+  hazards: Hazards = {},
+): Messages {
+  if (!mayElect(lock, ownNamespace)) return {};
+  const ifRecent = (seen: Sighting | null, shownMs: number): string | null =>
+    seen !== null && atMs - seen.atMs < shownMs ? seen.message : null;
+  return {
+    ...hazards,
+    // The lock may have been taken since the pods were read.
+    'no-candidate': record?.holder == null ? hazards['no-candidate'] : null,
+    'near-miss': ifRecent(renewals.nearMiss, nearMissShownMs) ?? hazards['near-miss'],
+    'shared-identity': ifRecent(renewals.sharedIdentity, sharedShownMs),
   };
-  return findingCodes.flatMap((code) => (messages[code] === null ? [] : { code, message: messages[code] }));
+}
+
+function findingsOf(messages: Messages): readonly LockFinding[] {
+  return findingCodes.flatMap((code) => {
+    const [message, remedy] = [messages[code], remedies[code]];
+    return message == null ? [] : { code, message, ...(remedy !== undefined && { remedy }) };
+  });
 }
 
 function expired({ view, diagnosed }: FindingInputs): string | null {

@@ -11,6 +11,7 @@ import { secondOf, type Interval, type MonotonicMs } from '../core/time.ts';
 import { Cadence } from './cadence.ts';
 import { clientFormOf, type ClientForm, type ClientTraits } from './client-form.ts';
 import { ClockOffset, offsetSample } from './clock-offset.ts';
+import { LockRenewals } from './lock-renewals.ts';
 import type { KnownState, SeenWrite } from './seen-write.ts';
 import { Verdicts } from './verdicts.ts';
 
@@ -26,6 +27,7 @@ const latencyMs = 1_000;
 export class LockHistory {
   readonly lock: LockRef;
   readonly cadence = new Cadence();
+  readonly renewals = new LockRenewals();
   readonly offset = new ClockOffset();
   readonly verdicts = new Verdicts();
   /** User agents and field managers of its holders. */
@@ -69,16 +71,19 @@ export class LockHistory {
     this.last = after;
     // Some clients release a lock by shortening its lease, without clearing the holder.
     if (record?.holder == null || shortensLease(previous, record)) {
-      this.cadence.restart();
+      this.#restartRhythm();
       return;
     }
     const stamp = writtenEntry(before, after.state);
     const agent = request?.agent ?? '';
     this.#recordHolder(after, agent || (stamp?.manager ?? ''), storedAt);
     const { holder, renewTime } = record;
-    if (holder !== previous?.holder) this.cadence.restart(arrivedAt);
+    if (holder !== previous?.holder) this.#restartRhythm(arrivedAt);
     if (renewTime === null || renewTime.raw === previous?.renewTime?.raw) return;
-    if (holder === previous?.holder) this.cadence.renewed(arrivedAt);
+    if (before !== null && holder === previous?.holder) {
+      this.cadence.renewed(arrivedAt);
+      this.renewals.renewed(before, after.state, arrivedAt, request?.requester.pod ?? null);
+    }
     if (request !== null)
       this.#sampleClock(holder, renewTime, { min: arrivedAt - latencyMs, max: arrivedAt });
     else if (stamp?.at != null) this.#sampleClock(holder, renewTime, secondOf(stamp.at));
@@ -88,14 +93,14 @@ export class LockHistory {
   gone(state: LockState | null, at: MonotonicMs, serverNow: Interval | null): void {
     this.memory = afterDeleted(this.memory, state, at, serverNow);
     this.last = null;
-    this.cadence.restart();
+    this.#restartRhythm();
   }
 
   /** Forgets the last state, after a write whose content the source does not show. */
   missedWrite(): void {
     if (this.last !== null) this.unseen += 1;
     this.last = null;
-    this.cadence.restart();
+    this.#restartRhythm();
   }
 
   client(): ClientForm | null {
@@ -120,6 +125,11 @@ export class LockHistory {
   holderPod(): PodRef | null {
     const { stored, known } = this.memory;
     return stored && lastPod(authorsOf(stored, known.asserted));
+  }
+
+  #restartRhythm(atMs: number | null = null): void {
+    this.cadence.restart(atMs);
+    this.renewals.restart();
   }
 
   #recordHolder({ object, state }: KnownState, agent: string, at: MonotonicMs): void {

@@ -7,6 +7,7 @@ import { whyUnguarded } from '../policy/built-in.ts';
 import { describePolicy } from '../policy/policy-ref.ts';
 import type { ClientForm } from './client-form.ts';
 import type { HistoryOptions } from './history.ts';
+import { foreseenFindings, type LockFinding } from './lock-findings.ts';
 import type { LockHistory } from './lock-history.ts';
 import { printableName } from '../judge/lock-view.ts';
 import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
@@ -36,6 +37,8 @@ export interface LockReport extends LockRef, Readonly<Omit<Verdicts, 'add'>> {
   /** The holder's clock is so far behind that its next takeover of a lock would be denied. */
   readonly nextTakeoverDenied: boolean;
   readonly remarks: readonly string[];
+  /** Signs that its election is at risk, with or without lockwarden. */
+  readonly findings: readonly LockFinding[];
 }
 
 export function lockReport(history: LockHistory, { store, ownNamespace }: HistoryOptions): LockReport {
@@ -67,6 +70,7 @@ export function lockReport(history: LockHistory, { store, ownNamespace }: Histor
     calls: verdicts.calls,
     offences: verdicts.offences.map((offence) => ({ ...offence, by: offence.by.map(printableName) })),
     remarks: effective === null ? [] : remarksAbout(history, effective.settings),
+    findings: foreseenFindings(history, ownNamespace),
   };
 }
 

@@ -8,7 +8,7 @@ import { outlookOf, type Outlook } from '../failover/outlook.ts';
 import { whyUnguarded } from '../policy/built-in.ts';
 import { waiting } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
-import { findingsAbout, type Diagnosed, type LockFinding } from './lock-findings.ts';
+import { findingsAbout, type Diagnosed, type Hazards, type LockFinding } from './lock-findings.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { LockStore } from './lock-store.ts';
 import { lockViewOf, type LockView } from '../judge/lock-view.ts';
@@ -38,6 +38,8 @@ export interface RowSources {
   readonly fences: ReadonlyMap<string, readonly string[]> | null;
   /** By lock; absent unless a diagnosis was made. */
   readonly diagnosed?: ReadonlyMap<string, Diagnosed>;
+  /** By lock; absent unless they were looked for. */
+  readonly hazards?: ReadonlyMap<string, Hazards>;
 }
 
 /** The rows of all locks that exist, by namespace, name and kind. */
@@ -93,6 +95,7 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
       unguardedWhy,
       ownNamespace,
       diagnosed,
+      hazards: sources.hazards?.get(describeLock(lock)),
     }),
   };
 }

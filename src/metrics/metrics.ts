@@ -113,6 +113,11 @@ export class Metrics {
       'Locks whose holder changed four times or more in the last ten minutes.',
       'kind',
     ),
+    nearMisses: this.registry.counter(
+      'lockwarden_near_misses_total',
+      'Times that a leader kept its lock after a gap of more than half its lease.',
+      'kind',
+    ),
   };
 
   readonly protection = {

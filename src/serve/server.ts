@@ -30,6 +30,7 @@ import { Leadership } from './leadership.ts';
 import { LockStatistics } from './lock-statistics.ts';
 import { LockWatches } from './lock-watch.ts';
 import { Lockouts } from './lockouts.ts';
+import { NearMisses } from './near-misses.ts';
 import { nodePlatform, type Platform } from './platform.ts';
 import { Policies } from './policies/policies.ts';
 import { PolicyChecks } from './policies/policy-checks.ts';
@@ -82,6 +83,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
   context.memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
   context.memories.onShown((lock, before, after) => {
     statistics.record(lock, before, after);
+    state.nearMisses.shown(lock, before, after);
     checks.holders.shown(lock, before, after);
     failover.shown(lock, before, after);
     lockouts.shown(lock, before, after);
@@ -125,6 +127,7 @@ function createState(context: Context) {
     facts: new SharedFacts(context),
     checks: new PolicyChecks(context, policies.store),
     statistics: new LockStatistics(context),
+    nearMisses: new NearMisses(context, lockEvents),
     lockouts: new Lockouts(context),
     summary: new SummaryWriter(context),
     failover: createFailover(context, policies.store, lockEvents),

@@ -12,17 +12,21 @@ Examples:
   lockwarden locks -A -w --fail-on flapping -o json     exit at the first finding; one JSON object per line
 
 Findings:
-  expired        its lease has expired, and nobody has taken it
-  no-candidate   nobody stands for it, although its last holder’s pod runs
-  pod-gone       its holder’s pod does not run any more
-  restarts       its holder restarts again and again
-  flapping       its holder changes often
-  clock-off      its holder’s clock is off
-  durations      its durations cannot work, or leave it unprotected
-  untimed        it is held without an expiry time
-  unreadable     its record cannot be read
-  own-namespace  another program’s lock in lockwarden’s namespace, where nothing is judged
-  unguarded      lockwarden does not judge it
+  expired          its lease has expired, and nobody has taken it
+  no-candidate     nobody stands for it, although its last holder’s pod runs
+  shared-identity  several processes renew it under one identity (only with -w)
+  pod-gone         its holder’s pod does not run any more
+  stuck-rollout    a new pod does not become ready, and only the leader is
+  restarts         its holder restarts again and again
+  flapping         its holder changes often
+  near-miss        its holder kept it, but one gap took most of its lease
+  webhook          its leader loses it if another program’s webhook hangs
+  clock-off        its holder’s clock is off
+  durations        its durations cannot work, or leave it unprotected
+  untimed          it is held without an expiry time
+  unreadable       its record cannot be read
+  own-namespace    another program’s lock in lockwarden’s namespace, where nothing is judged
+  unguarded        lockwarden does not judge it
 
 Nothing is written to the cluster. Ages are by the API server’s clock. Missing permissions are reported on standard error, and
 the rest is shown. The exit code is 0, 3 if --fail-on has found something (\`any\`: everything but unguarded), 1 if no

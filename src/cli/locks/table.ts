@@ -11,6 +11,7 @@ import { painter, takesColour, type Paint, type Style } from '../../print/termin
 import { printable } from '../../print/text.ts';
 import { counted } from '../../print/words.ts';
 import type { Io } from '../io.ts';
+import { findingLines } from '../shared/finding-text.ts';
 
 export interface PrintOptions {
   /** `wide` has more columns, `name` prints `lease/NAME`. */
@@ -145,9 +146,8 @@ export class LocksPrinter {
 
   #sentences(rows: readonly LockRow[]): readonly string[] {
     const nameOf = this.#options.allNamespaces ? describeLock : shortName;
-    const problems = rows.flatMap((row) =>
-      problemsOf(row).map(({ code, message }) => `${nameOf(row)} ${this.#painted(code)}: ${message}`),
-    );
+    const named = rows.map((row) => ({ name: nameOf(row), findings: problemsOf(row) }));
+    const problems = findingLines(named, this.#paint);
     // A candidate has to wait until the lease has expired. A person can free the lock at once.
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && codesOf(row).includes('pod-gone'))

@@ -18,6 +18,7 @@ export function addPreflight(program: CliCommand): void {
     .description('Check a cluster before installing lockwarden: who would be denied, which policy fits.')
     .clusterFlags()
     .option('-n, --namespace <name>', 'check one namespace; by default all')
+    .option('-A, --all-namespaces', 'check all namespaces, even with -n', false)
     .option('--for <duration>', 'how long to watch; Ctrl-C ends it early', '1m')
     .option(
       '--audit-log <file>',

@@ -9,28 +9,52 @@ import { countWarnings, type Offence } from '../../history/verdicts.ts';
 import type { PreflightReport } from '../../history/preflight-report.ts';
 import { printable } from '../../print/text.ts';
 import { painter, type Paint } from '../../print/terminal.ts';
+import type { WatchReport } from '../../inspect/preflight/watch-cluster.ts';
+import { findingLines, unguardedLine } from '../shared/finding-text.ts';
 import { lostLeaders } from '../shared/incident-text.ts';
 import { shortUsername } from '../../inspect/review/rejections.ts';
 import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
 
-/** A `wide` table also has the unguarded locks, and more columns. */
-export function preflightTable(report: PreflightReport, wide: boolean, colour: boolean): string {
+export interface Layout {
+  /** A wide table also has the unguarded locks, and more columns. */
+  readonly wide: boolean;
+  readonly colour: boolean;
+  readonly width: number;
+}
+
+export function preflightTable(report: Report, { wide, colour, width }: Layout): string {
   const paint = painter(colour);
   const { locks, limits: caveats, suggestedPolicies, strictPolicies } = report;
-  const guarded = locks.filter((lock) => lock.guarded);
+  const isShown = (lock: LockReport): boolean => wide || lock.guarded || lock.findings.length > 0;
+  const table = wide
+    ? new Table([...columns, ...wideColumns])
+    : new Table(columns, { fit: { width, shorten: ['HOLDER', 'CLIENT'] } });
+  const risks = locks.map((lock) => ({ name: describeLock(lock), findings: lock.findings }));
   return paragraphs([
     summary(report, paint),
-    wide ? new Table([...columns, ...wideColumns]).print(locks) : new Table(columns).print(guarded),
-    guarded.flatMap((lock) => findings(lock, paint)).join('\n'),
-    wide ? '' : unguardedCounts(locks),
+    table.print(locks.filter(isShown)),
+    locks.flatMap((lock) => (lock.guarded ? offenceLines(lock, paint) : [])).join('\n'),
+    findingLines(risks, paint).join('\n'),
+    unguardedLine(locks.filter((lock) => !isShown(lock))),
     ...lostLeaders(report.incidents, colour),
     caveatsParagraph(caveats),
     suggestedPolicies && suggestion('Policies for a start', suggestedPolicies),
     strictPolicies && strictSuggestion(strictPolicies, wide),
+    nextStep(report),
   ]);
 }
 
-function summary({ source, conclusion, policies }: PreflightReport, paint: Paint): string {
+type Report = PreflightReport & Partial<Pick<WatchReport, 'isInstalled'>>;
+
+function nextStep({ isInstalled, locks }: Report): string {
+  if (isInstalled === true)
+    return 'Next: lockwarden is already installed, so `lockwarden review --cluster` shows what it has judged.';
+  return locks.some(({ guarded }) => guarded)
+    ? 'Next: run this again with `-o policies`, which writes the recommended policies and their tests.'
+    : 'Next: `lockwarden locks -A` shows where elections run.';
+}
+
+function summary({ source, conclusion, policies, locks }: PreflightReport, paint: Paint): string {
   const style = conclusion.denied > 0 ? 'red' : conclusion.startWith === 'defaults' ? 'green' : 'yellow';
   const own = `${counted(policies.length, 'policy', 'policies')} of the cluster`;
   const judgedBy = policies.length === 0 ? 'the built-in defaults' : own;
@@ -39,7 +63,10 @@ function summary({ source, conclusion, policies }: PreflightReport, paint: Paint
     source.kind === 'watch'
       ? `Seen in ${span(source.watchedMs)} of ${scope} at ${source.server}`
       : seenInLog(`${printable(source.name, cellMax)} for ${scope}`, source);
-  return `${paint(style, conclusion.sentence)}\n${seen}; judged by ${judgedBy}.`;
+  const atRisk = locks.filter(({ findings }) => findings.length > 0).length;
+  const risk = `${counted(atRisk, 'election is', 'elections are')} at risk, with or without lockwarden.`;
+  const verdicts = [paint(style, conclusion.sentence), ...(atRisk === 0 ? [] : [paint('yellow', risk)])];
+  return `${verdicts.join(' ')}\n${seen}; judged by ${judgedBy}.`;
 }
 
 const columns: readonly Column<LockReport>[] = [
@@ -47,13 +74,13 @@ const columns: readonly Column<LockReport>[] = [
   ['HOLDER', ({ holder, exists }) => (exists ? (holder ?? 'nobody') : 'gone')],
   ['CLIENT', ({ client }) => (client?.by === 'form' ? `${client.name} form` : (client?.name ?? nothing))],
   ['LEASE', ({ leaseDurationMs }) => durationCell(leaseDurationMs)],
-  ['RENEWED EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
-  ['CLOCK', ({ clockOffsetMs }) => clockCell(clockOffsetMs)],
   ['CHANGES', ({ holderChanges }) => String(holderChanges)],
   ['VERDICT', verdict],
 ];
 
 const wideColumns: readonly Column<LockReport>[] = [
+  ['RENEWED EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
+  ['CLOCK', ({ clockOffsetMs }) => clockCell(clockOffsetMs)],
   ['WRITES', ({ writes }) => String(writes)],
   ['LONGEST GAP', ({ longestGapMs }) => durationCell(longestGapMs)],
   ['CALLS', ({ calls }) => (calls.renewals === 0 ? nothing : `${calls.asked}/${calls.renewals}`)],
@@ -63,15 +90,16 @@ const wideColumns: readonly Column<LockReport>[] = [
   ['AGENTS', ({ agents }) => (agents.length === 0 ? nothing : agents.join(','))],
 ];
 
-function verdict({ guarded, denied, nextTakeoverDenied, offences }: LockReport): string {
-  if (!guarded) return 'not judged';
+function verdict({ guarded, denied, nextTakeoverDenied, offences, findings }: LockReport): string {
+  const risks = findings.map(({ code }) => code).join(',');
+  if (!guarded) return risks || 'not judged';
   if (denied > 0) return `${denied} would be denied`;
   if (nextTakeoverDenied) return 'next takeover denied';
   const warnings = countWarnings(offences);
-  return warnings === 0 ? 'fine' : `${warnings} with a warning`;
+  return warnings === 0 ? risks || 'fine' : `${warnings} with a warning`;
 }
 
-function findings(lock: LockReport, paint: Paint): readonly string[] {
+function offenceLines(lock: LockReport, paint: Paint): readonly string[] {
   const lines = [
     ...lock.offences
       .filter(({ enforcement }) => enforcement !== 'Audit')
@@ -88,14 +116,6 @@ function offenceLine(offence: Offence, paint: Paint): string {
   const times = count === 1 ? `once, at ${last}` : `${count} times, last at ${last}`;
   const condition = onlyIfPodRan === 0 ? '' : '; only if the holder’s pod still ran then';
   return `  ${what} ${times}, by ${by.map(shortUsername).join(', ')}${condition}:\n    ${printable(message)}`;
-}
-
-function unguardedCounts(locks: readonly LockReport[]): string {
-  const unguarded = locks.filter(({ guarded }) => !guarded);
-  if (unguarded.length === 0) return '';
-  const groups = Map.groupBy(unguarded, ({ namespace }) => namespace);
-  const counts = [...groups].map(([namespace, { length }]) => `${length} in ${namespace}`);
-  return `Not judged, unless a policy gives their names: ${counts.join(', ')} (-o wide shows them).`;
 }
 
 function suggestion(title: string, yaml: string): string {

@@ -1,26 +1,19 @@
 /** The locks of a cluster with their policies and pods, for `locks`, `status` and `ui`. Denied reads become caveats, and the rest is shown. */
-import { scopedToNamespace, type WatchedResource } from '../../api-server/resource.ts';
+import type { WatchedResource } from '../../api-server/resource.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
-import type { Diagnosed } from '../../history/lock-findings.ts';
+import type { Diagnosed, Hazards } from '../../history/lock-findings.ts';
 import { briefOf } from '../diagnose/brief.ts';
 import { rowsAt, type LockRow, type RowSources } from '../../history/lock-rows.ts';
 import { LockStore } from '../../history/lock-store.ts';
+import type { Workloads } from '../../history/lock-workloads.ts';
 import { PodIndex } from '../../history/pods.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { readFences, readObject } from '../cluster/installation.ts';
 import { listLocks, readFacts } from '../cluster/locks.ts';
 import { readPolicies, type RiskyPolicy } from '../cluster/policies.ts';
-import { caveatIfDenied, listEach, type ClusterScope } from '../cluster/read.ts';
-
-/**
- * Excludes finished pods. Their objects remain, but they hold no locks.
- * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
- */
-const runningPods: WatchedResource = {
-  path: '/api/v1/pods',
-  metadataOnly: true,
-  fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
-};
+import { caveatIfDenied, type ClusterScope } from '../cluster/read.ts';
+import { readHazards } from './hazards.ts';
+import { caveatIfUnlisted, listRunningPods } from './running-pods.ts';
 
 /** LIMIT: it lists Events, which is too much for every redraw. */
 const diagnoseEveryMs = 30_000;
@@ -33,12 +26,15 @@ export class ClusterView implements RowSources {
   pods = new PodIndex([]);
   /** The collection that `pods` was listed from; null if RBAC denied that. */
   podResource: WatchedResource | null = null;
+  workloads: Workloads | null = null;
   registered: boolean | null = null;
   /** Why `store` may lack policies or labels; null if all could be read. */
   policyDoubt: string | null = null;
   riskyPolicies: readonly RiskyPolicy[] = [];
   fences: RowSources['fences'] = null;
   diagnosed = new Map<string, Diagnosed>();
+  hazards: ReadonlyMap<string, Hazards> = new Map();
+  #hazardCaveats: readonly string[] = [];
   #diagnosedAt = -Infinity;
   #caveats: string[] = [];
   /** Limits that remain when the context is reloaded. */
@@ -51,7 +47,7 @@ export class ClusterView implements RowSources {
   }
 
   get caveats(): readonly string[] {
-    return [...this.#caveats, ...this.#lastingCaveats];
+    return [...this.#caveats, ...this.#lastingCaveats, ...this.#hazardCaveats];
   }
 
   rows(): readonly LockRow[] {
@@ -67,7 +63,7 @@ export class ClusterView implements RowSources {
       this.#lastingCaveats.push('there are more locks than are looked at: give -n');
     // Pods come after locks, so that the pod of a new holder is already in the list.
     const pods = this.#listPods(this.scope.namespace);
-    this.#lastingCaveats.push(...(await caveatIfDenied('whether pods run is not known', pods)));
+    this.#lastingCaveats.push(...(await caveatIfUnlisted(pods)));
   }
 
   /** Reloads the policies, shared facts, fences and webhook registration. */
@@ -89,7 +85,7 @@ export class ClusterView implements RowSources {
       this.#caveats.push(`whether lockwarden is registered is not known: ${configuration.why}`);
   }
 
-  /** Finds out why locks have lost their leaders, unless it has just done so. */
+  /** Finds out why locks have lost their leaders, and which are at risk, unless it has just done so. */
   async diagnose(): Promise<void> {
     const at = this.scope.clock.monotonicMs();
     if (at - this.#diagnosedAt < diagnoseEveryMs) return;
@@ -102,6 +98,7 @@ export class ClusterView implements RowSources {
       ],
     );
     this.diagnosed = new Map(entries);
+    ({ byLock: this.hazards, caveats: this.#hazardCaveats } = await readHazards(this));
   }
 
   async #loadFacts(): Promise<void> {
@@ -110,10 +107,9 @@ export class ClusterView implements RowSources {
   }
 
   async #listPods(namespace: string | null): Promise<void> {
-    const pods = new PodIndex(namespace === null ? null : [namespace]);
-    const resource = scopedToNamespace(runningPods, namespace);
-    await listEach(this.scope.client, resource, (pod) => pods.put(pod));
+    const { pods, workloads, resource } = await listRunningPods(this.scope.client, namespace);
     this.pods = pods;
+    this.workloads = workloads;
     this.podResource = resource;
     // A holder's pod may run in a different namespace from its lock.
     if (namespace !== null && this.rows().some(({ pod }) => pod?.state === 'unknown'))

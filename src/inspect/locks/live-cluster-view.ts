@@ -1,6 +1,7 @@
 /** Keeps the view of a cluster's locks and pods up to date. */
 import { timerSleep } from '../../api-server/ports.ts';
 import { KubeError } from '../../api-server/errors.ts';
+import type { VanishedObject, WatchedObject } from '../../api-server/resource.ts';
 import { Watch, type WatchSink } from '../../api-server/watch.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { SeenWrite } from '../../history/seen-write.ts';
@@ -68,13 +69,22 @@ export class LiveClusterView {
   }
 
   #podSink(): WatchSink {
-    const { pods } = this.#view;
+    const { pods, workloads } = this.#view;
+    const put = (pod: WatchedObject): void => {
+      pods.put(pod);
+      workloads?.put(pod);
+    };
+    const remove = (pod: VanishedObject): void => {
+      pods.remove(pod);
+      workloads?.remove(pod);
+    };
     // The first list replaces the known pods, because some may be gone by now.
     let firstList: PodRef[] | null = [];
     return {
       listed: (page) => {
-        for (const { namespace, name, uid } of page) {
-          pods.put({ namespace, name, uid });
+        for (const pod of page) {
+          const { namespace, name, uid } = pod;
+          put(pod);
           firstList?.push({ namespace, name, uid });
         }
       },
@@ -82,10 +92,10 @@ export class LiveClusterView {
         if (firstList !== null) pods.reset(firstList);
         firstList = null;
       },
-      added: (pod) => pods.put(pod),
-      modified: (pod) => pods.put(pod),
-      deleted: (pod) => pods.remove(pod),
-      deletedUnseen: (pod) => pods.remove(pod),
+      added: put,
+      modified: put,
+      deleted: remove,
+      deletedUnseen: remove,
       connected: () => (this.#podCaveats = []),
       disconnected: ({ message }) => (this.#podCaveats = [`pods may be out of date: ${message}`]),
     };

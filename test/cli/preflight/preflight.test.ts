@@ -28,7 +28,7 @@ describe('lockwarden preflight --audit-log', () => {
     expect(text).toMatch(
       /^Start with the defaults: nothing that was seen would be denied, 2 changes of holder/,
     );
-    expect(text).toMatch(/lease\/el-go-lease-453f\/lock +b-0 +client-go +6s +1s +in step +2 +fine/);
+    expect(text).toMatch(/lease\/el-go-lease-453f\/lock +b-0 +client-go +6s +2 +fine/);
     expect(text).toContain('judged by the built-in defaults');
   });
 

@@ -1,0 +1,71 @@
+/** Watches the locks of a cluster for `preflight`, and judges their writes. It writes nothing. */
+import { nullIf } from '../../api-server/errors.ts';
+import { configurationPath } from '../../cel/webhook-configuration.ts';
+import { describeLock } from '../../core/lock.ts';
+import { caveatsOf } from '../../history/caveats.ts';
+import { History } from '../../history/history.ts';
+import { foreseenFindings } from '../../history/lock-findings.ts';
+import { PodIndex } from '../../history/pods.ts';
+import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
+import { readObject } from '../cluster/installation.ts';
+import { readFacts, watchLocks } from '../cluster/locks.ts';
+import { readPolicies } from '../cluster/policies.ts';
+import type { ClusterScope } from '../cluster/read.ts';
+import { briefOf } from '../diagnose/brief.ts';
+import { readHazards, type FoundHazards } from '../locks/hazards.ts';
+import { caveatIfUnlisted, listRunningPods, type RunningPods } from '../locks/running-pods.ts';
+
+const caveatOfWatch =
+  'a watch shows what was stored: not who wrote it, nor what was refused, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';
+
+export interface WatchReport extends PreflightReport {
+  /** Whether lockwarden's webhook is registered already; null if the user may not read that. */
+  readonly isInstalled: boolean | null;
+}
+
+/**
+ * `watching` is called when the watch begins, with the history that it fills. The watch ends when its result resolves.
+ *
+ * @throws KubeError if the cluster cannot be watched
+ */
+export async function watchCluster(
+  scope: ClusterScope,
+  watching: (history: History) => Promise<unknown>,
+): Promise<WatchReport> {
+  const { client, clock, namespace, ownNamespace } = scope;
+  const startMs = clock.monotonicMs();
+  const policies = await readPolicies(client, namespace, ownNamespace);
+  const history = new History({ namespace, ownNamespace, store: policies.store });
+  const { kinds, caveats } = await watchLocks(scope, history, watching(history));
+  const watchedMs = Math.round(clock.monotonicMs() - startMs);
+  const { incidents } = await briefOf(scope, history.locks, watchedMs);
+  const hazards = await hazardsAfter(scope, history, policies.caveats[0] ?? null);
+  const report = preflightReport(
+    history,
+    { kind: 'watch', server: client.server, namespace, watchedMs, kinds },
+    [caveatOfWatch, ...policies.caveats, ...caveats, ...caveatsOf(history), ...hazards.caveats],
+  );
+  const locks = report.locks.map((lock) => {
+    const seen = history.locks.get(lock);
+    const found = hazards.byLock.get(describeLock(lock));
+    return seen === null ? lock : { ...lock, findings: foreseenFindings(seen, ownNamespace, found) };
+  });
+  const { kind } = await readObject(client, configurationPath);
+  return { ...report, locks, incidents, isInstalled: kind === 'refused' ? null : kind === 'found' };
+}
+
+async function hazardsAfter(
+  scope: ClusterScope,
+  { locks, options: { store } }: History,
+  policyDoubt: string | null,
+): Promise<FoundHazards> {
+  // Without these facts, the identities of holders still name most pods.
+  for (const { lock, facts } of (await readFacts(scope).catch(nullIf('forbidden'))) ?? [])
+    locks.applyFacts(lock, facts, scope.clock.monotonicMs());
+  let running: Pick<RunningPods, 'pods'> & Partial<RunningPods> = { pods: new PodIndex([]) };
+  const listing = listRunningPods(scope.client, scope.namespace).then((listed) => (running = listed));
+  const unlisted = await caveatIfUnlisted(listing);
+  const { pods, workloads = null } = running;
+  const { byLock, caveats } = await readHazards({ scope, locks, store, policyDoubt, pods, workloads });
+  return { byLock, caveats: [...unlisted, ...caveats] };
+}
