@@ -9,6 +9,7 @@ import { instantOf as millisecondsOf } from '../locks/recorded-time.ts';
 import { lockKindOf } from '../locks/registry.ts';
 import { requesterOf } from '../locks/write.ts';
 import type { Request } from './audit-line.ts';
+import { keepingLast } from './last-result.ts';
 import type { AuditedRequest, SeenWrite } from './seen-write.ts';
 
 /**
@@ -61,7 +62,9 @@ export function isTruncated(event: JsonObject): boolean {
 }
 
 /** `event` must be as an API server writes it. `AuditReader` makes it so. */
-export function readAuditEvent(event: JsonObject): readonly LoggedWrite[] | SkipReason {
+export const readAuditEvent = keepingLast(writesOf);
+
+function writesOf(event: JsonObject): readonly LoggedWrite[] | SkipReason {
   const kind = kindOf(event);
   const verb = textAt(event, 'verb');
   if (kind === null || !verbs.includes(verb)) return 'other';
@@ -171,11 +174,13 @@ function requestOf(event: JsonObject, index: number): AuditedRequest {
 }
 
 export function userOf(user: unknown): Requester {
-  const strings = (...path: string[]): string[] =>
-    listAt(user, ...path).filter((each) => typeof each === 'string');
-  const keys = Object.keys(objectAt(user, 'extra'));
-  const extra = Object.fromEntries(keys.map((key) => [key, strings('extra', key)]));
-  return requesterOf({ username: textAt(user, 'username'), groups: strings('groups'), extra });
+  const strings = (list: unknown): string[] => listAt(list).filter((each) => typeof each === 'string');
+  const extra = Object.entries(objectAt(user, 'extra')).map(([key, list]) => [key, strings(list)] as const);
+  return requesterOf({
+    username: textAt(user, 'username'),
+    groups: strings(at(user, 'groups')),
+    extra: Object.fromEntries(extra),
+  });
 }
 
 /** SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/strategicpatch/patch.go (directiveMarker and those after it) */

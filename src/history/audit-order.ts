@@ -41,35 +41,46 @@ export async function inStorageOrder(
 ): Promise<void> {
   const window = new VersionWindow(onEvent);
   const seen = new Copies();
-  let times = '';
   for await (const lines of sortLines(linesOf(batches)))
     for (const line of lines) {
-      if (!line.startsWith(times) || seen.size >= windowEventsMax) seen.clear();
-      times = line.slice(0, line.indexOf(' '));
       const start = line.indexOf('{');
+      const [times, text] = [line.slice(0, line.indexOf(' ')), line.slice(start)];
       const lineNumber = Number(line.slice(line.indexOf('#') + 1, start));
-      const text = line.slice(start);
-      for (const event of lineNumber === 0 ? [JSON.parse(text) as JsonObject] : parse(text, lineNumber)) {
-        const [key, version] = [objectKeyOf(event), versionOf(event)];
-        if (seen.isRepeated(event, key, version)) onRepeated();
-        else window.push(event, key, version);
-      }
+      for (const event of lineNumber === 0 ? [JSON.parse(text) as JsonObject] : parse(text, lineNumber))
+        if (seen.isRepeated(event, times)) onRepeated();
+        else window.push(event);
     }
   window.flush();
 }
 
 /** Two backends may log one request at different levels. The copy with less content would make the state of its lock unknown. */
-class Copies extends Map<string, { readonly rank: number; readonly versions: Set<string> }> {
-  /** Events must come in the order of their ranks. */
-  isRepeated(event: JsonObject, objectKey: string, version: string): boolean {
+class Copies {
+  readonly #requests = new Map<string, { readonly rank: number; readonly versions: Set<string> }>();
+  #times = '';
+  /** Copies have the same times. Few events do, so the first is looked at only if a second follows. */
+  #first: JsonObject | null = null;
+
+  /** Events must come in the order of their times, and then of their ranks. */
+  isRepeated(event: JsonObject, times: string): boolean {
+    if (times !== this.#times || this.#requests.size >= windowEventsMax) {
+      if (this.#requests.size > 0) this.#requests.clear();
+      [this.#times, this.#first] = [times, event];
+      return false;
+    }
+    if (this.#first !== null) this.#add(this.#first);
+    this.#first = null;
+    return !this.#add(event);
+  }
+
+  /** Returns whether the event is new. */
+  #add(event: JsonObject): boolean {
     // A client may choose the audit ID, so that alone does not identify a request.
-    const key = JSON.stringify([event['auditID'], event['stage'], event['verb'], objectKey]);
-    const rank = rankOf(event);
-    const first = this.get(key) ?? { rank, versions: new Set() };
-    this.set(key, first);
-    const isRepeated = first.rank !== rank || first.versions.has(version);
-    first.versions.add(version);
-    return isRepeated;
+    const key = JSON.stringify([event['auditID'], event['stage'], event['verb'], objectKeyOf(event)]);
+    const first = this.#requests.get(key) ?? { rank: rankOf(event), versions: new Set() };
+    this.#requests.set(key, first);
+    const isNew = first.rank === rankOf(event) && !first.versions.has(versionOf(event));
+    first.versions.add(versionOf(event));
+    return isNew;
   }
 }
 
@@ -144,7 +155,8 @@ class VersionWindow {
     this.#onLeave = onLeave;
   }
 
-  push(event: JsonObject, key: string, version: string): void {
+  push(event: JsonObject): void {
+    const [key, version] = [objectKeyOf(event), versionOf(event)];
     const atMs = instantOf(textAt(event, 'stageTimestamp')) ?? NaN;
     const added: Slot = { event, version, key, atMs, previous: undefined };
     this.#slots.push(added);

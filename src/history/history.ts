@@ -39,6 +39,8 @@ export interface HistoryOptions {
   readonly ownNamespace: string;
   /** Only writes in this namespace are judged; null: all namespaces. */
   readonly namespace: string | null;
+  /** Skips the work that only the verdicts of `preflight` need, which is a third of all. Default: false. */
+  readonly onlyViolations?: boolean;
   readonly locksMax?: number;
   readonly recordsMax?: number;
 }
@@ -62,6 +64,13 @@ const anyRequester: Partial<Settings> = {
   candidates: { usernames: null, holder: 'Any', holderCondition: null },
   conditions: [],
 };
+
+interface Case {
+  readonly write: LockWrite;
+  readonly change: Change;
+  readonly facts: Facts;
+  readonly settings: Settings;
+}
 
 export class History {
   readonly options: HistoryOptions;
@@ -145,7 +154,6 @@ export class History {
 
   #judge(seen: SeenWrite, change: Change, settings: Settings): void {
     const history = this.locks.open(seen.lock);
-    const { verdicts } = history;
     const write = lockWriteOf(seen, change);
     const facts = this.locks.factsFor(write, seen.arrivedAt);
     const decision = decideAfterwards(write, facts, settings);
@@ -162,20 +170,29 @@ export class History {
           : decision;
       if (effect !== null) history.memory = afterAdmission(history.memory, effect, seen.arrivedAt);
     }
-    if (decision.transition === 'renew' && !write.dryRun && verdicts.calls.renewals < sampledRenewalsMax) {
-      verdicts.calls.renewals += 1;
-      if (this.#reachesWebhook(seen.lock, change)) verdicts.calls.asked += 1;
-    }
-    // Plain renewals count here: a policy may turn on their inspection, and Strict is proposed only if it denies nothing.
-    if (!isDenied && decide(write, facts, { ...settings, enforcement: strict }).outcome === 'Deny')
-      verdicts.deniedByStrict += 1;
+    if (this.options.onlyViolations !== true)
+      this.#compare({ write, change, facts, settings }, decision, isPlain);
     if (isPlain) return;
-
-    const defaults = builtInSettings(seen.lock, this.options.ownNamespace);
-    if (defaults !== null && decideAfterwards(write, facts, defaults).outcome === 'Deny')
-      verdicts.deniedByDefaults += 1;
     if (decision.question !== null) this.counts.podLookups += 1;
     if (decision.violations.length > 0) this.#recordViolations(seen, write, decision);
+  }
+
+  /** Counts what other settings would have done with a write, and whether a renewal would reach the webhook. */
+  #compare({ write, change, facts, settings }: Case, decision: Decision, isPlain: boolean): void {
+    const { verdicts } = this.locks.open(write.lock);
+    if (decision.transition === 'renew' && !write.dryRun && verdicts.calls.renewals < sampledRenewalsMax) {
+      verdicts.calls.renewals += 1;
+      if (this.#reachesWebhook(write.lock, change)) verdicts.calls.asked += 1;
+    }
+    // Plain renewals count here: a policy may turn on their inspection, and Strict is proposed only if it denies nothing.
+    if (
+      decision.outcome !== 'Deny' &&
+      decide(write, facts, { ...settings, enforcement: strict }).outcome === 'Deny'
+    )
+      verdicts.deniedByStrict += 1;
+    const defaults = isPlain ? null : builtInSettings(write.lock, this.options.ownNamespace);
+    if (defaults !== null && decideAfterwards(write, facts, defaults).outcome === 'Deny')
+      verdicts.deniedByDefaults += 1;
   }
 
   #count({ shows }: SeenWrite, { dryRun, after }: LockWrite): void {

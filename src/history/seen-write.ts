@@ -5,6 +5,7 @@ import { at, textAt, type JsonObject } from '../locks/json.ts';
 import { readLock } from '../locks/registry.ts';
 import { readVersion } from '../locks/version.ts';
 import { mergePatch } from '../locks/merge-patch.ts';
+import { keepingLast } from './last-result.ts';
 
 export interface SeenWrite {
   readonly lock: LockRef;
@@ -58,10 +59,14 @@ export interface Change {
 
 /** Only a Lease keeps more than its metadata, because a ConfigMap may hold a mebibyte of data. */
 export function storedState({ kind }: LockRef, object: JsonObject): KnownState {
-  const metadata = at(object, 'metadata');
-  const kept = kind === 'Lease' ? { kind, metadata, spec: at(object, 'spec') } : { kind, metadata };
-  return { object: kept, state: readLock(kind, object), isSent: false };
+  if (kind === 'Lease') return leaseState(object);
+  return { object: { kind, metadata: at(object, 'metadata') }, state: readLock(kind, object), isSent: false };
 }
+
+const leaseState = keepingLast((object: JsonObject): KnownState => {
+  const kept = { kind: 'Lease', metadata: at(object, 'metadata'), spec: at(object, 'spec') };
+  return { object: kept, state: readLock('Lease', object), isSent: false };
+});
 
 /** Whether a write is older than the known state. Merged logs of several API servers may be out of order. */
 export function isOutdated({ shows, object }: SeenWrite, known: KnownState | null): boolean {

@@ -79,7 +79,7 @@ class RunFile {
   #handle: FileHandle | null = null;
 
   constructor(blockLength: number) {
-    this.#blockLength = blockLength;
+    this.#blockLength = Math.ceil(blockLength);
   }
 
   async write(sorted: readonly string[]): Promise<void> {
@@ -107,11 +107,16 @@ class RunFile {
   }
 
   async *read({ start, end }: Run): AsyncGenerator<string[], undefined, void> {
-    for (let position = start; position < end;) {
-      const length = (await this.#bytesAt(position, headerBytes)).readUInt32BE();
-      const block = await this.#bytesAt(position + headerBytes, length);
-      position += headerBytes + length;
-      yield zstdDecompressSync(block).toString().split('\n');
+    let length = (await this.#bytesAt(start, headerBytes)).readUInt32BE();
+    for (let position = start + headerBytes; position < end;) {
+      // One read gets a block and the length of the next.
+      const bytes = await this.#bytesAt(position, length + headerBytes);
+      const block = bytes.subarray(0, length);
+      position += bytes.length;
+      length = bytes.readUInt32BE(length);
+      yield zstdDecompressSync(block, { chunkSize: 2 * this.#blockLength + 64 })
+        .toString()
+        .split('\n');
     }
   }
 

@@ -49,7 +49,7 @@ export async function replay(options: ReplayOptions, io: Io = processIo()): Prom
   if (options.files.includes('-') && options.policies.includes('-'))
     throw usageError('standard input cannot be both the log and the policies: give one of them as a file');
   const store = await loadPolicies(options.policies, ownNamespace, io);
-  const history = new History({ store, ownNamespace, namespace });
+  const history = new History({ store, ownNamespace, namespace, onlyViolations: true });
   const { read, incidents } = await judgeAndDiagnose(sourceToJudge(options.files, io), history);
   if (failOn.length > 0) refuseUnjudged(options.files, read, history);
   const report = { ...replayReport(history, options.files.map(nameOf), read), incidents };
