@@ -1,11 +1,7 @@
 /**
- * Runs lockwarden's webhook server without a cluster: `node bench/peers/lockwarden.ts --port PORT --cert-dir FOLDER`. It logs to
- * standard output, as in a cluster.
+ * Runs lockwarden's webhook server without a cluster: `node bench/peers/lockwarden.ts --port PORT --cert-dir FOLDER [--stage STAGE]`. It
+ * logs to standard output, as in a cluster. With `--stage`, a review ends after that stage of bench/stages.ts.
  */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { parseArgs } from 'node:util';
-
 import { systemClock } from '../../src/clock.ts';
 import { createWebhookServer } from '../../src/serve/webhook-server.ts';
 import { DecisionReporter } from '../../src/records/decision-reporter.ts';
@@ -16,14 +12,14 @@ import { createLogging } from '../../src/records/logger.ts';
 import { createMetrics } from '../../src/metrics/metrics.ts';
 import { createContext } from '../../src/serve/context.ts';
 import { testConfig } from '../../test/serve/context.ts';
+import { allowed } from '../../src/judge/response.ts';
+import { toLockWrite } from '../../src/locks/write.ts';
+import { createHttpsListener, type WebhookListener } from '../../src/serve/platform.ts';
+import type { ReviewHandler } from '../../src/judge/handler.ts';
+import { HttpsListener } from '../../src/webhook/https.ts';
+import { connectionLimits } from '../../src/webhook/limits.ts';
+import { allowAll, endpoint, stage } from './parts.ts';
 
-const { values: flags } = parseArgs({
-  options: {
-    address: { type: 'string', default: '127.0.0.1' },
-    port: { type: 'string', default: '9443' },
-    'cert-dir': { type: 'string', default: '.' },
-  },
-});
 const namespace = 'lockwarden-system';
 const clock = systemClock();
 const metrics = createMetrics(clock, { processMetrics: true });
@@ -47,7 +43,32 @@ const reporter = new DecisionReporter({
   dropped: metrics.reviewsDropped,
 });
 reporter.start();
-const server = createWebhookServer(context, store, reporter);
-const read = (file: string): string => readFileSync(join(flags['cert-dir'], file), 'utf8');
-server.reload({ certPem: read('tls.crt'), keyPem: read('tls.key') });
-await server.listen(Number(flags.port), flags.address);
+
+const silent = { report: (): void => undefined };
+const judgingBy = (judge: ReviewHandler): WebhookListener =>
+  createWebhookServer(context, store, silent, (app, readiness) =>
+    createHttpsListener({ ...app, judge }, readiness),
+  );
+
+function createServer(): WebhookListener {
+  switch (stage) {
+    case 'connections':
+      return new HttpsListener({ handler: allowAll, limits: connectionLimits, metrics: metrics.webhook });
+    case 'review':
+      return judgingBy(({ uid }) => allowed(uid));
+    case 'record':
+      return judgingBy((request) => allowed('notALock' in toLockWrite(request) ? '' : request.uid));
+    case 'decision':
+      metrics.decisions.record = (): void => undefined;
+      return createWebhookServer(context, store, silent);
+    case 'metrics':
+      return createWebhookServer(context, store, silent);
+    case undefined:
+    default:
+      return createWebhookServer(context, store, reporter);
+  }
+}
+
+const server = createServer();
+server.reload(endpoint);
+await server.listen(endpoint.port, endpoint.address);

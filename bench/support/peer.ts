@@ -62,9 +62,22 @@ export function startLockwarden(nodeFlags: readonly string[] = []): Promise<Peer
   return startPeer('127.0.0.1', (endpoint) => lockwardenAt(endpoint, nodeFlags));
 }
 
-const lockwardenAt = (endpoint: Endpoint, nodeFlags: readonly string[]): Command => ({
+/** Like `startLockwarden`, but reviews end after `stage`. */
+export function startStage(stage: string): Promise<Peer> {
+  return startPeer('127.0.0.1', (endpoint) => {
+    const command = lockwardenAt(endpoint, []);
+    return { ...command, args: [...command.args, '--stage', stage] };
+  });
+}
+
+/** Starts a webhook that only parses and answers, with the flags of lockwarden's image. */
+export function startFloor(): Promise<Peer> {
+  return startPeer('127.0.0.1', (endpoint) => lockwardenAt(endpoint, [], 'floor.ts'));
+}
+
+const lockwardenAt = (endpoint: Endpoint, nodeFlags: readonly string[], file = 'lockwarden.ts'): Command => ({
   program: process.execPath,
-  args: [...productionFlags(), ...nodeFlags, peerFile('lockwarden.ts'), ...flagsOf(endpoint)],
+  args: [...productionFlags(), ...nodeFlags, peerFile(file), ...flagsOf(endpoint)],
   env: { ...process.env, ...productionVariables() },
   path: '/validate',
 });
@@ -143,7 +156,7 @@ async function freePort(address: string): Promise<number> {
 }
 
 async function untilListening(address: string, port: number): Promise<void> {
-  const deadline = AbortSignal.timeout(10_000);
+  const deadline = AbortSignal.timeout(60_000);
   while (!deadline.aborted) {
     if (await isListening(address, port)) return;
     await sleep(50);
