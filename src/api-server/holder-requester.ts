@@ -3,7 +3,7 @@ import type { PodRef } from '../core/facts.ts';
 import type { Requester } from '../core/lock.ts';
 import { textAt } from '../locks/json.ts';
 import type { KubeClient } from './client.ts';
-import { nullIf } from './errors.ts';
+import { readPodNamed } from './pod-reports.ts';
 
 /** The start of an identity, if it looks like the name of a pod of a Deployment, a DaemonSet or a StatefulSet. */
 const podName =
@@ -22,13 +22,12 @@ export async function requesterOf(
   signal?: AbortSignal,
 ): Promise<Requester | null> {
   const { namespace, name } = pod;
-  const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}`;
-  const found = await client.request({ method: 'GET', path, signal }).catch(nullIf('not-found'));
-  const account = textAt(found?.body, 'spec', 'serviceAccountName');
+  const found = await readPodNamed(client, pod, signal);
+  const account = textAt(found, 'spec', 'serviceAccountName');
   if (account === '') return null;
   return {
     username: `system:serviceaccount:${namespace}:${account}`,
     groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'],
-    pod: { name, uid: textAt(found?.body, 'metadata', 'uid') },
+    pod: { name, uid: textAt(found, 'metadata', 'uid') },
   };
 }

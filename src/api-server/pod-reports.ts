@@ -46,9 +46,19 @@ export async function readPod(
   pod: PodRef,
   signal?: AbortSignal,
 ): Promise<JsonObject | null> {
-  const path = `/api/v1/namespaces/${encodeURIComponent(pod.namespace)}/pods/${encodeURIComponent(pod.name)}`;
+  const found = await readPodNamed(client, pod, signal);
+  return textAt(found, 'metadata', 'uid') === pod.uid ? found : null;
+}
+
+/** The pod that has a name at present, or null. @throws KubeError */
+export async function readPodNamed(
+  client: KubeClient,
+  { namespace, name }: Pick<PodRef, 'namespace' | 'name'>,
+  signal?: AbortSignal,
+): Promise<JsonObject | null> {
+  const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(name)}`;
   const found = await client.request({ method: 'GET', path, signal }).catch(nullIf('not-found'));
-  return textAt(found?.body, 'metadata', 'uid') === pod.uid ? objectAt(found?.body) : null;
+  return found && objectAt(found.body);
 }
 
 /** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase */

@@ -2,7 +2,8 @@
  * The input of every rule, derived once from the write, the facts and the settings.
  */
 import { expiryOf, mayBeLive, timeOfWrite, type Expiry } from './expiry.ts';
-import type { Facts } from './facts.ts';
+import type { Bindings, Facts } from './facts.ts';
+import { mayWriteFor } from './found-pod.ts';
 import { hasAnotherIdentity, isExempt, relationTo, releasersGroup, type HolderRelation } from './identity.ts';
 import type { LockRecord, LockWrite } from './lock.ts';
 import type { Settings } from './settings.ts';
@@ -51,7 +52,7 @@ export function contextOf(write: LockWrite, facts: Facts, settings: Settings): C
       now,
       settings.toleranceMs,
     ),
-    relation: relationTo(before?.holder ?? null, write.requester, facts.bindings),
+    relation: relationOf(before?.holder ?? null, write, facts.bindings),
     predecessorRelation: predecessorRelationOf(write, facts),
   };
 }
@@ -95,5 +96,12 @@ export function awaitsProcess(context: Context): boolean {
 function predecessorRelationOf(write: LockWrite, { tombstone, bindings }: Facts): HolderRelation {
   const holder = tombstone === null ? null : (recordOf(tombstone.state)?.holder ?? null);
   const holderPod = tombstone?.holderPod ?? null;
-  return relationTo(holder, write.requester, { ...bindings, holderPod, takenBy: null });
+  return relationOf(holder, write, { ...bindings, holderPod, takenBy: null });
+}
+
+function relationOf(holder: string | null, write: LockWrite, bindings: Bindings): HolderRelation {
+  const { holderPod } = bindings;
+  const relation = relationTo(holder, write.requester, bindings);
+  if (relation === 'own' || holder === null || holderPod?.isFound !== true) return relation;
+  return mayWriteFor(holderPod, holder, write) ? 'unknown' : relation;
 }

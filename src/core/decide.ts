@@ -10,9 +10,19 @@ import type { Attribution, Decision, Effect, Suspicion, Violation } from './deci
 import { mayBeLive } from './expiry.ts';
 import type { Facts, PodRef, ProcessQuestion } from './facts.ts';
 import type { Finding } from './finding.ts';
-import { isSystemDeleter, isExempt, isNamedBy, isShared, mayNameResource, podOf } from './identity.ts';
+import { podNamesIn } from './holder-pod.ts';
+import {
+  isSystemDeleter,
+  isExempt,
+  isNamedBy,
+  isOfOnePod,
+  isShared,
+  mayNameResource,
+  podOf,
+} from './identity.ts';
 import type { LockState, LockWrite } from './lock.ts';
 import { messageFor } from './message.ts';
+import { areReplicas, hasPodName } from './pod-names.ts';
 import { tenancyOf } from './process.ts';
 import { milder, severity } from './reasons.ts';
 import { findings } from './rules.ts';
@@ -46,7 +56,11 @@ function violationOf(finding: Finding, context: Context): Violation {
   const asked = milder(settings.enforcement[finding.reason], finding.atMost ?? 'Deny');
   const exempt = isPermitted(context);
   const clause = exempt && finding.clause === 'U15' ? 'U14' : finding.clause;
+  // U20 and U21 become U15 under `Deny`.
+  const isWeak = (finding.atMost ?? 'Deny') !== 'Deny' && clause !== 'U20' && clause !== 'U21';
+  const isCapped = settings.enforcement[finding.reason] !== 'Deny' && (exempt || isWeak);
   return {
+    ...(isCapped && { isCapped }),
     clause,
     reason: finding.reason,
     enforcement: exempt ? milder(asked, 'Warn') : asked,
@@ -77,9 +91,15 @@ function effectOf(context: Context): Effect | null {
 /** Whether a renewal makes `pod` the holder's pod. Otherwise a thief could become the holder with one harmless renewal. */
 function carriesOn(holder: string, pod: PodRef, { facts: { bindings }, expiry }: Context): boolean {
   const { holderPod, holderProcess } = bindings;
-  if (holderPod === null || holderPod.uid === pod.uid) return true;
+  if (holderPod === null)
+    return hasPodName(holder, pod.name) || (!isOfOnePod(holder, pod) && !namesAnotherReplica(holder, pod));
+  if (holderPod.uid === pod.uid) return true;
   if (isNamedBy(holder, pod, holderPod) || isShared(holder, bindings)) return true;
   return mayNameResource(holder, holderPod) && (holderProcess === 'ended' || !mayBeLive(expiry));
+}
+
+function namesAnotherReplica(holder: string, pod: PodRef): boolean {
+  return podNamesIn(holder).some((name) => areReplicas(pod, { ...pod, name }));
 }
 
 /** A write asserts its holder if it takes or renews the lock. Shortening does not count: some clients release the lock that way. */

@@ -18,6 +18,8 @@ export interface Violation {
   readonly reason: Reason;
   readonly enforcement: Enforcement;
   readonly message: string;
+  /** It would not refuse the write even if its rule were set to `Deny`: the evidence is weak, or the requester is exempt. */
+  readonly isCapped?: true;
 }
 
 /** Who deleted a lock, for the tombstone that may follow. */

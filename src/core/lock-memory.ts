@@ -40,6 +40,7 @@ import {
   observationOf,
   pairOf,
   samePair,
+  seenPod,
   takerOf,
   type Pair,
   type Stored,
@@ -187,6 +188,22 @@ export function afterNamespaceDeleted(memory: LockMemory): LockMemory {
   return { ...withOwnDeletion(memory, harmless), allowedDeletion: null, deletedLock: null };
 }
 
+/** Records the pod that was found for the holder in `stored`. If the lock has changed hands since, the fact is about the past. */
+export function afterFound(memory: LockMemory, { state, holder }: Stored, pod: PodRef): LockMemory {
+  const { uid, version } = state;
+  if (holder === null || version === null) return memory;
+  const found: Assertion = {
+    uid,
+    version,
+    holder,
+    pod: { ...pod, isFound: true },
+    ...marksOf(recordOf(state)),
+  };
+  const facts = { asserted: [found], deleted: null };
+  const own = mergeFacts(memory.own, facts, ownAssertionsMax);
+  return { ...memory, known: mergeFacts(memory.known, facts), own };
+}
+
 /** Takes in facts from another replica, or from this one before its restart. */
 export function afterFacts(memory: LockMemory, facts: LockFacts, at: MonotonicMs): LockMemory {
   const known = mergeFacts(memory.known, facts);
@@ -286,7 +303,7 @@ function assertionOf(memory: LockMemory, stored: Stored, write: Pending | undefi
   const { pod } = write;
   const isSameHolder = memory.stored?.holder === holder && memory.stored.state.uid === state.uid;
   if (isSameHolder) {
-    const known = lastPod(authorsOf(memory.stored, memory.known.asserted, Infinity));
+    const known = seenPod(lastPod(authorsOf(memory.stored, memory.known.asserted, Infinity)));
     if (pod === null || pod.uid === known?.uid) return null;
   }
   return { uid: state.uid, version, holder, pod, ...marksOf(recordOf(state)) };
@@ -444,7 +461,7 @@ function takerFor(memory: LockMemory, before: LockState, { holder }: Pair): PodR
   if (holder === null) return null;
   if (stored?.holder === holder && stored.state.uid === before.uid) return takerOf(stored, known.asserted);
   const taking = pending.findLast((each) => each.holder === holder && !each.renews);
-  return (unwatchedTenure(memory, before, holder)[0] ?? taking)?.pod ?? null;
+  return seenPod((unwatchedTenure(memory, before, holder)[0] ?? taking)?.pod ?? null);
 }
 
 /** Wraps a state as `Stored`. A known pair keeps its times. A new pair was stored between its admission and `at`. */

@@ -46,9 +46,14 @@ function releaseAdvice({ clause }: Finding, { write, expiry }: Context): readonl
   return isLong ? [`if its holder is dead: ${command}`] : [];
 }
 
+/** Text from a tenant, cut to a length that people read. */
+export function shortened(text: string, lengthMax = quotedMaxLength): string {
+  return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}...`;
+}
+
 /** Text from a lock, safe to put into a sentence: bounded, control characters escaped, in backticks. */
 export function quote(text: string): string {
-  const cut = text.length <= quotedMaxLength ? text : `${text.slice(0, quotedMaxLength)}...`;
+  const cut = shortened(text);
   return `\`${cut.replace(/[\p{C}`]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16) ?? ''}}`)}\``;
 }
 

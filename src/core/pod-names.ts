@@ -75,3 +75,14 @@ export function workloadOf(podName: string): Workload | null {
   }
   return null;
 }
+
+interface NamedPod {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/** Whether two pods belong to one workload. */
+export function areReplicas(a: NamedPod, b: NamedPod): boolean {
+  const [ofA, ofB] = [workloadOf(a.name), workloadOf(b.name)];
+  return a.namespace === b.namespace && ofA !== null && ofA.kind === ofB?.kind && ofA.name === ofB.name;
+}

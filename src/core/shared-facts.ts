@@ -30,7 +30,7 @@ export interface TenureMarks {
   readonly transitions: number | null;
 }
 
-/** A requester took the lock as `holder`, or continued under that identity from another pod. */
+/** A requester took the lock as `holder`, or continued under that identity from another pod. Or nobody saw that, and the pod `isFound`. */
 export interface Assertion extends TenureMarks {
   /** The uid of the lock's object. */
   readonly uid: string;
@@ -116,7 +116,10 @@ export function tenureOf(asserted: readonly Assertion[], span: Span): readonly A
     ({ uid, version }) => uid === span.uid && version > span.after && version <= span.upTo,
   );
   const before = within.findLastIndex((each) => each.holder !== span.holder || !continues(each, span));
-  const tenure = within.slice(before + 1);
+  const all = within.slice(before + 1);
+  const tenure = all.filter(({ pod }) => pod?.isFound !== true);
+  // A pod that was found counts only if no write was seen.
+  if (tenure.length === 0) return all.slice(-1);
   // Each version is one write. If it has two authors, one replica received a fake review, so the author is unknown.
   return tenure.some(({ version }, i) => tenure[i + 1]?.version === version) ? [] : tenure;
 }
@@ -213,7 +216,7 @@ function laterPod(a: PodRef | null, b: PodRef | null): PodRef | null {
 }
 
 function identityOf({ version, uid, holder, pod }: Assertion): string {
-  return `${version} ${uid} ${pod?.uid ?? ''} ${holder}`;
+  return `${version} ${uid} ${pod?.uid ?? ''}${pod?.isFound === true ? '?' : ''} ${holder}`;
 }
 
 function byVersion(a: Assertion, b: Assertion): number {

@@ -58,6 +58,17 @@ export function endsWithRenewal({ stamps }: LockState): boolean {
   );
 }
 
+/** Whether a write is stamped for a field manager that has neither stored nor renewed the holder in `before`. */
+export function isByAnotherManager(before: LockState | null, after: LockState | null): boolean {
+  const earlier = before?.stamps.entries ?? [];
+  const holders = earlier.filter((each) => each.ownsRenewTime || each.ownsHolder);
+  const stamped = (after?.stamps.entries ?? []).filter(
+    ({ key, at }) => !earlier.some((each) => each.key === key && each.at === at),
+  );
+  const isOfHolder = ({ manager }: StampEntry): boolean => holders.some((each) => each.manager === manager);
+  return holders.length > 0 && stamped.length > 0 && !stamped.some(isOfHolder);
+}
+
 /** The record of a state, or null if it is missing or unreadable. */
 export function recordOf(state: LockState | null): LockRecord | null {
   return state?.reading.kind === 'record' ? state.reading.record : null;

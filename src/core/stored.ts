@@ -60,7 +60,12 @@ export function takerOf(
 ): PodRef | null {
   if (holder === null) return null;
   const [first] = tenureOf(asserted, { ...tenure, uid: state.uid, holder, upTo: version });
-  return first !== undefined && first.version <= tenure.heldFrom ? first.pod : null;
+  return first !== undefined && first.version <= tenure.heldFrom ? seenPod(first.pod) : null;
+}
+
+/** Null for a pod that was only found. */
+export function seenPod(pod: PodRef | null): PodRef | null {
+  return pod?.isFound === true ? null : pod;
 }
 
 export function lastPod(authors: readonly (PodRef | null)[]): PodRef | null {

@@ -94,6 +94,11 @@ export class Failover implements LeaderTask {
     });
   }
 
+  /** Whether lockwarden is known to lack the right to release a lock. `outlook` starts the check. */
+  lacksRight({ namespace }: LockRef): boolean {
+    return this.#obstacles.lacksRight(namespace);
+  }
+
   /** Called with the previous and the new state of a lock. Null means unknown or deleted. */
   shown(lock: LockRef, before: Stored | null, after: Stored | null): void {
     if (lock.kind !== 'Lease') return;

@@ -38,6 +38,9 @@ export class Fences {
 
   /** Whether an enforced fence would refuse this very pod. @throws KubeError */
   async of({ lock, holder, pod, isFresh = false }: FenceQuestion, signal: AbortSignal): Promise<Fencing> {
+    // A fence knows a pod by its token, and this one may write with a kubeconfig.
+    if (pod.isFound === true)
+      return unfenced('lockwarden has not seen its pod write, so a fence may miss it');
     const bindings = (await this.#bindings(isFresh)).get(`${lock.namespace}/${lock.name}`) ?? [];
     // A fence is for the pods of its lock's namespace.
     if (bindings.length === 0 || pod.namespace !== lock.namespace)

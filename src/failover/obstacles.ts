@@ -23,6 +23,7 @@ export class Obstacles {
   readonly #unwrittenStops = new Map<string, string>();
   /** By namespace. */
   readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
+  readonly #withoutRight = new Set<string>();
 
   constructor(options: ObstaclesOptions) {
     this.#options = options;
@@ -47,6 +48,11 @@ export class Obstacles {
       );
     }
     return known?.obstacle ?? this.#limitReason(lock);
+  }
+
+  /** Whether the last check has shown that lockwarden may not release the Leases of a namespace. */
+  lacksRight(namespace: string): boolean {
+    return this.#withoutRight.has(namespace);
   }
 
   released(lock: LockRef): void {
@@ -84,11 +90,13 @@ export class Obstacles {
     const reason = await this.#stopReason(namespace);
     if (reason !== null) return reason;
     const access = { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace };
-    return (await isAllowed(this.#options.client, access)) ? null : missingRight(namespace);
+    const hasRight = await isAllowed(this.#options.client, access);
+    if (hasRight) this.#withoutRight.delete(namespace);
+    else this.#withoutRight.add(namespace);
+    return hasRight ? null : missingRight(namespace);
   }
 }
 
-/** `explain` looks for this clause in the status of policies, because only lockwarden can ask about its own rights. */
 export function missingRight(namespace: string): string {
   return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;
 }

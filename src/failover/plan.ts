@@ -1,6 +1,6 @@
 /** Decides whether a held lock is released now, and what must be found out first. Pure. */
 import type { PodRef } from '../core/facts.ts';
-import { hasPodName } from '../core/pod-names.ts';
+import { hasPodName, workloadOf } from '../core/pod-names.ts';
 import { isHolderPod, processEnd, type EndProof, type PodReport, type Tenancy } from '../core/process.ts';
 import type { DeadHolder } from '../policy/policy.ts';
 import { heardMs, type Hearing } from './hearing.ts';
@@ -22,7 +22,7 @@ export const noEvidence: Evidence = { report: null, fencing: null, hearing: null
 
 export interface Situation extends Evidence {
   readonly deadHolder: DeadHolder;
-  /** The pod that lockwarden saw take the lock. */
+  /** The pod that lockwarden saw take the lock, or has found for its holder. */
   readonly pod: PodRef | null;
   readonly tenancy: Tenancy;
   readonly leaseMs: number;
@@ -99,11 +99,17 @@ function byProof(situation: Situation, deadlines: Deadlines | null, now: number)
     return wait(Infinity, ['pod'], 'nobody has reported that its process has ended');
   const end = processEnd(report, { ...tenancy, container: deadHolder.container });
   if (end.proof === null) return wait(Infinity, ['pod'], end.why);
-  // A policy may name the wrong container, and a UUID may be shared. Such a proof counts only together with a missing renewal.
-  const isBeyondDoubt = hasPodName(tenancy.holder, report.name) && processEnd(report, tenancy).proof !== null;
+  // A policy may name the wrong container, a UUID may be shared, and a pod may be a namesake. Such a proof counts only together with a missing renewal.
+  const isBeyondDoubt = isOnlyPodOf(tenancy.holder, pod) && processEnd(report, tenancy).proof !== null;
   if (isBeyondDoubt || (deadlines !== null && now >= deadlines.lateAt))
     return { kind: 'release', ground: end.proof };
   return wait(deadlines?.lateAt ?? Infinity, ['pod'], deadlines === null ? unknownRhythm : null);
+}
+
+/** A pod that was found by a name such as `db-0` may have a namesake in another namespace or cluster, which is the real holder. */
+function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
+  const isUnique = isFound !== true || (workloadOf(name)?.kind ?? 'StatefulSet') !== 'StatefulSet';
+  return isUnique && hasPodName(holder, name);
 }
 
 function bySilence(

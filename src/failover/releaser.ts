@@ -4,7 +4,7 @@ import type { EventContent } from '../api-server/event.ts';
 import type { Sleep } from '../api-server/ports.ts';
 import type { PodRef } from '../core/facts.ts';
 import { describeLock, type LockRef, type LockKind } from '../core/lock.ts';
-import { quote, seconds } from '../core/message.ts';
+import { quote, seconds, shortened } from '../core/message.ts';
 import { messageOf } from '../errors.ts';
 import type { DeadHolder } from '../policy/policy.ts';
 import { whyNotAlone } from './dual-lock.ts';
@@ -42,6 +42,8 @@ interface Parts {
 /** LIMIT: one attempt a second for a lease of fifteen seconds, and no more attempts for a longer one. */
 const attemptsMax = 15;
 const retryMs = 1_000;
+/** LIMIT: a tenant's own webhook or admission policy may refuse a release with a message of any length. */
+const whyLengthMax = 1_024;
 
 export class Releaser {
   readonly #options: ReleaserOptions;
@@ -101,7 +103,7 @@ export class Releaser {
     await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
       if (isUnanswered(error))
         logger.warn(
-          { ...this.#logFields(holding, pod), proof: ground, reason: error.message },
+          { ...this.#logFields(holding, pod), proof: ground, reason: shortened(error.message, whyLengthMax) },
           'release of a lock not confirmed',
         );
       throw error;
@@ -145,7 +147,7 @@ export class Releaser {
     count(outcome);
     if (why !== null)
       logger.info(
-        { ...this.#logFields(holding, holderPodOf(holding.lock)), why },
+        { ...this.#logFields(holding, holderPodOf(holding.lock)), why: shortened(why, whyLengthMax) },
         'silent holder not released',
       );
   }
@@ -154,7 +156,7 @@ export class Releaser {
     return {
       lock: describeLock(lock),
       pod: pod === null ? null : `${pod.namespace}/${pod.name}`,
-      holder: tenancy.holder,
+      holder: shortened(tenancy.holder),
       silentMs: Math.round(this.#options.clock.monotonicMs() - rhythm.last.shownAt),
     };
   }
@@ -170,14 +172,12 @@ export class Releaser {
     this.#declared.delete(key);
     count('wrong');
     const { namespace } = lock;
+    const holder = shortened(tenancy.holder);
     logger.error(
-      { lock: key, holder: tenancy.holder, namespace, configMap: stopNameOf(namespace) },
+      { lock: key, holder, namespace, configMap: stopNameOf(namespace) },
       'dead holder writes again: no lock is released early any more',
     );
-    this.#parts.obstacles.stop(
-      namespace,
-      `${tenancy.holder} had been declared dead, and has written ${key} again`,
-    );
+    this.#parts.obstacles.stop(namespace, `${holder} had been declared dead, and has written ${key} again`);
   }
 
   forget(lock: LockRef): void {

@@ -10,6 +10,7 @@ import {
   afterAttribution,
   afterDeleted,
   afterFacts,
+  afterFound,
   afterNamespaceDeleted,
   afterRestore,
   afterStored,
@@ -130,10 +131,22 @@ export class LockMemories {
     return this.#memories.get(describeLock(lock)) ?? emptyMemory;
   }
 
-  /** The pod that was seen to take a lock for its present holder; null: nobody holds it, or nobody knows. */
+  /** The pod that was seen to take a lock for its present holder, or was found for it; null: nobody holds it, or nobody knows. */
   holderPod(lock: LockRef): PodRef | null {
     const { stored, known } = this.#memories.get(describeLock(lock)) ?? emptyMemory;
     return stored === null ? null : lastPod(authorsOf(stored, known.asserted));
+  }
+
+  /** The stored lock, if it is held and no replica knows who stored its holder. */
+  withUnknownAuthor(lock: LockRef): Stored | null {
+    const { stored, known } = this.#memories.get(describeLock(lock)) ?? emptyMemory;
+    return stored?.holder != null && authorsOf(stored, known.asserted).length === 0 ? stored : null;
+  }
+
+  /** Records the pod that was found for the holder in `stored`, unless its author has become known meanwhile. */
+  found(lock: LockRef, stored: Stored, pod: PodRef): void {
+    if (this.withUnknownAuthor(lock)?.tenure === stored.tenure)
+      this.#change(lock, (memory) => afterFound(memory, stored, pod));
   }
 
   /** The stored state of every known lock of a kind; null until the kind is listed. Does not wait for the `apart` group. */

@@ -24,6 +24,7 @@ import { connect } from './connect.ts';
 import { createContext, type Context } from './context.ts';
 import { Heartbeat } from '../stand-in/heartbeat.ts';
 import { DeletionWatch } from './facts/deletion-watch.ts';
+import { HolderSearch } from './facts/holder-search.ts';
 import { IncidentRecorder } from './incidents/recorder.ts';
 import { IncidentReporter } from './incidents/reporter.ts';
 import { Leadership } from './leadership.ts';
@@ -85,6 +86,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     statistics.record(lock, before, after);
     state.nearMisses.shown(lock, before, after);
     checks.holders.shown(lock, before, after);
+    state.holderSearch.shown(lock, before, after);
     failover.shown(lock, before, after);
     lockouts.shown(lock, before, after);
     incidents.shown(lock, before, after);
@@ -101,6 +103,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     policies,
     checks,
     facts,
+    state.holderSearch,
     certificates,
     roster,
     lockouts,
@@ -125,6 +128,7 @@ function createState(context: Context) {
     locks,
     policies,
     facts: new SharedFacts(context),
+    holderSearch: new HolderSearch(context),
     checks: new PolicyChecks(context, policies.store),
     statistics: new LockStatistics(context),
     nearMisses: new NearMisses(context, lockEvents),

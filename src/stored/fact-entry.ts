@@ -4,6 +4,8 @@
  */
 import { z } from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../core/resource-version.ts';
+import { holderLengthMax } from '../core/holder-pod.ts';
+import { seenPod } from '../core/stored.ts';
 import { parseJson } from '../locks/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../core/lock.ts';
 import type { Assertion, Deletion, LockFacts } from '../core/shared-facts.ts';
@@ -19,8 +21,7 @@ const text = (max: number): z.ZodString => z.string().min(1).max(max);
 const count = z.int().positive();
 /** A resource version. One that is too long for a JSON number is written as text. */
 const versionEntry = count.or(z.string().transform(parseVersion).pipe(z.bigint()));
-/** LIMIT: client-go's identities are a host name (64) and a UUID; four times that is not a name any more. */
-const holder = text(256);
+const holder = text(holderLengthMax);
 /** LIMIT: Go's longest RFC 3339 time has 35 characters. */
 const time = text(64);
 /** LIMIT: a UUID has 36 characters. */
@@ -61,6 +62,12 @@ const factsEntry = z.tuple([
   deletionEntry.nullable(),
 ]);
 
+/**
+ * Begins the uid of the lock in an assertion whose pod was only found. Releases that do not know such pods take it for a fact about an
+ * earlier object of that name: they keep it, and tie no holder to its pod.
+ */
+const foundMark = 'found:';
+
 /** A parsed line. `foreign`: written by a newer lockwarden, and left unchanged. `broken`: invalid. */
 export type Line = { readonly lock: LockRef; readonly facts: LockFacts } | 'foreign' | 'broken';
 
@@ -79,7 +86,9 @@ export function encodable({ asserted, deleted }: LockFacts): {
 
 /** The line of a lock; null if it would be too long. */
 export function lineOf(lock: LockRef, { asserted, deleted }: LockFacts): string | null {
-  const kept = asserted.slice(-storedAssertionsMax);
+  const kept = asserted
+    .slice(-storedAssertionsMax)
+    .map((each) => (each.pod?.isFound === true ? { ...each, uid: `${foundMark}${each.uid}` } : each));
   const assertions = kept.map((each, index) =>
     entryOfAssertion(each.uid === kept[index - 1]?.uid ? { ...each, uid: '' } : each, lock.namespace),
   );
@@ -106,7 +115,12 @@ export function readLine(line: string): Line {
   asserted.sort((a, b) => compareVersions(a.version, b.version));
   const deleted = deletion && deletionOf(deletion, lock);
   if (deletion !== null && deleted === null) return 'broken';
-  return { lock, facts: { asserted, deleted } };
+  return { lock, facts: { asserted: asserted.map(withoutMark), deleted } };
+}
+
+function withoutMark(each: Assertion): Assertion {
+  if (each.pod === null || !each.uid.startsWith(foundMark)) return each;
+  return { ...each, uid: each.uid.slice(foundMark.length), pod: { ...each.pod, isFound: true } };
 }
 
 /** Parses the key of a line, which is the text before the first space. */
@@ -134,7 +148,8 @@ function entryOfAssertion(each: Assertion, namespace?: string): z.input<typeof a
 function entryOfDeletion(deleted: Deletion | null, namespace?: string): z.input<typeof deletionEntry> | null {
   if (deleted === null) return null;
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
-  const pod = entryOfPod(deleted.holderPod, namespace);
+  // A pod that was found is known from its assertion.
+  const pod = entryOfPod(seenPod(deleted.holderPod), namespace);
   const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
   return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];
 }

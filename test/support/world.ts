@@ -56,6 +56,13 @@ export class World {
     if (this.state !== null) this.#replica.memories.stored(lock, this.state, monotonicMs(this.nowMs), false);
   }
 
+  /** Tells the replica that this pod was found for the holder, if it does not know who stored that. */
+  find(name: string): void {
+    const { memories } = this.#replica;
+    const unknown = memories.withUnknownAuthor(lock);
+    if (unknown !== null) memories.found(lock, unknown, { namespace: lock.namespace, name, uid: name });
+  }
+
   /** Completes the pending pod lookups. */
   async answer(): Promise<void> {
     for (const answer of this.#answers.splice(0)) answer();
@@ -81,9 +88,10 @@ export class World {
   async write(
     requester: Requester,
     options: RecordOptions,
-    more: { state?: LockState; dryRun?: boolean } = {},
+    more: { state?: LockState; dryRun?: boolean; manager?: string } = {},
   ): Promise<Outcome> {
-    const manager = this.#options.untracked === true ? null : (requester.pod?.name ?? requester.username);
+    const named = more.manager ?? requester.pod?.name ?? requester.username;
+    const manager = this.#options.untracked === true ? null : named;
     const renewed = options.renewed === undefined ? t0 + this.nowMs : options.renewed;
     const next = more.state ?? stored(record({ ...options, renewed }), t0 + this.nowMs, manager, this.state);
     const decision = await this.#replica.judge({ before: this.state, after: next, requester }, more.dryRun);

@@ -2,9 +2,10 @@
  * Remembers as whom the holders of locks write. A replica knows that from the takeovers that it has judged. For the others it looks up the
  * holder's pod in the background, so that the review of a policy finds the answer in memory.
  */
-import { podNamedBy, requesterOf } from '../../api-server/holder-requester.ts';
+import { requesterOf } from '../../api-server/holder-requester.ts';
 import { Loop } from '../../api-server/loop.ts';
 import type { Decision } from '../../core/decision.ts';
+import { holderLengthMax, resolvePod } from '../../core/holder-pod.ts';
 import { describeLock, type LockRef, type LockWrite, type Requester } from '../../core/lock.ts';
 import { recordOf } from '../../core/stamps.ts';
 import type { Stored } from '../../core/stored.ts';
@@ -29,8 +30,6 @@ const inAdvanceMax = 1_000;
 const pauseMs = 200;
 /** LIMIT: other replicas have told which pod took a lock by then. */
 const settleMs = 1_000;
-/** LIMIT: as in the shared facts. A longer identity is not a name. */
-const holderLengthMax = 256;
 const taking: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
 
 export class Holders {
@@ -109,7 +108,7 @@ export class Holders {
         const holder = recordOf(memories.shown(lock, clock.monotonicMs())?.state ?? null)?.holder ?? null;
         if (holder === null || holder.length > holderLengthMax || this.#knownOf(lock, holder) !== null)
           continue;
-        const pod = memories.holderPod(lock) ?? podNamedBy(holder, lock.namespace);
+        const pod = resolvePod(lock, holder, memories.holderPod(lock));
         if (pod === null) continue;
         this.#remember(lock, { holder, requester: await requesterOf(client, pod, signal), podUid: pod.uid });
         return pauseMs;
