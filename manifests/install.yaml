@@ -14,25 +14,6 @@ metadata:
     pod-security.kubernetes.io/warn-version: latest
   name: lockwarden-system
 ---
-apiVersion: v1
-kind: ResourceQuota
-metadata:
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-critical-pods
-  namespace: lockwarden-system
-spec:
-  hard:
-    pods: 1M
-  scopeSelector:
-    matchExpressions:
-    - operator: In
-      scopeName: PriorityClass
-      values:
-      - system-cluster-critical
----
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -1148,6 +1129,24 @@ rules:
   - create
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden
+  namespace: lockwarden-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: lockwarden
+subjects:
+- kind: ServiceAccount
+  name: lockwarden
+  namespace: lockwarden-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   labels:
@@ -1258,25 +1257,21 @@ rules:
   - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
+kind: ClusterRoleBinding
 metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
-    rbac.authorization.k8s.io/aggregate-to-admin: "true"
-  name: lockwarden-policies-admin
-rules:
-- apiGroups:
-  - lockwarden.dev
-  resources:
-  - lockpolicies
-  verbs:
-  - create
-  - update
-  - patch
-  - delete
-  - deletecollection
+  name: lockwarden
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: lockwarden
+subjects:
+- kind: ServiceAccount
+  name: lockwarden
+  namespace: lockwarden-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -1307,39 +1302,160 @@ rules:
   - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
+kind: ClusterRole
 metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden
-  namespace: lockwarden-system
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: lockwarden
-subjects:
-- kind: ServiceAccount
-  name: lockwarden
-  namespace: lockwarden-system
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+  name: lockwarden-policies-admin
+rules:
+- apiGroups:
+  - lockwarden.dev
+  resources:
+  - lockpolicies
+  verbs:
+  - create
+  - update
+  - patch
+  - delete
+  - deletecollection
 ---
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-critical-pods
+  namespace: lockwarden-system
+spec:
+  hard:
+    pods: 1M
+  scopeSelector:
+    matchExpressions:
+    - operator: In
+      scopeName: PriorityClass
+      values:
+      - system-cluster-critical
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: PriorityLevelConfiguration
 metadata:
   labels:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
   name: lockwarden
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: lockwarden
-subjects:
-- kind: ServiceAccount
-  name: lockwarden
-  namespace: lockwarden-system
+spec:
+  limited:
+    lendablePercent: 0
+    limitResponse:
+      queuing:
+        handSize: 4
+        queueLengthLimit: 50
+        queues: 16
+      type: Queue
+    nominalConcurrencyShares: 10
+  type: Limited
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-leases
+spec:
+  matchingPrecedence: 300
+  priorityLevelConfiguration:
+    name: lockwarden
+  rules:
+  - nonResourceRules:
+    - nonResourceURLs:
+      - /version
+      verbs:
+      - get
+    resourceRules:
+    - apiGroups:
+      - coordination.k8s.io
+      namespaces:
+      - '*'
+      resources:
+      - leases
+      verbs:
+      - get
+      - create
+      - update
+      - delete
+    subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: lockwarden
+        namespace: lockwarden-system
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-lookups
+spec:
+  matchingPrecedence: 300
+  priorityLevelConfiguration:
+    name: lockwarden
+  rules:
+  - resourceRules:
+    - apiGroups:
+      - ""
+      namespaces:
+      - '*'
+      resources:
+      - pods
+      verbs:
+      - get
+      - watch
+    subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: lockwarden
+        namespace: lockwarden-system
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-facts
+spec:
+  matchingPrecedence: 300
+  priorityLevelConfiguration:
+    name: lockwarden
+  rules:
+  - resourceRules:
+    - apiGroups:
+      - ""
+      namespaces:
+      - '*'
+      resources:
+      - configmaps
+      verbs:
+      - get
+      - create
+      - update
+      - patch
+    subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: lockwarden
+        namespace: lockwarden-system
 ---
 apiVersion: v1
 kind: Service
@@ -1517,39 +1633,84 @@ spec:
       app.kubernetes.io/name: lockwarden
   unhealthyPodEvictionPolicy: AlwaysAllow
 ---
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
 metadata:
-  annotations:
-    argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    helm.sh/resource-policy: keep
-    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
-    app.kubernetes.io/component: anchor
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden
+  namespace: lockwarden-system
+spec:
+  egress:
+  - ports:
+    - port: 443
+      protocol: TCP
+    - port: 6443
+      protocol: TCP
+    - port: 8443
+      protocol: TCP
+    - port: 16443
+      protocol: TCP
+  - ports:
+    - port: 53
+      protocol: UDP
+    - port: 53
+      protocol: TCP
+    - port: 8053
+      protocol: UDP
+    - port: 8053
+      protocol: TCP
+  ingress:
+  - ports:
+    - port: 9443
+      protocol: TCP
+  - from:
+    - podSelector: {}
+    - namespaceSelector:
+        matchLabels:
+          lockwarden.dev/metrics: scrape
+    ports:
+    - port: 8080
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: webhook
+      app.kubernetes.io/name: lockwarden
+  policyTypes:
+  - Ingress
+  - Egress
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: switch
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-anchor
+  name: lockwarden-guard
 spec:
-  failurePolicy: Ignore
-  matchConstraints:
-    matchPolicy: Equivalent
-    resourceRules:
-    - apiGroups:
-      - lockwarden.dev
-      apiVersions:
-      - v1alpha1
-      operations:
-      - CREATE
-      resources:
-      - anchors
-      scope: '*'
-  paramKind:
-    apiVersion: coordination.k8s.io/v1
-    kind: Lease
-  validations:
-  - expression: "true"
+  policyName: lockwarden-guard
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: switch
+    app.kubernetes.io/managed-by: lockwarden
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-switch
+spec:
+  policyName: lockwarden-switch
+  validationActions:
+  - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -1646,199 +1807,38 @@ spec:
   - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
+kind: ValidatingAdmissionPolicy
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
-    app.kubernetes.io/component: switch
+    app.kubernetes.io/component: anchor
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-guard
+  name: lockwarden-anchor
 spec:
-  policyName: lockwarden-guard
-  validationActions:
-  - Deny
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  labels:
-    app.kubernetes.io/component: switch
-    app.kubernetes.io/managed-by: lockwarden
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-switch
-spec:
-  policyName: lockwarden-switch
-  validationActions:
-  - Deny
----
-apiVersion: flowcontrol.apiserver.k8s.io/v1
-kind: FlowSchema
-metadata:
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-facts
-spec:
-  matchingPrecedence: 300
-  priorityLevelConfiguration:
-    name: lockwarden
-  rules:
-  - resourceRules:
-    - apiGroups:
-      - ""
-      namespaces:
-      - '*'
-      resources:
-      - configmaps
-      verbs:
-      - get
-      - create
-      - update
-      - patch
-    subjects:
-    - kind: ServiceAccount
-      serviceAccount:
-        name: lockwarden
-        namespace: lockwarden-system
----
-apiVersion: flowcontrol.apiserver.k8s.io/v1
-kind: FlowSchema
-metadata:
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-leases
-spec:
-  matchingPrecedence: 300
-  priorityLevelConfiguration:
-    name: lockwarden
-  rules:
-  - nonResourceRules:
-    - nonResourceURLs:
-      - /version
-      verbs:
-      - get
+  failurePolicy: Ignore
+  matchConstraints:
+    matchPolicy: Equivalent
     resourceRules:
     - apiGroups:
-      - coordination.k8s.io
-      namespaces:
-      - '*'
+      - lockwarden.dev
+      apiVersions:
+      - v1alpha1
+      operations:
+      - CREATE
       resources:
-      - leases
-      verbs:
-      - get
-      - create
-      - update
-      - delete
-    subjects:
-    - kind: ServiceAccount
-      serviceAccount:
-        name: lockwarden
-        namespace: lockwarden-system
----
-apiVersion: flowcontrol.apiserver.k8s.io/v1
-kind: FlowSchema
-metadata:
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-lookups
-spec:
-  matchingPrecedence: 300
-  priorityLevelConfiguration:
-    name: lockwarden
-  rules:
-  - resourceRules:
-    - apiGroups:
-      - ""
-      namespaces:
-      - '*'
-      resources:
-      - pods
-      verbs:
-      - get
-      - watch
-    subjects:
-    - kind: ServiceAccount
-      serviceAccount:
-        name: lockwarden
-        namespace: lockwarden-system
----
-apiVersion: flowcontrol.apiserver.k8s.io/v1
-kind: PriorityLevelConfiguration
-metadata:
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden
-spec:
-  limited:
-    lendablePercent: 0
-    limitResponse:
-      queuing:
-        handSize: 4
-        queueLengthLimit: 50
-        queues: 16
-      type: Queue
-    nominalConcurrencyShares: 10
-  type: Limited
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden
-  namespace: lockwarden-system
-spec:
-  egress:
-  - ports:
-    - port: 443
-      protocol: TCP
-    - port: 6443
-      protocol: TCP
-    - port: 8443
-      protocol: TCP
-    - port: 16443
-      protocol: TCP
-  - ports:
-    - port: 53
-      protocol: UDP
-    - port: 53
-      protocol: TCP
-    - port: 8053
-      protocol: UDP
-    - port: 8053
-      protocol: TCP
-  ingress:
-  - ports:
-    - port: 9443
-      protocol: TCP
-  - from:
-    - podSelector: {}
-    - namespaceSelector:
-        matchLabels:
-          lockwarden.dev/metrics: scrape
-    ports:
-    - port: 8080
-      protocol: TCP
-  podSelector:
-    matchLabels:
-      app.kubernetes.io/component: webhook
-      app.kubernetes.io/name: lockwarden
-  policyTypes:
-  - Ingress
-  - Egress
+      - anchors
+      scope: '*'
+  paramKind:
+    apiVersion: coordination.k8s.io/v1
+    kind: Lease
+  validations:
+  - expression: "true"
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
@@ -1850,4 +1850,5 @@ metadata:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
+    remediation.webhook.shoot.gardener.cloud/exclude: "true"
   name: lockwarden

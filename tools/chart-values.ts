@@ -58,6 +58,8 @@ function extended(indent: number, key: string, value: string): Edit {
 }
 
 const priorityClass = '(include "lockwarden.priorityClassName" .)';
+const port = 'include "lockwarden.port" .';
+const ifPortIsMoved = `{{- if and (not .Values.hostNetwork) (ne (${port}) "9443") }}`;
 
 const deployment: readonly Edit[] = [
   replacing(
@@ -70,7 +72,16 @@ ${found.replace('if', 'else if')}`,
   extended(6, 'labels', '.Values.podLabels'),
   overridden(6, 'affinity'),
   overridden(6, 'topologySpreadConstraints'),
-  overridden(10, 'resources'),
+  overridden(10, 'resources', 'include "lockwarden.resources" . | fromYaml'),
+  replacing(/(?<=(?:containerPort: |hostPort: |value: "))1?9443/g, () => `{{ ${port} }}`),
+  replacing(
+    /^ {12}- name: POD_NAME\n/m,
+    (found) => `${ifPortIsMoved}
+            - name: LOCKWARDEN_PORT
+              value: "{{ ${port} }}"
+{{- end }}
+${found}`,
+  ),
   replacing(/image: .*/, () => 'image: {{ include "lockwarden.image" . | quote }}'),
   replacing(/(?<=imagePullPolicy: ).*/, (found) => `{{ .Values.image.pullPolicy | default "${found}" }}`),
   replacing(
@@ -118,7 +129,11 @@ ${found}{{- end }}
   ),
   replacing(
     /(?<=^ {2}ingress:\n {4}- ports:\n)(?: {8}.*\n)+/m,
-    (found) => `${found}{{- with (.Values.networkPolicy).webhookFrom }}
+    (found) => `${found}${ifPortIsMoved}
+        - port: {{ ${port} }}
+          protocol: TCP
+{{- end }}
+{{- with (.Values.networkPolicy).webhookFrom }}
       from: {{- toYaml . | nindent 8 }}
 {{- end }}
 `,
@@ -131,6 +146,8 @@ const edits: Readonly<Record<string, readonly Edit[]>> = {
   Namespace: [onlyIf('include "lockwarden.ownsNamespace" .')],
   CustomResourceDefinition: [onlyIf('dig "crds" "enabled" true .Values.AsMap')],
   Deployment: deployment,
+  FlowSchema: [onlyIf('include "lockwarden.hasFlowControl" .')],
+  PriorityLevelConfiguration: [onlyIf('include "lockwarden.hasFlowControl" .')],
   NetworkPolicy: networkPolicy,
   ResourceQuota: [
     replacing(/- system-cluster-critical/, () => `- {{ ${priorityClass} }}`),

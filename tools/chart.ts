@@ -9,12 +9,16 @@ import { withValues } from './chart-values.ts';
 import { changesOf, type Change } from './line-diff.ts';
 import { objectsWith, root } from './render.ts';
 
-/** Components by the value that enables them. `kube-system` is missing: it is a policy, and goes into the value `policies`. */
+/**
+ * Components by the value that enables them. `kube-system` is missing: it is a policy, and goes into the value `policies`. Those for GKE
+ * and flow control only choose defaults of other values, in _helpers.tpl.
+ */
 export const switches: Readonly<Record<string, string>> = {
   auditOnly: 'audit-only',
   ha: 'ha',
   hostNetwork: 'host-network',
   openshift: 'openshift',
+  gardener: 'gardener',
   certManager: 'cert-manager',
   failover: 'failover',
   fences: 'fences',

@@ -55,6 +55,7 @@ export async function renderedWith(
     const kustomization = {
       apiVersion: 'kustomize.config.k8s.io/v1beta1',
       kind: 'Kustomization',
+      sortOptions: { order: 'fifo' },
       resources: [path('base')],
       components: components.map((each) => path(`components/${each}`)),
       ...(namespace !== undefined && { namespace, transformers: [path('transformers/certificate-names')] }),

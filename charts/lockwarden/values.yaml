@@ -61,9 +61,18 @@ dashboard:
   # If empty: grafana_dashboard: '1'
   labels: {}
 
-ha: false
-hostNetwork: false
+# The webhook's port: 9443, or 10250 with `gke`, or 19443 with `hostNetwork`.
+port: null
+# true, except on GKE.
+flowControl: null
+
+gke: false
+autopilot: false
+gardener: false
 openshift: false
+hostNetwork: false
+
+ha: false
 certManager: false
 failover: false
 fences: false

@@ -2,9 +2,12 @@
 # each part. To add `manifests/components` or to choose another `namespace:`, write your own kustomization.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
+# By default, kustomize puts the FlowSchemas before their priority level, which GKE refuses. Only the outermost kustomization counts.
+sortOptions:
+  order: fifo
 resources:
-  - ../crds
   - namespace.yaml
+  - ../crds
   - service-account.yaml
   - role.yaml
   - cluster-role.yaml

@@ -6,6 +6,9 @@ metadata:
   name: lockwarden
   labels:
     app.kubernetes.io/managed-by: lockwarden
+    # Without this, Gardener's remediator changes each entry that fails closed, and lockwarden changes it back.
+    # SOURCE: https://github.com/gardener/gardener/blob/master/docs/usage/shoot/shoot_status.md#constraints
+    remediation.webhook.shoot.gardener.cloud/exclude: 'true'
   annotations:
     # Without this, AKS adds its own selectors to each entry and lockwarden removes them, in an endless loop. lockwarden already skips
     # kube-system unless a policy names it. Other clusters ignore this.

@@ -45,6 +45,37 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     expect(comparable(await chartWith(`${value}=true`))).toEqual(comparable(await objectsWith([component]))),
   );
 
+  it.each([
+    ['gke=true', ['gke']],
+    ['autopilot=true,ha=true', ['autopilot', 'ha']],
+    ['flowControl=false', ['no-flow-control']],
+    ['--kube-version=v1.34.1-gke.1000', ['no-flow-control']],
+  ])('%s does what the components %j do', async (setting, components) =>
+    expect(comparable(await chartWith(setting))).toEqual(comparable(await objectsWith(components))),
+  );
+
+  it('lets values override the choices for a platform', async () => {
+    const objects = await chartWith('autopilot=true,flowControl=true,port=8443,resources.requests.cpu=1');
+    expect(ofKind(objects, 'FlowSchema')).toHaveLength(3);
+    expect(listAt(ofKind(objects, 'Deployment')[0], 'spec', 'template', 'spec', 'containers')).toMatchObject([
+      {
+        env: expect.arrayContaining([{ name: 'LOCKWARDEN_PORT', value: '8443' }]) as unknown,
+        ports: [{ name: 'webhook', containerPort: 8443 }, { name: 'health' }],
+        resources: { requests: { cpu: 1 } },
+      },
+    ]);
+    const [reviews] = listAt(ofKind(objects, 'NetworkPolicy')[0], 'spec', 'ingress');
+    expect(listAt(reviews, 'ports')).toContainEqual({ port: 8443, protocol: 'TCP' });
+  });
+
+  it('renders policies as ordinary objects for Argo CD, which does not compare hooks', async () => {
+    const objects = await chartWith('--set-json=policies=[{"name":"teams","spec":{"enforcement":"Deny"}}]');
+    const annotations = ofKind(objects, 'ClusterLockPolicy').map((each) =>
+      objectAt(each, 'metadata', 'annotations'),
+    );
+    expect(annotations).toEqual([{}]);
+  });
+
   it('combines values in the same way as components', async () => {
     const values = ['auditOnly', 'hostNetwork', 'openshift', 'fences', 'readApi'];
     const components = values.map((value) => switches[value] ?? '');
@@ -70,6 +101,8 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
 
   it('rejects unknown values and unsupported combinations', async () => {
     await expect(chartWith('highAvailability=true')).rejects.toThrow('highAvailability');
+    await expect(chartWith('hostNetwork=true,port=10250')).rejects.toThrow('kubelet');
+    await expect(chartWith('port=8080')).rejects.toThrow('already uses');
     await expect(chartWith('ha=maybe')).rejects.toThrow('ha');
     await expect(chartWith('ha=true', 'replicaCount=2')).rejects.toThrow('would block every drain');
     await expect(chartWith('image.repository=registry.example/lockwarden:1.0')).rejects.toThrow('repository');

@@ -111,6 +111,14 @@ describe('manifests/install.yaml', () => {
     expect(names.at(-1)).toBe('ValidatingWebhookConfiguration/lockwarden');
   });
 
+  test.each(['base', ...overlays.map((each) => `overlays/${each}`)])(
+    'has the priority level before its FlowSchemas, as has %s',
+    async (folder) => {
+      const kinds = (await objectsOf(folder)).map(({ kind }) => kind);
+      expect(kinds.slice(0, kinds.indexOf('FlowSchema'))).toContain('PriorityLevelConfiguration');
+    },
+  );
+
   test('would fail the check with an unknown field', async () => {
     const object = find(base, 'ServiceAccount/lockwarden');
     await expect(dryRunWarnings([{ ...object, imagePullSecret: [] }])).rejects.toThrow('imagePullSecret');
@@ -124,13 +132,17 @@ describe('components and overlays', () => {
   test('are complete', () => {
     expect(components).toEqual([
       'audit-only',
+      'autopilot',
       'cert-manager',
       'failover',
       'fences',
+      'gardener',
+      'gke',
       'ha',
       'host-network',
       'kube-system',
       'mutating-anchor',
+      'no-flow-control',
       'openshift',
       'read-api',
       'service-monitor',
@@ -165,7 +177,9 @@ test('docs/install.md mentions every component and overlay', () => {
 
 test('the command of docs/install.md selects every cluster-wide object', async () => {
   const kinds = /^(ClusterRole|FlowSchema|PriorityLevel|ValidatingAdmission|CustomResource)/;
-  const objects = (await objectsWith(components)).filter((each) => kinds.test(textAt(each, 'kind')));
+  const objects = [...base, ...(await objectsWith(components))].filter((each) =>
+    kinds.test(textAt(each, 'kind')),
+  );
   const unlabelled = objects.filter((each) => labelsOf(each)['app.kubernetes.io/part-of'] !== 'lockwarden');
   expect(unlabelled.map(describeObject)).toEqual([]);
 });

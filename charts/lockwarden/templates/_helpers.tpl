@@ -1,3 +1,10 @@
+{{- /* Not empty if Helm itself talks to a cluster. Empty under `helm template`, which Argo CD uses. */ -}}
+{{- define "lockwarden.hasCluster" -}}
+{{- if lookup "v1" "Namespace" "" "kube-system" -}}
+true
+{{- end -}}
+{{- end -}}
+
 {{- /* Not empty if the object that `lookup` found belongs to this release. The argument is (list $ OBJECT). */ -}}
 {{- define "lockwarden.isOfRelease" -}}
 {{- $release := (first .).Release -}}
@@ -36,7 +43,7 @@ Not empty if the chart creates, labels and deletes the namespace. It never takes
 {{- $existing := lookup "v1" "Namespace" "" $namespace -}}
 {{- if $existing -}}
 {{- include "lockwarden.isOfRelease" (list . $existing) -}}
-{{- else if or (eq $namespace "lockwarden-system") (lookup "v1" "Namespace" "" "kube-system") -}}
+{{- else if or (eq $namespace "lockwarden-system") (include "lockwarden.hasCluster" .) -}}
 true
 {{- end -}}
 {{- end -}}
@@ -62,6 +69,36 @@ true
 {{- end -}}
 {{- $count -}}
 {{- end -}}
+{{- end -}}
+
+{{- /* The webhook's port in the pod. */ -}}
+{{- define "lockwarden.port" -}}
+{{- $default := ternary 10250 9443 (not (empty (or .Values.gke .Values.autopilot))) -}}
+{{- $port := int (.Values.port | default (ternary 19443 $default (not (empty .Values.hostNetwork)))) -}}
+{{- if and .Values.hostNetwork (eq $port 10250) -}}
+{{- fail "with hostNetwork, port 10250 is the kubelet's: choose another port" -}}
+{{- end -}}
+{{- if or (eq $port (ternary 18080 8080 (not (empty .Values.hostNetwork)))) (and .Values.readApi (eq $port 9444)) -}}
+{{- fail (printf "lockwarden already uses port %d for metrics or the read API: choose another port" $port) -}}
+{{- end -}}
+{{- $port -}}
+{{- end -}}
+
+{{- /* Helm creates FlowSchemas before their priority level, which GKE refuses. GKE is also recognised by its version, such as v1.34.1-gke.1000. */ -}}
+{{- define "lockwarden.hasFlowControl" -}}
+{{- $isGke := or .Values.gke .Values.autopilot (contains "-gke" .Capabilities.KubeVersion.Version) -}}
+{{- if ternary .Values.flowControl (not $isGke) (kindIs "bool" .Values.flowControl) -}}
+true
+{{- end -}}
+{{- end -}}
+
+{{- /* The value in YAML. `autopilot` raises the default request for CPU, and keeps any other. */ -}}
+{{- define "lockwarden.resources" -}}
+{{- $resources := deepCopy (.Values.resources | default dict) -}}
+{{- if and .Values.autopilot (eq (dig "requests" "cpu" "100m" $resources | toString) "100m") -}}
+{{- $resources = mergeOverwrite $resources (dict "requests" (dict "cpu" "500m")) -}}
+{{- end -}}
+{{- toYaml $resources -}}
 {{- end -}}
 
 {{- define "lockwarden.priorityClassName" -}}

@@ -101,27 +101,6 @@ metadata:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
-    rbac.authorization.k8s.io/aggregate-to-admin: "true"
-  name: lockwarden-policies-admin
-rules:
-  - apiGroups:
-      - lockwarden.dev
-    resources:
-      - lockpolicies
-    verbs:
-      - create
-      - update
-      - patch
-      - delete
-      - deletecollection
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
     rbac.authorization.k8s.io/aggregate-to-view: "true"
   name: lockwarden-policies-view
 rules:
@@ -142,6 +121,27 @@ rules:
       - clusterrolebindings
     verbs:
       - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+  name: lockwarden-policies-admin
+rules:
+  - apiGroups:
+      - lockwarden.dev
+    resources:
+      - lockpolicies
+    verbs:
+      - create
+      - update
+      - patch
+      - delete
+      - deletecollection
 {{- if .Values.failover }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -596,9 +596,33 @@ data:
         {
           "id": 24,
           "type": "timeseries",
+          "title": "Near misses",
+          "description": "A leader kept its lock after a gap of more than half its lease. `lockwarden locks -A` names the locks.",
+          "gridPos": { "x": 8, "y": 40, "w": 8, "h": 8 },
+          "datasource": { "type": "prometheus", "uid": "${datasource}" },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short",
+              "min": 0,
+              "thresholds": { "mode": "absolute", "steps": [{ "color": "green", "value": null }] }
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "max by (kind) (increase(lockwarden_near_misses_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval]))",
+              "legendFormat": "{{ "{{" }}kind}}"
+            }
+          ]
+        },
+        {
+          "id": 25,
+          "type": "timeseries",
           "title": "Lost leaders",
           "description": "Incidents by cause, and locks that have no leader now. `lockwarden diagnose -A` has the details.",
-          "gridPos": { "x": 8, "y": 40, "w": 8, "h": 8 },
+          "gridPos": { "x": 16, "y": 40, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {
             "defaults": {
@@ -624,11 +648,11 @@ data:
           ]
         },
         {
-          "id": 25,
+          "id": 26,
           "type": "timeseries",
           "title": "Shared facts",
           "description": "Time until other replicas know who wrote a lock, and facts that were dropped.",
-          "gridPos": { "x": 16, "y": 40, "w": 8, "h": 8 },
+          "gridPos": { "x": 0, "y": 48, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {
             "defaults": {
@@ -660,11 +684,11 @@ data:
           ]
         },
         {
-          "id": 26,
+          "id": 27,
           "type": "timeseries",
           "title": "API server clock uncertainty",
           "description": "Width of the interval that contains the API server’s current time.",
-          "gridPos": { "x": 0, "y": 48, "w": 8, "h": 8 },
+          "gridPos": { "x": 8, "y": 48, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {
             "defaults": {
@@ -683,9 +707,9 @@ data:
             }
           ]
         },
-        { "id": 27, "type": "row", "title": "Process", "gridPos": { "x": 0, "y": 56, "w": 24, "h": 1 } },
+        { "id": 28, "type": "row", "title": "Process", "gridPos": { "x": 0, "y": 56, "w": 24, "h": 1 } },
         {
-          "id": 28,
+          "id": 29,
           "type": "timeseries",
           "title": "CPU",
           "description": "Cores used.",
@@ -709,7 +733,7 @@ data:
           ]
         },
         {
-          "id": 29,
+          "id": 30,
           "type": "timeseries",
           "title": "Memory",
           "description": "Resident memory and used heap.",
@@ -739,7 +763,7 @@ data:
           ]
         },
         {
-          "id": 30,
+          "id": 31,
           "type": "timeseries",
           "title": "Event loop",
           "description": "Event loop lag, 99th percentile.",
@@ -763,7 +787,7 @@ data:
           ]
         },
         {
-          "id": 31,
+          "id": 32,
           "type": "timeseries",
           "title": "Dropped output",
           "description": "Log lines, Events and records that were not written.",
@@ -799,7 +823,7 @@ data:
           ]
         },
         {
-          "id": 32,
+          "id": 33,
           "type": "timeseries",
           "title": "Connections",
           "description": "Failed TLS handshakes and refused connections.",
@@ -829,7 +853,7 @@ data:
           ]
         },
         {
-          "id": 33,
+          "id": 34,
           "type": "timeseries",
           "title": "Certificates",
           "description": "Rotation steps and failures.",

@@ -108,9 +108,17 @@ spec:
 {{- end }}
 {{- if .Values.hostNetwork }}
             - name: LOCKWARDEN_PORT
-              value: "19443"
+              value: "{{ include "lockwarden.port" . }}"
             - name: LOCKWARDEN_HEALTH_PORT
               value: "18080"
+{{- end }}
+{{- if .Values.gardener }}
+            - name: LOCKWARDEN_CANARY_FAILS_OPEN
+              value: "true"
+{{- end }}
+{{- if and (not .Values.hostNetwork) (ne (include "lockwarden.port" .) "9443") }}
+            - name: LOCKWARDEN_PORT
+              value: "{{ include "lockwarden.port" . }}"
 {{- end }}
             - name: POD_NAME
               valueFrom:
@@ -132,10 +140,10 @@ spec:
           name: lockwarden
           ports:
 {{- if .Values.hostNetwork }}
-            - containerPort: 19443
-              hostPort: 19443
+            - containerPort: {{ include "lockwarden.port" . }}
+              hostPort: {{ include "lockwarden.port" . }}
 {{- else }}
-            - containerPort: 9443
+            - containerPort: {{ include "lockwarden.port" . }}
 {{- end }}
               name: webhook
               protocol: TCP
@@ -159,7 +167,7 @@ spec:
               port: health
             periodSeconds: 2
             timeoutSeconds: 2
-{{- with .Values.resources }}
+{{- with include "lockwarden.resources" . | fromYaml }}
           resources: {{- toYaml . | nindent 12 }}
 {{- else }}
           resources:

@@ -1,36 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
----
-apiVersion: flowcontrol.apiserver.k8s.io/v1
-kind: FlowSchema
-metadata:
-  labels:
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-facts
-spec:
-  matchingPrecedence: 300
-  priorityLevelConfiguration:
-    name: lockwarden
-  rules:
-    - resourceRules:
-        - apiGroups:
-            - ""
-          namespaces:
-            - "*"
-          resources:
-            - configmaps
-          verbs:
-            - get
-            - create
-            - update
-            - patch
-      subjects:
-        - kind: ServiceAccount
-          serviceAccount:
-            name: lockwarden
-            namespace: {{ $namespace | quote }}
+{{- if include "lockwarden.hasFlowControl" . }}
 ---
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
@@ -67,6 +37,8 @@ spec:
           serviceAccount:
             name: lockwarden
             namespace: {{ $namespace | quote }}
+{{- end }}
+{{- if include "lockwarden.hasFlowControl" . }}
 ---
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
@@ -96,3 +68,37 @@ spec:
           serviceAccount:
             name: lockwarden
             namespace: {{ $namespace | quote }}
+{{- end }}
+{{- if include "lockwarden.hasFlowControl" . }}
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-facts
+spec:
+  matchingPrecedence: 300
+  priorityLevelConfiguration:
+    name: lockwarden
+  rules:
+    - resourceRules:
+        - apiGroups:
+            - ""
+          namespaces:
+            - "*"
+          resources:
+            - configmaps
+          verbs:
+            - get
+            - create
+            - update
+            - patch
+      subjects:
+        - kind: ServiceAccount
+          serviceAccount:
+            name: lockwarden
+            namespace: {{ $namespace | quote }}
+{{- end }}

@@ -5,19 +5,19 @@
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
-  name: lockwarden
+  name: lockwarden-selfsigned
   namespace: {{ $namespace | quote }}
 spec:
-  ca:
-    secretName: lockwarden-ca
+  selfSigned: {}
 {{- end }}
 {{- if .Values.certManager }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
-  name: lockwarden-selfsigned
+  name: lockwarden
   namespace: {{ $namespace | quote }}
 spec:
-  selfSigned: {}
+  ca:
+    secretName: lockwarden-ca
 {{- end }}

@@ -40,6 +40,10 @@ spec:
     - ports:
         - port: 9443
           protocol: TCP
+{{- if and (not .Values.hostNetwork) (ne (include "lockwarden.port" .) "9443") }}
+        - port: {{ include "lockwarden.port" . }}
+          protocol: TCP
+{{- end }}
 {{- with (.Values.networkPolicy).webhookFrom }}
       from: {{- toYaml . | nindent 8 }}
 {{- end }}

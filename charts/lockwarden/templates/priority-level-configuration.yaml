@@ -1,5 +1,6 @@
 {{- /* Generated from manifests/ by `npm run render`. Do not edit. */ -}}
 {{- $namespace := include "lockwarden.namespace" . }}
+{{- if include "lockwarden.hasFlowControl" . }}
 ---
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: PriorityLevelConfiguration
@@ -20,3 +21,4 @@ spec:
       type: Queue
     nominalConcurrencyShares: 10
   type: Limited
+{{- end }}

@@ -130,6 +130,15 @@ spec:
           for: 5m
           labels:
             severity: warning
+        - alert: LockwardenNearMisses
+          annotations:
+            description: At least three times within an hour, a leader did not renew for more than half of its lease. A slightly longer pause will cost it the lock. `lockwarden locks -A` names the locks.
+            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennearmisses
+            summary: Leaders have nearly lost their locks.
+          expr: max by (cluster) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
+          for: 1m
+          labels:
+            severity: warning
         - alert: LockwardenLockWithoutLeader
           annotations:
             description: "{{ "{{" }} $value }} locks have had no leader for five minutes, so their programs do no work. `lockwarden diagnose -A` says which locks, why, and what to change."

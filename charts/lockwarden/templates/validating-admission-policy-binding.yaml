@@ -4,29 +4,6 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  annotations:
-    argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    helm.sh/resource-policy: keep
-    kustomize.toolkit.fluxcd.io/prune: disabled
-  labels:
-    app.kubernetes.io/component: anchor
-    app.kubernetes.io/managed-by: lockwarden
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-anchor
-spec:
-  paramRef:
-    name: lockwarden-anchor
-    namespace: default
-    parameterNotFoundAction: Allow
-  policyName: lockwarden-anchor
-  validationActions:
-    - Deny
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
   labels:
     app.kubernetes.io/component: switch
     app.kubernetes.io/managed-by: lockwarden
@@ -51,6 +28,29 @@ metadata:
   name: lockwarden-switch
 spec:
   policyName: lockwarden-switch
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  labels:
+    app.kubernetes.io/component: anchor
+    app.kubernetes.io/managed-by: lockwarden
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-anchor
+spec:
+  paramRef:
+    name: lockwarden-anchor
+    namespace: default
+    parameterNotFoundAction: Allow
+  policyName: lockwarden-anchor
   validationActions:
     - Deny
 {{- if .Values.failover }}

@@ -4,40 +4,6 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  annotations:
-    argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    helm.sh/resource-policy: keep
-    kustomize.toolkit.fluxcd.io/prune: disabled
-  labels:
-    app.kubernetes.io/component: anchor
-    app.kubernetes.io/managed-by: lockwarden
-    app.kubernetes.io/name: lockwarden
-    app.kubernetes.io/part-of: lockwarden
-    app.kubernetes.io/version: 0.2.0-dev
-  name: lockwarden-anchor
-spec:
-  failurePolicy: Ignore
-  matchConstraints:
-    matchPolicy: Equivalent
-    resourceRules:
-      - apiGroups:
-          - lockwarden.dev
-        apiVersions:
-          - v1alpha1
-        operations:
-          - CREATE
-        resources:
-          - anchors
-        scope: "*"
-  paramKind:
-    apiVersion: coordination.k8s.io/v1
-    kind: Lease
-  validations:
-    - expression: "true"
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
   labels:
     app.kubernetes.io/component: switch
     app.kubernetes.io/managed-by: lockwarden
@@ -105,6 +71,40 @@ spec:
   paramKind:
     apiVersion: coordination.k8s.io/v1
     kind: Lease
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    helm.sh/resource-policy: keep
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  labels:
+    app.kubernetes.io/component: anchor
+    app.kubernetes.io/managed-by: lockwarden
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-anchor
+spec:
+  failurePolicy: Ignore
+  matchConstraints:
+    matchPolicy: Equivalent
+    resourceRules:
+      - apiGroups:
+          - lockwarden.dev
+        apiVersions:
+          - v1alpha1
+        operations:
+          - CREATE
+        resources:
+          - anchors
+        scope: "*"
+  paramKind:
+    apiVersion: coordination.k8s.io/v1
+    kind: Lease
+  validations:
+    - expression: "true"
 {{- if .Values.failover }}
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -11,4 +11,5 @@ metadata:
     app.kubernetes.io/name: lockwarden
     app.kubernetes.io/part-of: lockwarden
     app.kubernetes.io/version: 0.2.0-dev
+    remediation.webhook.shoot.gardener.cloud/exclude: "true"
   name: lockwarden

@@ -1,6 +1,8 @@
 # A cluster that is in use: lockwarden records what it would refuse, and refuses nothing. docs/install.md goes on from there.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
+sortOptions:
+  order: fifo
 resources:
   - ../../base
 components:

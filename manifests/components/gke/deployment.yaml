@@ -1,0 +1,13 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: lockwarden
+  namespace: lockwarden-system
+spec:
+  template:
+    spec:
+      containers:
+        - name: lockwarden
+          env:
+            - name: LOCKWARDEN_PORT
+              value: '10250'
