@@ -1,5 +1,5 @@
 /** Builds the objects that enforce a fence: a ValidatingAdmissionPolicy whose parameter is the lock, and its bindings. */
-import type { JsonObject } from '../locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../locks/json.ts';
 import {
   admissionBinding,
   admissionPolicy,
@@ -18,9 +18,19 @@ const actions: Readonly<Record<Enforcement, readonly string[]>> = {
   Audit: ['Audit'],
 };
 
+export const policyPrefix = 'lockwarden-fence-';
+
 /** The name of a fence's policy. Fence names have no dots, so binding names with a `.N` suffix cannot collide with it. */
 export function policyNameOf({ namespace, name }: Pick<LockFence, 'namespace' | 'name'>): string {
-  return `lockwarden-fence-${namespace}.${name}`;
+  return `${policyPrefix}${namespace}.${name}`;
+}
+
+const conditionName = 'another-pod-holds-the-lock';
+
+/** Recognises the admission policy of a fence by its name or its content, because labels may have been replaced on the way into the cluster. */
+export function isFencePolicy(policy: unknown): boolean {
+  if (textAt(policy, 'metadata', 'name').includes(policyPrefix)) return true;
+  return listAt(policy, 'spec', 'matchConditions').some((each) => textAt(each, 'name') === conditionName);
 }
 
 /** The policy and its bindings, the policy first. Equal fences give equal objects. */
@@ -43,7 +53,7 @@ function policyOf(fence: LockFence): JsonObject {
   return admissionPolicy(metadata, {
     paramKind: leaseKind,
     matchConstraints: { matchPolicy: 'Equivalent', resourceRules, excludeResourceRules: neverProtected },
-    matchConditions: [{ name: 'another-pod-holds-the-lock', expression }],
+    matchConditions: [{ name: conditionName, expression }],
     variables,
     validations: [validation],
   });

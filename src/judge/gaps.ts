@@ -11,13 +11,13 @@ const causes = {
   // Of the installation.
   NotGuarded: ['no policy covers the lock, and the built-in defaults leave it out', 'name it in a policy'],
   Suspended: ['lockwarden is suspended', 'run `lockwarden resume`'],
-  NotCalled: ['the API server does not call lockwarden', 'run `lockwarden status`'],
+  NotCalled: ['the API server does not call lockwarden', 'find out why with `lockwarden status`'],
   NotSent: [
     'the webhook configuration does not select the lock',
     'check the namespace selectors in `kubectl get validatingwebhookconfiguration lockwarden -o yaml`',
   ],
   // Of the settings.
-  MildRule: ['these rules do not refuse:', 'set them to `Deny`'],
+  MildRule: ['the enforcement is not `Deny` for', 'set the enforcement to `Deny`'],
   Exempt: ['a candidate is exempt:', 'exempt only people'],
   Tolerance: ['the tolerance covers nearly all of the lease', 'set a shorter `tolerance`'],
   // Of the lock or its holder.
@@ -109,13 +109,13 @@ export function causeOf(
   return inLock(isShared(expiry.holder, bindings) ? 'SharedIdentity' : 'HolderPodGone');
 }
 
-const wayNames: Readonly<Record<Way, string>> = {
-  Take: 'take it',
-  EmptyAndTake: 'empty the holder and take it',
-  ShortenAndTake: 'shorten the lease and take it',
-  DeleteAndCreate: 'delete it and create it again',
-  StripTimesAndTake: 'remove its times and take it',
-  StripRecordAndTake: 'remove its record and take it',
+const firstSteps: Readonly<Record<Way, string>> = {
+  Take: '',
+  EmptyAndTake: 'empty its holder',
+  ShortenAndTake: 'shorten its lease',
+  DeleteAndCreate: 'delete it',
+  StripTimesAndTake: 'remove its times',
+  StripRecordAndTake: 'remove its record',
 };
 
 /** LIMIT: a policy may name 128 users and groups, and the first few show where to look. */
@@ -133,10 +133,13 @@ export function describeGap({ cause, ways, subjects }: Gap): GapText {
   const more = subjects.length > subjectsMax ? [`and ${subjects.length - subjectsMax} more`] : [];
   const named = [...subjects.slice(0, subjectsMax).map((each) => printable(each, 256)), ...more].join(', ');
   // A thief that can simply take the lock needs no other way.
-  const shown = ways.includes('Take') ? (['Take'] as const) : ways;
+  const shown = ways.includes('Take') ? [] : ways;
+  const steps = shown.map((way) => firstSteps[way]);
+  const last = steps.pop();
+  const first = steps.length === 0 ? last : `${steps.join(', ')} or ${last ?? ''}`;
   const mayDelete = causesInLock.includes(cause) && shown.includes('DeleteAndCreate');
   return {
-    thief: `a thief can ${shown.map((way) => wayNames[way]).join(', or ')}`,
+    thief: first === undefined ? 'a thief can take it' : `a thief can ${first}, and then take it`,
     why: `${why} ${named}`.trimEnd(),
     remedy: mayDelete ? `${remedy}; \`deletion: Deny\` stops only the deletion` : remedy,
   };

@@ -8,7 +8,10 @@ import { faultRemark, gapRemarks } from '../fence/lint.ts';
 import { namesIn, namesMax, tooManyNames } from '../fence/limits.ts';
 import { parseFence } from '../fence/parse.ts';
 import { conflictsBetween } from '../lint/conflicts.ts';
+import type { LintRule } from '../lint/finding.ts';
+import { floorRemarks } from '../lint/floors.ts';
 import { comebackOf, mayLockOut, missingAccounts, type Holding } from '../lint/lock-out.ts';
+import { needRemarks } from '../lint/needs.ts';
 import { describeRemark, isError, policyRemarks } from '../lint/policy-remarks.ts';
 import { at } from '../locks/json.ts';
 import { apiVersion } from '../policy/api.ts';
@@ -37,6 +40,9 @@ const restFactor = 20;
 const debtMsMax = 1_000 * restFactor;
 /** LIMIT: the first few locks show the mistake. */
 const locksShownMax = 3;
+
+/** The warnings of `lint` that say that a value does not do what it seems to. */
+const surprising: readonly LintRule[] = ['ExemptsEverybody', 'NoEffect', 'NeverReleased', 'FailBeyondNames'];
 
 const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
 
@@ -71,15 +77,14 @@ export class PolicyReviewer {
     const warnings = [
       ...(limit === null ? [] : [`this policy or a newer one will have no effect: ${limit}`]),
       ...missingAccounts(policy, hasAccount).slice(0, locksShownMax),
-      ...remarks
-        .filter((remark) => isError(remark) || remark.rule === 'ExemptsEverybody')
-        .map(describeRemark),
+      ...remarks.filter((remark) => isError(remark) || surprising.includes(remark.rule)).map(describeRemark),
     ];
     // Only so many warnings reach the writer, so the worst come first.
     const lockOuts: string[] = [];
     const deadline = monotonicMs() + reviewMsMax;
     const isFinished =
       collect(this.#lockOuts(policy), lockOuts, () => monotonicMs() > deadline) &&
+      collect(this.#idleValues(policy), warnings, () => monotonicMs() > deadline) &&
       collect(this.#conflicts(policy), warnings, () => monotonicMs() > deadline);
     return [...lockOuts, ...warnings, ...(isFinished ? [] : [unfinished])];
   }
@@ -102,6 +107,19 @@ export class PolicyReviewer {
       yield [
         `lockwarden does not know yet who holds ${unknown} of these locks; the condition LocksOut will say whether they could take them again`,
       ];
+  }
+
+  /** The values that lack a setting which no other policy supplies, or that a floor overrules. */
+  *#idleValues(policy: Policy): Generator<readonly string[]> {
+    const { store, ownNamespace } = this.#facts;
+    const { namespace } = policy.ref;
+    const others = (namespace === '' ? store.inForceIn('') : store.policiesFor(namespace)).filter(
+      ({ ref }) => describePolicy(ref) !== describePolicy(policy.ref),
+    );
+    yield [...needRemarks(policy, others)].map(describeRemark);
+    const context = { ownNamespace, namespaces: new Map([[namespace, store.labelsOf(namespace)]]) };
+    for (const floor of others.filter(({ spec }) => namespace !== '' && spec.floor !== undefined))
+      yield [...floorRemarks(policy, [floor], context)].map(describeRemark);
   }
 
   *#conflicts(policy: Policy): Generator<readonly string[]> {

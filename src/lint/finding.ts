@@ -66,6 +66,10 @@ export const lintRules = {
   FailBeyondNames: 'warning',
   /** Early release in a policy that covers no Leases. */
   NeverReleased: 'warning',
+  /** A rule that does nothing, or less than it says, without another setting. */
+  NeedsSetting: 'warning',
+  /** A value that changes nothing. */
+  NoEffect: 'warning',
   /** `Fail` for every namespace. */
   FailEverywhere: 'warning',
 } as const satisfies Record<string, Severity>;

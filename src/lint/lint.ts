@@ -9,6 +9,7 @@ import { PolicyStore } from '../policy/store.ts';
 import { conflictFindings } from './conflicts.ts';
 import { findingAt, findingsOf, type Finding, type Remark } from './finding.ts';
 import { floorRemarks } from './floors.ts';
+import { needRemarks } from './needs.ts';
 import { policyRemarks } from './policy-remarks.ts';
 import { isPolicy, readPolicy, type FilePolicy } from './read-policy.ts';
 
@@ -46,7 +47,12 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   const belowFloors = [...policies.values()]
     .filter(({ ref }) => ref.kind === 'LockPolicy')
     .flatMap((policy) => findingsOf(policy.manifest, floorRemarks(policy, floors, context)));
-  return { findings: sortByPlace([...findings, ...conflicts, ...belowFloors], files), policies: count };
+  const all = [...policies.values()];
+  const unmet = all.flatMap((policy) => findingsOf(policy.manifest, needRemarks(policy, all)));
+  return {
+    findings: sortByPlace([...findings, ...conflicts, ...belowFloors, ...unmet], files),
+    policies: count,
+  };
 }
 
 /** Reads the policies of the files, and the labels of the namespaces in them, into a store. */

@@ -2,6 +2,7 @@
 import { describePath, type Policy } from '../policy/policy.ts';
 import { comparisonRemarks } from './comparisons.ts';
 import { lintRules, remarksMax, type Remark } from './finding.ts';
+import { idleRemarks } from './needs.ts';
 import { patternRemarks } from './patterns.ts';
 import { deadHolderRemarks, durationRemarks, exemptionRemarks, failureRemarks } from './settings.ts';
 
@@ -14,6 +15,7 @@ export function policyRemarks(policy: Policy, ownNamespace: string): readonly (r
     deadHolderRemarks(policy),
     exemptionRemarks(policy),
     comparisonRemarks(policy),
+    idleRemarks(policy),
   ].map((remarks) => [...remarks].slice(0, remarksMax));
 }
 

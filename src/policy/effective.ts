@@ -72,6 +72,8 @@ export class SettingsBuilder {
   readonly #values: Layer = {};
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<Field, string>();
+  /** The fields whose values come from a LockPolicy, or from a floor that has raised one. */
+  readonly #limited = new Set<Field>();
   readonly #conflicts: Conflict[] = [];
   /** The exemptions from ClusterLockPolicies alone. They are restored if a floor forbids those of a LockPolicy. */
   #clusterExempt: Layer['exempt'];
@@ -80,7 +82,7 @@ export class SettingsBuilder {
   constructor(base: Settings, ceiling: Enforcement) {
     this.#base = base;
     if (ceiling !== 'Deny')
-      this.#set('enforcement', ceiling, `the label ${enforcementLabel} or --enforcement`);
+      this.#set('enforcement', ceiling, `the label ${enforcementLabel} or --enforcement`, false);
     // The built-in settings relax some rules for Istio.
     for (const [reason, field] of rules)
       if (base.enforcement[reason] !== compatible[reason])
@@ -94,6 +96,7 @@ export class SettingsBuilder {
       for (const [, field] of rules) {
         this.#values[field] = undefined;
         this.#sources.delete(field);
+        this.#limited.delete(field);
       }
     for (const field of fields) this.#pick(group, field, priorities[field] as (value: unknown) => number);
     if (group[0]?.ref.kind === 'ClusterLockPolicy') this.#clusterExempt = this.#values.exempt;
@@ -125,40 +128,38 @@ export class SettingsBuilder {
     if (setters.length === 0) return;
     const valueOf = ({ layer }: Policy): Values[F] => layer[field] as Values[F];
     const winner = setters.reduce((a, b) => (priority(valueOf(b)) > priority(valueOf(a)) ? b : a));
-    this.#set(field, winner.layer[field], describePolicy(winner.ref));
+    this.#set(field, winner.layer[field], describePolicy(winner.ref), winner.ref.kind === 'LockPolicy');
     if (setters.some((policy) => !isSame(valueOf(policy), valueOf(winner))))
       this.#conflicts.push({ field, between: setters.map(({ ref }) => ref), winner: winner.ref });
   }
 
+  /** Floors limit the values of LockPolicies, also those that a lower floor has raised. Values of ClusterLockPolicies stay. */
   #applyFloor({ ref, spec: { floor } }: Policy): void {
     if (floor === undefined) return;
     const source = `floor of ${describePolicy(ref)}`;
     const enforcement = this.#enforcement();
-    const limitsAllRules = this.#isLimited('enforcement') || this.#isLimited('profile');
+    const limitsAllRules = this.#limited.has('enforcement') || this.#limited.has('profile');
     for (const [reason, field] of rules) {
       const least =
         floor.rules?.findLast((rule) => rule.reason === reason)?.enforcement ??
         milder(compatible[reason], floor.enforcement ?? 'Audit');
-      const isLimited = this.#sources.has(field) ? this.#isLimited(field) : limitsAllRules;
+      const isLimited = this.#sources.has(field) ? this.#limited.has(field) : limitsAllRules;
       if (isLimited && severity[least] > severity[enforcement[reason]]) this.#set(field, least, source);
     }
 
     const toleranceMax = durationMs(floor.toleranceMax ?? '') ?? Infinity;
-    if (this.#isLimited('tolerance') && (this.#values.tolerance ?? 0) > toleranceMax)
+    if (this.#limited.has('tolerance') && (this.#values.tolerance ?? 0) > toleranceMax)
       this.#set('tolerance', toleranceMax, source);
 
     if (floor.exemptions !== 'Allowed' && this.#values.exempt !== this.#clusterExempt)
       this.#set('exempt', this.#clusterExempt, source);
   }
 
-  /** Floors limit the values of LockPolicies, also those that a lower floor has raised. Values of ClusterLockPolicies stay. */
-  #isLimited(field: Field): boolean {
-    return /^(lockpolicy\/|floor of )/.test(this.#sources.get(field) ?? '');
-  }
-
-  #set<F extends keyof Values>(field: F, value: Layer[F], source: string): void {
+  #set<F extends keyof Values>(field: F, value: Layer[F], source: string, isLimited = true): void {
     this.#values[field] = value;
     this.#sources.set(field, source);
+    if (isLimited) this.#limited.add(field);
+    else this.#limited.delete(field);
   }
 
   #enforcement(): Settings['enforcement'] {

@@ -82,7 +82,7 @@ export type ParsedPolicy =
     };
 
 /** LIMIT: a longer tolerance would leave the shortest common leases almost unprotected. */
-const toleranceMsMax = 10_000;
+export const toleranceMsMax = 10_000;
 /** LIMIT: many errors usually have one cause, and the first few show it. */
 const faultsMax = 10;
 

@@ -55,7 +55,7 @@ test('without lockwarden, `certs status` and `certs rotate` say so and exit with
 test('without lockwarden `status` says that the cluster is not protected', async () => {
   const { code, stdout } = await protection();
   expect(code).toBe(1);
-  expect(stdout).toMatch(/^protected +no: the namespace `lockwarden-system` does not exist/m);
+  expect(stdout).toMatch(/^Not protected: lockwarden is not installed.*`lockwarden-system` does not exist/s);
 });
 
 test('with replicas, the status is healthy in every format', { timeout: 120_000 }, async () => {
@@ -74,7 +74,7 @@ test('with replicas, the status is healthy in every format', { timeout: 120_000 
   );
   const table = await certs('status');
   expect(table.code).toBe(0);
-  expect(table.stdout).toContain('all is in order.');
+  expect(table.stdout).toContain('The certificates are in order.');
   for (const { name } of replicas.replicas) expect(table.stdout).toMatch(new RegExp(`^${name} `, 'm'));
   const yaml = parse((await certs('status', '-o', 'yaml')).stdout) as JsonObject;
   expect(yaml).toMatchObject({ ok: true, source: 'own' });
@@ -119,7 +119,7 @@ test(
     await vi.waitFor(async () => {
       const { code, stdout } = await protection();
       expect(code).toBe(1);
-      expect(stdout).toMatch(/^protected +no: /m);
+      expect(stdout).toMatch(/^Not protected: /);
     }, patience);
     const requested = await certs('rotate', '--wait', '--timeout=1s');
     expect(requested.code).toBe(1);

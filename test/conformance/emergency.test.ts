@@ -44,6 +44,6 @@ test.concurrent.for([...steps])(
     await sleep(30_000);
     expect(await installation.steal('default', lock)).toBeNull();
     await installation.namespace('default').patch('leases', lock, 'merge', { spec: { renewTime: null } });
-    expect((await installation.lockwarden('status')).stdout).toMatch(/^protected +no: /mu);
+    expect((await installation.lockwarden('status')).stdout).toMatch(/^Not protected: /u);
   },
 );

@@ -87,19 +87,15 @@ async function expectAllToPass(): Promise<void> {
   expect(await Promise.all(refusals)).toEqual([null, null, null]);
 }
 
-test('while thefts are refused, every report says so', async () => {
+test('while takeovers are refused, every report says so', async () => {
   await installation.untilRefused('closed', closed, '"fail.leases.lockwarden.dev" denied');
+  // The administrator holds these locks, and has no pod. claims.test.ts has locks that are fully protected.
   expect(await status('--enforcing')).toMatchObject({
     code: 0,
-    protected: true,
-    protection: { locks: { Enforcing: 3 } },
+    protection: { isEnforced: true, locks: { Partial: 3 } },
   });
-  await untilCondition('Enforcing', 'True Enforcing');
-  await replica().untilMetric(
-    'lockwarden_locks_by_protection',
-    { state: 'Enforcing' },
-    (value) => value === 3,
-  );
+  await untilCondition('Enforcing', 'False Partial');
+  await replica().untilMetric('lockwarden_locks_by_protection', { state: 'Partial' }, (value) => value === 3);
 });
 
 test('suspend in the namespace of a lock changes nothing', async () => {
@@ -126,7 +122,7 @@ test('suspend stops the webhook, a policy that fails closed and a fence, and eve
     code: 1,
     protected: false,
     suspension: { by, reason: 'INC-42', until: null },
-    protection: { locks: { Enforcing: 0, Suspended: 3 } },
+    protection: { locks: { Partial: 0, Suspended: 3 } },
   });
   const explained = await installation.lockwarden('explain', `lease/default/${plain}`, '-o', 'json');
   expect(JSON.parse(explained.stdout)).toMatchObject({
@@ -180,14 +176,17 @@ test('a second suspend sets an end, at which a replica resumes', async () => {
   await replica().untilMetric('lockwarden_suspended', {}, (value) => value === 0);
 });
 
-test('suspend names a fence that was applied by hand, which still refuses', async () => {
+test('suspend names a fence that was applied by hand, also if it has lost its labels', async () => {
   const { controlPlane, client } = installation.cluster;
   const team = await createFencedTeam(controlPlane.kubeconfig, client, 'by-hand');
+  const name = `lockwarden-fence-${team.namespace.name}.operator`;
+  for (const kind of ['validatingadmissionpolicies', 'validatingadmissionpolicybindings'])
+    await mergePatch(client, `/apis/admissionregistration.k8s.io/v1/${kind}/${name}`, {
+      metadata: { labels: null },
+    });
   const { code, stdout } = await installation.lockwarden('suspend', '--reason', 'fence');
   expect(code).toBe(3);
-  expect(stdout.match(/^But .*/gmu)).toEqual([
-    expect.stringContaining(`lockwarden-fence-${team.namespace.name}.operator`),
-  ]);
+  expect(stdout.match(/^But .*/gmu)).toEqual([expect.stringContaining(name)]);
   expect(await installation.lockwarden('resume')).toMatchObject({ code: 0 });
 });
 
@@ -225,8 +224,8 @@ test('a lock that a mistyped policy keeps without a leader is the first line of 
   expect((await acquire())?.message).toContain('CandidateNotAllowed');
   await vi.waitFor(async () => {
     const { code, stdout } = await installation.lockwarden('status');
-    expect(stdout.split('\n')[1]).toMatch(
-      /^no leader +lease\/typo\/operator: .*CandidateNotAllowed, lockpolicy\/typo\/p/u,
+    expect(stdout).toMatch(
+      /^No leader: lease\/typo\/operator .*CandidateNotAllowed,\s+lockpolicy\/typo\/p/su,
     );
     expect(code).toBe(1);
   }, patience);

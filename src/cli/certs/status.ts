@@ -7,7 +7,8 @@ import { printData, type DataFormat } from '../../print/data.ts';
 import { createKubeClient } from '../../api-server/client.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { renderCerts } from './table.ts';
-import { takesColour } from '../../print/terminal.ts';
+import { takesColour, widthOf } from '../../print/terminal.ts';
+import { processIo, type Io } from '../io.ts';
 
 /** Options that the `certs` commands share. */
 export interface CertsOptions {
@@ -22,14 +23,16 @@ interface CertsStatusOptions extends CertsOptions {
 }
 
 /** Prints the status. Resolves to the exit code: 1 if there are findings, else 0. */
-export async function certsStatus(options: CertsStatusOptions): Promise<number> {
+export async function certsStatus(options: CertsStatusOptions, io: Io = processIo()): Promise<number> {
   const { output } = options;
   const namespace = namespaceOf(options.namespace);
   const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
   try {
     const status = statusOf(factsOf(await readInstallation(client, namespace)));
-    const colour = takesColour(process.stdout, process.env);
-    process.stdout.write(output === 'table' ? renderCerts(status, colour) : printData(status, output));
+    const colour = takesColour(io.stdout, io.env);
+    io.stdout.write(
+      output === 'table' ? renderCerts(status, colour, widthOf(io.stdout)) : printData(status, output),
+    );
     return status.ok ? 0 : 1;
   } finally {
     client.close();

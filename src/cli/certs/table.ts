@@ -6,24 +6,31 @@ import { Table, type Column } from '../../print/table.ts';
 import { painter } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import type { CertsStatus } from '../../inspect/certs/report.ts';
+import { counted } from '../../print/words.ts';
+import { wrapped } from '../shared/wrap.ts';
 import { short } from '../../inspect/certs/words.ts';
 
 /** LIMIT: the subject of an external certificate can be very long. */
 const textMax = 400;
 
-export function renderCerts(status: CertsStatus, colour: boolean): string {
-  const { namespace, at, ok, findings, authorities, leaf } = status;
+export function renderCerts(status: CertsStatus, colour: boolean, width = Infinity): string {
+  const { state, at, ok, findings, authorities, leaf } = status;
   const paint = painter(colour);
-  const verdict = ok ? paint('green', 'all is in order') : paint('red', 'not all is in order');
+  const [verdict, next] = verdictOf(status);
+  const table = tablesIn(width);
+  // Each denied read has the same cause.
+  const shownFindings = state === 'Unread' ? findings.slice(0, 1) : findings;
   const head = [
-    `${shown(namespace)} at ${at}: ${verdict}`,
-    ...findings.map(
-      (text) => `${paint('red', '*')} ${printable(text).replace(/^./, (c) => c.toUpperCase())}`,
+    paint(ok ? 'green' : 'red', verdict),
+    ...shownFindings.flatMap((text) =>
+      wrapped(`${printable(text).replace(/^./, (c) => c.toUpperCase())}.`, width - 2).map(
+        (line, index) => `${index === 0 ? paint('red', '*') : ' '} ${line}`,
+      ),
     ),
-    ...summary(status),
-  ];
+  ].join('\n');
+  if (state === 'NotInstalled' || state === 'NotStarted') return `${head}\n${next}\n`;
   const blocks = [
-    head.map((line) => `${line}.\n`).join(''),
+    [head, ...[...summary(status)].flatMap((line) => wrapped(`${line}.`, width)), ''].join('\n'),
     table(authorities, [
       ['AUTHORITY', ({ role }) => role],
       ['NAME', ({ name }) => name],
@@ -35,10 +42,39 @@ export function renderCerts(status: CertsStatus, colour: boolean): string {
       ['FOR', ({ hosts }) => hosts.join(', ')],
       ['VALID UNTIL', ({ notAfter }) => validity(notAfter, at)],
     ]),
-    entryTable(status),
-    replicaTable(status),
+    entryTable(status, table),
+    replicaTable(status, table),
+    `${next}\n`,
   ];
   return blocks.filter((block) => block !== '').join('\n');
+}
+
+/** The first line and the last. */
+function verdictOf({ state, ok, namespace, findings }: CertsStatus): readonly [string, string] {
+  const pods = `Look at its pods: kubectl -n ${shown(namespace)} get pods`;
+  switch (state) {
+    case 'NotInstalled':
+      return [
+        'There are no certificates: lockwarden is not installed.',
+        'To install it: kubectl apply -f manifests/install.yaml',
+      ];
+    case 'NotStarted':
+      return ['There are no certificates yet: lockwarden has not started.', pods];
+    case 'Unread':
+      return [
+        'The state of the certificates is not known: you may not read all of it.',
+        `Run the command again as a user who may read Secrets in ${shown(namespace)}.`,
+      ];
+    case 'Down':
+      return ['The certificates are not served or renewed: lockwarden is down.', pods];
+    case 'Running':
+      return ok
+        ? ['The certificates are in order.', 'Nothing needs to be done.']
+        : [
+            `The certificates have ${counted(findings.length, 'problem')}.`,
+            `If that lasts, read the logs: kubectl -n ${shown(namespace)} logs deployment/lockwarden`,
+          ];
+  }
 }
 
 function* summary({ leader, rotation, source, at }: CertsStatus): Generator<string> {
@@ -62,7 +98,7 @@ function* summary({ leader, rotation, source, at }: CertsStatus): Generator<stri
 }
 
 /** One row for each CA that an entry trusts. */
-function entryTable({ entries, authorities, at }: CertsStatus): string {
+function entryTable({ entries, authorities, at }: CertsStatus, table: Tables): string {
   const rows = (entries ?? []).flatMap(({ name, trusts: [first, ...others], lacks }) => {
     const complete = lacks === null ? nothing : lacks.length === 0 ? 'yes' : `lacks ${lacks.join(', ')}`;
     return [{ name, complete, ca: first }, ...others.map((ca) => ({ name: '', complete: '', ca }))];
@@ -76,7 +112,7 @@ function entryTable({ entries, authorities, at }: CertsStatus): string {
   ]);
 }
 
-function replicaTable({ replicas, at }: CertsStatus): string {
+function replicaTable({ replicas, at }: CertsStatus, table: Tables): string {
   const notes = (...all: readonly (string | false | null)[]): string => all.filter(Boolean).join('; ');
   return table(replicas, [
     ['REPLICA', ({ name }) => name],
@@ -91,12 +127,17 @@ function replicaTable({ replicas, at }: CertsStatus): string {
   ]);
 }
 
-function table<Row>(rows: readonly Row[] | null, columns: readonly Column<Row>[]): string {
-  return new Table(columns, { textMax }).print(rows ?? []);
+type Tables = <Row>(rows: readonly Row[] | null, columns: readonly Column<Row>[]) => string;
+
+function tablesIn(width: number): Tables {
+  const fit = { width, shorten: ['NAME', 'FOR', 'TRUSTS', 'WEBHOOK ENTRY'] };
+  return (rows, columns) => new Table(columns, { textMax, fit }).print(rows ?? []);
 }
 
 function validity(notAfter: string | null, at: string): string {
-  return notAfter === null ? nothing : `${notAfter} (${relative(notAfter, at)})`;
+  return notAfter === null
+    ? nothing
+    : `${notAfter.slice(0, 'YYYY-MM-DD'.length)} (${relative(notAfter, at)})`;
 }
 
 function relative(then: string, at: string): string {

@@ -1,6 +1,7 @@
 /** `lockwarden explain`: shows the settings of a lock, their sources, and how a takeover would be judged now. */
 import { createKubeClient } from '../../api-server/client.ts';
 import { readExplanation } from '../../inspect/explain/read-explanation.ts';
+import { widthOf } from '../../print/terminal.ts';
 import { processIo, type Io } from '../io.ts';
 import { lockAndConfig, type LockOptions } from '../lock-name.ts';
 import { render, type OutputFormat } from './render.ts';
@@ -22,7 +23,7 @@ export async function explain(options: ExplainOptions, io: Io = processIo()): Pr
       namespace: lock.namespace,
       ownNamespace: options.lockwardenNamespace,
     };
-    io.stdout.write(render(await readExplanation(scope, lock), options.output));
+    io.stdout.write(render(await readExplanation(scope, lock), options.output, widthOf(io.stdout)));
     return 0;
   } finally {
     client.close();

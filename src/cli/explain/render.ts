@@ -1,5 +1,5 @@
 /** Prints an explanation as a table, JSON or YAML. */
-import { protectionStates, protectionsWhileDown } from '../../judge/protection.ts';
+import { protectionStates, protectionsWhileDown, type ProtectionState } from '../../judge/protection.ts';
 import { quote } from '../../core/message.ts';
 import { describeOutlook } from '../../failover/outlook.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
@@ -19,38 +19,99 @@ const ruleColumns: readonly Column<ExplainedRule>[] = [
   ['RULE', ({ reason }) => reason],
   ['ENFORCEMENT', ({ enforcement }) => enforcement],
   ['FROM', ({ from }) => from],
+  ['NEEDS', ({ needs = '' }) => needs.replaceAll('`', '')],
 ];
 
-/** Prints an explanation, with a final newline. */
-export function render(explanation: Explanation, format: OutputFormat): string {
+/** Prints an explanation, with a final newline. Tables are fitted into `width`. */
+export function render(explanation: Explanation, format: OutputFormat, width = Infinity): string {
   if (format !== 'table') return printData(explanation, format);
-  const { lock, guarded, policies, values, rules, conflicts, whileDown, ifHolderDies, limit } = explanation;
-  const faults = explanation.faults.map((fault) => `Warning: ${printable(fault)}.`);
-  const unguarded = `${lock} is not guarded: neither the built-in defaults nor a policy covers it.`;
-  if (!guarded) return `${[unguarded, ...fenceSentences(explanation), ...faults].join('\n')}\n`;
+  const { lock, guarded, isInstalled, policies, values, rules, conflicts, ifHolderDies, limit } = explanation;
+  const warnings = [
+    ...fenceSentences(explanation),
+    ...explanation.faults.map((fault) => `Warning: ${printable(fault)}.`),
+  ];
+  if (!guarded) {
+    const verdict = `${lock} is not guarded: neither the built-in defaults nor a policy covers it.`;
+    return [verdict, ...warnings, 'To see which locks a policy can cover, read docs/policies.md.', ''].join(
+      '\n',
+    );
+  }
+  if (!isInstalled && policies.length === 0) {
+    const verdict = `${lock} is not protected: lockwarden is not installed, or is turned off.`;
+    return [
+      verdict,
+      holderSentence(explanation),
+      ...warnings,
+      'To see what is missing: lockwarden status',
+      '',
+    ].join('\n');
+  }
+  const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
   return [
-    `${lock}: ${holderSentence(explanation)}`,
+    verdictSentence(explanation),
+    ...explanation.gaps.map(({ thief, why }) => `${capitalised(thief)}, because ${why}.`),
+    '',
+    holderSentence(explanation),
     takeoverSentence(explanation),
-    protectionSentence(explanation),
+    ...outageSentences(explanation),
+    ...(ifHolderDies === null ? [] : [describeOutlook(ifHolderDies)]),
     policies.length === 0
       ? 'No policy covers it: the built-in defaults hold.'
       : `Policies, the most specific last: ${policies.join(', ')}.`,
-    `While lockwarden is down: ${whileDown}${whileDown === 'Unknown' ? '' : `, ${protectionsWhileDown[whileDown]}`}.`,
-    ...fenceSentences(explanation),
-    ...faults,
-    ...(ifHolderDies === null ? [] : [describeOutlook(ifHolderDies)]),
+    ...warnings,
     ...(limit === null ? [] : [`Not known: ${limit}.`]),
     ...conflicts.map((conflict) => `Conflict: ${conflict}.`),
     '',
     new Table(valueColumns, { textMax: Infinity }).print(values),
-    new Table(ruleColumns, { textMax: Infinity }).print(rules),
+    new Table(ruleColumns, options).print(rules),
+    nextSentence(explanation),
+    '',
   ].join('\n');
 }
 
-function protectionSentence({ protection }: Explanation): string {
+function verdictSentence({ lock, protection }: Explanation): string {
   if (protection === 'Unknown')
-    return 'Protection now: not known, because you may not read lockwarden’s own objects.';
-  return `Protection now: ${protectionStates[protection].join(', ')}.`;
+    return `The protection of ${lock} is not known: you may not read lockwarden’s own objects.`;
+  const [, meaning] = protectionStates[protection];
+  return `${lock} is ${verdicts[protection]}: ${meaning}.`;
+}
+
+const verdicts: Readonly<Record<ProtectionState, string>> = {
+  Enforcing: 'protected',
+  Partial: 'partly protected',
+  WarningOnly: 'not protected',
+  AuditOnly: 'not protected',
+  Suspended: 'not protected',
+  StandInOnly: 'partly protected',
+  FailingClosed: 'frozen',
+  Nothing: 'not protected',
+};
+
+/** A cause that also lets thefts pass now has been reported by then. */
+function outageSentences({ whileDown, gapWhileDown: gap, gaps }: Explanation): readonly string[] {
+  if (whileDown === 'Unknown') return ['While lockwarden is down: not known.'];
+  const isReported = gaps.some(
+    ({ cause, ways }) =>
+      cause === gap?.cause || (whileDown === 'Nothing' && cause !== 'NotSent' && ways.includes('Take')),
+  );
+  const why =
+    gap === null || isReported
+      ? ''
+      : `${whileDown === 'Switch' ? ', but' : ', because'} ${gap.why} (${gap.remedy})`;
+  return [`While lockwarden is down, ${protectionsWhileDown[whileDown]}${why}.`];
+}
+
+function nextSentence({ protection, gaps, faults, conflicts }: Explanation): string {
+  if (protection === 'Unknown') return 'To know more, ask as a user who may read lockwarden’s namespace.';
+  if (protection === 'FailingClosed') return 'To see why lockwarden does not answer: lockwarden status';
+  if (gaps.length > 0) return `To protect it: ${gaps.map(({ remedy }) => remedy).join('; and ')}.`;
+  return faults.length + conflicts.length > 0
+    ? 'Correct what the warnings above name.'
+    : 'Nothing needs to be done.';
+}
+
+function capitalised(clause: string): string {
+  return clause.charAt(0).toUpperCase() + clause.slice(1);
 }
 
 function fenceSentences({ fences }: Explanation): readonly string[] {
@@ -60,10 +121,10 @@ function fenceSentences({ fences }: Explanation): readonly string[] {
 }
 
 function holderSentence({ exists, holder, unreadable }: Explanation): string {
-  if (!exists) return 'does not exist; what follows holds once it does.';
+  if (!exists) return 'It does not exist. This report holds once it does.';
   if (unreadable !== null)
-    return `its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
-  return holder === null ? 'nobody holds it.' : `held by ${quote(holder)}.`;
+    return `Its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
+  return holder === null ? 'Nobody holds it.' : `It is held by ${quote(holder)}.`;
 }
 
 function takeoverSentence(explanation: Explanation): string {

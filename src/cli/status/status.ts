@@ -2,15 +2,12 @@
 import { createKubeClient } from '../../api-server/client.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
-import { PolicyStore } from '../../policy/store.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
-import { takesColour } from '../../print/terminal.ts';
+import { takesColour, widthOf } from '../../print/terminal.ts';
 import { showProgress } from '../../print/progress.ts';
-import { readGuard } from '../../inspect/cluster/guard.ts';
-import type { ClusterScope } from '../../inspect/cluster/read.ts';
 import { processIo, type Io } from '../io.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
-import { readStatus } from '../../inspect/status/read-status.ts';
+import { awaitedStatus, readStatus } from '../../inspect/status/read-status.ts';
 import { statusTable } from './table.ts';
 
 export interface StatusOptions {
@@ -36,25 +33,16 @@ export async function status(options: StatusOptions, io: Io = processIo()): Prom
     const scope = { client, clock: io.clock, namespace: null, ownNamespace };
     if (options.wait) {
       const shown = showProgress(io.stderr);
-      await waitUntil(() => awaited(scope, enforcing), { ...io, shown, timeoutMs }).finally(shown.done);
+      await waitUntil(() => awaitedStatus(scope, enforcing), { ...io, shown, timeoutMs }).finally(shown.done);
     }
     const report = await readStatus(scope);
     const colour = takesColour(io.stdout, io.env);
-    io.stdout.write(output === 'table' ? statusTable(report, colour) : printData(report, output));
+    io.stdout.write(
+      output === 'table' ? statusTable(report, colour, widthOf(io.stdout)) : printData(report, output),
+    );
     const works = report.called && report.suspension === null && report.lockedOut.length === 0;
     return works && (report.protection.isEnforced || !enforcing) ? 0 : 1;
   } finally {
     client.close();
   }
-}
-
-/** Locks and policies are listed only once the webhook is called, because that is costly in a large cluster. */
-async function awaited(scope: ClusterScope, enforcing: boolean): Promise<string | null> {
-  const { client, ownNamespace } = scope;
-  const { obstacle, lastProof } = await readGuard(client, ownNamespace, new PolicyStore(ownNamespace));
-  if (obstacle !== null) return obstacle.awaited;
-  // The stand-in refuses until a replica has made its own first proof.
-  if (lastProof?.replica === '') return 'the first heartbeat of a replica';
-  const verdict = enforcing ? (await readStatus(scope)).protection : null;
-  return verdict === null || verdict.isEnforced ? null : `enforcement (${verdict.sentence})`;
 }

@@ -1,86 +1,110 @@
-/** Prints the status of a cluster. Pure. */
-import { describeCounts, protectionStates } from '../../judge/protection.ts';
-import { Table, type Column } from '../../print/table.ts';
-import type { Style } from '../../print/terminal.ts';
-import { counted } from '../../print/words.ts';
+/** Prints the status of a cluster: the verdict, one topic after another, and the next step. Pure. */
+import { span } from '../../core/span.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
+import { describeCounts, noLocks, protectionOrder } from '../../judge/protection.ts';
+import { painter, type Style } from '../../print/terminal.ts';
+import { printable } from '../../print/text.ts';
+import { counted } from '../../print/words.ts';
+import { statusVerdict } from '../shared/status-verdict.ts';
+import { wrapped } from '../shared/wrap.ts';
 
-/** A line of the table. `what` is set only on the first line of a topic. */
-interface Line {
-  readonly what: string;
-  readonly text: string;
-  readonly style: Style | null;
-}
-
-const columns: readonly Column<Line>[] = [
-  ['WHAT', ({ what }) => what],
-  ['STATE', ({ text }) => text, ({ style }) => style],
-];
+/** A title, its paragraphs and their colour. A topic without paragraphs is left out. */
+type Topic = readonly [title: string, texts: readonly string[], style?: Style | undefined];
 
 /** LIMIT: a message about a lock includes the holder's identity, which can be arbitrarily long. */
-const textMax = 400;
-/** LIMIT: more would push the first line off the screen; `lockwarden locks` has them all. */
-const problemsMax = 10;
+const textMax = 600;
+/** LIMIT: more would push the first line off the screen; `-o json` has them all. */
+const listedMax = 5;
+const titleWidth = 'Certificates  '.length;
 
 const standInStates: Readonly<Record<ClusterStatus['switch'], string>> = {
-  Ready: 'ready: it protects Leases while lockwarden is down',
-  Awake: 'awake: the API server itself protects Leases until lockwarden is back',
-  Off: 'off: nothing protects locks while lockwarden is down',
-  Missing: 'missing: nothing protects locks while lockwarden is down; apply lockwarden’s manifests again',
-  Unknown: 'not known: it may not be read',
+  Ready: 'ready to refuse early takeovers of Leases while lockwarden is down',
+  Awake: 'awake: it refuses early takeovers of Leases until lockwarden is back',
+  Off: 'off: it refuses nothing while lockwarden is down',
+  Missing: 'missing: it was deleted, so it refuses nothing while lockwarden is down',
+  Unknown: 'not known',
 };
 
-const answerStyles: Readonly<Record<ClusterStatus['protection']['answer'], Style>> = {
-  yes: 'green',
-  partly: 'yellow',
-  'not known': 'yellow',
-  no: 'red',
-};
+export function statusTable(status: ClusterStatus, colour: boolean, width: number): string {
+  const paint = painter(colour);
+  const { headline, style, next } = statusVerdict(status);
+  const lines = topicsOf(status).flatMap(([title, texts, topicStyle]) =>
+    texts
+      .flatMap((text) => wrapped(printable(text, textMax), width - titleWidth))
+      .map(
+        (line, index) =>
+          (index === 0 ? title : '').padEnd(titleWidth) + (topicStyle ? paint(topicStyle, line) : line),
+      ),
+  );
+  return [paint(style, printable(headline)), '', ...lines, '', printable(next), ''].join('\n');
+}
 
-export function statusTable(status: ClusterStatus, colour: boolean): string {
-  const { protection, suspension, certificates, locks } = status;
-  const lockedOut = status.lockedOut.map(({ lock, message }) => `${lock}: ${message}`);
-  const isActive = status.switch === 'Ready' || status.switch === 'Awake';
-  const standIn = suspension !== null && isActive ? 'suspended too' : standInStates[status.switch];
+/** A cause that explains everything else is reported alone. */
+function topicsOf(status: ClusterStatus): readonly Topic[] {
+  const { state, protection, lockedOut, limits, certificates, lastProof } = status;
+  const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
+  const unread: Topic = ['Not read', firstOf(limits, 1)];
+  if (state === 'Unread') return [['Not read', firstOf([protection.sentence, ...limits], 1)]];
+  if (state === 'Elsewhere') return [cause];
+  if (state === 'NotInstalled' || state === 'Starting') return [cause, ['Locks', lockLines(status)], unread];
   const replicas = status.replicas.map(
-    (each) => `${each.name} (${each.version}${each.leads ? ', leads' : ''})`,
+    ({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`,
   );
-  const validity = certificates.notAfter === null ? '' : `, valid until ${certificates.notAfter}`;
-  const policies = status.invalidPolicies.map(
-    (each) => `${each.policy} is invalid: ${each.faults.join('; ')}`,
-  );
-  const problems = locks.problems.map(({ lock, code, message }) => `${lock} ${code}: ${message}`);
-  const hidden = problems.length - problemsMax;
-  const topics = [
-    topic('no leader', lockedOut.slice(0, problemsMax), 'red'),
-    topic('protected', [`${protection.answer}: ${protection.sentence}`], answerStyles[protection.answer]),
-    topic('a theft meets', [theftLine(status)]),
-    topic('replicas', replicas),
-    topic('certificates', certificates.ok ? [`in order${validity}`] : []),
-    topic('certificates', certificates.findings, 'yellow'),
-    topic('switch', [standIn], status.switch === 'Missing' ? 'red' : null),
-    topic(
-      'policies',
-      [
-        ...policies,
-        ...status.riskyPolicies.map(({ policy, message }) => `${policy} can lock out: ${message}`),
-      ],
-      'red',
-    ),
-    topic('locks', [`${counted(locks.count, 'lock')}, ${counted(problems.length, 'problem')}`]),
-    topic('', problems.slice(0, problemsMax), 'yellow'),
-    topic('', hidden > 0 ? [`and ${hidden} more: see \`lockwarden locks -A\``] : []),
-    topic('not known', status.limits),
+  const standIn = status.suspension !== null || state === 'TurnedOff' ? [] : [standInStates[status.switch]];
+  const validity = certificates.notAfter === null ? 'in order' : `valid until ${certificates.notAfter}`;
+  const hasCertificates =
+    certificates.isKnown && (status.called || replicas.length > 0) && state !== 'TurnedOff';
+  const proofAge = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
+  return [
+    ['No leader', firstOf(lockedOut.map(({ lock, message }) => `${lock}: ${message}`)), 'red'],
+    cause,
+    ['Locks', lockLines(status)],
+    ['Exposed', exposureLines(status), 'yellow'],
+    ['Problems', firstOf(status.locks.problems.map(({ lock, message }) => `${lock}: ${message}`)), 'yellow'],
+    ['Policies', firstOf(policyLines(status)), 'red'],
+    ['Webhook', status.called ? [`an API server called it ${proofAge}`] : []],
+    ['Stand-in', standIn, status.switch === 'Missing' ? 'red' : undefined],
+    ['Replicas', replicas],
+    [
+      'Certificates',
+      !hasCertificates ? [] : certificates.ok ? [validity] : certificates.findings,
+      certificates.ok ? undefined : 'yellow',
+    ],
+    unread,
   ];
-  return new Table(columns, { colour, textMax }).print(topics.flat());
 }
 
-function theftLine({ protection: { locks, byDefault, isCertain }, called }: ClusterStatus): string {
-  if (!isCertain) return 'not known';
-  const counts = describeCounts(locks) || `${protectionStates[byDefault][0]}, once there are locks`;
-  return called && locks.Nothing > 0 ? `${counts} (see \`lockwarden locks -A\`)` : counts;
+function lockLines({
+  protection: { locks, leftOut, isCertain },
+  locks: { count, isComplete },
+}: ClusterStatus): readonly string[] {
+  if (count === 0) return [isComplete ? 'none yet' : 'not known'];
+  if (!isCertain) return [`${count}, whose protection is not known`];
+  const rest = noLocks();
+  for (const state of protectionOrder) rest[state] = locks[state] - leftOut[state];
+  const meant = Object.values(leftOut).reduce((sum, each) => sum + each);
+  const onPurpose = `${meant} left out on purpose, such as those of nodes and of the control plane`;
+  return [describeCounts(rest), meant === 0 ? '' : onPurpose].filter((line) => line !== '');
 }
 
-function topic(what: string, texts: readonly string[], style: Style | null = null): readonly Line[] {
-  return texts.map((text, index) => ({ what: index === 0 ? what : '', text, style }));
+function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {
+  // The headline has said that the default is mild.
+  const shown = exposed.filter(({ cause }) => isCertain && (remedy === null || cause !== 'MildRule'));
+  return shown.map(({ locks: [first = '', ...others], thief, why }) => {
+    const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other lock')}`;
+    return `${first}${more}: ${thief}, because ${why}`;
+  });
+}
+
+function policyLines({ invalidPolicies, riskyPolicies }: ClusterStatus): readonly string[] {
+  return [
+    ...riskyPolicies.map(({ policy, message }) => `${policy} can lock out: ${message}`),
+    ...invalidPolicies.map(({ policy, faults }) => `${policy} is invalid: ${faults.join('; ')}`),
+  ];
+}
+
+function firstOf(texts: readonly string[], max = listedMax): readonly string[] {
+  return texts.length <= max
+    ? texts
+    : [...texts.slice(0, max), `and ${texts.length - max} more (see -o json)`];
 }

@@ -1,19 +1,14 @@
 /** `lockwarden resume`: deletes the suspension, and waits until protection is proven again. */
-import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
-import { nullIf } from '../../api-server/errors.ts';
+import { createKubeClient } from '../../api-server/client.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
-import { describeLock } from '../../core/lock.ts';
-import { suspensionPlace } from '../../judge/suspension.ts';
+import { readStatus } from '../../inspect/status/read-status.ts';
+import { endSuspension, missingProof } from '../../inspect/suspend/suspension.ts';
 import { showProgress } from '../../print/progress.ts';
 import { printable } from '../../print/text.ts';
-import { readGuard } from '../../inspect/cluster/guard.ts';
-import { requireOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
-import { readPolicies } from '../../inspect/cluster/policies.ts';
 import { processIo, type Io } from '../io.ts';
-import { readStatus } from '../../inspect/status/read-status.ts';
+import { statusVerdict } from '../shared/status-verdict.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
-import { chooseProbes, tryProbes } from '../../inspect/suspend/probes.ts';
 
 export interface ResumeOptions {
   readonly kubeconfig?: string;
@@ -32,39 +27,19 @@ export async function resume(options: ResumeOptions, io: Io = processIo()): Prom
   const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
   const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
   try {
-    await requireOwnNamespace(client, namespace);
-    const { path } = suspensionPlace(namespace);
-    const deleted = await client.request({ method: 'DELETE', path }).catch(nullIf('not-found'));
-    say(deleted === null ? 'lockwarden was not suspended.' : 'The suspension has ended.');
+    const wasSuspended = await endSuspension(client, namespace);
+    if (wasSuspended) say('The suspension has ended.');
     const shown = showProgress(io.stderr);
-    const missing = await waitUntil(() => awaited(client, namespace), { ...io, shown, timeoutMs }).finally(
-      shown.done,
-    );
-    const { protection, called } = await readStatus({
-      client,
-      clock: io.clock,
-      namespace: null,
-      ownNamespace: namespace,
-    });
-    if (missing !== null && called) say(`Protection is not proven: gave up waiting for ${missing}.`);
-    else say(`Protected: ${protection.answer}: ${protection.sentence}`);
-    return missing === null ? 0 : 1;
+    const waiting = waitUntil(() => missingProof(client, namespace), { ...io, shown, timeoutMs });
+    const missing = await waiting.finally(shown.done);
+    const status = await readStatus({ client, clock: io.clock, namespace: null, ownNamespace: namespace });
+    const { headline, next } = statusVerdict(status);
+    const isUnproven = missing !== null && status.called;
+    say(isUnproven ? `Protection is not proven: gave up waiting for ${missing}.` : headline);
+    if (!wasSuspended) say('There was no suspension to end.');
+    say(isUnproven ? 'To look again: lockwarden status' : next);
+    return missing === null && status.state !== 'NotInstalled' ? 0 : 1;
   } finally {
     client.close();
   }
-}
-
-/** The missing proof, or null. The canary is refused during a suspension too, so thefts of other locks must be tried. */
-async function awaited(client: KubeClient, namespace: string): Promise<string | null> {
-  const { store } = await readPolicies(client, null, namespace);
-  const { obstacle, suspension } = await readGuard(client, namespace, store);
-  if (suspension !== null) return `the end of a new suspension by ${suspension.by}`;
-  if (obstacle !== null) return obstacle.awaited;
-  const thefts = (await chooseProbes(client, store, namespace)).filter(({ isViolation }) => isViolation);
-  const results = await tryProbes(client, thefts);
-  const [first] = results;
-  // One refusal is enough: the others may have passed because the user is exempt.
-  if (first === undefined || results.some(({ outcome }) => outcome === 'replica')) return null;
-  const why = first.outcome === 'failed' ? ` (${first.message})` : '';
-  return `lockwarden to object to a dry run on ${describeLock(first.lock)}${why}`;
 }

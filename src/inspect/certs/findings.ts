@@ -18,19 +18,45 @@ const overdueMs = 60_000;
 /** LIMIT: after a switch, replicas report the new leaf within seconds unless one of them is stuck. */
 const confirmMs = 5 * 60_000;
 
+/** `NotStarted`: no replica has ever reported. `Down`: none has lately. `Unread`: the user may not read everything. */
+export type CertsState = 'NotInstalled' | 'NotStarted' | 'Unread' | 'Down' | 'Running';
+
+export function stateOf({
+  namespaceExists,
+  refusals,
+  authority,
+  replicas,
+  alive,
+  leader,
+}: CertsFacts): CertsState {
+  if (!namespaceExists) return 'NotInstalled';
+  if (refusals.length > 0) return 'Unread';
+  if (authority?.kind === 'missing' && replicas?.length === 0 && leader?.identity === null)
+    return 'NotStarted';
+  return alive.length === 0 ? 'Down' : 'Running';
+}
+
 const standaloneHint =
-  'one that runs alone (without --leader-elect) keeps its authority in memory, and tells of it in /readyz and /metrics only';
+  'a process without --leader-elect keeps its certificates in memory, where this command cannot see them';
 
 export function* findingsIn(facts: CertsFacts): Generator<string> {
-  const { namespace, authority, replicas, leader } = facts;
+  const { namespace } = facts;
+  const state = stateOf(facts);
   yield* facts.refusals;
-  if (!facts.namespaceExists) {
-    yield `the namespace \`${namespace}\` does not exist: give lockwarden’s own with --namespace; ${standaloneHint}`;
-  } else if (authority?.kind === 'missing' && replicas?.length === 0 && leader?.identity === null) {
-    yield `no replica of lockwarden has ever run in the namespace \`${namespace}\`: give lockwarden’s own with --namespace, or start one; ${standaloneHint}`;
+  if (state === 'NotInstalled') {
+    yield `the namespace \`${namespace}\` does not exist: if lockwarden runs in another, name that with -n`;
+  } else if (state === 'NotStarted') {
+    yield `no replica of lockwarden has ever run in the namespace \`${namespace}\`; ${standaloneHint}`;
   } else {
-    for (const check of [aboutTrust, aboutAuthority, aboutLeader, aboutReplicas, aboutRotation])
-      yield* check(facts);
+    // Without a replica, the lack of a leader is no finding of its own.
+    const checks = [
+      aboutTrust,
+      aboutAuthority,
+      ...(state === 'Down' ? [] : [aboutLeader]),
+      aboutReplicas,
+      aboutRotation,
+    ];
+    for (const check of checks) yield* check(facts);
   }
 }
 

@@ -5,7 +5,7 @@ import type { Certificate } from '../../certificates/certificate.ts';
 import { instant } from '../../print/words.ts';
 import type { Replica } from '../../stored/presence.ts';
 import type { CertsFacts, Entry } from './facts.ts';
-import { findingsIn } from './findings.ts';
+import { findingsIn, stateOf, type CertsState } from './findings.ts';
 import { nameOf } from './words.ts';
 
 /** `other`: the CA is not known from the Secret. */
@@ -15,6 +15,7 @@ type Role = 'current' | 'next' | 'retired' | 'other';
 export interface CertsStatus {
   readonly namespace: string;
   readonly at: string;
+  readonly state: CertsState;
   readonly ok: boolean;
   readonly findings: readonly string[];
   /** `own`, or the source of an external certificate. */
@@ -33,6 +34,7 @@ export function statusOf(facts: CertsFacts): CertsStatus {
   return {
     namespace,
     at: instant(nowMs),
+    state: stateOf(facts),
     ok: findings.length === 0,
     findings,
     source: external ?? 'own',

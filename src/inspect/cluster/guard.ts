@@ -29,7 +29,7 @@ export interface Proof {
 
 /** Why the API server is not known to call lockwarden: as a sentence, and as the noun of a wait. */
 export interface Obstacle {
-  readonly kind: 'NotInstalled' | 'Elsewhere' | 'Starting' | 'Down' | 'Unread';
+  readonly kind: 'NotInstalled' | 'TurnedOff' | 'Elsewhere' | 'Starting' | 'Down' | 'Unread';
   readonly why: string;
   readonly awaited: string;
 }
@@ -48,6 +48,8 @@ export interface GuardReading {
   readonly standIn: StandInState;
   /** Why `guard` may be wrong: a read that RBAC denies. Null if it is certain. */
   readonly doubt: string | null;
+  /** Whether `doubt` is only about the pods of holders. */
+  readonly doubtsOnlyHolders?: boolean;
   /** By lock, the users that holders write as. `readProtection` adds those that matter. */
   readonly holders?: ReadonlyMap<string, Requester | null>;
 }
@@ -151,7 +153,7 @@ async function obstacleOf(
     return {
       kind: 'Elsewhere',
       awaited: `an installation in \`${namespace}\``,
-      why: `lockwarden is installed in \`${installedIn}\`, not in \`${namespace}\`: leave out -n`,
+      why: `lockwarden is installed in \`${installedIn}\`, not in \`${namespace}\``,
     };
   const isEmpty = heartbeat.kind === 'missing';
   if (isEmpty && (await readObject(client, `/api/v1/namespaces/${namespace}`)).kind === 'missing') {
@@ -160,13 +162,13 @@ async function obstacleOf(
   }
   const name = 'the webhook configuration `lockwarden`';
   if (configuration.kind === 'missing')
-    return { kind: 'NotInstalled', awaited: name, why: `${name} does not exist` };
+    return { kind: isEmpty ? 'NotInstalled' : 'TurnedOff', awaited: name, why: `${name} does not exist` };
   if (guard.webhook === 'absent') {
     const why = `${name} has no entries yet: the leader fills it in once it can serve`;
     return { kind: 'Starting', awaited: `the leader to fill in ${name}`, why };
   }
   const isUnread = heartbeat.kind === 'refused' && objects.failure === null;
-  const kind = isUnread ? 'Unread' : 'Down';
+  const kind = isUnread ? 'Unread' : heartbeat.kind === 'found' && proof === null ? 'Starting' : 'Down';
   return { kind, awaited: 'proof that an API server asks lockwarden', why: whyUnproven(objects, proof) };
 }
 

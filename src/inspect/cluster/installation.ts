@@ -7,6 +7,7 @@ import { heartbeatLeaseName } from '../../stand-in/policies.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
 import { authoritySecretName, secretsOf } from '../../certificates/secret-store.ts';
 import { describeLock } from '../../core/lock.ts';
+import { policyPrefix } from '../../fence/objects.ts';
 import { electionName } from '../../stored/names.ts';
 import { presenceName } from '../../stored/presence.ts';
 import { getObject } from './read.ts';
@@ -72,16 +73,16 @@ export async function timeOf(client: KubeClient): Promise<number> {
 /** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. Null if RBAC denies the read. @throws KubeError */
 export async function readFences(client: KubeClient): Promise<ReadonlyMap<string, readonly string[]> | null> {
   const bindings = collectionOf({ kind: 'ValidatingAdmissionPolicyBinding' });
-  const answer = await readObject(client, `${bindings}?labelSelector=app.kubernetes.io/component%3Dfence`);
+  // No label selects them, because a kustomization may have replaced the labels.
+  const answer = await readObject(client, bindings);
   if (answer.kind !== 'found') return answer.kind === 'missing' ? new Map() : null;
   const fences = new Map<string, readonly string[]>();
   for (const binding of listAt(answer.object, 'items')) {
+    if (!textAt(binding, 'spec', 'policyName').startsWith(policyPrefix)) continue;
     const name = textAt(binding, 'spec', 'paramRef', 'name');
     const namespace = textAt(binding, 'spec', 'paramRef', 'namespace');
     const lock = describeLock({ kind: 'Lease', namespace, name });
-    const fenceName = textAt(binding, 'spec', 'policyName')
-      .replace('lockwarden-fence-', '')
-      .replace('.', '/');
+    const fenceName = textAt(binding, 'spec', 'policyName').replace(policyPrefix, '').replace('.', '/');
     const fence = `lockfence/${fenceName} (${String(listAt(binding, 'spec', 'validationActions')[0])})`;
     // A fence may have several bindings.
     fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);

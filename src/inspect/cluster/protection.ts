@@ -8,6 +8,8 @@ import { secondOf } from '../../core/time.ts';
 import { dependsOnHolder, protectionOf, type Protection } from '../../judge/protection.ts';
 import type { ClusterView } from '../locks/cluster-view.ts';
 import { readGuard, type GuardReading } from './guard.ts';
+import { readFacts } from './locks.ts';
+import { caveatIfDenied } from './read.ts';
 
 export type LocksInView = Pick<ClusterView, 'store' | 'locks'>;
 
@@ -26,7 +28,24 @@ export async function readProtection(view: LocksInView & Pick<ClusterView, 'scop
     if (pod !== null && holders.size < lookupsMax)
       holders.set(describeLock(lock), await requesterOf(client, pod).catch(nullIf('forbidden')));
   }
-  return { ...(await readGuard(client, ownNamespace, view.store)), holders };
+  const reading = { ...(await readGuard(client, ownNamespace, view.store)), holders };
+  return reading.doubt === null ? { ...reading, ...(await doubtAboutHolders(view, reading)) } : reading;
+}
+
+/** A holder's pod also seems unknown to a user who may not read the facts that replicas share. */
+async function doubtAboutHolders(
+  view: LocksInView & Pick<ClusterView, 'scope'>,
+  reading: GuardReading,
+): Promise<Partial<GuardReading>> {
+  const seemsUnknown = [...view.locks.all()].find(({ lock }) =>
+    protectionIn(reading, view, lock).gaps.some(({ cause }) => cause === 'HolderUnknown'),
+  );
+  if (seemsUnknown === undefined) return {};
+  const [doubt] = await caveatIfDenied(
+    'the pods of holders are not known',
+    readFacts(view.scope, seemsUnknown.lock),
+  );
+  return doubt === undefined ? {} : { doubt, doubtsOnlyHolders: true };
 }
 
 /** The protection of a listed lock. Pure. */

@@ -35,6 +35,8 @@ export interface Verdict {
   readonly isEnforced: boolean;
   /** The state of a Lease that no policy singles out by its name or namespace. */
   readonly byDefault: ProtectionState;
+  /** What would make it `Enforcing`, if lockwarden runs and it is milder. */
+  readonly remedy: string | null;
   readonly locks: ProtectionCounts;
   /** Of `locks`, those that are left out on purpose: by the built-in defaults, or because they promise no time and so elect nobody. */
   readonly leftOut: ProtectionCounts;
@@ -48,10 +50,13 @@ type Survey = Pick<Verdict, 'byDefault' | 'locks' | 'leftOut' | 'exposed'>;
 export function verdictOf(reading: GuardReading, view: View): Verdict {
   const survey = surveyOf(reading, view);
   const [answer, sentence] = answerOf(reading, survey, view);
+  const isCertain = (reading.doubt ?? view.policyDoubt) === null;
+  const knowsSettings =
+    view.policyDoubt === null && (reading.doubt === null || reading.doubtsOnlyHolders === true);
   const isOnlyByHolders = survey.exposed.every(({ cause }) => causesInLock.includes(cause));
-  const isEnforced =
-    answer === 'yes' || (answer === 'partly' && survey.byDefault === 'Enforcing' && isOnlyByHolders);
-  return { answer, sentence, isCertain: (reading.doubt ?? view.policyDoubt) === null, isEnforced, ...survey };
+  const isEnforced = knowsSettings && survey.byDefault === 'Enforcing' && isOnlyByHolders;
+  const isMild = reading.obstacle === null && reading.suspension === null && survey.byDefault !== 'Enforcing';
+  return { answer, sentence, isCertain, isEnforced, remedy: isMild ? remedyOf(view) : null, ...survey };
 }
 
 /** An ordinary lock. No namespace can have this name, so only policies for all namespaces cover it. */
@@ -99,14 +104,14 @@ function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['
       `${describeSuspension(suspension)}${isOverdue ? '; its time is over, but no replica has ended it' : ''}`,
     ];
   }
-  if (obstacle !== null) return ['no', obstacle.why];
+  if (obstacle !== null) return [obstacle.kind === 'Unread' ? 'not known' : 'no', obstacle.why];
   const doubt = reading.doubt ?? view.policyDoubt;
   if (doubt !== null) return ['not known', `an API server asks lockwarden, but ${doubt}`];
   const refusesAny = locks.Enforcing + locks.Partial > 0;
   if (byDefault !== 'Enforcing')
     return [
       refusesAny || byDefault === 'Partial' ? 'partly' : 'no',
-      `${protectionStates[byDefault].join(': ')}; ${remedyOf(view)}`,
+      `${protectionStates[byDefault].join(': ')}; to enforce: ${remedyOf(view)}`,
     ];
   const stealable = [...new Set(exposed.flatMap((each) => each.locks))];
   const [first] = stealable;
@@ -121,8 +126,8 @@ function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['
 
 /** A label that was set by hand survives an apply of other manifests, so the command that removes it is spelled out. */
 function remedyOf({ store, ownNamespace }: View): string {
-  if (store.enforcement === 'Deny') return 'a ClusterLockPolicy says so';
+  if (store.enforcement === 'Deny') return 'change the ClusterLockPolicy that covers all namespaces';
   if (store.labelsOf(ownNamespace)[enforcementLabel] === undefined)
-    return 'the replicas run with --enforcement (the Helm value auditOnly)';
-  return `to enforce: kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
+    return 'start the replicas without --enforcement (the Helm value auditOnly)';
+  return `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
 }

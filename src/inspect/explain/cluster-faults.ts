@@ -8,7 +8,8 @@ import type { LockRef } from '../../core/lock.ts';
 import { recordOf } from '../../core/stamps.ts';
 import { describeFence, lockFence } from '../../fence/api.ts';
 import { fenceHolderOf, gapsOf } from '../../fence/gaps.ts';
-import { fenceSelector, installedFences } from '../../fence/installed.ts';
+import { installedFences } from '../../fence/installed.ts';
+import { policyPrefix } from '../../fence/objects.ts';
 import { readServed } from '../../fence/served.ts';
 import { unwrittenReasons } from '../../fence/status.ts';
 import { comebackOf, mayLockOut, type Holding } from '../../lint/lock-out.ts';
@@ -100,10 +101,7 @@ async function fenceFaults(
   holding: Holding | null,
 ): Promise<readonly string[]> {
   const list = async (kind: string): Promise<readonly unknown[] | null> => {
-    const read = await readObject(
-      client,
-      `${collectionOf({ kind })}?labelSelector=${encodeURIComponent(fenceSelector)}`,
-    );
+    const read = await readObject(client, collectionOf({ kind }));
     return read.kind === 'found' ? listAt(read.object, 'items') : null;
   };
   const [policies, allBindings] = await Promise.all([
@@ -114,6 +112,7 @@ async function fenceFaults(
     return ['whether its fences work is not known, because you may not list ValidatingAdmissionPolicies'];
   const bindings = allBindings.filter(
     (binding) =>
+      textAt(binding, 'spec', 'policyName').startsWith(policyPrefix) &&
       textAt(binding, 'spec', 'paramRef', 'namespace') === lock.namespace &&
       textAt(binding, 'spec', 'paramRef', 'name') === lock.name,
   );

@@ -21,6 +21,8 @@ import type { Fencing } from '../../failover/plan.ts';
 import { describeGap, type Gap, type GapText } from '../../judge/gaps.ts';
 import type { Protection, ProtectionState, ProtectionWhileDown } from '../../judge/protection.ts';
 import { suspendedSettings } from '../../judge/suspension.ts';
+import { describeNeed, effectOfRule } from '../../lint/needs.ts';
+import { unguardedNamespaces } from '../../policy/built-in.ts';
 import { waiting, type SingleField } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Effective, Field } from '../../policy/effective.ts';
@@ -36,8 +38,11 @@ export interface ExplainedValue {
 /** A rule, its enforcement, and the source of that enforcement. */
 export interface ExplainedRule {
   readonly reason: Reason;
+  /** What a violation really causes. It is milder than what was set if `needs` says so. */
   readonly enforcement: Enforcement;
   readonly from: string;
+  /** The setting without which the rule does nothing, or less than it could. */
+  readonly needs?: string;
 }
 
 /** The result of a takeover by a candidate that meets the policy's requirements. `Free`: no holder, and no warning or refusal. */
@@ -58,6 +63,8 @@ export interface Explanation {
   /** Why the lock's record cannot be read; null: it can. */
   readonly unreadable: string | null;
   readonly guarded: boolean;
+  /** Whether lockwarden is installed and turned on. */
+  readonly isInstalled: boolean;
   readonly policies: readonly string[];
   readonly values: readonly ExplainedValue[];
   readonly rules: readonly ExplainedRule[];
@@ -100,6 +107,7 @@ export interface Subject
   /** Absent if the state of the installation is not known. */
   readonly protection?: Protection;
   readonly gapWhileDown?: Gap | null;
+  readonly isInstalled?: boolean;
   /** The candidate with the best chances. Default: somebody who is not exempt. */
   readonly thief?: Requester;
 }
@@ -122,16 +130,17 @@ export function explanationOf(subject: Subject): Explanation {
     gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
     holderProcess: subject.holderProcess,
     fences: subject.fences,
-    faults: subject.faults ?? [],
+    faults: [...(subject.faults ?? []), ...(effective === null ? [] : idleValuesOf(effective, lock))],
     ifHolderDies:
       state && outlookOf({ kind: lock.kind, state, pod, report, deadHolder, obstacle, olderKind, fencing }),
     releaseCommand: releaseCommand(lock),
     // The shared facts do not affect the takeover of a held lock.
     limit: holder === null ? subject.caveat : null,
     guarded: effective !== null,
+    isInstalled: subject.isInstalled ?? true,
     policies: policies.map(describePolicy),
     values: effective === null ? [] : valuesOf(effective),
-    rules: effective === null ? [] : rulesOf(effective),
+    rules: effective === null ? [] : rulesOf(effective, lock),
     conflicts: conflicts.map(
       ({ field, between, winner }) =>
         `${field}: ${between.map(describePolicy).join(' and ')} disagree; what ${describePolicy(winner)} says holds`,
@@ -171,13 +180,34 @@ function valuesOf({ settings, renewals, failurePolicy, deadHolder, sources }: Ef
   }));
 }
 
-function rulesOf({ settings, sources }: Effective): readonly ExplainedRule[] {
+function rulesOf(effective: Effective, { kind }: LockRef): readonly ExplainedRule[] {
+  const { settings, sources } = effective;
   const general = sources.get('enforcement') ?? sources.get('profile') ?? builtIn;
-  return (Object.keys(settings.enforcement) as Reason[]).map((reason) => ({
-    reason,
-    enforcement: settings.enforcement[reason],
-    from: sources.get(`rules[${reason}]`) ?? general,
-  }));
+  return (Object.keys(settings.enforcement) as Reason[]).map((reason) => {
+    const { enforcement, need } = effectOfRule(reason, effective, kind);
+    return {
+      reason,
+      enforcement,
+      from: sources.get(`rules[${reason}]`) ?? general,
+      ...(need && { needs: need.setting }),
+    };
+  });
+}
+
+/** The values that a policy sets for this lock, and that do not do what they say. */
+function idleValuesOf(effective: Effective, { kind, namespace }: LockRef): readonly string[] {
+  const { settings, sources } = effective;
+  const rules = (Object.keys(settings.enforcement) as Reason[]).flatMap((reason) => {
+    const [source, { need }] = [sources.get(`rules[${reason}]`), effectOfRule(reason, effective, kind)];
+    return source === undefined || need === null ? [] : `${source}: ${describeNeed(reason, need)}`;
+  });
+  const fixed = (['inspectRenewals', 'failurePolicy'] as const).flatMap((field) => {
+    const source = unguardedNamespaces.includes(namespace) ? sources.get(field) : undefined;
+    return source === undefined
+      ? []
+      : `${source}: \`${field}\` has no effect in ${namespace}, which never waits for lockwarden`;
+  });
+  return [...rules, ...fixed];
 }
 
 /** Judges a takeover like a replica that has observed no renewals, and knows only the object, tombstone and holder process. */

@@ -42,6 +42,7 @@ export async function readExplanation(scope: ClusterScope, lock: LockRef): Promi
     lock,
     effective,
     fences,
+    isInstalled: reading.obstacle?.kind !== 'NotInstalled' && reading.obstacle?.kind !== 'TurnedOff',
     faults: await faultsOf(client, lock, { ...known, store, hasFences: (fences?.length ?? 0) > 0 }),
     ...(await hindrancesOf(lock, known)),
     ...claimsOf(reading, target, effective?.settings ?? null, found.caveat === null),

@@ -1,4 +1,6 @@
 /** Reads what `status` reports from a cluster. */
+import { PolicyStore } from '../../policy/store.ts';
+import { readGuard } from '../cluster/guard.ts';
 import { readInstallation } from '../cluster/installation.ts';
 import { readLockoutReports } from '../cluster/lockouts.ts';
 import { readProtection } from '../cluster/protection.ts';
@@ -20,7 +22,21 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   ]);
   const unread = lockouts.kind === 'refused' ? [`lockouts are not known: ${lockouts.why}`] : [];
   return {
-    ...clusterStatus({ installation, reading, lockouts, view }),
+    ...clusterStatus({ installation, reading, lockouts, view, isComplete: unlisted.length === 0 }),
     limits: [...view.caveats, ...unlisted, ...unread],
   };
+}
+
+/**
+ * What `status --wait` still waits for, or null. Locks and policies are listed only once the webhook is called, because that is costly in a
+ * large cluster. @throws KubeError
+ */
+export async function awaitedStatus(scope: ClusterScope, enforcing: boolean): Promise<string | null> {
+  const { client, ownNamespace } = scope;
+  const { obstacle, lastProof } = await readGuard(client, ownNamespace, new PolicyStore(ownNamespace));
+  if (obstacle !== null) return obstacle.awaited;
+  // The stand-in refuses until a replica has made its own first proof.
+  if (lastProof?.replica === '') return 'the first heartbeat of a replica';
+  const verdict = enforcing ? (await readStatus(scope)).protection : null;
+  return verdict === null || verdict.isEnforced ? null : `enforcement (${verdict.sentence})`;
 }

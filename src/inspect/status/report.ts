@@ -6,7 +6,7 @@ import { describePolicy } from '../../policy/policy-ref.ts';
 import { instant } from '../../print/words.ts';
 import { factsOf } from '../certs/facts.ts';
 import { statusOf } from '../certs/report.ts';
-import type { GuardReading, Proof, StandInState } from '../cluster/guard.ts';
+import type { GuardReading, Obstacle, Proof, StandInState } from '../cluster/guard.ts';
 import type { Installation, ObjectReadResult } from '../cluster/installation.ts';
 import { lockedOut, type LockedOut } from '../cluster/lockouts.ts';
 import type { RiskyPolicy } from '../cluster/policies.ts';
@@ -17,6 +17,7 @@ import type { ClusterView } from '../locks/cluster-view.ts';
 export interface ClusterStatus {
   readonly namespace: string;
   readonly at: string;
+  readonly state: Obstacle['kind'] | 'Suspended' | 'Running';
   /** Whether thefts are refused. */
   readonly protected: boolean;
   /** Why it is not protected; null: it is. */
@@ -31,6 +32,8 @@ export interface ClusterStatus {
   readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
   readonly certificates: {
     readonly ok: boolean;
+    /** False if the user may not read them. `findings` then says so. */
+    readonly isKnown: boolean;
     readonly notAfter: string | null;
     readonly findings: readonly string[];
   };
@@ -40,6 +43,8 @@ export interface ClusterStatus {
   readonly riskyPolicies: readonly RiskyPolicy[];
   readonly locks: {
     readonly count: number;
+    /** False if the user may list no kind of lock. */
+    readonly isComplete: boolean;
     readonly problems: readonly { readonly lock: string; readonly code: string; readonly message: string }[];
   };
   /** Messages about data that could not be read. */
@@ -51,6 +56,7 @@ export interface StatusSources {
   readonly reading: GuardReading;
   readonly lockouts: ObjectReadResult;
   readonly view: ClusterView;
+  readonly isComplete: boolean;
 }
 
 /** The caller adds the messages about what could not be read. */
@@ -59,6 +65,7 @@ export function clusterStatus({
   reading,
   lockouts,
   view,
+  isComplete,
 }: StatusSources): Omit<ClusterStatus, 'limits'> {
   const rows = view.rows();
   const certs = statusOf(factsOf(installation));
@@ -71,6 +78,7 @@ export function clusterStatus({
   return {
     namespace: installation.namespace,
     at: instant(reading.nowMs),
+    state: reading.suspension === null ? (reading.obstacle?.kind ?? 'Running') : 'Suspended',
     protected: protection.answer === 'yes',
     why: protection.answer === 'yes' ? null : protection.sentence,
     protection,
@@ -79,7 +87,12 @@ export function clusterStatus({
     lockedOut: lockedOut(lockouts, reading, view, rows),
     lastProof: reading.lastProof,
     replicas: running.map(({ name, version, leads }) => ({ name, version, leads })),
-    certificates: { ok: findings.length === 0, notAfter: certs.leaf?.notAfter ?? null, findings },
+    certificates: {
+      ok: findings.length === 0,
+      isKnown: certs.state !== 'Unread',
+      notAfter: certs.leaf?.notAfter ?? null,
+      findings,
+    },
     switch: reading.standIn,
     invalidPolicies: [...view.store.policies]
       .filter(({ faults }) => faults.length > 0)
@@ -90,6 +103,7 @@ export function clusterStatus({
     riskyPolicies: view.riskyPolicies,
     locks: {
       count: rows.length,
+      isComplete,
       problems: rows.flatMap((row) => problemsOf(row).map((each) => ({ lock: describeLock(row), ...each }))),
     },
   };

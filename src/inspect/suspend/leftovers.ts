@@ -1,11 +1,14 @@
 /** Finds what still refuses writes although lockwarden is suspended. Each result is a sentence with a remedy. */
 import type { KubeClient } from '../../api-server/client.ts';
 import { nullIf } from '../../api-server/errors.ts';
-import { collectionOf } from '../../cel/admission-paths.ts';
+import { collectionOf, nameOf } from '../../cel/admission-paths.ts';
+import { literal } from '../../cel/cel.ts';
 import { isSuspendable, suspensionName, suspensionRule } from '../../cel/suspension.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
 import { describeLock } from '../../core/lock.ts';
+import { isFencePolicy } from '../../fence/objects.ts';
 import { listAt, textAt, at, type JsonObject } from '../../locks/json.ts';
+import { standInNames } from '../../stand-in/policies.ts';
 import { readObject } from '../cluster/installation.ts';
 import { caveatIfDenied, listEach } from '../cluster/read.ts';
 import type { ProbeResult, Refuser } from './probes.ts';
@@ -31,7 +34,7 @@ export async function deafObjects(client: KubeClient, ownNamespace: string): Pro
   const found = await Promise.all([
     deafAuthorizer(client, ownNamespace),
     deafEntries(client),
-    deafPolicies(client),
+    deafPolicies(client, ownNamespace),
   ]);
   return found.flat();
 }
@@ -67,32 +70,40 @@ async function deafEntries(client: KubeClient): Promise<readonly string[]> {
     : [`an earlier release has written the webhook configuration, and ${explanations['closed entry']}`];
 }
 
-async function deafPolicies(client: KubeClient): Promise<readonly string[]> {
-  const labelSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component in (switch,fence)';
-  const deaf = new Set<string>();
+/** All admission policies are listed, because a kustomization may have replaced the labels, and added to the names. */
+async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
+  const deaf = new Map<string, string>();
   const bindings: JsonObject[] = [];
   const list = (kind: string, visit: (object: JsonObject) => unknown): Promise<void> =>
-    listEach(client, { path: collectionOf({ kind }), labelSelector }, ({ object }) => visit(object));
+    listEach(client, { path: collectionOf({ kind }) }, ({ object }) => visit(object));
   const lists = Promise.all([
     list('ValidatingAdmissionPolicyBinding', (binding) => bindings.push(binding)),
     list('ValidatingAdmissionPolicy', (policy) => {
-      if (listAt(policy, 'spec', 'validations').length > 0 && !isSuspendable(policy['spec']))
-        deaf.add(textAt(policy, 'metadata', 'name'));
+      const what = describePolicy(policy);
+      if (what !== null && ignoresSuspension(policy, ownNamespace)) deaf.set(nameOf(policy), what);
     }),
   ]);
   const unread = await caveatIfDenied('fences and the stand-in were not checked', lists);
-  const refusing = bindings.filter(
-    (binding) =>
-      deaf.has(textAt(binding, 'spec', 'policyName')) &&
-      listAt(binding, 'spec', 'validationActions').includes('Deny'),
-  );
-  return [...unread, ...refusing.map(describeBinding)];
+  const refusing = bindings.flatMap((binding) => {
+    const what = deaf.get(textAt(binding, 'spec', 'policyName'));
+    const denies = listAt(binding, 'spec', 'validationActions').includes('Deny');
+    return what !== undefined && denies
+      ? `${what} still refuses. Run: ${removeBinding} ${nameOf(binding)}`
+      : [];
+  });
+  return [...unread, ...refusing];
 }
 
-function describeBinding(binding: JsonObject): string {
-  const isFence = textAt(binding, 'metadata', 'labels', 'app.kubernetes.io/component') === 'fence';
-  const what = isFence
-    ? 'a fence that was applied by hand, or by an earlier release,'
-    : 'the stand-in of an earlier release';
-  return `${what} still refuses. Run: ${removeBinding} ${textAt(binding, 'metadata', 'name')}`;
+/** Null if the policy is not lockwarden's. */
+function describePolicy(policy: JsonObject): string | null {
+  if (isFencePolicy(policy)) return 'a fence that was applied by hand, or by an earlier release,';
+  const isStandIn = Object.values(standInNames).some((name) => nameOf(policy).includes(name));
+  return isStandIn ? 'the stand-in of an earlier release, or of another namespace,' : null;
+}
+
+function ignoresSuspension(policy: JsonObject, ownNamespace: string): boolean {
+  const asks = listAt(policy, 'spec', 'variables').some(
+    (variable) => isSuspendable(variable) && textAt(variable, 'expression').includes(literal(ownNamespace)),
+  );
+  return listAt(policy, 'spec', 'validations').length > 0 && !asks;
 }

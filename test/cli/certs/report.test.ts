@@ -189,7 +189,7 @@ describe('the state of certificates', () => {
 describe('the table', () => {
   it('shows the leader and the next step, in colour only if allowed', () => {
     const table = renderCerts(status(), false);
-    expect(table).toContain('lockwarden-system at 2026-01-02T04:04:05Z: all is in order.');
+    expect(table).toMatch(/^The certificates are in order.\n/);
     expect(table).toContain('Leader: a; renewed 1s ago.');
     expect(table).toMatch(/Next: renewLeaf in 19d 23h .*: it is due then; reported by a 0s ago\./);
     expect(table).toMatch(/^WEBHOOK ENTRY +TRUSTS +AS +VALID UNTIL +ALL IT NEEDS$/m);

@@ -40,11 +40,11 @@ describe('explain', () => {
     ['\nFences: lockfence/team/operator (Deny).\n', { fences }],
     ['\nFences: lockfence/team/operator (Deny).\n', { fences, namespace: 'kube-system' }],
     ['Fences: not known', { fences: null }],
-    ['While lockwarden is down: Switch, the stand-in refuses', {}],
-    ['While lockwarden is down: Closed, a policy fails closed', { whileDown: 'Closed' }],
-    ['While lockwarden is down: Nothing, whoever may', { whileDown: 'Nothing' }],
-    ['While lockwarden is down: Unknown.', { whileDown: 'Unknown' }],
-    ['its record cannot be read (it is not JSON)', { state: unreadable }],
+    ['While lockwarden is down, the stand-in refuses', {}],
+    ['While lockwarden is down, a policy fails closed', { whileDown: 'Closed' }],
+    ['While lockwarden is down, whoever may', { whileDown: 'Nothing' }],
+    ['While lockwarden is down: not known.', { whileDown: 'Unknown' }],
+    ['Its record cannot be read (it is not JSON)', { state: unreadable }],
     ['Not known: denied.', { state: null, caveat: 'denied' }],
     [`\nIf its holder is dead: ${command}\n`, {}],
     [`\nIts holder’s process has ended, so free it: ${command}\n`, { holderProcess: 'ended' }],
@@ -52,7 +52,7 @@ describe('explain', () => {
 
   it.each<[RegExp | string, Situation]>([
     ['Fences', {}],
-    [/nobody holds it|anybody may acquire/, { state: unreadable }],
+    [/Nobody holds it|anybody may acquire/, { state: unreadable }],
     ['Not known', { caveat: 'denied' }],
     [command, { afterMs: 20_000 }],
   ])('omits %s', (text, situation) => expect(render(explained([], situation), 'table')).not.toMatch(text));
@@ -81,6 +81,20 @@ describe('explain', () => {
         { reason: 'PrematureTakeover', enforcement: 'Deny', from: 'built-in defaults' },
       ]),
     );
+  });
+
+  it('shows what a rule really does, and warns if a policy has asked for more', () => {
+    const rules = [{ reason: 'LiveLockDeleted' as const, enforcement: 'Deny' as const }];
+    const [idle, working] = [{ rules }, { rules, deletion: 'Deny' as const }].map((spec) =>
+      explained([local('team', 'p', spec)]),
+    );
+    const rule = { reason: 'LiveLockDeleted', from: 'lockpolicy/team/p' };
+    expect(idle?.rules).toContainEqual({ ...rule, enforcement: 'Audit', needs: '`deletion: Deny`' });
+    expect(idle?.faults).toEqual([
+      'lockpolicy/team/p: `LiveLockDeleted` only records without `deletion: Deny`',
+    ]);
+    expect(working?.rules).toContainEqual({ ...rule, enforcement: 'Deny' });
+    expect(working?.faults).toEqual([]);
   });
 
   it('says which floor raised a rule, and which policies disagree', () => {
@@ -180,7 +194,7 @@ describe('explain', () => {
     const explanation = explained([], { namespace: 'kube-system' });
     expect(explanation).toMatchObject({ guarded: false, values: [], takeover: null });
     expect(render(explanation, 'table')).toBe(
-      'lease/kube-system/election is not guarded: neither the built-in defaults nor a policy covers it.\n',
+      'lease/kube-system/election is not guarded: neither the built-in defaults nor a policy covers it.\nTo see which locks a policy can cover, read docs/policies.md.\n',
     );
   });
 });
@@ -190,8 +204,8 @@ describe('render', () => {
 
   it('draws a table under sentences', () => {
     const text = render(explanation, 'table');
-    const [first, second] = text.split('\n');
-    expect(first).toBe('lease/team/election: held by `a`.');
+    const [, , first, second] = text.split('\n');
+    expect(first).toBe('It is held by `a`.');
     expect(second).toBe('A takeover now would be refused:');
     expect(text).toMatch(
       /\n {2}lease\/team\/election: another identity takes the lock .*; ask the storage team; \[lockwarden U15/,

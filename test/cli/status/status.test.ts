@@ -69,7 +69,7 @@ describe('lockwarden status', () => {
   it('ends with 0 if an API server has just asked lockwarden', async () => {
     const { exitCode, text } = await run();
     expect(exitCode).toBe(0);
-    expect(text).toMatch(/^protected +yes: an API server asked lockwarden 2s ago$/m);
+    expect(text).toMatch(/^Protected: .*^Webhook +an API server called it 2s ago$/ms);
   });
 
   it.each<[string, () => void, RegExp]>([
@@ -92,8 +92,8 @@ describe('lockwarden status', () => {
     change();
     const { exitCode, text } = await run();
     expect(exitCode).toBe(1);
-    expect(text).toMatch(/^protected +no: /m);
-    expect(text).toMatch(why);
+    expect(text).toMatch(/^(Not protected|Protection is not known)/);
+    expect(text.replaceAll(/\s+/g, ' ')).toMatch(why);
   });
 
   it('names invalid policies and locks with problems, which leave the cluster protected', async () => {
@@ -109,13 +109,23 @@ describe('lockwarden status', () => {
     const conditions = [{ type: 'LocksOut', status: 'True', message: 'team/shced does not exist' }];
     cluster.lists.set(clusterPolicies, [{ ...wrongPolicy, spec: {}, status: { conditions } }]);
     expect((await run()).text).toMatch(
-      /^policies +clusterlockpolicy\/wrong can lock out: team\/shced does not exist$/m,
+      /^Policies +clusterlockpolicy\/wrong can lock out: team\/shced does not exist$/m,
     );
   });
 
   it('counts no states for somebody who may not read the suspension', async () => {
     cluster.forbidden.add(suspensionPlace('lockwarden-system').path);
-    expect((await run()).text).toMatch(/^protected +not known: .*\na theft meets +not known$/m);
+    cluster.leases('team', { orders: {} });
+    expect((await run()).text).toMatch(
+      /^Protection is not known: .*^Locks +\d+, whose protection is not known$/ms,
+    );
+  });
+
+  it('blames no holder if the user may not read which pods hold locks', async () => {
+    cluster.leases('team', { orders: {} });
+    expect((await data()).protection).toMatchObject({ answer: 'partly', isEnforced: true });
+    cluster.forbidden.add(`${own}/configmaps`);
+    expect((await data()).protection).toMatchObject({ answer: 'not known', isEnforced: true });
   });
 
   it('shows the rest to somebody who may not list locks', async () => {

@@ -40,7 +40,10 @@ export async function exerciseRelease(cluster: KindCluster): Promise<void> {
       `--kubeconfig=${kubeconfig}`,
     ]);
     expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
-    expect(JSON.parse(status.stdout)).toMatchObject({ namespace: 'platform', protected: !isAuditOnly });
+    expect(JSON.parse(status.stdout)).toMatchObject({
+      namespace: 'platform',
+      protection: { isEnforced: !isAuditOnly },
+    });
   };
 
   // The anchor of the last installation is still there.

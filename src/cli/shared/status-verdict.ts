@@ -1,0 +1,103 @@
+/** The first and the last line of `status` and `resume`: the verdict, and what to do next. Pure. */
+import type { ClusterStatus } from '../../inspect/status/report.ts';
+import { protectionStates } from '../../judge/protection.ts';
+import type { Style } from '../../print/terminal.ts';
+import { counted } from '../../print/words.ts';
+
+export interface StatusVerdict {
+  readonly headline: string;
+  readonly style: Style;
+  readonly next: string;
+}
+
+export function statusVerdict(status: ClusterStatus): StatusVerdict {
+  const verdict = status.state === 'Running' ? whileRunning(status) : whileNotRunning(status);
+  const [first] = status.lockedOut;
+  if (first === undefined) return verdict;
+  const locks = status.lockedOut.length === 1 ? `${first.lock} has` : `${status.lockedOut.length} locks have`;
+  const next = `Correct the policy that \`lockwarden explain ${first.lock}\` names, or run: ${suspendCommand}`;
+  return { headline: `No leader: ${locks} none because of lockwarden.`, style: 'red', next };
+}
+
+const suspendCommand = 'lockwarden suspend --reason TEXT';
+
+function whileNotRunning({ state, namespace, protection }: ClusterStatus): StatusVerdict {
+  const red = (headline: string, next: string): StatusVerdict => ({ headline, style: 'red', next });
+  const pods = `kubectl -n ${namespace} get pods`;
+  switch (state) {
+    case 'NotInstalled':
+      return red(
+        'Not protected: lockwarden is not installed.',
+        'To install it: kubectl apply -f manifests/install.yaml',
+      );
+    case 'TurnedOff':
+      return red(
+        'Not protected: lockwarden is turned off.',
+        'To turn it on, apply its manifests or its chart again.',
+      );
+    case 'Elsewhere':
+      return red(`lockwarden is not installed in ${namespace}.`, 'Run the command again without -n.');
+    case 'Starting':
+      return red(
+        'Not protected yet: lockwarden is starting.',
+        `Wait with \`lockwarden status --wait\`. If that takes long: ${pods}`,
+      );
+    case 'Suspended':
+      return red('Not protected: lockwarden is suspended.', 'To end the suspension: lockwarden resume');
+    case 'Unread':
+      return unknown;
+    default: {
+      const isGuarded = protection.locks.StandInOnly + protection.locks.FailingClosed > 0;
+      const rest = isGuarded ? 'The API server itself refuses some thefts.' : 'Thefts pass.';
+      return red(
+        `Not protected: lockwarden does not answer. ${rest}`,
+        `Look at its pods and their logs: ${pods}`,
+      );
+    }
+  }
+}
+
+const unknown: StatusVerdict = {
+  headline: 'Protection is not known: you may not read everything that it depends on.',
+  style: 'yellow',
+  next: 'Run the command again as a user who may read lockwarden’s namespace and the policies.',
+};
+
+function whileRunning(status: ClusterStatus): StatusVerdict {
+  const { answer, byDefault, exposed, locks, remedy } = status.protection;
+  if (answer === 'not known') return unknown;
+  if (answer === 'yes') {
+    const refused = locks.Enforcing === 0 ? 'thefts' : `every theft of ${counted(locks.Enforcing, 'lock')}`;
+    const unseen = status.locks.isComplete ? '' : ' Not all locks could be checked.';
+    return {
+      headline: `Protected: lockwarden refuses ${refused}.${unseen}`,
+      style: 'green',
+      next: nextWhileProtected(status),
+    };
+  }
+  const [word, style] = answer === 'no' ? (['Not', 'red'] as const) : (['Partly', 'yellow'] as const);
+  if (remedy !== null) {
+    const [name, meaning] = protectionStates[byDefault];
+    return {
+      headline: `${word} protected: the default is ${name}, so ${meaning}.`,
+      style,
+      next: `To enforce: ${remedy}`,
+    };
+  }
+  const stealable = [...new Set(exposed.flatMap((each) => each.locks))];
+  const next = `To see what would close the gap: lockwarden explain ${stealable[0] ?? ''}`;
+  return { headline: `${word} protected: ${counted(stealable.length, 'lock')} can be stolen.`, style, next };
+}
+
+function nextWhileProtected(status: ClusterStatus): string {
+  const { invalidPolicies, riskyPolicies, certificates, locks } = status;
+  const [policy] = [...riskyPolicies, ...invalidPolicies];
+  if (policy !== undefined) return `Correct ${policy.policy}.`;
+  if (status.switch === 'Missing')
+    return 'To restore the stand-in, apply lockwarden’s manifests or its chart again.';
+  if (certificates.isKnown && !certificates.ok)
+    return 'To see more about the certificates: lockwarden certs status';
+  return locks.problems.length > 0
+    ? 'To see the problems of the locks: lockwarden locks -A'
+    : 'Nothing needs to be done.';
+}
