@@ -76,6 +76,7 @@ describe('lockwarden start', () => {
     const acts = stdout.split('\n').filter((line) => /^\d\./.test(line));
     expect(acts.map((line) => line.slice(0, 2))).toEqual(['0.', '1.', '2.', '3.', '4.', '5.', '6.', '7.']);
     expect(stdout).toMatch(/PrematureTakeover[\s\S]*PrematureRecreation[\s\S]*NotTheHolder/);
+    expect(stdout).toMatch(/is elected[\s\S]*lockwarden starts[\s\S]*ForeignRelease/);
     expect(stdout).toMatch(/lockwarden diagnose[\s\S]*^Crashed: .*2 incidents[\s\S]*^HolderStalled: /m);
     expect(stdout).toContain("lockwarden's own elector");
     expect(stdout + stderr).not.toMatch(/^\{/m);

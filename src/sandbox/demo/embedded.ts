@@ -48,7 +48,7 @@ export async function runDemo(options: DemoOptions): Promise<void> {
   try {
     await cluster.createObjects(admin);
     options.signal.throwIfAborted();
-    await withLockwarden(plane, options, () => runScenario(plane, admin, options));
+    await runScenario(plane, admin, options);
   } finally {
     admin.close();
     await plane.stop();
@@ -74,7 +74,7 @@ function candidateProgram(): Pick<ElectorOptions, 'binary' | 'command'> {
 
 async function withLockwarden(
   plane: ControlPlane,
-  { log, clock, signal, print }: DemoOptions,
+  { log, clock, signal }: DemoOptions,
   work: () => Promise<void>,
 ): Promise<void> {
   const config = serveConfigOf({
@@ -94,20 +94,14 @@ async function withLockwarden(
     await server.start();
     signal.removeEventListener('abort', abortStartup);
     signal.throwIfAborted();
-    print(
-      `lockwarden is registered with ${plane.server}, an embedded kube-apiserver ${plane.version}; no other cluster is touched.`,
-    );
     await work();
   } finally {
     await server.stop();
   }
 }
 
-async function runScenario(
-  plane: ControlPlane,
-  admin: KubeClient,
-  { print, clock, signal, diagnose, afterwards }: DemoOptions,
-): Promise<void> {
+async function runScenario(plane: ControlPlane, admin: KubeClient, options: DemoOptions): Promise<void> {
+  const { print, clock, signal } = options;
   const { namespace, lock, numbers, rogueName } = cluster;
   const podOf = (name: string, account: string) => cluster.createPod(plane, admin, { name, account, signal });
   const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
@@ -115,22 +109,34 @@ async function runScenario(
   const scenario = new Scenario({ admin, rogue, clock, signal, print });
   let electors: Elector[] = [];
   try {
-    await scenario.untilGuarded();
+    print(
+      `The demo runs on ${plane.server}, an embedded kube-apiserver ${plane.version}; no other cluster is touched.`,
+    );
     electors = pods.map(
       (pod) => new Elector({ ...pod, ...durations, ...candidateProgram(), namespace, name: lock, numbers }),
     );
     for (const name of candidateNames) await cluster.reportPodRunning(admin, name);
-    await scenario.run(electors);
-    await diagnose(lostLeaders);
-
-    const kubectl = `kubectl --kubeconfig ${plane.kubeconfig} -n ${namespace}`;
-    print('');
-    print(`The demo is over. The kubeconfig of this control plane is ${plane.kubeconfig}. Try:`);
-    print(`  ${kubectl} get lease ${lock} --watch`);
-    print(`  ${kubectl} patch lease ${lock} --type=merge -p '{"spec":{"holderIdentity":"me"}}'`);
-    await afterwards(plane.kubeconfig);
+    const leader = await scenario.elect(electors);
+    await withLockwarden(plane, options, async () => {
+      await scenario.run(leader, electors);
+      await conclude(plane, options);
+    });
   } finally {
     await Promise.all(electors.map((elector) => elector.kill()));
     rogue.close();
   }
+}
+
+async function conclude(
+  { kubeconfig }: ControlPlane,
+  { print, diagnose, afterwards }: DemoOptions,
+): Promise<void> {
+  await diagnose(lostLeaders);
+  const { namespace, lock } = cluster;
+  const kubectl = `kubectl --kubeconfig ${kubeconfig} -n ${namespace}`;
+  print('');
+  print(`The demo is over. The kubeconfig of this control plane is ${kubeconfig}. Try:`);
+  print(`  ${kubectl} get lease ${lock} --watch`);
+  print(`  ${kubectl} patch lease ${lock} --type=merge -p '{"spec":{"holderIdentity":"me"}}'`);
+  await afterwards(kubeconfig);
 }

@@ -3,7 +3,7 @@
  * was observed, so a demo that finishes has verified its own claims.
  */
 import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
-import { isKind, KubeError, nullIf } from '../../api-server/errors.ts';
+import { KubeError, nullIf } from '../../api-server/errors.ts';
 import { textAt } from '../../locks/json.ts';
 import { microTime } from '../../api-server/times.ts';
 import { until } from '../../api-server/until.ts';
@@ -38,6 +38,13 @@ const guardedTimeoutMs = 20_000;
 
 const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
 
+const emptying: KubeRequest = {
+  method: 'PATCH',
+  path: `${leases}/${lock}`,
+  contentType: 'application/merge-patch+json',
+  body: { spec: { holderIdentity: '' } },
+};
+
 /** Its methods throw LockwardenError `ScenarioFailed` at the first unexpected result, or the reason of `signal` if it aborts. */
 export class Scenario {
   readonly #options: ScenarioOptions;
@@ -46,28 +53,19 @@ export class Scenario {
     this.#options = options;
   }
 
-  /** Waits until the API server has loaded the webhook configuration. */
-  async untilGuarded(): Promise<void> {
-    const { admin, clock, signal } = this.#options;
-    this.#print('0. Waiting until the API server calls lockwarden: a dry run of a theft must be refused.');
-    // A refusal is certain only if lockwarden itself saw the lease begin recently, so each attempt creates a new Lease.
-    const isRefused = async (): Promise<true | null> => {
-      await admin.request(creation('probe', 'first', clock.wallMs()));
-      try {
-        await admin.request({ ...theft('probe', 'second', clock.wallMs()), query: { dryRun: 'All' } });
-        return null;
-      } catch (error) {
-        if (isKind(error, 'forbidden')) return true;
-        throw error;
-      } finally {
-        await admin.request({ method: 'DELETE', path: `${leases}/probe` });
-      }
-    };
-    await until(isRefused, { what: 'the API server calls lockwarden', timeoutMs: guardedTimeoutMs, signal });
+  /** The first step, before lockwarden runs. Resolves to the leader. */
+  async elect(candidates: readonly Elector[]): Promise<Elector> {
+    const leader = holderOf(await this.#nextRenewal('a candidate is elected and renews'), candidates);
+    for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
+    const names = listed(candidates.map(({ identity }) => identity));
+    this.#print(
+      `0. ${names}, four processes that use lockwarden's own elector, compete for lease/${lock} in namespace ${namespace}. ${leader.identity} is elected. Nothing protects its lock yet.`,
+    );
+    return leader;
   }
 
-  async run(candidates: readonly Elector[]): Promise<void> {
-    const first = await this.#election(candidates);
+  async run(first: Elector, candidates: readonly Elector[]): Promise<void> {
+    await this.#untilProtected(first);
     await this.#earlyTakeover(first);
     const second = await this.#crash(first, candidates);
     const third = await this.#fastFailover(second, candidates);
@@ -75,22 +73,28 @@ export class Scenario {
     await this.#freeze(third);
   }
 
-  async #election(candidates: readonly Elector[]): Promise<Elector> {
-    const leader = holderOf(await this.#nextRenewal('a candidate is elected and renews'), candidates);
-    for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
-    const names = listed(candidates.map(({ identity }) => identity));
-    this.#print(
-      `1. ${names}, four processes that use lockwarden's own elector, compete for lease/${lock} in namespace ${namespace}. ${leader.identity} is elected; the others wait.`,
-    );
-    return leader;
+  /** Waits until the API server calls lockwarden, and lockwarden has found the leader's pod. Only then is a foreign release refused. */
+  async #untilProtected({ identity }: Elector): Promise<void> {
+    const { rogue, signal } = this.#options;
+    const isRefused = async (): Promise<true | null> => {
+      const answer = await rogue
+        .request({ ...emptying, query: { dryRun: 'All' } })
+        .catch(nullIf('forbidden'));
+      return answer === null || null;
+    };
+    await until(isRefused, { what: 'lockwarden protects the lock', timeoutMs: guardedTimeoutMs, signal });
+    this.#print(`1. lockwarden starts. It protects ${identity}, which was there first and is not restarted.`);
   }
 
   async #earlyTakeover(leader: Elector): Promise<void> {
     const { rogue, clock } = this.#options;
-    const refusal = await requireRefusal('PrematureTakeover', rogue, theft(lock, rogueName, clock.wallMs()));
+    const refusal = await requireRefusal('PrematureTakeover', rogue, theft(rogueName, clock.wallMs()));
     this.#print(`2. ${rogueName}, a pod that may update leases, tries to make itself the holder. Refused:`);
     this.#print(`   ${refusal}`);
-    await this.#stillLeads(leader, 'after the refusal');
+    const second = await requireRefusal('ForeignRelease', rogue, emptying);
+    this.#print('   Then it tries to empty the holder, in order to take the free lock. Refused:');
+    this.#print(`   ${second}`);
+    await this.#stillLeads(leader, 'after the refusals');
     requireNoRefusals([leader]);
     this.#print(`   ${leader.identity} has renewed since, and has noticed nothing.`);
   }
@@ -125,7 +129,7 @@ export class Scenario {
   async #deleteAndRecreate(leader: Elector): Promise<void> {
     const { rogue, clock } = this.#options;
     await rogue.request({ method: 'DELETE', path: `${leases}/${lock}` });
-    const recreation = creation(lock, rogueName, clock.wallMs());
+    const recreation = creation(rogueName, clock.wallMs());
     const refusal = await requireRefusal('PrematureRecreation', rogue, recreation);
     this.#print(
       `6. ${rogueName} deletes the lock. That is allowed, because some clients release locks this way. Then it tries to recreate the lock as its own. Refused:`,
@@ -206,15 +210,15 @@ async function readLease(client: KubeClient): Promise<Lease | null> {
   };
 }
 
-function creation(name: string, holder: string, nowMs: number): KubeRequest {
+function creation(holder: string, nowMs: number): KubeRequest {
   const spec = { ...acquiredBy(holder, nowMs), leaseDurationSeconds: durations.leaseDurationMs / 1_000 };
-  return { method: 'POST', path: leases, body: { metadata: { name }, spec } };
+  return { method: 'POST', path: leases, body: { metadata: { name: lock }, spec } };
 }
 
 /** Replaces the holder without a precondition, as a client with a bug does. */
-function theft(name: string, holder: string, nowMs: number): KubeRequest {
+function theft(holder: string, nowMs: number): KubeRequest {
   const body = { spec: acquiredBy(holder, nowMs) };
-  return { method: 'PATCH', path: `${leases}/${name}`, contentType: 'application/merge-patch+json', body };
+  return { method: 'PATCH', path: `${leases}/${lock}`, contentType: 'application/merge-patch+json', body };
 }
 
 function acquiredBy(holderIdentity: string, nowMs: number): object {

@@ -14,6 +14,7 @@ function refusal(reason: string): KubeError {
 /** A cluster in which the holder renews at every read. Tests override its public fields. */
 class Cluster {
   theft: Error | null = refusal('PrematureTakeover');
+  release: Error | null = refusal('ForeignRelease');
   recreation: Error | null = refusal('PrematureRecreation');
   /** Who takes over from the first leader, and how long after its last renewal. */
   successor = 'b';
@@ -32,14 +33,14 @@ class Cluster {
   #probes = 0;
 
   async run(): Promise<void> {
-    const request = (sent: KubeRequest) => Promise.resolve({ body: this.#answer(sent) });
+    const request = (sent: KubeRequest) => Promise.resolve().then(() => ({ body: this.#answer(sent) }));
     const client = { request } as KubeClient;
     const print = (line: string) => this.printed.push(line);
     const clock = { wallMs: () => 0 };
     const scenario = new Scenario({ admin: client, rogue: client, clock, signal: this.signal, print });
-    await scenario.untilGuarded();
+    const candidates = ['a', 'b', 'c', 'd'].map((identity) => this.#candidate(identity) as Elector);
+    await scenario.run(await scenario.elect(candidates), candidates);
     expect(this.#probes).toBe(2);
-    await scenario.run(['a', 'b', 'c', 'd'].map((identity) => this.#candidate(identity) as Elector));
   }
 
   #candidate(identity: string): object {
@@ -54,9 +55,10 @@ class Cluster {
     };
   }
 
-  #answer({ method, path, body = {} }: KubeRequest): unknown {
-    if (method === 'PATCH' && path.endsWith('/probe') && ++this.#probes > 1)
-      throw refusal('PrematureTakeover');
+  #answer({ method, path, body = {}, query }: KubeRequest): unknown {
+    if (query !== undefined && ++this.#probes > 1) throw refusal('ForeignRelease');
+    if (query === undefined && JSON.stringify(body).includes('"holderIdentity":""') && this.release !== null)
+      throw this.release;
     if (path.includes('lockpolicies')) return { status: { conditions: [{ type: 'Ready' }] } };
     const error = method === 'PATCH' ? this.theft : this.recreation;
     if (JSON.stringify(body).includes('rogue') && error !== null) throw error;
@@ -87,13 +89,14 @@ describe('the demo scenario', () => {
     expect(text).toContain('4. b leads, 6.1 s after the last renewal');
     expect(text).toContain('and c leads 0.4 s after the last renewal');
     expect(text).toMatch(/c is frozen past its lease, and d leads.*\n +the error of the fence$/);
-    expect(text.match(/denied the request/g)).toHaveLength(2);
+    expect(text.match(/denied the request/g)).toHaveLength(3);
   });
 
   it.each<[string, RegExp, Partial<Cluster>]>([
-    ['1.', /within 30 s: a candidate is elected/, { renews: false }],
+    ['0.', /within 30 s: a candidate is elected/, { renews: false }],
     ['2.', /accepted a write .*PrematureTakeover/, { theft: null }],
     ['2.', /but failed with: by RBAC/, { theft: new KubeError('forbidden', 'by RBAC') }],
+    ['3.', /accepted a write .*ForeignRelease/, { release: null }],
     ['4.', /`b` took over 4.9 s/, { takeoverMs: 4_900 }],
     ['4.', /`x` has taken the lock/, { successor: 'x' }],
     ['4.', /`b` was refused: webhook denied/, { error: 'webhook denied the request' }],
@@ -110,6 +113,6 @@ describe('the demo scenario', () => {
   it('can be aborted', async () => {
     const cluster = Object.assign(new Cluster(), { signal: AbortSignal.abort() });
     await expect(cluster.run()).rejects.toThrow(/abort/);
-    expect(cluster.printed).toHaveLength(1);
+    expect(cluster.printed).toEqual([]);
   });
 });
