@@ -14,6 +14,7 @@ import { Load } from '../conformance/support/load.ts';
 import { Applier } from '../conformance/support/manifests.ts';
 import { runLockwarden, untilCalled } from '../conformance/support/serve-process.ts';
 import { KindCluster, ownNamespace, replicaSelector } from './support/cluster.ts';
+import { EarlyLeaders } from './support/early-leaders.ts';
 import { exerciseRelease, uninstall } from './support/lifecycle.ts';
 import { candidates, holderOf, impatient, rogue } from './support/electors.ts';
 
@@ -406,11 +407,29 @@ describe('with other workloads', () => {
     expect(await holderOf(cluster, elections, lock)).toBe(holder);
   });
 
-  test('Helm installs, upgrades, rolls back and removes it in another namespace, and kustomize installs it again', async () => {
-    await exerciseRelease(cluster);
+  test('Helm installs, upgrades, rolls back and removes it in another namespace', () =>
+    exerciseRelease(cluster));
+
+  test('installed into a cluster in use, it protects the leaders that were there first', async ({
+    onTestFinished,
+  }) => {
+    const leaders = new EarlyLeaders(cluster);
+    onTestFinished(() => leaders.remove());
+    await leaders.elect();
     await cluster.kubectl('apply', '-k', join(stateFolder, 'overlay'));
     await cluster.untilRolledOut();
-    await untilCalled(cluster.client);
+    const status = await runLockwarden([
+      'status',
+      '--wait',
+      '--enforcing',
+      `--kubeconfig=${cluster.state.kubeconfig}`,
+    ]);
+    expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
+    await leaders.expectTheftsRefused('client-go');
+    await leaders.expectTheftsRefused('controller-runtime');
+    await leaders.expectUndisturbed();
+    await leaders.expectOwnReleasePasses('retiring');
+    await leaders.expectOwnReleasePasses('on-the-host');
   });
 
   test('no election of the control plane was disturbed by any of this', async () =>

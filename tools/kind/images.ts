@@ -1,4 +1,4 @@
-/** The images of a kind cluster: lockwarden from this checkout, a second version of it to upgrade to, and an election client. */
+/** The images of a kind cluster: lockwarden from this checkout, a second version of it to upgrade to, and election clients. */
 import { copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
@@ -28,16 +28,20 @@ export async function buildImages({ env, base }: Engine): Promise<void> {
   await buildElector(env);
 }
 
-/** A static binary and nothing else. */
+const clients = [
+  { name: 'elector', moduleDir: join(root, 'test/client-go'), packagePath: './elector' },
+  { name: 'manager', moduleDir: join(root, 'test/controller-runtime'), packagePath: '.' },
+];
+
+/** Static binaries and nothing else. */
 async function buildElector(env: NodeJS.ProcessEnv): Promise<void> {
-  const moduleDir = join(root, 'test/client-go');
-  const binary = await ensureGoProgram({ name: 'elector', moduleDir, packagePath: './elector' }, { env });
   const context = join(stateFolder, 'elector');
   await mkdir(context, { recursive: true });
-  await copyFile(binary, join(context, 'elector'));
+  for (const client of clients)
+    await copyFile(await ensureGoProgram(client, { env }), join(context, client.name));
   await writeFile(
     join(context, 'Dockerfile'),
-    'FROM scratch\nCOPY elector /elector\nUSER 65532:65532\nENTRYPOINT ["/elector"]\n',
+    'FROM scratch\nCOPY elector manager /\nUSER 65532:65532\nENTRYPOINT ["/elector"]\n',
   );
   await run('docker', ['build', '--tag', images.elector, context], env);
 }

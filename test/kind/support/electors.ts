@@ -1,4 +1,4 @@
-/** Manifests of client-go candidates that use pod-bound ServiceAccount tokens, as controllers do. */
+/** Manifests of client-go and controller-runtime candidates that use pod-bound ServiceAccount tokens, as controllers do. */
 import { textAt, type JsonObject } from '../../../src/locks/json.ts';
 import type { KindCluster } from './cluster.ts';
 
@@ -9,12 +9,21 @@ const securityContext = {
   seccompProfile: { type: 'RuntimeDefault' },
 };
 
-/** A namespace, a Deployment of candidates, and their RBAC rules. With `isUnique`, each process has its own identity. */
+/**
+ * A namespace, a Deployment of candidates, and their RBAC rules. With `isUnique`, each process has its own identity. With `isManager`,
+ * they are managers of controller-runtime.
+ */
 export function candidates(
   namespace: string,
   name: string,
   image: string,
-  { isUnique = false, replicas = 3, flags = [] as readonly string[] } = {},
+  {
+    isUnique = false,
+    isManager = false,
+    hostNetwork = false,
+    replicas = 3,
+    flags = [] as readonly string[],
+  } = {},
 ): readonly JsonObject[] {
   const metadata = { name, namespace };
   const args = [
@@ -28,7 +37,7 @@ export function candidates(
     name: 'elector',
     image,
     imagePullPolicy: 'Never',
-    args,
+    ...(isManager ? { command: ['/manager', `--name=${name}`] } : { args }),
     env: [{ name: 'POD_NAME', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }],
     resources: { requests: { cpu: '10m', memory: '16Mi' } },
     securityContext,
@@ -38,7 +47,10 @@ export function candidates(
     {
       apiVersion: 'v1',
       kind: 'Namespace',
-      metadata: { name: namespace, labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } },
+      metadata: {
+        name: namespace,
+        labels: { 'pod-security.kubernetes.io/enforce': hostNetwork ? 'privileged' : 'restricted' },
+      },
     },
     { apiVersion: 'v1', kind: 'ServiceAccount', metadata },
     {
@@ -71,6 +83,7 @@ export function candidates(
           metadata: { labels },
           spec: {
             serviceAccountName: name,
+            hostNetwork,
             terminationGracePeriodSeconds: 5,
             securityContext: { runAsUser: 65532 },
             containers: [container],
