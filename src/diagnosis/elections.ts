@@ -1,7 +1,7 @@
 /** Tells elections from the Leases that are known to be something else, and reads what the stored state of a lock says about its past. */
 import { describeLock, type LockRef, type LockState } from '../core/lock.ts';
 import { promisedAt, recordOf } from '../core/stamps.ts';
-import { builtInSettings, isNodeLease, unguardedNamespaces } from '../policy/built-in.ts';
+import { builtInSettings, isNodeLease, isUnguardedNamespace } from '../policy/built-in.ts';
 import { cutIdentity, lossOf, type Evidence } from './evidence.ts';
 import { podOfHolder } from './pod-facts.ts';
 import { roundingMs } from './circumstances.ts';
@@ -12,7 +12,7 @@ export function mayElect(lock: LockRef, ownNamespace: string): boolean {
   // SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/#api-server-identity
   const isApiServer = lock.namespace === 'kube-system' && /^(kube-)?apiserver-/.test(lock.name);
   if (isApiServer || isNodeLease(lock)) return false;
-  return unguardedNamespaces.includes(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
+  return isUnguardedNamespace(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
 }
 
 /** Adds when the holder took the lock, and the loss if the lock is free or has run out at `nowMs`. */

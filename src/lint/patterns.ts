@@ -1,6 +1,6 @@
 /** Patterns that match nothing, exclude everything, or exclude nothing. */
 import type { Path } from '../input/yaml.ts';
-import { takesByPriority, unguardedNamespaces } from '../policy/built-in.ts';
+import { openShiftPrefix, takesByPriority, unguardedNamespaces } from '../policy/built-in.ts';
 import { matchesPattern } from '../policy/pattern.ts';
 import type { Policy } from '../policy/policy.ts';
 import { labelsFor } from './example-locks.ts';
@@ -73,6 +73,7 @@ function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<R
   );
   for (const [pattern, path] of namespaceFields(policy)) {
     const missed = unmentioned.filter((name) => matchesPattern(pattern, name));
+    const isOfOpenShift = pattern.startsWith(openShiftPrefix);
     if (pattern === ownNamespace) {
       yield {
         rule: 'NeverCovered',
@@ -80,12 +81,19 @@ function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<R
         message: `\`${pattern}\` is lockwarden’s own namespace, and its locks are never guarded by itself`,
         suggestion: 'remove it; if lockwarden is installed elsewhere, say where',
       };
-    } else if (missed.length > 0 && policy.ref.kind === 'LockPolicy') {
+    } else if ((missed.length > 0 || isOfOpenShift) && policy.ref.kind === 'LockPolicy') {
       yield {
         rule: 'NeverCovered',
         path,
         message: `policies of \`${pattern}\` itself do not count: its locks are left alone`,
         suggestion: `use a ClusterLockPolicy with \`namespaces: [${pattern}]\``,
+      };
+    } else if (isOfOpenShift && pattern.includes('*')) {
+      yield {
+        rule: 'NeverCovered',
+        path,
+        message: `\`${pattern}\` covers nothing: the namespaces of OpenShift are covered only by their full names`,
+        suggestion: 'list the namespaces that are meant',
       };
     } else if (missed.length > 0 && !isAnything(pattern)) {
       yield {

@@ -45,6 +45,17 @@ export const unguardedNamespaces: readonly string[] = [
 ];
 
 /**
+ * OpenShift keeps the locks of its control plane in namespaces with this prefix, and does not let users create such projects.
+ * SOURCE: https://github.com/openshift/cluster-kube-scheduler-operator/blob/master/bindata/assets/config/defaultconfig.yaml
+ */
+export const openShiftPrefix = 'openshift-';
+
+/** Whether the locks of a namespace are judged only if a ClusterLockPolicy gives its full name. */
+export function isUnguardedNamespace(namespace: string): boolean {
+  return unguardedNamespaces.includes(namespace) || namespace.startsWith(openShiftPrefix);
+}
+
+/**
  * Leases that elect nobody, in any namespace. `namespace` is where they usually are.
  * SOURCE: https://github.com/kyverno/kyverno (pkg/webhooks/handlers/verify.go; cmd/kyverno-init)
  */
@@ -103,7 +114,7 @@ export function builtInSettings(lock: LockRef, ownNamespace: string): Settings |
 
 /** Whether a namespace is unguarded by default and never waits for lockwarden. */
 export function isSystemNamespace(namespace: string, ownNamespace: string): boolean {
-  return namespace === ownNamespace || unguardedNamespaces.includes(namespace);
+  return namespace === ownNamespace || isUnguardedNamespace(namespace);
 }
 
 /** Why a lock without effective settings is not judged, as a clause for messages. */
@@ -111,7 +122,7 @@ export function whyUnguarded(lock: LockRef, ownNamespace: string): string {
   const { namespace } = lock;
   if (isNeighbour(lock, ownNamespace)) return 'it is in lockwarden’s own namespace';
   if (namespace === ownNamespace) return 'it is lockwarden’s own';
-  return unguardedNamespaces.includes(namespace)
+  return isUnguardedNamespace(namespace)
     ? `locks in ${namespace} are judged only where a ClusterLockPolicy gives that name`
     : 'it is known to elect nobody';
 }

@@ -3,7 +3,7 @@
  * So if the policy of one lock asks to inspect renewals or to fail closed, that applies to its whole namespace.
  */
 import { lockKinds, type LockKind } from '../core/lock.ts';
-import { isSystemNamespace, notLocks, unguardedNamespaces } from './built-in.ts';
+import { isSystemNamespace, isUnguardedNamespace, notLocks, unguardedNamespaces } from './built-in.ts';
 import type { Effective } from './effective.ts';
 import { typicalName } from './pattern.ts';
 import type { Policy } from './policy.ts';
@@ -60,11 +60,10 @@ function classesOf(store: PolicyStore, kinds: readonly LockKind[], ownNamespace:
     { renewals: 'skip', failurePolicy: 'Fail', namespaces: byClass['skip Fail'] ?? [] },
     { renewals: 'inspect', failurePolicy: 'Ignore', namespaces: byClass['inspect Ignore'] ?? [] },
   ];
+  // A selector knows no prefixes. Until a new namespace of OpenShift is listed, lockwarden is called, and allows everything there.
+  const system = new Set([...unguardedNamespaces, ...[...store.namespaces].filter(isUnguardedNamespace)]);
   return {
-    unguarded: [
-      ...unguardedNamespaces.filter((name) => !isNamed(store, name, lockKinds)),
-      ownNamespace,
-    ].sort(),
+    unguarded: [...[...system].filter((name) => !isNamed(store, name, lockKinds)), ownNamespace].sort(),
     special: special.filter(({ namespaces }) => namespaces.length > 0),
   };
 }

@@ -3,7 +3,12 @@
  * If policies disagree about a name, the milder settings apply: the stand-in must not refuse a takeover that lockwarden itself would allow.
  */
 import type { Settings } from '../core/settings.ts';
-import { isSystemNamespace, takesByPriority, unguardedNamespaces } from '../policy/built-in.ts';
+import {
+  isSystemNamespace,
+  takesByPriority,
+  isUnguardedNamespace,
+  unguardedNamespaces,
+} from '../policy/built-in.ts';
 import { typicalName } from '../policy/pattern.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
@@ -44,7 +49,7 @@ export function standInScope(store: PolicyStore, ownNamespace: string): StandInS
     if (namespace === ownNamespace) continue;
     const { coverage, key } = cachedCoverageIn(store, namespace);
     if (coverage === null) unguarded.add(namespace);
-    else if (key !== otherKey || unguardedNamespaces.includes(namespace)) {
+    else if (key !== otherKey || isUnguardedNamespace(namespace)) {
       const same = classes.get(key) ?? { coverage, namespaces: [] };
       same.namespaces.push(namespace);
       classes.set(key, same);

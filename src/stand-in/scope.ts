@@ -1,7 +1,7 @@
 /** The locks that the stand-in covers, and its settings for them. */
 import type { LockRef } from '../core/lock.ts';
 import type { Settings } from '../core/settings.ts';
-import { knownLockNames } from '../policy/built-in.ts';
+import { knownLockNames, openShiftPrefix } from '../policy/built-in.ts';
 import { matchesPattern } from '../policy/pattern.ts';
 import type { LabelSelector } from '../policy/selector.ts';
 
@@ -43,7 +43,7 @@ export interface CoverageClass {
 export interface StandInScope {
   /** Namespaces that it never covers. */
   readonly unguarded: readonly string[];
-  /** The coverage of all namespaces that are not listed. Null if those are not covered. */
+  /** The coverage of all namespaces that are not listed, except those of OpenShift. Null if those are not covered. */
   readonly others: Coverage | null;
   readonly classes: readonly CoverageClass[];
   /**
@@ -64,7 +64,8 @@ export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInS
   const byNamespace = cache.get(scope) ?? coverageByNamespace(scope);
   cache.set(scope, byNamespace);
   const own = byNamespace.get(lock.namespace);
-  const coverage = own === undefined ? scope.others : own;
+  const unlisted = lock.namespace.startsWith(openShiftPrefix) ? null : scope.others;
+  const coverage = own === undefined ? unlisted : own;
   if (coverage === null) return null;
   const matches = (pattern: string): boolean => matchesPattern(pattern, lock.name);
   if (knownLockNames.some(matches) || coverage.excludeNames.some(matches)) return null;

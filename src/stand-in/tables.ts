@@ -8,7 +8,7 @@
 import { apiServer } from '../core/identity.ts';
 import { longhornAccount } from '../core/succession.ts';
 import { before } from '../cel/lease-cel.ts';
-import { knownLockNames } from '../policy/built-in.ts';
+import { knownLockNames, openShiftPrefix } from '../policy/built-in.ts';
 import { all, listOf, literal, not, type Variable } from '../cel/cel.ts';
 import { mildestOf, type Coverage, type Override, type StandInScope, type StandInSettings } from './scope.ts';
 
@@ -106,7 +106,12 @@ export function tableVariables({ unguarded, others, classes }: StandInScope): re
   const matching = `variables.overrides.filter(each, ${isNamedIn('each[1]')})`;
   const first = overrides.length === 0 ? 'variables.names' : `(${matching} + [variables.names])[0]`;
   return [
-    ...lookUp('number', 'request.namespace', numbers, '0'),
+    ...lookUp(
+      'number',
+      'request.namespace',
+      numbers,
+      `request.namespace.startsWith(${literal(openShiftPrefix)}) ? -1 : 0`,
+    ),
     ...lookUp('names', 'variables.number', names, '[]'),
     ...(overrides.length === 0 ? [] : lookUp('overrides', 'variables.number', overrides, '[]')),
     ...lookUp('settings', `int(${first}[0])`, settings, '[]'),

@@ -328,6 +328,13 @@ describe('while awake, the switch', () => {
     await own.post('leases', 'mine', { spec });
     expect(await failureOf(own.put('leases', 'mine', (object) => withSpec(object, taken())))).toBeNull();
   });
+
+  test('ignores a namespace of OpenShift, although its scope does not list it', async () => {
+    const scheduler = await Namespace.create(client, 'openshift-kube-scheduler');
+    const spec = { holderIdentity: 'a', leaseDurationSeconds: 60, renewTime: microTime() };
+    await scheduler.post('leases', 'leader', { spec });
+    expect(await failureOf(scheduler.patch('leases', 'leader', 'merge', { spec: taken() }))).toBeNull();
+  });
 });
 
 describe('compared with the webhook, the awake stand-in', () => comparedWithWebhook(() => ns, 'known-'));
