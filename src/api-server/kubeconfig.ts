@@ -202,3 +202,8 @@ function missing(message: string): LockwardenError {
 function unsupported(message: string): LockwardenError {
   return new LockwardenError('KubeconfigUnsupported', message);
 }
+
+/** The namespace that kubectl would use without `-n`. */
+export function contextNamespace(config: KubeConfig): string {
+  return config.getContextObject(config.currentContext)?.namespace ?? 'default';
+}

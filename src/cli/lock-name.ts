@@ -1,6 +1,6 @@
 /** Parses lock names in every form that lockwarden and kubectl print. */
 import type { KubeConfig } from '@kubernetes/client-node';
-import { loadKubeconfig } from '../api-server/kubeconfig.ts';
+import { contextNamespace, loadKubeconfig } from '../api-server/kubeconfig.ts';
 import { namespaceOf } from '../config.ts';
 import type { LockKind, LockRef } from '../core/lock.ts';
 import { usageError } from '../errors.ts';
@@ -38,11 +38,6 @@ export function lockAndConfig(options: LockOptions): { readonly lock: LockRef; r
   const config = loadKubeconfig({ file: kubeconfig, context });
   const chosen = parsed.namespace ?? namespace ?? contextNamespace(config);
   return { lock: { ...parsed, namespace: namespaceOf(chosen) }, config };
-}
-
-/** kubectl's default: the namespace of the kubeconfig's context. */
-export function contextNamespace(config: KubeConfig): string {
-  return config.getContextObject(config.currentContext)?.namespace ?? 'default';
 }
 
 /** Parses `lease/NAME` or a bare name. The kind of a bare name is null. @throws LockwardenError */

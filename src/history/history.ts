@@ -205,7 +205,8 @@ export class History {
   #recordViolations({ lock, request, arrivedAt }: SeenWrite, write: LockWrite, decision: Decision): void {
     const manager = managerOf(write);
     const at = new Date(this.locks.serverTimeAt(arrivedAt)?.min ?? 0).toISOString();
-    this.locks.open(lock).verdicts.add(decision, describeWriter(request, manager), at);
+    const user = request?.requester.username ?? null;
+    this.locks.open(lock).verdicts.add(decision, describeWriter(request, manager), at, user);
     const { auditId = '', agent = '' } = request ?? {};
     const review = { reviewUid: auditId, instance: replayInstance, atMs: Math.floor(arrivedAt) };
     const record = rejectionRecord(write, decision, review);

@@ -3,14 +3,14 @@
  * behave like client-go. Each policy has a comment with its reason, and `lockwarden lint` accepts it.
  */
 import { severity } from '../core/reasons.ts';
-import { apiVersion } from '../policy/api.ts';
-import { yaml } from '../print/data.ts';
+import type { ClusterLockPolicySpec } from '../policy/api.ts';
+import { describeException, exceptionSettings, policyDocument } from './exception.ts';
 import type { LockReport } from './lock-report.ts';
 import type { Offence } from './verdicts.ts';
 
 interface Proposal {
-  readonly why: string;
-  readonly settings: object;
+  readonly comments: readonly string[];
+  readonly settings: ClusterLockPolicySpec;
 }
 
 /** LIMIT: the maximum number of names in a policy. */
@@ -22,7 +22,7 @@ const toleranceShareMax = 0.25;
 const toleranceStepMs = 500;
 
 const strictProfile: Proposal = {
-  why: 'They changed hands in client-go’s form throughout: the strict profile fits, if it is wanted.',
+  comments: ['These locks always changed hands as client-go does it, so the profile Strict fits.'],
   settings: { profile: 'Strict' },
 };
 
@@ -46,12 +46,23 @@ function exceptionFor(lock: LockReport): Proposal {
   const toleranceMs = toleranceFor(lock, denials);
   if (toleranceMs !== null) {
     const tolerance = `${toleranceMs / 1_000}s`;
-    const why = `They take over early by less than ${tolerance}: more tolerance, and all else as it is.`;
-    return { why, settings: { tolerance } };
+    const why = `Their clients take over less than ${tolerance} early. This much tolerance lets them pass.`;
+    return { comments: [why], settings: { tolerance } };
   }
   const reasons = [...new Set(denials.map(({ reason }) => reason))].sort();
-  const why = `They would have been denied (${reasons.join(', ')}): recorded only, until their clients are mended.`;
-  return { why, settings: { rules: reasons.map((reason) => ({ reason, enforcement: 'Audit' })) } };
+  const refused = `Writes to these locks would have been refused: ${reasons.join(', ')}.`;
+  if (denials.every(({ users }) => users !== null)) {
+    const writers = denials.flatMap(({ users, reason }) =>
+      (users ?? []).map((user) => ({ user, reasons: [reason] })),
+    );
+    const settings = exceptionSettings(writers);
+    return { comments: [refused, ...describeException(settings)], settings };
+  }
+  const comments = [
+    refused,
+    'The writers are not known, so these rules are only recorded, whoever breaks them.',
+  ];
+  return { comments, settings: { rules: reasons.map((reason) => ({ reason, enforcement: 'Audit' })) } };
 }
 
 /** The tolerance that would have allowed all denied writes; null if it would be too long or would not help. */
@@ -103,14 +114,17 @@ function needsLockPolicy({ policies }: LockReport): boolean {
   return policies.some((policy) => policy.startsWith('lockpolicy/'));
 }
 
-function documentOf(name: string, first: LockReport, names: string[], { why, settings }: Proposal): string {
+function documentOf(
+  name: string,
+  first: LockReport,
+  names: string[],
+  { comments, settings }: Proposal,
+): string {
   const { kind, namespace } = first;
   const isLocal = needsLockPolicy(first);
-  const policy = {
-    apiVersion,
-    kind: isLocal ? 'LockPolicy' : 'ClusterLockPolicy',
-    metadata: isLocal ? { name, namespace } : { name },
+  return policyDocument({
+    ref: { kind: isLocal ? 'LockPolicy' : 'ClusterLockPolicy', namespace, name },
     spec: { match: { kinds: [kind], namespaces: isLocal ? undefined : [namespace], names }, ...settings },
-  };
-  return `# ${why}\n${yaml(policy)}`;
+    comments,
+  });
 }

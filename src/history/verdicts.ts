@@ -12,6 +12,8 @@ export interface Offence {
   readonly message: string;
   /** The writers, most frequent first: user and pod, or the field manager if the source does not show users. */
   readonly by: readonly string[];
+  /** The user names of all writers; null if the source does not show them, or they are too many. */
+  readonly users: readonly string[] | null;
   /** RFC 3339. */
   readonly firstAt: string;
   readonly lastAt: string;
@@ -42,7 +44,12 @@ export class Verdicts {
   }
 
   /** A decision that has a `question` assumes that the holder's pod was running. */
-  add({ outcome, violations, expiry, question }: Decision, writer: string, at: string): void {
+  add(
+    { outcome, violations, expiry, question }: Decision,
+    writer: string,
+    at: string,
+    user: string | null,
+  ): void {
     if (outcome === 'Deny') this.denied += 1;
     for (const { enforcement, clause: rule, reason, message } of violations) {
       const key = `${enforcement} ${rule} ${reason}`;
@@ -58,6 +65,7 @@ export class Verdicts {
         rule,
         reason,
         by,
+        users: withUser(known === undefined ? [] : known.users, user),
         lastAt: at,
         message: known?.message ?? message,
         count: (known?.count ?? 0) + 1,
@@ -67,6 +75,12 @@ export class Verdicts {
       });
     }
   }
+}
+
+function withUser(users: Offence['users'], user: string | null): Offence['users'] {
+  if (users === null || user === null) return null;
+  if (users.includes(user)) return users;
+  return users.length < writersMax ? [...users, user] : null;
 }
 
 export function countWarnings(offences: readonly Offence[]): number {

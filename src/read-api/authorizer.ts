@@ -10,7 +10,8 @@ import { ClusterKeys } from './cluster-keys.ts';
 import type { ReadContext } from './context.ts';
 import { reviewGroup, type ReadQuery } from './query.ts';
 import { overloaded, Refusal, unauthorized, unavailable } from './refusal.ts';
-import { hasTokenShape, reviewAudience, verifyToken, type TokenFault } from './token.ts';
+import { reviewAudience } from '../stored/names.ts';
+import { hasTokenShape, verifyToken, type TokenFault } from './token.ts';
 
 interface User {
   readonly username: string;

@@ -1,11 +1,10 @@
 /** Parses the path and query of a request. Pure. Only errors that reveal nothing may be returned before authentication. */
+import { reviewRoot } from '../stored/names.ts';
 import { Refusal } from './refusal.ts';
 
 /** The API group of the virtual resources in RBAC rules. No object of this group exists. */
 export const reviewGroup = 'review.lockwarden.dev';
 export const reviewVersion = `${reviewGroup}/v1`;
-/** The base path of the API. */
-export const reviewRoot = '/apis/review/v1';
 
 const readResources = ['rejections', 'locks'] as const;
 

@@ -3,9 +3,7 @@
  * token that passes may still be revoked. A token that fails costs no TokenReview.
  */
 import { decodeJwt, decodeProtectedHeader, errors, jwtVerify, type JWTVerifyGetKey } from 'jose';
-
-/** lockwarden's own audience. Tokens for the API server or other services are invalid here, and the reverse. */
-export const reviewAudience = 'lockwarden-review';
+import { reviewAudience } from '../stored/names.ts';
 
 /** The cluster's token issuer and its public keys. */
 export interface IssuerKeys {

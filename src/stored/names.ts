@@ -5,3 +5,9 @@ export const electionName = 'lockwarden';
 
 /** The labels that all lockwarden manifests put on their pods. */
 export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';
+
+/** The base path of the read API. */
+export const reviewRoot = '/apis/review/v1';
+
+/** The audience of tokens for the read API. Tokens for the API server or other services are invalid there, and the reverse. */
+export const reviewAudience = 'lockwarden-review';

@@ -8,7 +8,8 @@ import type { Argument, Command, Option } from 'commander';
 import { parse } from 'yaml';
 
 import { buildProgram } from '../../src/cli/program.ts';
-import { parametersOf, reviewRoot } from '../../src/read-api/query.ts';
+import { parametersOf } from '../../src/read-api/query.ts';
+import { reviewRoot } from '../../src/stored/names.ts';
 import { exported } from '../../test/monitoring/exported.ts';
 import { files, read, root } from '../../test/style/tree.ts';
 import { electionExports } from './election-exports.ts';

@@ -1,7 +1,7 @@
 /** `lockwarden diagnose`: says why leaders lost their locks. Read-only. */
 import { createReadStream } from 'node:fs';
 import { createKubeClient } from '../../api-server/client.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
+import { contextNamespace, loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
 import { noEvidence, type Evidence } from '../../diagnosis/evidence.ts';
 import { incidentsIn, type Incident } from '../../diagnosis/incident.ts';
@@ -16,7 +16,7 @@ import { takesColour } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import { counted, instant } from '../../print/words.ts';
 import { processIo, type Io } from '../io.ts';
-import { contextNamespace, parseLock } from '../lock-name.ts';
+import { parseLock } from '../lock-name.ts';
 import { auditSource } from '../shared/audit-logs.ts';
 import { parseSince } from '../shared/review-io.ts';
 import { ClusterEvidence } from '../../inspect/diagnose/cluster.ts';

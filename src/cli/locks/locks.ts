@@ -1,12 +1,11 @@
 /** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. Read-only. */
 import { createKubeClient } from '../../api-server/client.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
+import { contextNamespace, loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
 import { findingCodes, type FindingCode } from '../../history/lock-findings.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
 import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
-import { contextNamespace } from '../lock-name.ts';
 import { ClusterView } from '../../inspect/locks/cluster-view.ts';
 import { LiveClusterView } from '../../inspect/locks/live-cluster-view.ts';
 import { LocksPrinter, type PrintOptions } from './table.ts';

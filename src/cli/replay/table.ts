@@ -15,7 +15,7 @@ import {
   bounds,
   lockCell,
   outcomeStyle,
-  renderRejections,
+  rejectionsCsv,
   type ReviewFormat,
 } from '../shared/rejection-table.ts';
 import { painter } from '../../print/terminal.ts';
@@ -27,8 +27,7 @@ type NotJudged = ReplayReport['notJudged'];
 export function renderReplay(report: ReplayReport, format: ReviewFormat, colour: boolean): string {
   const { records, fenced, notJudged, limits: caveats } = report;
   if (format === 'json' || format === 'yaml') return printData(report, format);
-  if (format === 'csv')
-    return renderRejections({ rejections: records.map(rejectionOf), leftOut: 0, none: '' }, 'csv', false);
+  if (format === 'csv') return rejectionsCsv(records.map(rejectionOf));
   return paragraphs([
     summary(report, colour),
     new Table(format === 'wide' ? [...columns, ...wideColumns] : columns, { colour }).print(records),

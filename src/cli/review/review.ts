@@ -1,33 +1,51 @@
 /** `lockwarden review`: lists the rejections in logs. It writes nothing to a cluster. */
-import { namespaceOf } from '../../config.ts';
-import { reasons } from '../../core/reasons.ts';
-import { usageError } from '../../errors.ts';
+import { enforcements, reasons } from '../../core/reasons.ts';
+import { LockwardenError, usageError } from '../../errors.ts';
 import { suggestion } from '../../input/nearest.ts';
-import { takesColour } from '../../print/terminal.ts';
-import { counted } from '../../print/words.ts';
+import { clauses } from '../../inspect/review/clauses.ts';
+import { entryKey, type Entry, type Rejection } from '../../inspect/review/entry.ts';
+import { mayEnforce } from '../../inspect/review/may-enforce.ts';
+import { entriesMax, NewestEntries } from '../../inspect/review/newest.ts';
+import { readPeriod } from '../../inspect/review/read-period.ts';
+import { groupRejections } from '../../inspect/review/rejections.ts';
+import { Collector } from '../../inspect/review/sources/collector.ts';
+import { startTimeOf, type LogSources } from '../../inspect/review/sources/options.ts';
+import { followEntries } from '../../inspect/review/sources/read-entries.ts';
+import { printData } from '../../print/data.ts';
+import { takesColour, widthOf } from '../../print/terminal.ts';
+import { coverageData, isComplete } from '../../records/coverage.ts';
 import { setNewest } from '../../records/lru.ts';
+import { choicesOf } from '../choice.ts';
+import { exitFound } from '../io.ts';
 import { lockOrName } from '../lock-name.ts';
 import {
+  rejectionsCsv,
+  streamPrinter,
+  type ReviewFormat,
+  type TableLayout,
+} from '../shared/rejection-table.ts';
+import {
   processReviewIo,
-  startTimeOf,
+  sourceIoOf,
+  sourcesOf,
   type ReviewIo,
   type ReviewSourceOptions,
 } from '../shared/review-io.ts';
-import { clauses } from '../../inspect/review/clauses.ts';
-import { entryKey, type Entry, type Rejection } from '../../inspect/review/entry.ts';
-import { entriesMax, NewestEntries } from '../../inspect/review/newest.ts';
-import { groupRejections } from '../../inspect/review/rejections.ts';
-import { readEntries } from '../shared/sources/read-entries.ts';
-import { renderRejections, streamPrinter, type ReviewFormat } from '../shared/rejection-table.ts';
+import { headLines, listText, type RejectionList } from './list-text.ts';
+import { answerText, policiesOf, verdict } from './may-enforce.ts';
 
 export interface ReviewOptions extends ReviewSourceOptions {
   readonly lock?: string;
   readonly reason?: string;
   readonly holder?: string;
-  readonly output: ReviewFormat;
+  readonly output: ReviewFormat | 'policies';
   readonly follow: boolean;
   readonly limit: string;
+  readonly failOn?: string;
+  readonly mayEnforce?: boolean;
 }
+
+type ListOptions = ReviewOptions & { readonly output: ReviewFormat };
 
 type Filter = (rejection: Rejection) => boolean;
 
@@ -36,33 +54,88 @@ const batchMs = 500;
 /** LIMIT: a reconnection repeats only the most recent lines. */
 const seenMax = 20_000;
 
-/** Resolves to the exit code, which is 0 whether there were rejections or not. */
+/** LIMIT: the manual advises a week, which has the rollouts and the maintenance of most teams. */
+const evidenceDefault = '7d';
+
+/** Resolves to the exit code. Without `--fail-on` and `--may-enforce`, it is 0 whether there were rejections or not. */
 export async function review(options: ReviewOptions, io: ReviewIo = processReviewIo()): Promise<number> {
+  const { output } = options;
+  if (options.mayEnforce === true) return answer(options, io);
+  if (output === 'policies') throw usageError('-o policies needs --may-enforce, or `review show UID`');
   const limit = parseLimit(options.limit);
-  const matches = createFilter(options, io);
-  await (options.follow ? follow(options, matches, io) : list(options, matches, limit, io));
+  const matches = createFilter(options, sourcesOf(options), io);
+  if (!options.follow) return list({ ...options, output }, matches, limit, io);
+  await follow({ ...options, output }, matches, io);
   return 0;
 }
 
-async function list(options: ReviewOptions, matches: Filter, limit: number, io: ReviewIo): Promise<void> {
-  const { output } = options;
+async function list(options: ListOptions, isMatch: Filter, limit: number, io: ReviewIo): Promise<number> {
+  const failOn = choicesOf('--fail-on', options.failOn, [...enforcements, 'any'], enforcements);
   const newest = new NewestEntries();
-  const read = await readEntries(options, io, (entry) => {
-    if (entry.kind === 'rejection' && matches(entry)) newest.add(entry);
+  const found = new Set<string>();
+  const accept = (rejection: Rejection): boolean =>
+    isMatch(rejection) && Boolean(found.add(rejection.record.enforcement));
+  // A gate must see as much as it can.
+  const sources = { ...sourcesOf(options), previous: options.previous || failOn.length > 0 };
+  const reading = await readPeriod(sources, sourceIoOf(io), {
+    onEntry(entry) {
+      if (entry.kind === 'rejection' && accept(entry)) newest.add(entry);
+    },
   });
-  const all = groupRejections(newest.entries());
-  const rejections = all.slice(-limit);
-  const leftOut = all.length - rejections.length + newest.leftOut;
-  const none =
-    read.rejections === 0
-      ? `No rejections in ${counted(read.lines, 'line')}.`
-      : `No rejection matches; there are ${read.rejections} in ${counted(read.lines, 'line')}.`;
-  io.stdout.write(renderRejections({ rejections, leftOut, none }, output, takesColour(io.stdout, io.env)));
-  if (all.length === 0 && output !== 'table' && output !== 'wide') io.stderr.write(`lockwarden: ${none}\n`);
-  io.stderr.write(read.warning);
+  const matches = groupRejections([...newest.entries(), ...reading.summarised.filter(accept)]);
+  const shown = matches.slice(-limit);
+  const leftOut = matches.length - shown.length + newest.leftOut;
+  const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
+  printList({ matches, shown, leftOut, reading, source }, options.output, io);
+
+  if (failOn.some((enforcement) => found.has(enforcement))) return exitFound;
+  const { coverage } = reading;
+  const isSeen = options.since === undefined ? coverage.seen.length > 0 : isComplete(coverage);
+  if (failOn.length === 0 || isSeen) return 0;
+  const advice = 'ask again later, or give a shorter --since';
+  throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
 }
 
-async function follow(options: ReviewOptions, matches: Filter, io: ReviewIo): Promise<void> {
+function printList(list: RejectionList, output: ReviewFormat, io: ReviewIo): void {
+  const { shown, leftOut, reading } = list;
+  if (output === 'table' || output === 'wide') {
+    io.stdout.write(listText(list, layoutOf(output, io)));
+    return;
+  }
+  const data = {
+    rejections: shown.map(({ record }) => record),
+    leftOut,
+    coverage: coverageData(reading.coverage),
+  };
+  io.stdout.write(output === 'csv' ? rejectionsCsv(shown) : printData(data, output));
+  // CSV has no place for the part that was seen.
+  if (shown.length === 0 || (output === 'csv' && !isComplete(reading.coverage)))
+    io.stderr.write(`lockwarden: ${headLines(list).join('\n')}\n`);
+}
+
+function layoutOf(output: 'table' | 'wide', { stdout, env }: ReviewIo): TableLayout {
+  return { colour: takesColour(stdout, env), width: output === 'wide' ? null : widthOf(stdout) };
+}
+
+async function answer(options: ReviewOptions, io: ReviewIo): Promise<number> {
+  const { output, since = evidenceDefault } = options;
+  if (output === 'csv') throw usageError('--may-enforce has no CSV: give -o json');
+  if (options.files.length > 0) throw usageError('--may-enforce asks a cluster: give no files');
+  const sources = sourcesOf({ ...options, since, cluster: true });
+  const result = await mayEnforce(sources, sourceIoOf(io));
+  if (output === 'policies') {
+    io.stdout.write(policiesOf(result));
+    io.stderr.write(`lockwarden: ${verdict(result)}\n`);
+  } else if (output === 'json' || output === 'yaml')
+    io.stdout.write(printData({ ...result, coverage: coverageData(result.coverage) }, output));
+  else
+    io.stdout.write(
+      answerText(result, { ...layoutOf(output, io), ownNamespace: sources.lockwardenNamespace }),
+    );
+  return { yes: 0, no: exitFound, 'not known': 1 }[result.answer];
+}
+
+async function follow(options: ListOptions, matches: Filter, io: ReviewIo): Promise<void> {
   const { header, row } = streamPrinter(options.output, takesColour(io.stdout, io.env));
   const seen = new Map<string, true>();
   const batch: Rejection[] = [];
@@ -82,16 +155,15 @@ async function follow(options: ReviewOptions, matches: Filter, io: ReviewIo): Pr
   void io.interrupted().then(() => stop.abort());
   io.stdout.write(header);
   const timer = setInterval(flush, batchMs);
-  const read = await readEntries(options, io, onEntry, stop.signal).finally(() => {
+  await followEntries(sourcesOf(options), sourceIoOf(io), new Collector(onEntry), stop.signal).finally(() => {
     stop.abort();
     clearInterval(timer);
     flush();
   });
-  io.stderr.write(read.warning);
 }
 
-function createFilter(options: ReviewOptions, io: ReviewIo): Filter {
-  const startMs = startTimeOf(options, io) ?? -Infinity;
+function createFilter(options: ReviewOptions, sources: LogSources, io: ReviewIo): Filter {
+  const startMs = startTimeOf(sources, io) ?? -Infinity;
   const reason = nonEmpty('--reason', options.reason);
   const isReason = (name: string): boolean => name.toLowerCase() === reason?.toLowerCase();
   const known = [...Object.keys(reasons), ...Object.keys(clauses)];
@@ -100,7 +172,7 @@ function createFilter(options: ReviewOptions, io: ReviewIo): Filter {
     io.stderr.write(
       `lockwarden: --reason: this version knows no reason \`${reason}\`${suggestion(reason, known)}\n`,
     );
-  const namespace = options.namespace === undefined ? null : namespaceOf(options.namespace);
+  const { namespace = null } = sources;
   const lock = options.lock === undefined ? null : lockOrName(options.lock.trim());
   const holder = nonEmpty('--holder', options.holder);
 

@@ -1,5 +1,11 @@
-/** The flags with which `review` and `ui` use the read API. */
+/** The flags that `review` and `ui` share. */
+import { Option } from 'commander';
 import type { CliCommand } from '../command.ts';
+
+/** These commands show all namespaces anyway. The flag is for the habits of kubectl. */
+export function allNamespaces(): Option {
+  return new Option('-A, --all-namespaces', 'all namespaces, which is the default').conflicts('namespace');
+}
 
 export function withLive(command: CliCommand): CliCommand {
   return command

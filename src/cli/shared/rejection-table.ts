@@ -1,8 +1,8 @@
 /** Prints rejections as a table, JSON, YAML or CSV. Pure. */
-import { printData, printItem } from '../../print/data.ts';
+import { printItem } from '../../print/data.ts';
 import { instant } from '../../print/words.ts';
 import { cellMax, durationCell, nothing } from '../../print/cells.ts';
-import { Table, type Column } from '../../print/table.ts';
+import { Table, type Column, type TableOptions } from '../../print/table.ts';
 import { lockKey, type Rejection } from '../../inspect/review/entry.ts';
 import { outcomeOf, outcomeStyles, writerOf } from '../../inspect/review/rejections.ts';
 import { printable } from '../../print/text.ts';
@@ -10,12 +10,10 @@ import { painter, type Style } from '../../print/terminal.ts';
 
 export type ReviewFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
 
-export interface RejectionList {
-  readonly rejections: readonly Rejection[];
-  /** The number of older matches that are not shown. */
-  readonly leftOut: number;
-  /** The message to print instead of an empty table. */
-  readonly none: string;
+export interface TableLayout {
+  readonly colour: boolean;
+  /** The width of the terminal; null: the wide table. */
+  readonly width: number | null;
 }
 
 type SizedColumn = readonly [title: string, cell: (rejection: Rejection) => string, width: number];
@@ -23,11 +21,11 @@ type SizedColumn = readonly [title: string, cell: (rejection: Rejection) => stri
 /** The number is the column's fixed width with `--follow`. */
 const table: readonly SizedColumn[] = [
   ['TIME', ({ atMs }) => instant(atMs), 20],
-  ['LOCK', ({ record }) => lockCell(record), 32],
+  ['LOCK', ({ record }) => lockCell(record), 22],
   ['HOLDER', ({ record }) => record.holder ?? nothing, 24],
   ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? nothing, 24],
-  ['WHO', ({ record }) => writerOf(record), 28],
-  ['REASON', ({ record }) => record.reason, 20],
+  ['WHO', ({ record }) => writerOf(record), 16],
+  ['REASON', ({ record }) => record.reason, 19],
   ['OUTCOME', outcomeOf, 8],
   ['COUNT', ({ record }) => String(record.count), 5],
 ];
@@ -44,31 +42,28 @@ const wide: readonly SizedColumn[] = [
   ['UID', ({ record }) => record.reviewUid || nothing, 36],
 ];
 
-const columns = { table, wide };
+/** The pod that wrote matters most. The holders are left out if a terminal has no room for them. */
+const narrow = table.filter(([title]) => !title.endsWith('HOLDER'));
 
-/** Prints a list, with a final newline. */
-export function renderRejections(list: RejectionList, format: ReviewFormat, colour: boolean): string {
-  const { rejections, leftOut, none } = list;
-  if (format === 'csv') return csvHeader + rejections.map(csvRow).join('');
-  if (format === 'json' || format === 'yaml')
-    return printData({ rejections: rejections.map(({ record }) => record), leftOut }, format);
-  if (rejections.length === 0) return `${none}\n`;
-  let notes = leftOut === 0 ? '' : `${leftOut} older ones are left out: --limit, --since\n`;
-  if (format === 'table')
-    notes += 'The whole story of one: lockwarden review show UID (-o wide shows the UIDs)\n';
-  return `${rejectionTable(rejections, format, colour)}\n${notes === '' ? '' : `\n${notes}`}`;
+export function rejectionsCsv(rejections: readonly Rejection[]): string {
+  return csvHeader + rejections.map(csvRow).join('');
 }
 
 /** The table alone, without a final newline. */
-export function rejectionTable(
-  rows: readonly Rejection[],
-  format: 'table' | 'wide',
-  colour: boolean,
-): string {
-  const styled = columns[format].map(([title, cell]): Column<Rejection> =>
-    cell === outcomeOf ? [title, cell, outcomeStyle] : [title, cell],
-  );
-  return new Table(styled, { colour }).print(rows).trimEnd();
+export function rejectionTable(rows: readonly Rejection[], { colour, width }: TableLayout): string {
+  const print = (columns: readonly SizedColumn[], options: TableOptions): string => {
+    const styled = columns.map(([title, cell]): Column<Rejection> =>
+      cell === outcomeOf ? [title, cell, outcomeStyle] : [title, cell],
+    );
+    return new Table(styled, options).print(rows).trimEnd();
+  };
+  if (width === null) return print(wide, { colour });
+  const fits = (columns: readonly SizedColumn[]): boolean =>
+    print(columns, {})
+      .split('\n')
+      .every((line) => line.length <= width);
+  const columns = [table, table.filter(([title]) => title !== 'HOLDER')].find(fits) ?? narrow;
+  return print(columns, { colour, fit: { width, shorten: ['LOCK', 'WHO'] } });
 }
 
 /** The printer for `--follow`. Its columns have fixed widths, because the header is printed before any row is known. */
@@ -80,9 +75,10 @@ export function streamPrinter(
   if (format === 'json' || format === 'yaml')
     return { header: '', row: ({ record }) => printItem(record, format) };
   const paint = painter(colour);
-  const titles = columns[format].map(([title, , width]) => title.padEnd(width));
+  const columns = format === 'wide' ? wide : narrow;
+  const titles = columns.map(([title, , width]) => title.padEnd(width));
   const row = (rejection: Rejection): string => {
-    const cells = columns[format].map(([, cell, width]) => {
+    const cells = columns.map(([, cell, width]) => {
       const text = printable(cell(rejection), cellMax).padEnd(width);
       return cell === outcomeOf ? paint(outcomeStyle(rejection), text) : text;
     });

@@ -1,33 +1,18 @@
 /** The options and I/O that the `lockwarden review` commands share. */
 import { addAbortSignal } from 'node:stream';
+import { namespaceOf } from '../../config.ts';
 import { usageError } from '../../errors.ts';
+import type { LogSources, SourceIo } from '../../inspect/review/sources/options.ts';
 import { durationMs } from '../../policy/duration.ts';
-import type { Printed } from '../../print/terminal.ts';
+import { printable } from '../../print/text.ts';
 import { processIo, type Io } from '../io.ts';
 
 /** Selects the logs or replicas to read. flags.ts describes each option. */
-export interface ReviewSourceOptions {
-  readonly namespace?: string;
+export interface ReviewSourceOptions extends Omit<LogSources, 'sinceMs'> {
   readonly since?: string;
-  readonly files: readonly string[];
-
-  readonly cluster: boolean;
-  readonly previous: boolean;
-  readonly kubeconfig?: string;
-  readonly context?: string;
-  readonly lockwardenNamespace: string;
-
-  readonly live?: boolean;
-  readonly server?: string;
-  readonly serverName?: string;
-  readonly caFile?: string;
-  readonly serviceAccount?: string;
-  readonly tokenFile?: string;
-  readonly readPort?: string;
 }
 
 export interface ReviewIo extends Omit<Io, 'stdin'> {
-  readonly stdout: Printed & { readonly columns?: number | undefined };
   /** Ends early when `signal` aborts. */
   readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
   readonly stdinIsTerminal: boolean;
@@ -57,8 +42,14 @@ export function parseSince(text: string | undefined): number | null {
   throw usageError(`--since does not take \`${text}\`: give a duration such as 30m, 12h or 7d`);
 }
 
-/** The Unix time at which `--since` starts, or null if it was not given. */
-export function startTimeOf({ since }: ReviewSourceOptions, { clock }: ReviewIo): number | null {
-  const sinceMs = parseSince(since);
-  return sinceMs === null ? null : clock.wallMs() - sinceMs;
+/** @throws LockwardenError for an invalid namespace or duration */
+export function sourcesOf({ since, ...options }: ReviewSourceOptions): LogSources {
+  const namespace = options.namespace === undefined ? undefined : namespaceOf(options.namespace);
+  const lockwardenNamespace = namespaceOf(options.lockwardenNamespace);
+  return { ...options, namespace, lockwardenNamespace, sinceMs: parseSince(since) };
+}
+
+/** Caveats go to standard error, so that they are seen with every output format. */
+export function sourceIoOf(io: ReviewIo): SourceIo {
+  return { ...io, onCaveat: (sentence) => io.stderr.write(`lockwarden: ${printable(sentence)}\n`) };
 }

@@ -1,13 +1,8 @@
 /** The state of protection, at the top of each page, in the words of `lockwarden status`. Pure. */
 import { describeCounts } from '../../judge/protection.ts';
-import type { LockedOut } from '../../inspect/cluster/lockouts.ts';
 import type { Verdict } from '../../inspect/cluster/verdict.ts';
+import type { ShownProtection } from '../../inspect/ui/live-locks.ts';
 import { escape } from '../shared/drawing/html.ts';
-
-export interface ShownProtection {
-  readonly verdict: Pick<Verdict, 'answer' | 'sentence'> & Partial<Pick<Verdict, 'locks' | 'isCertain'>>;
-  readonly lockedOut: readonly LockedOut[];
-}
 
 const headlines: Readonly<Record<Verdict['answer'], readonly [style: string, text: string]>> = {
   yes: ['good', 'Protected'],
@@ -26,7 +21,7 @@ export function banner({ verdict, lockedOut }: ShownProtection): string {
   const lines = lockedOut
     .slice(0, lockoutsMax)
     .map(({ lock, message }) => `<p class="bad"><b>No leader</b> ${escape(`${lock}: ${message}`)}</p>`);
-  const meets = counts === '' ? '' : `<small>A theft meets: ${counts}</small>`;
+  const meets = counts === '' ? '' : `<small>Locks: ${counts}</small>`;
   lines.push(`<p class="${style}"><b>${headline}</b> ${withCode(verdict.sentence)}${meets}</p>`);
   return `<section id="protection" role="status">${lines.join('')}</section>`;
 }

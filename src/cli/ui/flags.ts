@@ -1,6 +1,6 @@
 /** The flags and help of `lockwarden ui`. */
 import type { CliCommand } from '../command.ts';
-import { withLive } from '../shared/live-flags.ts';
+import { allNamespaces, withLive } from '../shared/live-flags.ts';
 
 const uiHelp = `
 Examples:
@@ -17,6 +17,7 @@ export function addUi(program: CliCommand): void {
     .description('Show all locks on a live page: holders, handovers, gaps and refusals.')
     .argument('[files...]', 'log files to read instead of the logs of lockwarden’s pods')
     .option('-n, --namespace <name>', 'show one namespace; by default all')
+    .addOption(allNamespaces())
     .option('--port <port>', 'port on 127.0.0.1; by default any free one', '0')
     .lockwardenNamespaceFlag()
     .addHelpText('after', uiHelp)

@@ -7,15 +7,23 @@ import { span } from '../../core/span.ts';
 import { findingCodes } from '../../history/lock-findings.ts';
 import { problemsOf as seriousFindings } from '../../history/lock-rows.ts';
 import { counted, instant } from '../../print/words.ts';
-import { drawFigure, drawLegend, drawStrip, escape, spanTable } from '../shared/drawing/html.ts';
+import {
+  drawCoverage,
+  drawFigure,
+  drawLegend,
+  drawStrip,
+  escape,
+  spanTable,
+} from '../shared/drawing/html.ts';
 import { lanesOf, visibleRejections } from '../shared/drawing/layout.ts';
 import type { LockName, Rejection } from '../../inspect/review/entry.ts';
 import { outcomeOf, outcomes, writerOf } from '../../inspect/review/rejections.ts';
 import { storyOf } from '../../inspect/review/story.ts';
-import type { Period, Timeline } from '../../inspect/review/timeline.ts';
+import type { Timeline } from '../../inspect/review/timeline.ts';
+import { coverageOf, type Period } from '../../records/coverage.ts';
 import { banner, withCode } from './banner.ts';
-import type { ShownLock, Snapshot } from './live-locks.ts';
-import { periodOf, timelineIn, windowDefault, windowMs, windows } from './period.ts';
+import type { ShownLock, Snapshot } from '../../inspect/ui/live-locks.ts';
+import { periodOf, redrawEveryMs, timelineIn, windowDefault, windowMs, windows } from './period.ts';
 
 /** LIMIT: a few screens; the next page has more. */
 const pageLength = 50;
@@ -108,6 +116,7 @@ export function locksPage(snapshot: Snapshot, params: URLSearchParams): string {
 <div id="live">
 <h1>${title}</h1>
 ${problemLinks(searched, query)}
+${seenIn(snapshot, query)}
 ${notes(snapshot)}
 <div class="scale">${drawLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${span(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
 <ol class="locks">
@@ -170,6 +179,12 @@ function problemLinks(found: readonly LockWithProblems[], query: Query): string 
   return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
 }
 
+/** The part of the chosen time window for which refusals are known. */
+function seenIn({ seen, nowMs }: Snapshot, { window }: Query): string {
+  const toMs = nowMs - (nowMs % redrawEveryMs);
+  return drawCoverage(coverageOf({ fromMs: toMs - windowMs(window), toMs }, seen));
+}
+
 function notes({ caveats }: Snapshot): string {
   if (caveats.length === 0) return '';
   const items = caveats.map((caveat) => `<li>${escape(caveat)}</li>`).join('');
@@ -215,10 +230,11 @@ export function lockPage(snapshot: Snapshot, path: string, params: URLSearchPara
 <h1>${escape(lock.name)} <small>${escape(lock.lockKind.toLowerCase())} in ${escape(lock.namespace)}</small></h1>
 <p class="state">${stateOf(lock, snapshot)}</p>
 ${findings(lock)}
+${seenIn(snapshot, query)}
 ${notes(snapshot)}
 <div class="wide">${drawFigure(history, linkTo)}</div>
 ${narrowFigure(history)}
-${selected === undefined ? '<p class="none">No refusals are known of the last day.</p>' : refusalSection(refusals, selected, lock, linkTo)}
+${selected === undefined ? '<p class="none">No refusals in the time that was seen.</p>' : refusalSection(refusals, selected, lock, linkTo)}
 <h2>Holders</h2>
 ${spanTable(history)}
 </div>`,

@@ -1,6 +1,7 @@
 /** The time range that a page draws. Pure. */
-import { timelineOf, type Period, type Timeline } from '../../inspect/review/timeline.ts';
-import { pastMs, type ShownLock } from './live-locks.ts';
+import { timelineOf, type Timeline } from '../../inspect/review/timeline.ts';
+import type { Period } from '../../records/coverage.ts';
+import { pastMs, type ShownLock } from '../../inspect/ui/live-locks.ts';
 
 /** By their name in the address. `auto` is at most an hour, and begins with the oldest event in it. */
 export const windows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
@@ -16,7 +17,7 @@ export const windowDefault = 'auto';
 export const windowMs = (window: string): number => windows[window]?.[0] ?? pastMs;
 
 /** LIMIT: a drawing that moves more often is distracting. */
-const redrawEveryMs = 5_000;
+export const redrawEveryMs = 5_000;
 /** LIMIT: a fitted range grows in steps of this size, so that its scale is steady. */
 const stepMs = 30_000;
 /** LIMIT: the API server cuts the creation time to seconds, and the log has the time of the review before it. */

@@ -4,9 +4,15 @@ import { portOf } from '../../config.ts';
 import { messageOf } from '../../errors.ts';
 import { printable } from '../../print/text.ts';
 import { listenOn } from '../../webhook/listen.ts';
-import { processReviewIo, type ReviewIo, type ReviewSourceOptions } from '../shared/review-io.ts';
+import {
+  processReviewIo,
+  sourceIoOf,
+  sourcesOf,
+  type ReviewIo,
+  type ReviewSourceOptions,
+} from '../shared/review-io.ts';
 import { script, style } from './assets.ts';
-import { LiveLocks } from './live-locks.ts';
+import { LiveLocks } from '../../inspect/ui/live-locks.ts';
 import { lockPage, locksPage, notFoundPage } from './page.ts';
 
 export interface UiOptions extends Omit<ReviewSourceOptions, 'cluster' | 'previous' | 'since'> {
@@ -36,7 +42,7 @@ export interface ServedUi {
 export async function serveUi({ port, ...options }: UiOptions, io: ReviewIo): Promise<ServedUi> {
   const portNumber = portOf('--port', port);
   const cluster = options.files.length === 0 && options.live !== true;
-  const locks = await LiveLocks.start({ ...options, cluster, previous: false }, io);
+  const locks = await LiveLocks.start(sourcesOf({ ...options, cluster, previous: false }), sourceIoOf(io));
   const server = createServer((request, response) => {
     answer(locks, request).then(
       ([status, type, body]) =>

@@ -14,7 +14,7 @@ import type { Enforcement } from '../../core/reasons.ts';
 import { recordsIn } from '../../input/log-records.ts';
 import { printable } from '../../print/text.ts';
 import { logLevels } from '../../records/log-level.ts';
-import { changeMessage, recordMessages } from '../../records/record.ts';
+import { changeMessage, recordMessages, startMessage } from '../../records/record.ts';
 
 interface EntryOf<Kind, Fields> {
   readonly kind: Kind;
@@ -53,23 +53,36 @@ const textMax = 1_024;
 /** LIMIT: lockwarden's records are flat. Nested values come from other tools and are only passed through. */
 const depthMax = 4;
 
+/** Any line of lockwarden, as proof that it ran. `isStart`: the first line of a process. */
+export interface OwnLine {
+  readonly atMs: number;
+  readonly isStart: boolean;
+}
+
 /** Parses the records in a line, ignoring any wrapping around them. Returns at least one result. */
-export function parseLine(line: string): readonly ParsedRecord[] {
+export function parseLine(line: string, onOwnLine?: (line: OwnLine) => void): readonly ParsedRecord[] {
   const found = recordsIn(line, ({ msg }) => typeof msg === 'string' && !msg.includes('{"'));
   if (typeof found === 'string') return [found === 'torn' ? 'incomplete' : 'foreign'];
   return found.map(({ value, writtenAt }) => {
     const loggedMs = parseTime(value['time']) ?? parseTime(writtenAt);
-    const enforcement = enforcementByMessage.get(value['msg']);
-    if (enforcement !== undefined) return parseRejection(value, enforcement, loggedMs) ?? 'incomplete';
-    if (value['msg'] === changeMessage) return parseChange(value, loggedMs) ?? 'incomplete';
-    if (value['msg'] === incidentMessage || value['msg'] === recoveryMessage) {
-      const observed = parseObserved(parseJson(textAt(value, 'observed')) ?? value['observed']);
-      return observed === null ? 'incomplete' : { kind: 'incident', observed };
-    }
-    return loggedMs !== null && logLevels.some((level) => level === textAt(value, 'level').toLowerCase())
-      ? 'other'
-      : 'foreign';
+    const record = parseRecord(value, loggedMs);
+    if (record !== 'foreign' && loggedMs !== null)
+      onOwnLine?.({ atMs: loggedMs, isStart: value['msg'] === startMessage });
+    return record;
   });
+}
+
+function parseRecord(value: JsonObject, loggedMs: number | null): ParsedRecord {
+  const enforcement = enforcementByMessage.get(value['msg']);
+  if (enforcement !== undefined) return parseRejection(value, enforcement, loggedMs) ?? 'incomplete';
+  if (value['msg'] === changeMessage) return parseChange(value, loggedMs) ?? 'incomplete';
+  if (value['msg'] === incidentMessage || value['msg'] === recoveryMessage) {
+    const observed = parseObserved(parseJson(textAt(value, 'observed')) ?? value['observed']);
+    return observed === null ? 'incomplete' : { kind: 'incident', observed };
+  }
+  return loggedMs !== null && logLevels.some((level) => level === textAt(value, 'level').toLowerCase())
+    ? 'other'
+    : 'foreign';
 }
 
 /** Null if the time, the lock or the reason is missing. */

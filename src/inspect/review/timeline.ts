@@ -5,15 +5,10 @@
 import type { Cause } from '../../diagnosis/evidence.ts';
 import type { Observed } from '../../diagnosis/incident-record.ts';
 import type { Incident } from '../../diagnosis/incident.ts';
+import type { Period } from '../../records/coverage.ts';
 import { incidentsOfLog, observedChanges } from './lost-leaders.ts';
 import type { Entry, LockName, Rejection } from './entry.ts';
 import { groupRejections, isReplayed } from './rejections.ts';
-
-/** In Unix milliseconds. */
-export interface Period {
-  readonly fromMs: number;
-  readonly toMs: number;
-}
 
 export interface Span extends Period {
   /** `unknown`: the holder changed during the span, but the change is not in the logs. */

@@ -13,15 +13,15 @@ const second = refusalLine('03:02:00', { reviewUid: 'second' });
 describe('lockwarden review', () => {
   it('merges logs by time, shows each rejection once, and counts truncated lines', async () => {
     const files = [tempFile(second, 'another program', first.slice(0, 99)), '-'];
-    const { out, err } = await run({ files, output: 'table' }, [first, second]);
-    expect(out.split('\n').slice(0, 4)).toEqual([
+    const { out, err } = await run({ files, output: 'table' }, [first, second], { columns: 120 });
+    expect(out.split('\n').slice(3, 7)).toEqual([
       'TIME                  LOCK               HOLDER  WOULD-BE HOLDER  WHO  REASON             OUTCOME  COUNT',
       '2026-03-01T03:01:00Z  lease/team/orders  a-0     b-0              b-0  PrematureTakeover  refused  1',
       '2026-03-01T03:02:00Z  lease/team/orders  a-0     b-0              b-0  PrematureTakeover  refused  1',
       '',
     ]);
     expect(err).toBe('lockwarden: 1 of 5 lines cut short or incomplete: those records are missing\n');
-    expect((await run({ output: 'wide' }, [first])).out).toMatch(/ first\n$/);
+    expect((await run({ output: 'wide' }, [first])).out).toMatch(/ first\n\n/);
   });
 
   it('adds a summary to the first refusal of the same replica', async () => {
@@ -53,7 +53,7 @@ describe('lockwarden review', () => {
 
   it('says that its input is empty, and succeeds unless another file is wrong', async () => {
     expect(await run({ output: 'table' }, [])).toEqual({
-      out: 'No rejections in 0 lines.\n',
+      out: expect.stringMatching(/^No rejections were found, but the period was not seen/) as string,
       err: 'lockwarden: standard input is empty\n',
     });
     expect((await list({ files: [tempFile()] }, [])).rejections).toEqual([]);
@@ -62,9 +62,9 @@ describe('lockwarden review', () => {
 
   it('explains an empty result', async () => {
     const ready = JSON.stringify({ level: 'info', time: at('03:00:00'), msg: 'lockwarden is ready' });
-    expect((await run({ output: 'table' }, [ready])).out).toBe('No rejections in 1 line.\n');
+    expect((await run({ output: 'table' }, [ready])).out).toContain('Seen: no period, only single records.');
     const misspelled = await run({ output: 'table', reason: 'PrematureTakover ' }, [first, second]);
-    expect(misspelled.out).toBe('No rejection matches; there are 2 in 2 lines.\n');
+    expect(misspelled.out).toMatch(/^No rejection matches, of 2 that were found\.\n/);
     expect(misspelled.err).toContain('did you mean `PrematureTakeover`?');
     await expect(run({}, ['x'])).rejects.toThrow('it looks like plain text');
     await expect(run({}, [refusalLine('03:00:00', { name: 7 })])).rejects.toThrow('records are incomplete');
@@ -96,7 +96,7 @@ describe('lockwarden review', () => {
   });
 
   it.each([false, true])('colours on a terminal only, and escapes control codes (-f: %s)', async (follow) => {
-    const lines = [refusalLine('03:01:00', { holder: '\u001b]0;owned\u0007' })];
+    const lines = [refusalLine('03:01:00', { pod: '\u001b]0;owned\u0007' })];
     const print = async (terminal = {}) => (await run({ output: 'table', follow }, lines, terminal)).out;
     expect(await print()).toContain('\\u{1b}]0;owned\\u{7}');
     expect(await print()).not.toContain('\u001b');
@@ -167,6 +167,7 @@ describe('lockwarden review --cluster', () => {
         const request = await server.next();
         if (request.url.pathname === pods && request.url.searchParams.get('labelSelector') === selector)
           request.reply(200, { items });
+        else if (request.url.pathname.includes('/configmaps/')) request.reply(404, failure(404, 'NotFound'));
         else pending.push(request);
       }
     }

@@ -32,7 +32,7 @@ describe('lockwarden review show', () => {
     expect(text).toMatch(/^2026-03-01T03:12:03Z {2}lease\/orders in team: refused, PrematureTakeover\n/);
     expect(text).toContain('Held by    `a-0` had held it since');
     expect(text).toContain('lockwarden explain lease/orders -n team\n');
-    expect(text.split('\n').length).toBeLessThan(30);
+    expect(text.slice(0, text.indexOf('\n# ')).split('\n').length).toBeLessThan(30);
   });
 
   it('names the writer, the holder, the evidence, the rule, the repeats and a remedy', async () => {

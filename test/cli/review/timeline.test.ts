@@ -62,7 +62,7 @@ describe('lockwarden review timeline', () => {
     // Only times of the logs: x held the lock before the first line, and nobody after the last.
     expect(drawn).toMatch(/\n- +2026-03-01T03:00:00Z +- +x /);
     expect(drawn).toMatch(/\n2026-03-01T03:10:00Z +- +- +\(nobody\) /);
-    const picture = drawn.split('\n').slice(2, 9);
+    const picture = drawn.split('\n').slice(4, 10);
     expect(Math.max(...picture.map((each) => each.length))).toBeLessThanOrEqual(60);
     const ascii = await draw('text', lines, { LANG: 'C' });
     expect(ascii).toContain('##########');

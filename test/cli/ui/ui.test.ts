@@ -165,6 +165,7 @@ describe('lockwarden ui', () => {
         verdict: { answer: 'no', sentence: '<script>' } as const,
         lockedOut: [{ lock: '<script>', message: '<script>' }],
       },
+      seen: [],
       caveats: [],
     };
     const none = new URLSearchParams();

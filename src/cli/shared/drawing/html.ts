@@ -6,6 +6,7 @@
  */
 import { instant } from '../../../print/words.ts';
 import { printable } from '../../../print/text.ts';
+import { coverageLines, type Coverage } from '../../../records/coverage.ts';
 import { lockTitle, type Rejection } from '../../../inspect/review/entry.ts';
 import { outcomeOf, outcomes, shortUsername, writerOf } from '../../../inspect/review/rejections.ts';
 import type { Span, Timeline } from '../../../inspect/review/timeline.ts';
@@ -26,7 +27,7 @@ const barMin = 2;
 /** LIMIT: keeps the page small enough to open instantly. */
 const listMax = 2_000;
 
-export function drawHtml(timeline: Timeline): string {
+export function drawHtml(timeline: Timeline, coverage: Coverage): string {
   const title = lockTitle(timeline.lock);
   return `<!doctype html>
 <html lang="en">
@@ -41,6 +42,7 @@ export function drawHtml(timeline: Timeline): string {
 <main>
 <h1>${escape(title)}</h1>
 <p>${escape(summaryOf(timeline))}. ${instant(timeline.fromMs)} to ${instant(timeline.toMs)}, UTC.</p>
+${drawCoverage(coverage)}
 ${drawFigure(timeline)}
 <h2>Holders</h2>
 ${spanTable(timeline)}
@@ -50,6 +52,10 @@ ${timeline.rejections.length === 0 ? '<p>None.</p>' : rejectionTable(timeline)}
 </body>
 </html>
 `;
+}
+
+export function drawCoverage(coverage: Coverage): string {
+  return `<p class="seen">${coverageLines(coverage).map(escape).join('<br>')}</p>`;
 }
 
 /** The CSS that this page shares with `lockwarden ui`. */

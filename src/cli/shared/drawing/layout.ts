@@ -3,7 +3,8 @@ import { span as duration } from '../../../core/span.ts';
 import { counted, instant } from '../../../print/words.ts';
 import type { Rejection } from '../../../inspect/review/entry.ts';
 import { countWrites, isReplayed } from '../../../inspect/review/rejections.ts';
-import type { Period, Span, Timeline } from '../../../inspect/review/timeline.ts';
+import type { Period } from '../../../records/coverage.ts';
+import type { Span, Timeline } from '../../../inspect/review/timeline.ts';
 
 interface Lane {
   readonly label: string;

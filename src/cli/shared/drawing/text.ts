@@ -1,8 +1,9 @@
 /** Draws a timeline for a terminal. */
 import { Table } from '../../../print/table.ts';
-import { painter, takesColour, type Paint } from '../../../print/terminal.ts';
+import { painter, takesColour, widthOf, type Paint } from '../../../print/terminal.ts';
 import { printable } from '../../../print/text.ts';
 import { instant } from '../../../print/words.ts';
+import { coverageLines, type Coverage } from '../../../records/coverage.ts';
 import { incidentParagraphs } from '../incident-text.ts';
 import type { ReviewIo } from '../review-io.ts';
 import { lockTitle } from '../../../inspect/review/entry.ts';
@@ -30,16 +31,17 @@ const [labelMin, labelMax] = [10, 28];
 /** LIMIT: a screen or two; `-o json` has all. */
 const listMax = 40;
 
-export function drawText(timeline: Timeline, { stdout, env }: ReviewIo): string {
+export function drawText(timeline: Timeline, coverage: Coverage, { stdout, env }: ReviewIo): string {
   const width = Math.max(widthMin, Math.min(widthMax, stdout.columns ?? 100));
   const paint = painter(takesColour(stdout, env));
   // SOURCE: POSIX, the locale's variables by precedence; the first that is set and not empty counts.
   const isUtf8 = /utf-?8/i.test([env['LC_ALL'], env['LC_CTYPE'], env['LANG']].find(Boolean) ?? '');
   const text = [
     paint('bold', `${lockTitle(timeline.lock)}: ${summaryOf(timeline)}`),
-    `${instant(timeline.fromMs)} to ${instant(timeline.toMs)} (UTC)\n`,
+    ...coverageLines(coverage),
+    `\nDrawn: ${instant(timeline.fromMs)} to ${instant(timeline.toMs)} (UTC)`,
     ...chart(timeline, width, isUtf8, paint),
-    `\n${[tables(timeline), ...incidentParagraphs(timeline.incidents, takesColour(stdout, env))].join('\n\n')}\n`,
+    `\n${[tables(timeline, widthOf(stdout)), ...incidentParagraphs(timeline.incidents, takesColour(stdout, env))].join('\n\n')}\n`,
   ].join('\n');
   return isUtf8 ? text : text.replaceAll('…', '...').replaceAll('’', "'");
 }
@@ -80,18 +82,22 @@ function* chart(timeline: Timeline, width: number, isUtf8: boolean, paint: Paint
   yield line('', labels);
 }
 
-function tables(timeline: Timeline): string {
+function tables(timeline: Timeline, width: number): string {
   const { spans, rejections } = timeline;
-  const holders = new Table<Span>([
-    ['FROM', (span) => timesOf(span, timeline).from],
-    ['TO', (span) => timesOf(span, timeline).to],
-    ['FOR', (span) => timesOf(span, timeline).length],
-    ['HOLDER', holderOf],
-    ['WRITTEN BY', (span) => span.pod ?? shortUsername(span.requester ?? '-')],
-  ]);
+  const holders = new Table<Span>(
+    [
+      ['FROM', (span) => timesOf(span, timeline).from],
+      ['TO', (span) => timesOf(span, timeline).to],
+      ['FOR', (span) => timesOf(span, timeline).length],
+      ['HOLDER', holderOf],
+      ['WRITTEN BY', (span) => span.pod ?? shortUsername(span.requester ?? '-')],
+    ],
+    { fit: { width, shorten: ['HOLDER', 'WRITTEN BY'] } },
+  );
   const parts = [holders.print(spans.slice(-listMax)).trimEnd()];
   if (spans.length > listMax)
     parts.push(`${spans.length - listMax} earlier ones are left out: --since, -o json`);
-  if (rejections.length > 0) parts.push('', rejectionTable(rejections.slice(-listMax), 'table', false));
+  if (rejections.length > 0)
+    parts.push('', rejectionTable(rejections.slice(-listMax), { colour: false, width }));
   return parts.join('\n');
 }

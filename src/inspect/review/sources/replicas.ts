@@ -5,21 +5,20 @@ import { createKubeClient, type KubeClient } from '../../../api-server/client.ts
 import { listAt } from '../../../locks/json.ts';
 import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../../config.ts';
-import { messageOf } from '../../../errors.ts';
-import { printable } from '../../../print/text.ts';
+import { LockwardenError, messageOf } from '../../../errors.ts';
 import { replicaSelector } from '../../../stored/names.ts';
-import type { ReviewIo, ReviewSourceOptions } from '../review-io.ts';
+import type { LogSources, SourceIo } from './options.ts';
 
 /** LIMIT: a new replica gets no reviews until it is ready, which takes about this long. */
 const findEveryMs = 5_000;
 
 /** The cluster of the replicas. The kubeconfig is loaded on first use: with --server, --ca-file and --token-file, none is needed. */
 export class Cluster {
-  readonly #options: ReviewSourceOptions;
+  readonly #options: LogSources;
   #config: KubeConfig | undefined;
   #client: KubeClient | undefined;
 
-  constructor(options: ReviewSourceOptions) {
+  constructor(options: LogSources) {
     this.#options = options;
   }
 
@@ -54,9 +53,15 @@ export interface Replica {
   readonly name: string;
 }
 
+export class NoReplicas extends LockwardenError {
+  constructor(message: string) {
+    super('StorageFailed', message);
+  }
+}
+
 export interface ReplicaSource<R extends Replica> {
   /** The error if there is no replica to read. */
-  readonly noReplicas: Error;
+  readonly noReplicas: NoReplicas;
   /** After this many attempts without progress, a replica is dropped until `find` returns it again. */
   readonly attemptsMax: number;
   find(signal: AbortSignal): Promise<readonly R[]>;
@@ -70,7 +75,7 @@ export interface ReplicaSource<R extends Replica> {
 /** Reads all replicas once, or follows them if `until` is given. */
 export async function readReplicas(
   source: ReplicaSource<Replica>,
-  io: ReviewIo,
+  io: SourceIo,
   until?: AbortSignal,
 ): Promise<void> {
   if (until !== undefined) return new Follower(source, io, until).run();
@@ -83,7 +88,7 @@ export async function readReplicas(
 /** Follows each replica separately, and picks up new ones. The first permanent error ends all streams. */
 class Follower {
   readonly #source: ReplicaSource<Replica>;
-  readonly #io: ReviewIo;
+  readonly #io: SourceIo;
   readonly #failure = new AbortController();
   readonly #signal: AbortSignal;
   readonly #followed = new Map<string, Promise<void>>();
@@ -93,7 +98,7 @@ class Follower {
   #dropped = new AbortController();
   #hasConnected = false;
 
-  constructor(source: ReplicaSource<Replica>, io: ReviewIo, until: AbortSignal) {
+  constructor(source: ReplicaSource<Replica>, io: SourceIo, until: AbortSignal) {
     this.#source = source;
     this.#io = io;
     this.#signal = AbortSignal.any([until, this.#failure.signal]);
@@ -156,7 +161,7 @@ class Follower {
       return;
     }
     for (const outage of outages.filter(({ isReported }) => !isReported)) {
-      this.#io.stderr.write(`lockwarden: still trying: ${printable(messageOf(outage.error))}\n`);
+      this.#io.onCaveat(`still trying: ${messageOf(outage.error)}`);
       outage.isReported = true;
     }
   }

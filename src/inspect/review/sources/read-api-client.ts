@@ -6,10 +6,12 @@ import { checkServerIdentity, connect, type ConnectionOptions, type TLSSocket } 
 import { jsonLines } from '../../../api-server/json-lines.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../../locks/json.ts';
 import { LockwardenError, messageOf } from '../../../errors.ts';
-import { reviewRoot } from '../../../read-api/query.ts';
+import { reviewRoot } from '../../../stored/names.ts';
 import type { Replica } from './replicas.ts';
 
 export interface Endpoint extends Replica {
+  /** When its process started, if that is known. */
+  readonly startedMs?: number | null;
   /** The CAs to trust, and the name that the certificate must have. */
   readonly ca: string;
   readonly serverName: string;

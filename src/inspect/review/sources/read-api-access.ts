@@ -1,14 +1,15 @@
 /** Finds the endpoints of the read API, the CAs to trust and the token to send. */
 import { readFile } from 'node:fs/promises';
 import { isObject, listAt, objectAt, textAt } from '../../../locks/json.ts';
+import { contextNamespace } from '../../../api-server/kubeconfig.ts';
 import { forwardTo } from '../../../api-server/port-forward.ts';
 import { configurationPath } from '../../../cel/webhook-configuration.ts';
 import { namespaceOf } from '../../../config.ts';
 import { LockwardenError, usageError } from '../../../errors.ts';
 import { unreadable } from '../../../input/files.ts';
-import { reviewAudience } from '../../../read-api/token.ts';
-import { contextNamespace } from '../../lock-name.ts';
-import type { ReviewSourceOptions } from '../review-io.ts';
+import { reviewAudience } from '../../../stored/names.ts';
+import { replicaPodOf } from '../log-periods.ts';
+import type { LogSources } from './options.ts';
 import type { Endpoint } from './read-api-client.ts';
 import type { Cluster } from './replicas.ts';
 
@@ -21,7 +22,7 @@ const expirationSeconds = 3_600;
 /** The address of `--server`, or else a port-forward to each ready replica. */
 export async function findEndpoints(
   cluster: Cluster,
-  options: ReviewSourceOptions,
+  options: LogSources,
   signal: AbortSignal,
 ): Promise<readonly Endpoint[]> {
   const { caFile, server, readPort = portDefault, lockwardenNamespace: namespace } = options;
@@ -37,12 +38,13 @@ export async function findEndpoints(
     const metadata = objectAt(pod, 'metadata');
     const target = { namespace, pod: textAt(metadata, 'name'), port: readPortOf(pod, readPort) };
     const transport = async () => ({ socket: await forwardTo(cluster.config, target) });
-    return { id: textAt(metadata, 'uid'), name: target.pod, ca, serverName, transport };
+    const { startedMs } = replicaPodOf(pod, namespace);
+    return { id: textAt(metadata, 'uid'), name: target.pod, startedMs, ca, serverName, transport };
   });
 }
 
 /** Requests a bearer token or reads it from the file. It is never cached. */
-export async function fetchToken(cluster: Cluster, options: ReviewSourceOptions): Promise<string> {
+export async function fetchToken(cluster: Cluster, options: LogSources): Promise<string> {
   const { serviceAccount = '', tokenFile } = options;
   if (tokenFile !== undefined) return (await readText(tokenFile)).trim();
   const [name = '', ownNamespace] = serviceAccount.split('/').toReversed();

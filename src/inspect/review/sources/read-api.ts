@@ -1,16 +1,15 @@
 /** `--live`: rejections from the read API. All replicas are asked, because each knows only its own. */
 import { KubeError } from '../../../api-server/errors.ts';
 import type { JsonObject } from '../../../locks/json.ts';
-import { LockwardenError, messageOf, usageError } from '../../../errors.ts';
-import { printable } from '../../../print/text.ts';
+import { messageOf, usageError } from '../../../errors.ts';
 import { setNewest } from '../../../records/lru.ts';
-import { startTimeOf, type ReviewIo, type ReviewSourceOptions } from '../review-io.ts';
-import { parseRejection, type Rejection } from '../../../inspect/review/entry.ts';
-import { enforcements, groupKey } from '../../../inspect/review/rejections.ts';
+import { startTimeOf, type LogSources, type SourceIo } from './options.ts';
+import { parseRejection, type Rejection } from '../entry.ts';
+import { enforcements, groupKey } from '../rejections.ts';
 import type { Collector } from './collector.ts';
 import { fetchToken, findEndpoints } from './read-api-access.ts';
 import { listRecords, ReadApiError, watchRecords, type Endpoint, type Query } from './read-api-client.ts';
-import type { Cluster, ReplicaSource } from './replicas.ts';
+import { NoReplicas, type Cluster, type ReplicaSource } from './replicas.ts';
 
 /** LIMIT: as many groups as ten replicas keep. */
 const groupsMax = 10_000;
@@ -18,8 +17,8 @@ const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malformed', 
 
 export function readApiSource(
   cluster: Cluster,
-  options: ReviewSourceOptions,
-  io: ReviewIo,
+  options: LogSources,
+  io: SourceIo,
   collector: Collector,
 ): ReplicaSource<Endpoint> {
   if (options.serviceAccount === undefined && options.tokenFile === undefined)
@@ -33,6 +32,12 @@ export function readApiSource(
     collector.add(rejection);
   }
 
+  /** A replica remembers violations since its start. Behind `--server`, neither that time nor the other replicas are known. */
+  function covered({ name: replica, startedMs = null }: Endpoint): void {
+    const periods = startedMs === null ? [] : [{ fromMs: startedMs, toMs: Infinity }];
+    collector.covered({ replica, isRunning: true, periods });
+  }
+
   async function createQuery(signal: AbortSignal): Promise<Query> {
     const startMs = startTimeOf(options, io);
     const params = {
@@ -43,25 +48,32 @@ export function readApiSource(
   }
 
   return {
-    noReplicas: new LockwardenError(
-      'StorageFailed',
+    noReplicas: new NoReplicas(
       `there is no pod of lockwarden that is ready in the namespace \`${options.lockwardenNamespace}\`: name another with --lockwarden-namespace, or give --server`,
     ),
     // LIMIT: about 15 s with the back-off. A failed port-forward does not show whether the pod still exists.
     attemptsMax: 5,
-    find: (signal) => findEndpoints(cluster, options, signal),
+    async find(signal) {
+      const endpoints = await findEndpoints(cluster, options, signal);
+      collector.expectLogs(endpoints.map(({ name }) => ({ name, isRunning: true })));
+      return endpoints;
+    },
 
     async readAll(endpoints, signal) {
       const query = await createQuery(signal);
-      const results = await Promise.allSettled(endpoints.map((each) => listRecords(each, query, onRecord)));
+      const results = await Promise.allSettled(
+        endpoints.map((each) => listRecords(each, query, onRecord).then(() => covered(each))),
+      );
       const failures = results.filter((result) => result.status === 'rejected');
       if (failures.length === endpoints.length) throw failures[0]?.reason;
-      for (const { reason } of failures)
-        io.stderr.write(`lockwarden: left out: ${printable(messageOf(reason))}\n`);
+      for (const { reason } of failures) io.onCaveat(`left out: ${messageOf(reason)}`);
     },
 
     async stream(endpoint, signal, onProgress) {
-      await watchRecords(endpoint, await createQuery(signal), onRecord, onProgress);
+      await watchRecords(endpoint, await createQuery(signal), onRecord, () => {
+        covered(endpoint);
+        onProgress();
+      });
       return 'ended';
     },
 

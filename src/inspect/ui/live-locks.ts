@@ -2,27 +2,29 @@
 import { createKubeClient } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
-import { namespaceOf } from '../../config.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { LockwardenError } from '../../errors.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
 import type { SeenWrite } from '../../history/seen-write.ts';
 import { printable } from '../../print/text.ts';
+import type { Period } from '../../records/coverage.ts';
+import { emptySummary } from '../../stored/summary.ts';
 import { textMaxLength } from '../../records/record-schema.ts';
-import { readGuard, type GuardReading } from '../../inspect/cluster/guard.ts';
-import type { ObjectReadResult } from '../../inspect/cluster/installation.ts';
-import { lockedOut, readLockoutReports } from '../../inspect/cluster/lockouts.ts';
-import { verdictOf } from '../../inspect/cluster/verdict.ts';
+import type { GuardReading } from '../cluster/guard.ts';
+import { readProtection } from '../cluster/protection.ts';
+import type { ObjectReadResult } from '../cluster/installation.ts';
+import { lockedOut, readLockoutReports, type LockedOut } from '../cluster/lockouts.ts';
+import { verdictOf, type Verdict } from '../cluster/verdict.ts';
 import type { Observed } from '../../diagnosis/incident-record.ts';
 import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
-import { LiveClusterView } from '../../inspect/locks/live-cluster-view.ts';
-import { ClusterView } from '../../inspect/locks/cluster-view.ts';
-import type { ReviewIo, ReviewSourceOptions } from '../shared/review-io.ts';
-import { lockKey, parseChange, type Change, type Entry, type LockName } from '../../inspect/review/entry.ts';
-import { NewestEntries } from '../../inspect/review/newest.ts';
-import type { CurrentHolder } from '../../inspect/review/timeline.ts';
-import { readEntries } from '../shared/sources/read-entries.ts';
-import type { ShownProtection } from './banner.ts';
+import { LiveClusterView } from '../locks/live-cluster-view.ts';
+import { ClusterView } from '../locks/cluster-view.ts';
+import { Collector } from '../review/sources/collector.ts';
+import type { LogSources, SourceIo } from '../review/sources/options.ts';
+import { lockKey, parseChange, type Change, type Entry, type LockName } from '../review/entry.ts';
+import { NewestEntries } from '../review/newest.ts';
+import type { CurrentHolder } from '../review/timeline.ts';
+import { followEntries } from '../review/sources/read-entries.ts';
 
 /** A lock that exists, or that appears in the logs. */
 export interface ShownLock extends LockName {
@@ -36,6 +38,11 @@ export interface ShownLock extends LockName {
   readonly observed?: readonly Observed[] | undefined;
 }
 
+export interface ShownProtection {
+  readonly verdict: Pick<Verdict, 'answer' | 'sentence'> & Partial<Pick<Verdict, 'locks' | 'isCertain'>>;
+  readonly lockedOut: readonly LockedOut[];
+}
+
 export interface Snapshot {
   /** The context of the kubeconfig, by which people know the cluster. */
   readonly context: string;
@@ -43,6 +50,8 @@ export interface Snapshot {
   readonly nowMs: number;
   readonly locks: readonly ShownLock[];
   readonly protection: ShownProtection;
+  /** The times for which refusals are known. */
+  readonly seen: readonly Period[];
   /** Sentences about facts that cannot be read. */
   readonly caveats: readonly string[];
 }
@@ -64,19 +73,19 @@ export class LiveLocks {
   readonly #context: string;
   readonly #view: ClusterView;
   readonly #live: LiveClusterView;
-  readonly #io: ReviewIo;
+  readonly #io: SourceIo;
   readonly #stopping = new AbortController();
   readonly #logs = new NewestEntries();
   readonly #observed: Observed[] = [];
   #watchedChanges: readonly Change[] = [];
-  readonly #logErrors = new Map<ReviewSourceOptions, string>();
+  readonly #logErrors = new Map<LogSources, string>();
+  readonly #collectors = new Map<LogSources, Collector>();
   #guard: { readonly read: Promise<[GuardReading, ObjectReadResult]>; readonly atMs: number } | null = null;
   #snapshot: (Snapshot & { readonly untilMs: number }) | null = null;
 
   /** @throws KubeError if no kind of lock can be listed */
-  static async start(options: ReviewSourceOptions, io: ReviewIo): Promise<LiveLocks> {
-    const ownNamespace = namespaceOf(options.lockwardenNamespace);
-    const namespace = options.namespace === undefined ? null : namespaceOf(options.namespace);
+  static async start(options: LogSources, io: SourceIo): Promise<LiveLocks> {
+    const { namespace = null, lockwardenNamespace: ownNamespace } = options;
     const config = loadKubeconfig({ file: options.kubeconfig, context: options.context });
     const client = createKubeClient(config);
     const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
@@ -90,7 +99,7 @@ export class LiveLocks {
     return new LiveLocks(config.currentContext, view, options, io);
   }
 
-  private constructor(context: string, view: ClusterView, options: ReviewSourceOptions, io: ReviewIo) {
+  private constructor(context: string, view: ClusterView, options: LogSources, io: SourceIo) {
     this.#context = context;
     this.#view = view;
     this.#io = io;
@@ -113,9 +122,12 @@ export class LiveLocks {
     const atMs = clock.monotonicMs();
     const rows = this.#view.rows();
     const caveats = [...this.#live.caveats, ...this.#logErrors.values()];
+    const nowMs = this.#nowMs();
+    const question = { fromMs: nowMs - pastMs, nowMs, namespace: null };
     const snapshot = {
       context: this.#context,
-      nowMs: this.#nowMs(),
+      nowMs,
+      seen: [...this.#collectors.values()].flatMap((each) => each.coverage(emptySummary(), question).seen),
       locks: this.#locks(rows),
       protection: protectionOf(rows),
       caveats,
@@ -136,7 +148,7 @@ export class LiveLocks {
     const view = this.#view;
     const atMs = this.#io.clock.monotonicMs();
     if (this.#guard === null || atMs - this.#guard.atMs >= guardMs) {
-      const reading = readGuard(view.scope.client, view.ownNamespace, view.store);
+      const reading = readProtection(view);
       this.#guard = { read: Promise.all([reading, readLockoutReports(view)]), atMs };
     }
     try {
@@ -204,7 +216,7 @@ export class LiveLocks {
     if (change !== null) this.#watchedChanges = [...this.#watchedChanges.slice(1 - changesMax), change];
   }
 
-  async #followLogs(options: ReviewSourceOptions): Promise<void> {
+  async #followLogs(options: LogSources): Promise<void> {
     const { signal } = this.#stopping;
     const { namespace } = this.#view.scope;
     const onEntry = (entry: Entry): void => {
@@ -213,13 +225,15 @@ export class LiveLocks {
     while (!signal.aborted) {
       try {
         this.#logErrors.delete(options);
-        const since = `${pastMs / 60_000}m`;
-        await readEntries({ ...options, since }, this.#io, onEntry, signal, ({ observed }) => {
+        const collector = new Collector(onEntry, ({ observed }) => {
           if (this.#observed.push(observed) > changesMax) this.#observed.shift();
         });
+        this.#collectors.set(options, collector);
+        await followEntries({ ...options, sinceMs: pastMs }, this.#io, collector, signal);
         return;
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
+        this.#collectors.delete(options);
         this.#logErrors.set(options, `refusals are not known: ${error.message}`);
       }
       await this.#io.sleep(logRetryMs, signal);

@@ -4,11 +4,9 @@ import { open, stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../../errors.ts';
 import { nameOf, readLog } from '../../../input/files.ts';
 import { emptyInput } from '../../../input/looks-like.ts';
-import { printable } from '../../../print/text.ts';
-import type { ReviewIo, ReviewSourceOptions } from '../review-io.ts';
-import type { Entry, LoggedIncident } from '../../../inspect/review/entry.ts';
-import { Collector } from './collector.ts';
-import { podLogSource } from './pod-logs.ts';
+import type { LogSources, SourceIo } from './options.ts';
+import type { Collector } from './collector.ts';
+import { PodLogs } from './pod-logs.ts';
 import { readApiSource } from './read-api.ts';
 import { Cluster, readReplicas } from './replicas.ts';
 
@@ -16,47 +14,57 @@ import { Cluster, readReplicas } from './replicas.ts';
 const tailEveryMs = 250;
 const chunkBytes = 64 * 1024;
 
+/** @throws LockwardenError for sources that exclude each other */
+export function checkSources({ live = false, cluster, files }: LogSources): void {
+  if (live && (cluster || files.length > 0))
+    throw usageError('--live reads no logs: give neither files nor --cluster');
+  if (cluster && files.length > 0) throw usageError('give files or --cluster, not both');
+}
+
 /**
- * Passes each entry to `onEntry`. If `until` is given, follows the sources until it aborts.
+ * Passes each entry to the collector. If `until` is given, follows the sources until it aborts.
  *
  * @throws LockwardenError if there is no lockwarden log to read; KubeError if a request to the cluster fails
  */
 export async function readEntries(
-  options: ReviewSourceOptions,
-  io: ReviewIo,
-  onEntry: (entry: Entry) => void,
+  cluster: Cluster,
+  sources: LogSources,
+  io: SourceIo,
+  collector: Collector,
   until?: AbortSignal,
-  onIncident?: (incident: LoggedIncident) => void,
-): Promise<Collector> {
-  const { live = false, files } = options;
-  if (live && (options.cluster || files.length > 0))
-    throw usageError('--live reads no logs: give neither files nor --cluster');
-  if (options.cluster && files.length > 0) throw usageError('give files or --cluster, not both');
-
-  const collector = new Collector(onEntry, onIncident);
-  if (live || options.cluster) {
-    const cluster = new Cluster(options);
-    const source = (live ? readApiSource : podLogSource)(cluster, options, io, collector);
-    await readReplicas(source, io, until).finally(() => cluster.close());
-  } else if (until === undefined) {
-    await readFiles(filesOf(options, io), io, collector);
-  } else {
-    const logs = filesOf(options, io).map((file) =>
+): Promise<void> {
+  if (sources.live === true) await readReplicas(readApiSource(cluster, sources, io, collector), io, until);
+  else if (sources.cluster) await readReplicas(new PodLogs(cluster, sources, io, collector), io, until);
+  else if (until === undefined) await readFiles(filesOf(sources, io), io, collector);
+  else {
+    const logs = filesOf(sources, io).map((file) =>
       readLog(file, file === '-' ? io.stdin(until) : tail(file, io, until)),
     );
     await Promise.all(logs.map((log) => collector.addLog(log)));
   }
-  return collector;
+  if (collector.caveat !== null) io.onCaveat(collector.caveat);
 }
 
-function filesOf({ files }: ReviewSourceOptions, { stdinIsTerminal }: ReviewIo): readonly string[] {
+/** `readEntries` until `until` aborts. */
+export async function followEntries(
+  sources: LogSources,
+  io: SourceIo,
+  collector: Collector,
+  until: AbortSignal,
+): Promise<void> {
+  checkSources(sources);
+  const cluster = new Cluster(sources);
+  await readEntries(cluster, sources, io, collector, until).finally(() => cluster.close());
+}
+
+function filesOf({ files }: LogSources, { stdinIsTerminal }: SourceIo): readonly string[] {
   if (files.filter((file) => file === '-').length > 1) throw usageError('give `-` once only');
   if (files.length > 0) return files;
   if (!stdinIsTerminal) return ['-'];
   throw usageError('there is no log to read: give files, `-` for standard input, or --cluster');
 }
 
-async function readFiles(files: readonly string[], io: ReviewIo, collector: Collector): Promise<void> {
+async function readFiles(files: readonly string[], io: SourceIo, collector: Collector): Promise<void> {
   const skipped: string[] = [];
   let empty = 0;
   for (const file of files) {
@@ -65,17 +73,17 @@ async function readFiles(files: readonly string[], io: ReviewIo, collector: Coll
     // A quiet day, a `grep` without a match and a clean replay all give empty input.
     if (why === emptyInput) {
       empty += 1;
-      io.stderr.write(`lockwarden: ${printable(nameOf(file))} is empty\n`);
+      io.onCaveat(`${nameOf(file)} is empty`);
     } else if (why !== null)
       skipped.push(`\`${nameOf(file)}\` holds nothing that lockwarden has logged: ${why}`);
   }
   if (skipped.length > 0 && skipped.length + empty === files.length)
     throw new LockwardenError('StorageFailed', skipped.join('; '));
-  for (const message of skipped) io.stderr.write(`lockwarden: left out: ${message}\n`);
+  for (const message of skipped) io.onCaveat(`left out: ${message}`);
 }
 
 /** Follows a file like `tail -F`. Starts from the beginning again if the file is replaced or truncated. */
-async function* tail(path: string, io: ReviewIo, signal: AbortSignal): AsyncGenerator<Buffer> {
+async function* tail(path: string, io: SourceIo, signal: AbortSignal): AsyncGenerator<Buffer> {
   let file = await open(path);
   let position = 0;
   try {

@@ -1,0 +1,112 @@
+/** The smallest policy that lets the refused writers of one lock pass. `preflight` and `review` both print it. Pure. */
+import { createHash } from 'node:crypto';
+import type { LockRef } from '../core/lock.ts';
+import { reasons, type Reason } from '../core/reasons.ts';
+import { apiVersion, type ClusterLockPolicySpec } from '../policy/api.ts';
+import type { PolicyRef } from '../policy/policy-ref.ts';
+import { yaml } from '../print/data.ts';
+import { listed } from '../print/words.ts';
+
+export interface RefusedWriter {
+  readonly user: string;
+  readonly reasons: readonly Reason[];
+}
+
+export type ExceptionSettings = Pick<ClusterLockPolicySpec, 'exempt' | 'rules'>;
+
+export interface Exception {
+  readonly ref: PolicyRef;
+  readonly spec: ClusterLockPolicySpec;
+  /** Sentences for the person who applies it. */
+  readonly comments: readonly string[];
+}
+
+/** These rules are about the writer's own record. A write that breaks only them takes nothing from a holder. */
+const harmless: readonly Reason[] = [
+  'StaleRenewTime',
+  'RenewTimeSkewed',
+  'RenewTimeBackward',
+  'TransitionsOdd',
+  'AcquireTimeChanged',
+  'LeaseDurationOutOfBounds',
+];
+
+export function isReason(text: string): text is Reason {
+  return Object.hasOwn(reasons, text);
+}
+
+function isServiceAccount(user: string): boolean {
+  return user.startsWith('system:serviceaccount:');
+}
+
+/**
+ * An exemption lets one user pass, and nobody else. But all candidates usually share one ServiceAccount, so exempting it ends the lock's
+ * protection among them. If relaxing a harmless rule is enough, that is the smaller step.
+ *
+ * @param kept the settings that the result must repeat, because it replaces them
+ */
+export function exceptionSettings(
+  writers: readonly RefusedWriter[],
+  kept: ExceptionSettings = {},
+): ExceptionSettings {
+  const isHarmless = (writer: RefusedWriter): boolean =>
+    isServiceAccount(writer.user) && writer.reasons.every((reason) => harmless.includes(reason));
+  const users = writers.filter((writer) => !isHarmless(writer)).map(({ user }) => user);
+  const relaxed = distinct(writers.filter(isHarmless).flatMap((writer) => writer.reasons));
+  const rules = [
+    ...(kept.rules ?? []).filter(({ reason }) => !relaxed.includes(reason)),
+    ...relaxed.map((reason) => ({ reason, enforcement: 'Warn' as const })),
+  ];
+  const exempt = { ...kept.exempt, users: distinct([...(kept.exempt?.users ?? []), ...users]) };
+  return {
+    ...(rules.length > 0 && { rules }),
+    ...((users.length > 0 || kept.exempt !== undefined) && { exempt }),
+  };
+}
+
+/** Says what the settings give up. */
+export function describeException({ exempt, rules = [] }: ExceptionSettings): readonly string[] {
+  const users = exempt?.users ?? [];
+  const sentences = [];
+  if (rules.length > 0)
+    sentences.push(`Writes that break ${listed(rules.map(({ reason }) => reason))} only get a warning.`);
+  if (users.length > 0) sentences.push('The exempt users only get a warning. Others are still refused.');
+  if (users.some(isServiceAccount))
+    sentences.push('Every pod of an exempt ServiceAccount can take the lock early.');
+  return sentences;
+}
+
+/** LIMIT: a name has 253 characters, and ten are left for a hash. */
+const nameMax = 243;
+
+/** A lock has one exception of each kind, so that applying a later one replaces it. Two would conflict. */
+export function exceptionRef(kind: PolicyRef['kind'], lock: LockRef): PolicyRef {
+  const isLocal = kind === 'LockPolicy';
+  // Namespaces have no dots, so no two locks share a name.
+  const name = `allow-${lock.kind.toLowerCase()}-${isLocal ? '' : `${lock.namespace}.`}${lock.name}`;
+  const hash = createHash('sha256').update(name).digest('hex').slice(0, 9);
+  return {
+    kind,
+    namespace: isLocal ? lock.namespace : '',
+    name: name.length <= nameMax ? name : `${name.slice(0, nameMax)}${hash}`,
+  };
+}
+
+export function exceptionOf(kind: PolicyRef['kind'], lock: LockRef, settings: ExceptionSettings): Exception {
+  const namespaces = kind === 'LockPolicy' ? {} : { namespaces: [lock.namespace] };
+  return {
+    ref: exceptionRef(kind, lock),
+    spec: { match: { kinds: [lock.kind], ...namespaces, names: [lock.name] }, ...settings },
+    comments: describeException(settings),
+  };
+}
+
+/** One YAML document, ready for `kubectl apply`. */
+export function policyDocument({ ref: { kind, namespace, name }, spec, comments }: Exception): string {
+  const metadata = kind === 'LockPolicy' ? { name, namespace } : { name };
+  return `${comments.map((each) => `# ${each}\n`).join('')}${yaml({ apiVersion, kind, metadata, spec })}`;
+}
+
+function distinct<Item extends string>(items: readonly Item[]): Item[] {
+  return [...new Set(items)].sort();
+}

@@ -1,0 +1,62 @@
+/** Finds one rejection by its uid, with its story and the policy that would let it pass. */
+import { LockwardenError, usageError } from '../../errors.ts';
+import { policyDocument } from '../../history/exception.ts';
+import { ByPolicies, byRecords } from './enforcing.ts';
+import { lockKey, type Entry, type Rejection } from './entry.ts';
+import { readAllPolicies } from './may-enforce.ts';
+import { NewestEntries } from './newest.ts';
+import { readPeriod } from './read-period.ts';
+import { groupRejections } from './rejections.ts';
+import { startTimeOf, type LogSources, type SourceIo } from './sources/options.ts';
+import { storyOf, type Story } from './story.ts';
+
+export interface ExplainedRejection extends Story {
+  /** `passes`: enforcing the present policies would not refuse the write. `none`: only a change of another policy can help. */
+  readonly wayOut: 'policy' | 'passes' | 'none';
+  /** The smallest policy that lets this writer pass on this lock, as YAML; empty unless `wayOut` is `policy`. */
+  readonly policy: string;
+}
+
+/** @throws LockwardenError unless exactly one review's uid starts with `uid` */
+export async function explainRejection(
+  uid: string,
+  sources: LogSources,
+  io: SourceIo,
+): Promise<ExplainedRejection> {
+  const { namespace } = sources;
+  const startMs = startTimeOf(sources, io) ?? -Infinity;
+  const isAsked = ({ lastMs, record }: Entry): boolean =>
+    lastMs >= startMs && (namespace === undefined || record.namespace === namespace);
+  const hasUid = ({ kind, record }: Entry): boolean =>
+    kind === 'rejection' && record.reviewUid.startsWith(uid);
+  // INVARIANT: matching entries are stored separately, so that other, newer lines cannot evict them.
+  const [matches, all] = [new NewestEntries(), new NewestEntries()];
+  const onEntry = (entry: Entry): void => {
+    if (!isAsked(entry)) return;
+    if (hasUid(entry)) matches.add(entry);
+    all.add(entry);
+  };
+  const summarised = (await readPeriod(sources, io, { onEntry })).summarised.filter(isAsked);
+
+  const rejection = singleMatch(uid, groupRejections([...matches.entries(), ...summarised.filter(hasUid)]));
+  const { record } = rejection;
+  const ofLock = [...all.entries(), ...summarised].filter((each) => lockKey(each.record) === lockKey(record));
+  const store = sources.cluster
+    ? await readAllPolicies({ ...sources, namespace: record.namespace }, io)
+    : null;
+  const enforcing = store === null ? byRecords : new ByPolicies(store, sources.lockwardenNamespace);
+  const story = storyOf(rejection, ofLock);
+  if (enforcing.refusalsOf(record).length === 0) return { ...story, wayOut: 'passes', policy: '' };
+  const exception = enforcing.exceptionFor([record]);
+  if (exception === null) return { ...story, wayOut: 'none', policy: '' };
+  return { ...story, wayOut: 'policy', policy: policyDocument(exception) };
+}
+
+function singleMatch(uid: string, matches: readonly Rejection[]): Rejection {
+  const uids = [...new Set(matches.map(({ record }) => record.reviewUid))].slice(0, 5);
+  if (uids.length > 1)
+    throw usageError(`several uids start with \`${uid}\`: give more of one (${uids.join(', ')})`);
+  if (matches[0] !== undefined) return matches[0];
+  const advice = 'list the uids with `lockwarden review -o wide`, or try --previous or older logs';
+  throw new LockwardenError('StorageFailed', `the logs have no rejection \`${uid}\`: ${advice}`);
+}

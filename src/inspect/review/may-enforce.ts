@@ -1,0 +1,130 @@
+/** Answers "may I enforce now?" for a cluster or a namespace, from what lockwarden has recorded and the policies of today. */
+import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
+import { policyDocument, type Exception } from '../../history/exception.ts';
+import { enforcementLabel } from '../../policy/built-in.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { isComplete, type Coverage } from '../../records/coverage.ts';
+import { readPolicies } from '../cluster/policies.ts';
+import { ByPolicies, byRecords, holdsBack, type Enforcing } from './enforcing.ts';
+import { lockKey, type Entry, type Rejection } from './entry.ts';
+import { NewestEntries } from './newest.ts';
+import { readPeriod } from './read-period.ts';
+import { countWrites } from './rejections.ts';
+import { startTimeOf, type LogSources, type SourceIo } from './sources/options.ts';
+import { Cluster } from './sources/replicas.ts';
+
+export interface EnforcementAnswer {
+  /** `yes` only if the whole period was seen, locks changed hands in it, and none of its writes would be refused. */
+  readonly answer: 'yes' | 'no' | 'not known';
+  /** Null: the whole cluster. */
+  readonly namespace: string | null;
+  readonly coverage: Coverage;
+  readonly changesJudged: number;
+  readonly refused: readonly WouldBeRefused[];
+  /** The policies that let them pass, as YAML. */
+  readonly policies: string;
+  /** What keeps the cluster or the namespace from enforcing; null if the policies could not be read. */
+  readonly heldBackBy: HeldBack | null;
+}
+
+export interface WouldBeRefused {
+  readonly lock: string;
+  readonly requester: string;
+  readonly reasons: readonly string[];
+  readonly count: number;
+  readonly firstSeen: string;
+  readonly lastSeen: string;
+  /** For `lockwarden review show`. */
+  readonly reviewUid: string;
+  /** Whether one of `policies` lets it pass. */
+  readonly hasPolicy: boolean;
+}
+
+export interface HeldBack {
+  /** The source of a default enforcement other than Deny. */
+  readonly byDefault: 'label' | 'flag' | null;
+  readonly policies: readonly string[];
+}
+
+/** The policy that enforces one namespace, whatever the cluster's default is. */
+export function namespacePolicy(namespace: string): Exception {
+  const ref = { kind: 'LockPolicy', namespace, name: 'enforce' } as const;
+  return { ref, spec: { enforcement: 'Deny' }, comments: [`Enforces the rules in ${namespace}.`] };
+}
+
+/** The policies of the cluster; null if the user may not read all that matter. @throws KubeError */
+export async function readAllPolicies(sources: LogSources, io: SourceIo): Promise<PolicyStore | null> {
+  const cluster = new Cluster(sources);
+  const read = readPolicies(cluster.client, sources.namespace ?? null, sources.lockwardenNamespace);
+  const { store, caveats } = await read.finally(() => cluster.close());
+  if (caveats[0] === undefined) return store;
+  io.onCaveat(caveats[0]);
+  return null;
+}
+
+/** @throws LockwardenError if there is nothing to read; KubeError if a request to the cluster fails */
+export async function mayEnforce(sources: LogSources, io: SourceIo): Promise<EnforcementAnswer> {
+  const { namespace = null, lockwardenNamespace } = sources;
+  const store = await readAllPolicies(sources, io);
+  const added = namespace === null ? [] : [namespacePolicy(namespace)];
+  const enforcing = store === null ? byRecords : new ByPolicies(store, lockwardenNamespace, added);
+  const startMs = startTimeOf(sources, io) ?? 0;
+  const isRefused = (entry: Entry): entry is Rejection =>
+    entry.kind === 'rejection' &&
+    entry.lastMs >= startMs &&
+    !entry.record.dryRun &&
+    (namespace === null || entry.record.namespace === namespace) &&
+    enforcing.refusalsOf(entry.record).length > 0;
+
+  const logged = new NewestEntries();
+  const onEntry = (entry: Entry): void => {
+    if (isRefused(entry)) logged.add(entry);
+  };
+  const { coverage, summarised, changes } = await readPeriod({ ...sources, previous: true }, io, { onEntry });
+  const rejections = [...logged.entries(), ...summarised].filter(isRefused).sort((a, b) => a.atMs - b.atMs);
+  const byLock = [...Map.groupBy(rejections, ({ record }) => lockKey(record)).values()];
+  const locks = byLock.map((each) => refusalsOfLock(each, enforcing));
+  const isKnown = isComplete(coverage) && changes > 0 && store !== null;
+  return {
+    answer: rejections.length > 0 ? 'no' : isKnown ? 'yes' : 'not known',
+    namespace,
+    coverage,
+    changesJudged: changes,
+    refused: locks.flatMap(({ refused }) => refused),
+    policies: locks.flatMap(({ exception }) => (exception ? policyDocument(exception) : [])).join('---\n'),
+    heldBackBy: store && heldBackIn(store, sources),
+  };
+}
+
+/** `rejections` are of one lock, oldest first. */
+function refusalsOfLock(
+  rejections: readonly Rejection[],
+  enforcing: Enforcing,
+): { readonly refused: readonly WouldBeRefused[]; readonly exception: Exception | null } {
+  const exception = enforcing.exceptionFor(rejections.map(({ record }) => record));
+  const refused = [...Map.groupBy(rejections, ({ record }) => record.requester).values()].map((group) => {
+    const { record: first } = group.reduce((a) => a);
+    return {
+      lock: lockOfRecord(first),
+      requester: first.requester,
+      reasons: [...new Set(group.flatMap(({ record }) => enforcing.refusalsOf(record)))].sort(),
+      count: countWrites(group),
+      firstSeen: first.firstSeen,
+      lastSeen: group.reduce((a, b) => (b.lastMs > a.lastMs ? b : a)).record.lastSeen,
+      reviewUid: first.reviewUid,
+      hasPolicy: exception !== null,
+    };
+  });
+  return { refused, exception };
+}
+
+function heldBackIn(store: PolicyStore, { namespace, lockwardenNamespace }: LogSources): HeldBack {
+  const all = [...store.policies].flatMap(({ inForce }) => inForce ?? []);
+  const policies = (namespace === undefined ? all : store.policiesFor(namespace)).filter(holdsBack);
+  const source = store.labelsOf(lockwardenNamespace)[enforcementLabel] === undefined ? 'flag' : 'label';
+  return {
+    byDefault: store.enforcement === 'Deny' ? null : source,
+    policies: policies.map(({ ref }) => describePolicy(ref)).sort(),
+  };
+}

@@ -1,0 +1,78 @@
+/** Reads what happened in a period: from logs, and in a cluster also from the summary where the logs end. */
+import { KubeError } from '../../api-server/errors.ts';
+import { namespaceOf } from '../../config.ts';
+import type { Coverage } from '../../records/coverage.ts';
+import type { Entry, LoggedIncident, Rejection } from './entry.ts';
+import { Collector } from './sources/collector.ts';
+import { startTimeOf, type LogSources, type SourceIo } from './sources/options.ts';
+import { checkSources, readEntries } from './sources/read-entries.ts';
+import { Cluster, NoReplicas } from './sources/replicas.ts';
+import { noSummary, readSummary, SummaryBeyondLogs } from './summary.ts';
+
+export interface Listeners {
+  /** Gets every entry of the logs, also those before the period and from other namespaces. */
+  readonly onEntry: (entry: Entry) => void;
+  readonly onIncident?: (incident: LoggedIncident) => void;
+  /** For a report that needs what only logs have. */
+  readonly logsOnly?: boolean;
+}
+
+export interface PeriodReading {
+  readonly coverage: Coverage;
+  /** The violations of the period that only the summary has, in all namespaces. */
+  readonly summarised: readonly Rejection[];
+  /** The lines of the logs, and the rejections among them. */
+  readonly lines: number;
+  readonly rejections: number;
+  /** At least this many changes of holder were judged in the period and the namespace. */
+  readonly changes: number;
+}
+
+/** @throws LockwardenError if there is neither a log nor a summary to read; KubeError if a request to the cluster fails */
+export async function readPeriod(
+  sources: LogSources,
+  io: SourceIo,
+  listeners: Listeners,
+): Promise<PeriodReading> {
+  checkSources(sources);
+  const cluster = new Cluster(sources);
+  return readFrom(cluster, sources, io, listeners).finally(() => cluster.close());
+}
+
+async function readFrom(
+  cluster: Cluster,
+  sources: LogSources,
+  io: SourceIo,
+  { onEntry, onIncident, logsOnly = false }: Listeners,
+): Promise<PeriodReading> {
+  const [fromMs, namespace] = [startTimeOf(sources, io), sources.namespace ?? null];
+  const { summary, isFound, caveats } =
+    sources.cluster && !logsOnly
+      ? await readSummary(cluster.client, namespaceOf(sources.lockwardenNamespace))
+      : noSummary;
+  const beyond = new SummaryBeyondLogs(summary, fromMs);
+  const changes = { logged: 0, unsaved: 0 };
+  const collector = new Collector((entry) => {
+    onEntry(entry);
+    if (entry.kind === 'rejection') return beyond.addLogged(entry);
+    if (entry.atMs < (fromMs ?? 0) || (namespace !== null && entry.record.namespace !== namespace)) return;
+    changes.logged += 1;
+    if (!beyond.hasChange(entry)) changes.unsaved += 1;
+  }, onIncident);
+
+  try {
+    await readEntries(cluster, sources, io, collector);
+  } catch (error) {
+    if (!isFound || !(error instanceof NoReplicas || error instanceof KubeError)) throw error;
+    const why = error instanceof NoReplicas ? 'lockwarden has no pod' : error.message;
+    io.onCaveat(`only the summary was read, and no log: ${why}`);
+  }
+  for (const caveat of caveats) io.onCaveat(caveat);
+  return {
+    coverage: collector.coverage(summary, { fromMs, nowMs: io.clock.wallMs(), namespace }),
+    summarised: beyond.rejections(collector.replicaLogs),
+    lines: collector.lines,
+    rejections: collector.rejections,
+    changes: Math.max(changes.logged, changes.unsaved + beyond.changesIn(namespace)),
+  };
+}
