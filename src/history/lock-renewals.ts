@@ -26,7 +26,7 @@ interface Series {
 }
 
 /** LIMIT: a single client with random jitter did not fake a pattern over this many gaps in a million renewals. */
-const windowSize = 16;
+export const windowSize = 16;
 /** LIMIT: the window, and enough gaps before it to show the rhythm of a single process. */
 const gapsMax = windowSize + 8;
 /** LIMIT: with more processes, the window has too few periods. */

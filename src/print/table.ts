@@ -14,8 +14,15 @@ export interface TableOptions {
   readonly colour?: boolean;
   /** Longer text is cut. */
   readonly textMax?: number;
-  /** Fits lines into `width` by shortening the columns with these titles. Leave out those with names that a user must copy. */
-  readonly fit?: { readonly width: number; readonly shorten: readonly string[] } | undefined;
+  readonly fit?: Fit | undefined;
+}
+
+/** How to fit lines into `width`, by the titles of columns. Columns with names that a user must copy belong in neither list. */
+interface Fit {
+  readonly width: number;
+  readonly shorten: readonly string[];
+  /** Left out in this order, if shortening is not enough for the first rows. */
+  readonly omit?: readonly string[];
 }
 
 interface Cell {
@@ -31,7 +38,7 @@ const gap = '  ';
 
 /** Prints rows in aligned columns. Cells are escaped here, so they may contain untrusted text. */
 export class Table<Row> {
-  readonly #columns: readonly Column<Row>[];
+  #columns: readonly Column<Row>[];
   readonly #textMax: number;
   readonly #paint: Paint;
   readonly #fit: TableOptions['fit'];
@@ -51,18 +58,19 @@ export class Table<Row> {
   /** Prints rows, each with a final newline. The first rows come with the titles; later ones stay in the same columns. */
   print(rows: readonly Row[]): string {
     if (rows.length === 0) return '';
+    const isFirst = this.#widths.length === 0;
     const lines = rows.map((row) =>
       this.#columns.map(([title, text, style]) => ({
         text: printable(text(row), this.#mayShorten(title) ? Infinity : this.#textMax),
         style: style?.(row) ?? null,
       })),
     );
-    if (this.#widths.length === 0) lines.unshift(this.#columns.map(([text]) => ({ text, style: 'bold' })));
+    if (isFirst) lines.unshift(this.#columns.map(([text]) => ({ text, style: 'bold' })));
     for (const cells of lines) {
       for (const [column, { text }] of cells.entries())
         this.#widths[column] = Math.max(this.#widths[column] ?? 0, Math.min(widthMax, text.length));
     }
-    this.#narrow();
+    if (!this.#narrow() && isFirst && this.#omitColumn()) return this.print(rows);
     return lines.map((cells) => this.#line(cells)).join('');
   }
 
@@ -70,8 +78,8 @@ export class Table<Row> {
     return this.#fit?.shorten.includes(title) === true;
   }
 
-  /** Takes from the widest of the columns that may be shortened, until the lines fit or none can give more. */
-  #narrow(): void {
+  /** Takes from the widest of the columns that may be shortened, until the lines fit or none can give more. Returns whether they fit. */
+  #narrow(): boolean {
     const widths = this.#widths;
     const total = widths.reduce((sum, width) => sum + gap.length + width);
     for (let excess = total - (this.#fit?.width ?? Infinity); excess > 0; excess -= 1) {
@@ -79,10 +87,20 @@ export class Table<Row> {
         this.#mayShorten(title) ? (widths[column] ?? 0) - Math.max(shortenedMin, title.length) : 0,
       );
       const most = Math.max(...spare);
-      if (most <= 0) return;
+      if (most <= 0) return false;
       const column = spare.indexOf(most);
       widths[column] = (widths[column] ?? 0) - 1;
     }
+    return true;
+  }
+
+  /** Returns whether there was one to leave out. */
+  #omitColumn(): boolean {
+    const omitted = this.#fit?.omit?.find((each) => this.#columns.some(([title]) => title === each));
+    if (omitted === undefined) return false;
+    this.#columns = this.#columns.filter(([title]) => title !== omitted);
+    this.#widths.length = 0;
+    return true;
   }
 
   #line(cells: readonly Cell[]): string {

@@ -7,6 +7,7 @@ import { problemsOf, rowsAt, type LockRow, type RowSources } from '../../src/his
 import { LockStore } from '../../src/history/lock-store.ts';
 import { PodIndex } from '../../src/history/pods.ts';
 import { watchedWrite } from '../../src/history/seen-write.ts';
+import type { ListedLock } from '../../src/inspect/locks/lock-listing.ts';
 import { leaderAnnotation } from '../../src/locks/annotation.ts';
 import { testIo } from '../cli/support/io.ts';
 import { hourMs, lease, orders, t0, type Written } from './support/leases.ts';
@@ -37,6 +38,10 @@ function rowOf(written: Written, sources: Partial<RowSources> = {}, lock = order
   const locks = lockStore();
   locks.found(lock, lease(lock, written), start);
   return rowsOf(locks, sources)[0]!;
+}
+
+function listed(row: LockRow): ListedLock {
+  return { ...row, protection: 'Enforcing', gaps: [] };
 }
 
 function findingsOf(row: LockRow | undefined): readonly string[] {
@@ -176,8 +181,14 @@ describe('the holder’s pod', () => {
     expect(podOf(takenBy('b', '1'))).toBeNull();
     const io = testIo();
     const options = { output: 'table', sortBy: 'name', allNamespaces: false, watch: false } as const;
-    new LocksPrinter(options, io).printAll([takenBy('a', '2')], [], null);
-    expect(io.text.split('\n').slice(3, -1)).toEqual([
+    new LocksPrinter(options, io).printAll({
+      rows: [listed(takenBy('a', '2'))],
+      installation: 'Running',
+      namespace: null,
+      caveats: [],
+      needWatch: [],
+    });
+    expect(io.text.split('\n').slice(5, 7)).toEqual([
       'lease/orders pod-gone: the pod jobs/p took it, and does not run any more',
       'lease/orders: if its holder is dead, lockwarden release lease/orders -n team --reason TEXT',
     ]);
@@ -242,7 +253,7 @@ describe('rows', () => {
   function printed(sortBy: PrintOptions['sortBy'], ...states: (readonly LockRow[])[]): string[] {
     const io = testIo();
     const printer = new LocksPrinter({ output: 'name', sortBy, allNamespaces: false, watch: true }, io);
-    for (const rows of states) printer.printChanges(rows);
+    for (const rows of states) printer.printChanges(rows.map(listed));
     return io.text.replaceAll('lease/', '').trimEnd().split('\n');
   }
 

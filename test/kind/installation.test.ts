@@ -122,6 +122,29 @@ describe('an installation', () => {
     await untilCalled(cluster.client);
   });
 
+  test('gives ordinary controllers no finding about an election at risk', async () => {
+    const risks = ['webhook', 'near-miss', 'shared-identity', 'no-candidate', 'stuck-rollout'];
+    const run = async (...args: readonly string[]): Promise<JsonObject> => {
+      const { stdout } = await runLockwarden([
+        ...args,
+        '--kubeconfig',
+        cluster.state.kubeconfig,
+        '-o',
+        'json',
+      ]);
+      return JSON.parse(stdout) as JsonObject;
+    };
+    // LIMIT: a shared identity shows after 16 gaps of two seconds. Events may recall a true near miss from the start of the cluster.
+    const reports = await Promise.all([run('preflight', '--for', '36s'), run('locks', '-n', elections)]);
+    for (const report of reports) {
+      const locks = listAt(report, 'locks');
+      expect(locks.map((each) => textAt(each, 'name'))).toContain(lock);
+      expect(listAt(report, 'limits').join()).not.toContain('not checked');
+      const findings = locks.flatMap((each) => listAt(each, 'findings'));
+      expect(findings.filter((each) => risks.includes(textAt(each, 'code')))).toEqual([]);
+    }
+  });
+
   test('has switch policies without type-checking warnings', async () => {
     for (const name of Object.values(standInNames)) {
       const path = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/${name}`;

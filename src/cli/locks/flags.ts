@@ -28,14 +28,14 @@ Findings:
   own-namespace    another program’s lock in lockwarden’s namespace, where nothing is judged
   unguarded        lockwarden does not judge it
 
-Nothing is written to the cluster. Ages are by the API server’s clock. Missing permissions are reported on standard error, and
+Nothing is stored in the cluster. Ages are by the API server’s clock. Missing permissions are reported on standard error, and
 the rest is shown. The exit code is 0, 3 if --fail-on has found something (\`any\`: everything but unguarded), 1 if no
 lock can be listed, 2 for wrong usage.`;
 
 export function addLocks(program: CliCommand): void {
   program
     .command('locks')
-    .description('List the locks of a cluster with their holders, ages, policies and problems.')
+    .description('List the locks of a cluster with their holders, protection and problems.')
     .clusterFlags()
     .option('-n, --namespace <name>', 'list one namespace; by default the context’s')
     .option('-A, --all-namespaces', 'list all namespaces', false)

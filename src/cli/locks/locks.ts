@@ -8,6 +8,7 @@ import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
 import { ClusterView } from '../../inspect/locks/cluster-view.ts';
 import { LiveClusterView } from '../../inspect/locks/live-cluster-view.ts';
+import { LockListing } from '../../inspect/locks/lock-listing.ts';
 import { LocksPrinter, type PrintOptions } from './table.ts';
 
 export interface LocksOptions extends PrintOptions {
@@ -41,11 +42,20 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
     const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
     await view.load();
     await view.diagnose();
-    const rows = view.rows();
+    const listing = new LockListing(view);
+    await listing.refresh();
+    const { installation, needWatch } = listing;
+    const rows = listing.rows();
     const printer = new LocksPrinter(options, io);
-    printer.printAll(rows, view.caveats, namespace);
+    printer.printAll({
+      rows,
+      installation,
+      namespace,
+      needWatch,
+      caveats: [...view.caveats, ...listing.caveats],
+    });
     if (hasFinding(rows, failOn)) return exitFound;
-    return options.watch ? await follow(view, printer, failOn, io) : 0;
+    return options.watch ? await follow(view, listing, printer, failOn, io) : 0;
   } finally {
     client.close();
   }
@@ -54,6 +64,7 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
 /** Prints changes until the user interrupts it or `--fail-on` matches. Resolves to the exit code. */
 async function follow(
   view: ClusterView,
+  listing: LockListing,
   printer: LocksPrinter,
   failOn: readonly FindingCode[],
   io: Io,
@@ -67,8 +78,9 @@ async function follow(
       const event = await Promise.race([io.sleep(tickMs, timer.signal), interrupted, live.watching]);
       if (event === 'interrupted') return 0;
       await live.refresh();
-      live.caveats.forEach(printCaveat);
-      const rows = view.rows();
+      await listing.refresh();
+      [...live.caveats, ...listing.caveats].forEach(printCaveat);
+      const rows = listing.rows();
       printer.printChanges(rows);
       if (hasFinding(rows, failOn)) return exitFound;
     }

@@ -28,7 +28,9 @@ export function preflightTable(report: Report, { wide, colour, width }: Layout):
   const isShown = (lock: LockReport): boolean => wide || lock.guarded || lock.findings.length > 0;
   const table = wide
     ? new Table([...columns, ...wideColumns])
-    : new Table(columns, { fit: { width, shorten: ['HOLDER', 'CLIENT'] } });
+    : new Table(columns, {
+        fit: { width, shorten: ['HOLDER', 'CLIENT'], omit: ['CHANGES', 'HOLDER', 'LEASE'] },
+      });
   const risks = locks.map((lock) => ({ name: describeLock(lock), findings: lock.findings }));
   return paragraphs([
     summary(report, paint),

@@ -17,9 +17,10 @@ export function findingLines(locks: readonly NamedFindings[], paint: Paint): rea
   return findingCodes.flatMap((code) => {
     const found = all.filter((each) => each.code === code);
     const lines = [...Map.groupBy(found, ({ message }) => message)].map(([message, group]) => {
-      const names =
-        group.length <= namedMax ? group.map(({ name }) => name).join(', ') : counted(group.length, 'lock');
-      return `${names} ${paint(styleOf(code), code)}: ${message}`;
+      const painted = paint(styleOf(code), code);
+      return group.length <= namedMax
+        ? `${group.map(({ name }) => name).join(', ')} ${painted}: ${message}`
+        : `${painted} on each of ${counted(group.length, 'lock')}: ${message}`;
     });
     return [...lines, ...remedyLines(found[0])];
   });

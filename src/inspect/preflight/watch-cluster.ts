@@ -2,11 +2,14 @@
 import { nullIf } from '../../api-server/errors.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
 import { describeLock } from '../../core/lock.ts';
+import { mayElect } from '../../diagnosis/elections.ts';
 import { caveatsOf } from '../../history/caveats.ts';
 import { History } from '../../history/history.ts';
 import { foreseenFindings } from '../../history/lock-findings.ts';
+import { windowSize } from '../../history/lock-renewals.ts';
 import { PodIndex } from '../../history/pods.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
+import { counted } from '../../print/words.ts';
 import { readObject } from '../cluster/installation.ts';
 import { readFacts, watchLocks } from '../cluster/locks.ts';
 import { readPolicies } from '../cluster/policies.ts';
@@ -43,7 +46,14 @@ export async function watchCluster(
   const report = preflightReport(
     history,
     { kind: 'watch', server: client.server, namespace, watchedMs, kinds },
-    [caveatOfWatch, ...policies.caveats, ...caveats, ...caveatsOf(history), ...hazards.caveats],
+    [
+      caveatOfWatch,
+      ...policies.caveats,
+      ...caveats,
+      ...caveatsOf(history),
+      ...hazards.caveats,
+      ...tooShort(history),
+    ],
   );
   const locks = report.locks.map((lock) => {
     const seen = history.locks.get(lock);
@@ -52,6 +62,17 @@ export async function watchCluster(
   });
   const { kind } = await readObject(client, configurationPath);
   return { ...report, locks, incidents, isInstalled: kind === 'refused' ? null : kind === 'found' };
+}
+
+function tooShort({ locks, options }: History): readonly string[] {
+  const { length } = [...locks.all()].filter(
+    ({ lock, record, cadence }) =>
+      record?.holder != null && cadence.renewals <= windowSize && mayElect(lock, options.ownNamespace),
+  );
+  if (length === 0) return [];
+  return [
+    `${counted(length, 'lock was', 'locks were')} not renewed often enough to show a shared identity: watch for longer`,
+  ];
 }
 
 async function hazardsAfter(

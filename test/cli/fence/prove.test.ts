@@ -108,6 +108,28 @@ describe('fence prove', () => {
     await expect(prove()).rejects.toThrow(message);
   });
 
+  it('has a text for each result', async () => {
+    const forbidden =
+      'users "x" is forbidden: User "eve" cannot impersonate resource "serviceaccounts" in API group "" in the namespace "team"';
+    const states: Readonly<Record<string, () => void>> = {
+      enforcing: () => refuse([standby]),
+      'not applied, or suspended': () => refuse([]),
+      'refusing the holder': () => refuse([leader, standby]),
+      'without rights': () => {
+        cluster.answer = ({ method }) =>
+          method === 'PATCH' ? { status: 403, body: failure(403, 'Forbidden', forbidden) } : null;
+      },
+    };
+    const transcripts: string[] = [];
+    for (const [state, enter] of Object.entries(states)) {
+      enter();
+      io = testIo({ input: manifest });
+      const exitCode = await prove();
+      transcripts.push(`# ${state}\n${io.text}[exit code ${exitCode}]\n`);
+    }
+    await expect(transcripts.join('\n')).toMatchFileSnapshot('../snapshots/fence-prove.txt');
+  });
+
   it('says why nothing can be proven', async () => {
     cluster.objects.set(lease, { metadata: {}, spec: { holderIdentity: '' } });
     await expect(prove()).rejects.toThrow('held by nobody');

@@ -48,11 +48,16 @@ describe('lockwarden locks', () => {
     expect(exitCode).toBe(0);
     expect(errors).toBe('');
     expect(text.trimEnd().replaceAll(/ {2,}/g, '|').split('\n')).toEqual([
-      'LOCK|HOLDER|POD|RENEWED|LEASE|CHANGES|POLICY|ENFORCEMENT|FINDINGS',
-      `lease/orders|${deployed}_x|${deployed}|3s|15s|3|defaults|Deny|-`,
-      'lease/payments|p-0|-|1h|15s|0|defaults|Deny|expired',
+      'lockwarden is not installed. 1 of 2 locks has a problem.',
+      '',
+      'LOCK|HOLDER|RENEWED|PROTECTION|FINDINGS',
+      `lease/orders|${deployed}|3s|not protected|-`,
+      'lease/payments|p-0|1h|not protected|expired',
       '',
       'lease/payments expired: its lease of 15 s ran out 59m 44s ago, and nobody has taken it',
+      '',
+      'Not checked without --watch: shared-identity, near-miss.',
+      'Next: `lockwarden diagnose -n team` says why leaders were lost.',
     ]);
     expect(cluster.asked.filter((each) => !each.startsWith('GET '))).toEqual([]);
     for (const kind of ['configmaps', 'endpoints', 'pods'])
@@ -64,11 +69,14 @@ describe('lockwarden locks', () => {
   it('lists all namespaces with -A, and groups unguarded locks', async () => {
     cluster.leases('kube-node-lease', Object.fromEntries(['a', 'b', 'c', 'd'].map((name) => [name, {}])));
     const { text } = await run({ allNamespaces: true });
-    expect(text).toMatch(/^NAMESPACE +LOCK /);
-    expect(text).toMatch(/kube-node-lease +lease\/a .* - +- +unguarded\n/);
-    expect(text.trimEnd().split('\n').at(-1)).toBe(
-      '4 locks unguarded: it is not judged: locks in kube-node-lease are judged only where a ClusterLockPolicy gives that name',
-    );
+    expect(text).toMatch(/^NAMESPACE +LOCK /m);
+    expect(text).not.toContain('lease/a');
+    expect(text).toContain('\nUnguarded on purpose (-o wide lists them): 4 in kube-node-lease.\n');
+    for (const options of [
+      { allNamespaces: true, output: 'wide' },
+      { namespace: 'kube-node-lease' },
+    ] as const)
+      expect((await run(options)).text).toMatch(/lease\/a .* not protected /);
   });
 
   it('has more columns with -o wide, and colours on a terminal only', async () => {
@@ -115,7 +123,7 @@ describe('lockwarden locks', () => {
     cluster.objects.delete(configurationPath);
     const { exitCode, text } = await run({ failOn: 'any' });
     expect(exitCode).toBe(0);
-    expect(text).toContain('lease/orders unguarded: it is not judged: lockwarden is not registered');
+    expect(text).toContain('lockwarden is not installed.');
     expect((await run({ failOn: 'any,unguarded' })).exitCode).toBe(3);
   });
 
@@ -163,6 +171,40 @@ describe('lockwarden locks', () => {
       /whether pods run is not known: `eve` may not list pods/,
     ])
       expect(lines).toContainEqual(expect.stringMatching(each));
+  });
+
+  it('says that a finding was not checked, if it may not read what that needs', async () => {
+    cluster.forbidden.add('/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations');
+    cluster.forbidden.add('/api/v1/namespaces/team/events');
+    cluster.forbidden.add('/api/v1/namespaces/team/pods');
+    expect(JSON.parse((await run({ output: 'json' })).text)).toMatchObject({
+      limits: [
+        expect.stringContaining('so stuck rollouts and idle candidates were not checked'),
+        expect.stringMatching(/^other webhooks were not checked: `eve` may not list mutating/),
+        expect.stringMatching(/^earlier near misses were not checked: `eve` may not list events/),
+      ],
+      notChecked: ['shared-identity', 'near-miss'],
+    });
+  });
+
+  it('finds the pod behind a released lock by client-go’s Event, and says if there is none', async () => {
+    cluster.leases('team', { orders: { holder: null, durationS: 1, renewedAgoMs: 60_000 } });
+    const status = { containerStatuses: [{ state: { running: { startedAt: '2026-03-01T10:00:00Z' } } }] };
+    cluster.lists.set('/api/v1/namespaces/team/pods', [{ ...pod(deployed), status }]);
+    expect((await run()).errors).toContain('idle candidates were not checked for 1 released lock');
+    const event = {
+      ...pod('orders.1'),
+      involvedObject: { kind: 'Lease', namespace: 'team', name: 'orders' },
+      reason: 'LeaderElection',
+      message: `${deployed}_x became leader`,
+      lastTimestamp: '2026-03-01T11:30:00Z',
+    };
+    cluster.lists.set('/api/v1/namespaces/team/events', [event]);
+    const { text, errors } = await run();
+    expect(errors).toBe('');
+    expect(text).toMatch(
+      new RegExp(`^lease/orders no-candidate: .* ${deployed} .*\n  To change: Restart`, 'm'),
+    );
   });
 
   it('still says that pods are not known after a reload', async () => {
@@ -228,7 +270,9 @@ describe('lockwarden locks --watch', () => {
 
   it('prints changes, new findings and deletions, but not renewals', async () => {
     const { io, first, until, end } = await watch();
-    expect(first).toMatch(/^LOCK .*\nlease\/orders .*\nlease\/payments .*expired\n\nlease\/payments expired/);
+    expect(first).toMatch(
+      /^LOCK .*\nlease\/orders .*\nlease\/payments .*expired\n\nlease\/payments expired/m,
+    );
     const leases = cluster.watches.get('/apis/coordination.k8s.io/v1/namespaces/team/leases')!;
     const renewal = { holder: `${deployed}_x`, version: 2, transitions: 3, renewedAgoMs: 0 };
     leases.event('MODIFIED', lease(orders, renewal));
@@ -242,7 +286,7 @@ describe('lockwarden locks --watch', () => {
   });
 
   it('sees pods start and end', async () => {
-    const { io, until, end } = await watch();
+    const { io, until, end } = await watch({ output: 'wide' });
     const pods = cluster.watches.get('/api/v1/namespaces/team/pods')!;
     pods.event('ADDED', pod('p-0'));
     await until(() => io.text !== '');

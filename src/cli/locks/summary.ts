@@ -1,0 +1,80 @@
+/** The sentences around the table of `lockwarden locks`: the verdict, the causes of missing protection, and the next step. Pure. */
+import { describeLock } from '../../core/lock.ts';
+import { problemsOf } from '../../history/lock-rows.ts';
+import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
+import { describeGap } from '../../judge/gaps.ts';
+import { describeCounts, noLocks } from '../../judge/protection.ts';
+import { counted } from '../../print/words.ts';
+
+/** For each state but `Running`, a sentence about it, and the next step. */
+const states: Readonly<Record<Exclude<InstallationState, 'Running'>, readonly [string, string]>> = {
+  NotInstalled: ['lockwarden is not installed.', '`lockwarden preflight` shows whom it would refuse.'],
+  TurnedOff: ['lockwarden is turned off.', 'apply its manifests or its chart again, to turn it on.'],
+  Elsewhere: ['lockwarden is installed in another namespace.', 'leave out --lockwarden-namespace.'],
+  Starting: ['lockwarden is starting.', '`lockwarden status --wait` waits until it protects locks.'],
+  Down: ['lockwarden does not answer.', '`lockwarden status` says why.'],
+  Suspended: ['lockwarden is suspended.', '`lockwarden status` says why, and `lockwarden resume` ends it.'],
+  Unknown: ['The state of lockwarden could not be read.', 'ask for the missing rights, or try again.'],
+};
+
+/** Such as the Leases of nodes, of the control plane and of lockwarden itself. */
+export function isUnguardedOnPurpose({ enforcement }: ListedLock): boolean {
+  return enforcement === null;
+}
+
+export function verdictOf(
+  rows: readonly ListedLock[],
+  installation: InstallationState,
+  isComplete: boolean,
+): string {
+  const troubled = rows.filter((row) => problemsOf(row).length > 0).length;
+  const locks = counted(rows.length, 'lock');
+  const problems =
+    troubled === 0
+      ? `No problem was found in ${locks}${isComplete ? '' : ', but not everything could be checked'}.`
+      : `${troubled} of ${locks} ${troubled === 1 ? 'has a problem' : 'have problems'}.`;
+  if (installation !== 'Running') return `${states[installation][0]} ${problems}`;
+  if (rows.some(({ protection }) => protection === null)) return `${problems} Their protection is not known.`;
+  const counts = noLocks();
+  for (const row of rows)
+    if (row.protection !== null && !isUnguardedOnPurpose(row)) counts[row.protection] += 1;
+  return `${problems} Against theft: ${describeCounts(counts) || 'unguarded on purpose'}.`;
+}
+
+/** One line for each cause for which a theft passes although lockwarden runs. */
+export function gapLines(
+  rows: readonly ListedLock[],
+  nameOf: (row: ListedLock) => string,
+): readonly string[] {
+  const gaps = rows.flatMap((row) =>
+    (row.gaps ?? [])
+      // The first is the easiest theft, and `explain` has the others.
+      .slice(0, 1)
+      // These two are reported as unguarded, and as a finding.
+      .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
+      .map((gap) => ({ row, cause: gap.cause, ...describeGap(gap) })),
+  );
+  return [...Map.groupBy(gaps, ({ cause }) => cause).values()].flatMap(([first, ...others]) => {
+    if (first === undefined) return [];
+    const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other')}`;
+    return [`${nameOf(first.row)}${more} can be stolen: ${first.why}`];
+  });
+}
+
+export function nextStep(
+  rows: readonly ListedLock[],
+  installation: InstallationState,
+  scopeFlag: string,
+): string {
+  const problems = rows.flatMap(problemsOf);
+  const isBroken = installation === 'Down' || installation === 'Elsewhere';
+  if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
+    return `\`lockwarden diagnose ${scopeFlag}\` says why leaders were lost.`;
+  if (!isBroken && problems.length > 0) return 'correct the problems above.';
+  if (installation !== 'Running') return states[installation][1];
+  if (rows.some(({ protection }) => protection === null)) return states.Unknown[1];
+  const exposed = rows.find((row) => row.protection !== 'Enforcing' && !isUnguardedOnPurpose(row));
+  return exposed === undefined
+    ? 'nothing needs to be done.'
+    : `\`lockwarden explain ${describeLock(exposed)}\` says what would protect it.`;
+}

@@ -1,0 +1,84 @@
+/** The rows of `locks`, each with what would happen to a theft of that lock now. */
+import { KubeError } from '../../api-server/errors.ts';
+import type { FindingCode } from '../../history/lock-findings.ts';
+import type { LockRow } from '../../history/lock-rows.ts';
+import type { Gap } from '../../judge/gaps.ts';
+import type { ProtectionState } from '../../judge/protection.ts';
+import type { GuardReading } from '../cluster/guard.ts';
+import { protectionIn, readProtection } from '../cluster/protection.ts';
+import type { ClusterView } from './cluster-view.ts';
+
+export interface ListedLock extends LockRow {
+  /** Null if the user may not read something that it depends on. */
+  readonly protection: ProtectionState | null;
+  /** The ways to steal it that pass. Null if its protection is not known. */
+  readonly gaps: readonly Gap[] | null;
+}
+
+/** The state of lockwarden itself. In every state but `Running`, it is the one cause of all missing protection. */
+export type InstallationState =
+  'Running' | 'NotInstalled' | 'TurnedOff' | 'Elsewhere' | 'Starting' | 'Down' | 'Suspended' | 'Unknown';
+
+/** LIMIT: as often as replicas prove that they are called. */
+const rereadMs = 10_000;
+
+export class LockListing {
+  readonly #view: ClusterView;
+  #reading: GuardReading | null = null;
+  #failure: string | null = null;
+  #readAt = -Infinity;
+
+  /** `view` must already be loaded. */
+  constructor(view: ClusterView) {
+    this.#view = view;
+  }
+
+  /** Reads the state of lockwarden, unless it has just done so. After an API error, the protection is not known. */
+  async refresh(): Promise<void> {
+    const at = this.#view.scope.clock.monotonicMs();
+    if (at - this.#readAt < rereadMs) return;
+    this.#readAt = at;
+    try {
+      [this.#reading, this.#failure] = [await readProtection(this.#view), null];
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      [this.#reading, this.#failure] = [null, `the protection of locks is not known: ${error.message}`];
+    }
+  }
+
+  get installation(): InstallationState {
+    if (this.#reading === null) return 'Unknown';
+    const { obstacle, suspension, doubt } = this.#reading;
+    if (obstacle?.kind === 'NotInstalled') return 'NotInstalled';
+    if (suspension !== null) return 'Suspended';
+    if (doubt !== null || obstacle?.kind === 'Unread') return 'Unknown';
+    return obstacle?.kind ?? 'Running';
+  }
+
+  /** Sentences about what could not be read, beyond those of the view. */
+  get caveats(): readonly string[] {
+    const caveat = this.installation === 'Unknown' ? (this.#failure ?? this.#reading?.doubt) : null;
+    return caveat == null ? [] : [caveat];
+  }
+
+  /** The findings that only a watch can make. Replicas report the near misses that they see. */
+  get needWatch(): readonly FindingCode[] {
+    return ['Running', 'Suspended'].includes(this.installation)
+      ? ['shared-identity']
+      : ['shared-identity', 'near-miss'];
+  }
+
+  rows(): readonly ListedLock[] {
+    const view = this.#view;
+    const { installation } = this;
+    // A wrong namespace hides the heartbeat and the suspension.
+    const isKnown =
+      installation === 'NotInstalled' ||
+      (!['Unknown', 'Elsewhere'].includes(installation) && view.policyDoubt === null);
+    const reading = isKnown ? this.#reading : null;
+    return view.rows().map((row) => {
+      const { state = null, gaps = null } = reading === null ? {} : protectionIn(reading, view, row);
+      return { ...row, protection: state, gaps };
+    });
+  }
+}

@@ -1,0 +1,147 @@
+/** The text of the commands about locks, in every state of lockwarden. A change of wording shows in the snapshot files. */
+import { describe, expect, it, vi } from 'vitest';
+import { pathOf } from '../../../src/cel/admission-paths.ts';
+import { configurationPath, configurationsPath } from '../../../src/cel/webhook-configuration.ts';
+import type { Io } from '../../../src/cli/io.ts';
+import { locks } from '../../../src/cli/locks/locks.ts';
+import { render } from '../../../src/cli/policies/render.ts';
+import { preflight } from '../../../src/cli/preflight/preflight.ts';
+import { release } from '../../../src/cli/release/release.ts';
+import { monotonicMs } from '../../../src/core/time.ts';
+import { messageOf } from '../../../src/errors.ts';
+import { suspensionPlace } from '../../../src/judge/suspension.ts';
+import type { JsonObject } from '../../../src/locks/json.ts';
+import { webhooksFor } from '../../../src/policy-tests/model/webhooks.ts';
+import { enforcementLabel } from '../../../src/policy/built-in.ts';
+import { PolicyStore } from '../../../src/policy/store.ts';
+import { standInObjects } from '../../../src/stand-in/policies.ts';
+import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
+import { failure } from '../../api-server/support/fake-api-server.ts';
+import { lease, orders, t0 } from '../../history/support/leases.ts';
+import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { testIo } from '../support/io.ts';
+
+const ownNamespace = 'lockwarden-system';
+const own = `/api/v1/namespaces/${ownNamespace}`;
+const heartbeat = `/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases/lockwarden-guard`;
+const leader = 'orders-controller-manager-7d4b9c6f5d-x2b4k';
+const holder = `${leader}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;
+const standIn = standInObjects({
+  scope: standInScope(new PolicyStore(ownNamespace), ownNamespace),
+  ownNamespace,
+  username: 'lockwarden',
+});
+
+let cluster: Cluster;
+
+const { kubeconfig } = clusterPerTest((started) => {
+  cluster = started;
+  cluster.objects.set(own, { metadata: metadataOf(ownNamespace) }).set(heartbeat, proof(2));
+  const webhooks = webhooksFor(new PolicyStore(ownNamespace), ownNamespace);
+  cluster.objects.set(configurationPath, { metadata: metadataOf('lockwarden'), webhooks });
+  for (const object of standIn) cluster.objects.set(pathOf(object), object);
+  cluster.leases('team', { orders: { holder } });
+  cluster.leases('kube-system', { 'kube-scheduler': {}, 'kube-controller-manager': {} });
+  cluster.leases('kube-node-lease', { 'node-a': {}, 'node-b': {} });
+  cluster.lists.set('/api/v1/namespaces/team/pods', [
+    { metadata: { ...metadataOf(leader), namespace: 'team' } },
+  ]);
+  cluster.onWrite = (asked) => asked.reply(201, { status: { userInfo: { username: 'jane' } } });
+});
+
+function metadataOf(name: string): JsonObject {
+  return { name, uid: name, resourceVersion: '1' };
+}
+
+/** The user may use the objects that can be locks, except in lockwarden's namespace, and nothing else. */
+function restrict(): void {
+  const { intercept } = cluster;
+  cluster.intercept = (asked) => {
+    const path = /^\/(?:api|apis\/([^/]+))\/[^/]+\/(?:namespaces\/([^/]+)\/)?([^/]+)(\/.*)?$/;
+    const [, group = '', namespace, resource = '', name] = path.exec(asked.url.pathname) ?? [];
+    const isLock = ['', 'leases', 'configmaps', 'endpoints'].includes(resource) && namespace !== ownNamespace;
+    if (isLock || asked.method !== 'GET') return intercept(asked);
+    const where = namespace === undefined ? 'at the cluster scope' : `in the namespace "${namespace}"`;
+    const said = `User "jane" cannot ${name === undefined ? 'list' : 'get'} resource "${resource}" in API group "${group}"`;
+    asked.reply(403, failure(403, 'Forbidden', `${resource} is forbidden: ${said} ${where}`));
+    return true;
+  };
+}
+
+function proof(agoSeconds: number): JsonObject {
+  const lock = { ...orders, namespace: ownNamespace, name: 'lockwarden-guard' };
+  return lease(lock, { holder: 'replica-a', durationS: 10, renewedAgoMs: agoSeconds * 1_000 });
+}
+
+const states: Readonly<Record<string, () => unknown>> = {
+  'not-installed': () =>
+    [own, heartbeat, configurationPath, ...standIn.map(pathOf)].map((path) => cluster.objects.delete(path)),
+  starting: () => cluster.objects.set(configurationPath, { webhooks: [] }).delete(heartbeat),
+  'audit-only': () =>
+    cluster.objects.set(own, {
+      metadata: { ...metadataOf(ownNamespace), labels: { [enforcementLabel]: 'Audit' } },
+    }),
+  enforcing: () => undefined,
+  suspended: () => cluster.objects.set(suspensionPlace(ownNamespace).path, { metadata: {} }),
+  down: () => cluster.objects.set(heartbeat, proof(12)),
+  'without-rights': restrict,
+  'with-problems': () => {
+    cluster.leases('shop', { cart: { renewedAgoMs: 300_000 }, search: { holder: 'node-a' } });
+    const rules = [{ operations: ['*'], apiGroups: ['*'], apiVersions: ['*'], resources: ['*'] }];
+    const webhooks = [{ name: 'validate.example.com', failurePolicy: 'Fail', rules }];
+    cluster.objects.set(`${configurationsPath}/policy-engine`, {
+      metadata: metadataOf('policy-engine'),
+      webhooks,
+    });
+  },
+};
+
+const common = { kubeconfig, lockwardenNamespace: ownNamespace };
+const releasing = { ...common, lock: 'lease/orders', reason: 'it hangs', output: 'text' } as const;
+
+const commands: Readonly<Record<string, (io: Io) => Promise<number>>> = {
+  'locks -A': (io) =>
+    locks({ ...common, allNamespaces: true, watch: false, output: 'table', sortBy: 'name' }, io),
+  preflight: (io) => {
+    const interrupted = () => vi.waitUntil(() => cluster.watches.size === 3, 20_000);
+    return preflight({ ...common, for: '1m', output: 'table' }, { ...io, interrupted });
+  },
+  'release lease/orders': (io) => release({ ...releasing, force: false, dryRun: false }, io),
+  'release lease/orders --force --dry-run': (io) => release({ ...releasing, force: true, dryRun: true }, io),
+  'release lease/orders --force': (io) => release({ ...releasing, force: true, dryRun: false }, io),
+  'render > stand-in.yaml': (io) => {
+    const options = {
+      kubeconfig,
+      files: [],
+      namespace: ownNamespace,
+      serviceAccount: 'lockwarden',
+      output: 'yaml',
+    };
+    return render(options, { ...io, stdout: { write: () => undefined } });
+  },
+};
+
+/** Both streams, in the order in which a terminal shows them. */
+async function transcriptOf(command: (io: Io) => Promise<number>): Promise<string> {
+  let text = '';
+  const stream = { write: (part: string) => (text += part.includes('looking at locks') ? '' : part) };
+  const clock = { monotonicMs: () => monotonicMs(0), wallMs: () => t0 };
+  const end = await command(testIo({ stdout: stream, stderr: stream, clock })).then(
+    (exitCode) => `[exit code ${exitCode}]`,
+    (error: unknown) => `[error] ${messageOf(error)}`,
+  );
+  return `${text}${end}\n`.replaceAll(cluster.server.url, 'https://api.example.com');
+}
+
+describe('the text of locks, preflight, release and render', () =>
+  it.each(Object.entries(states))('in the state %s', async (state, enter) => {
+    enter();
+    const transcripts: string[] = [];
+    for (const [line, command] of Object.entries(commands))
+      transcripts.push(`$ lockwarden ${line}\n${await transcriptOf(command)}`);
+    const text = transcripts.join('\n');
+    await expect(text).toMatchFileSnapshot(`../snapshots/locks-${state}.txt`);
+    const rows = text.split('\n').filter((line) => /\S {2,}\S.* {2,}\S/.test(line));
+    expect(rows.length).toBeGreaterThan(2);
+    expect(rows.filter(({ length }) => length > 100)).toEqual([]);
+  }));
