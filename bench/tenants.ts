@@ -18,7 +18,7 @@ import { fenceObjects } from '../src/fence/objects.ts';
 import { alwaysServed } from '../src/fence/resources.ts';
 import { PolicyReviewer } from '../src/judge/policy-review.ts';
 import type { AdmissionRequest } from '../src/judge/review.ts';
-import { comebackOf } from '../src/lint/lock-out.ts';
+import { reelectionOf } from '../src/lint/lock-out.ts';
 import { callClasses } from '../src/policy/classes.ts';
 import type { PolicyRef } from '../src/policy/policy-ref.ts';
 import { PolicyStore } from '../src/policy/store.ts';
@@ -164,7 +164,7 @@ function measurePolicies(kind: PolicyRef['kind'], specOf: (id: number) => object
   const heap = Math.round(heapMiB() - before);
   const judge = timed(() => {
     const effective = store.effectiveFor(lock);
-    return effective && comebackOf(lock, holding, effective);
+    return effective && reelectionOf(lock, holding, effective);
   });
   const review = timeReview(store, kind, received(specOf(Number(count) + 1)));
   return {

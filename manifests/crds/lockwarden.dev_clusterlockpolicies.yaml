@@ -560,6 +560,12 @@ spec:
                   format: int64
                   minimum: 0
                   type: integer
+                releaseDeniedIn:
+                  description: The namespaces in which lockwarden lacks the right to release this policy’s locks early.
+                  items:
+                    maxLength: 63
+                    type: string
+                  type: array
               type: object
           required:
             - spec

@@ -10,7 +10,7 @@ import { parseFence } from '../fence/parse.ts';
 import { conflictsBetween } from '../lint/conflicts.ts';
 import type { LintRule } from '../lint/finding.ts';
 import { floorRemarks } from '../lint/floors.ts';
-import { comebackOf, mayLockOut, missingAccounts, type Holding } from '../lint/lock-out.ts';
+import { reelectionOf, mayLockOut, missingAccounts, type Holding } from '../lint/lock-out.ts';
 import { needRemarks } from '../lint/needs.ts';
 import { describeRemark, isError, policyRemarks } from '../lint/policy-remarks.ts';
 import { at } from '../locks/json.ts';
@@ -98,10 +98,10 @@ export class PolicyReviewer {
     for (const lock of locksIn(policy.ref.namespace)) {
       const effective = effectiveFor(lock);
       const holding = effective !== null && mayLockOut(effective.settings) ? holdingOf(lock) : null;
-      const comeback = effective && holding && comebackOf(lock, holding, effective);
-      if (comeback?.kind === 'unknown') unknown += 1;
-      yield comeback?.kind === 'refused' ? [comeback.why] : [];
-      if (comeback?.kind === 'refused' && (shown += 1) === locksShownMax) return;
+      const reelection = effective && holding && reelectionOf(lock, holding, effective);
+      if (reelection?.kind === 'unknown') unknown += 1;
+      yield reelection?.kind === 'refused' ? [reelection.why] : [];
+      if (reelection?.kind === 'refused' && (shown += 1) === locksShownMax) return;
     }
     if (unknown > 0 && shown === 0)
       yield [

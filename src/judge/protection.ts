@@ -7,6 +7,7 @@ import { nothingKnown } from '../core/facts.ts';
 import { accountOf, isExempt } from '../core/identity.ts';
 import type { LockRef, Requester } from '../core/lock.ts';
 import { builtInDefaults, type Settings } from '../core/settings.ts';
+import { recordOf } from '../core/stamps.ts';
 import { authorsOf, lastPod } from '../core/stored.ts';
 import type { Effective } from '../policy/effective.ts';
 import { readsRequester } from '../policy/policy.ts';
@@ -96,7 +97,12 @@ const enforcing: Protection = { state: 'Enforcing', gaps: [] };
 /** The protection of a lock whose writes reach a replica. */
 export function protectionWhileCalled(target: Target, settings: Settings): Protection {
   const { stored, known } = target.memory;
-  if (stored === null) return tryAll(target, settings);
+  // The result for a record without a renew time may change with time.
+  if (
+    stored === null ||
+    (stored.holder !== null && stored.renewTime === null && recordOf(stored.state)?.leaseDurationMs != null)
+  )
+    return tryAll(target, settings);
   const { holder, leaseDurationMs, renewTime } = victimOf(target);
   const ofLock = [holder, leaseDurationMs, renewTime === null, isUntracked(target), stored.state.terminating];
   const inputs = [settings, known, target.holder?.username, target.holderProcess, ...ofLock];

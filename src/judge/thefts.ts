@@ -8,6 +8,7 @@ import { decide } from '../core/decide.ts';
 import type { Decision } from '../core/decision.ts';
 import { expiryOf } from '../core/expiry.ts';
 import { nothingKnown, type Bindings } from '../core/facts.ts';
+import { holderLengthMax } from '../core/holder-pod.ts';
 import { podOf } from '../core/identity.ts';
 import {
   afterAdmission,
@@ -31,6 +32,7 @@ import {
 import type { ProcessState } from '../core/process.ts';
 import { laterVersion, versionPlus } from '../core/resource-version.ts';
 import type { Settings } from '../core/settings.ts';
+import { noFacts } from '../core/shared-facts.ts';
 import { promisedAt, recordOf } from '../core/stamps.ts';
 import { monotonicMs, serverMs, stampResolutionMs, type Interval } from '../core/time.ts';
 
@@ -155,7 +157,11 @@ export function takeoverByStamps(target: Target, settings: Settings, thief: Requ
   const renewedAtMs = nextSecond(target);
   const stampedAtMs = renewedAtMs - clockLagMs(target);
   const victim = victimOf(target);
-  const renew: Step = () => ({ ...victim, renewTime: victim.renewTime && timeAt(stampedAtMs) });
+  const renew: Step = () => ({
+    ...victim,
+    acquireTime: null,
+    renewTime: victim.renewTime && timeAt(stampedAtMs),
+  });
   const first = { memory: target.memory, atMs: stampedAtMs };
   const { after } = writeOf(target, first, renew, victim, thief);
   const state = { ...(after as LockState), createdAt: null };
@@ -178,13 +184,19 @@ function nextSecond({ now }: Target): number {
 
 /** Plain renewals do not reach the webhook, so a replica sees this one only through its watch. */
 function afterRenewal(target: Target): Moment {
-  const { lock, memory } = target;
+  const { lock } = target;
+  // Replicas do not share the pod of a longer identity, and the thief may meet any of them.
+  const isShared = (target.memory.stored?.holder?.length ?? 0) <= holderLengthMax;
+  const memory = isShared ? target.memory : { ...target.memory, known: noFacts };
   const atMs = nextSecond(target);
   const moment = { memory, atMs };
   const victim = victimOf(target);
   const renewTime = victim.renewTime && timeAt(atMs);
   const next = requesterNamed(`system:serviceaccount:${lock.namespace}:next`, 'next');
-  const write = writeOf(target, moment, () => ({ ...victim, renewTime }), victim, next);
+  // A lease without a renew time may count from its acquire time.
+  const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
+  const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
+  const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, next);
   const storedAt = { memory, atMs: atMs + stampResolutionMs - 1 };
   if (isHeld(target)) return { memory: afterWrite(storedAt, write, null), atMs };
   const { holder } = victim;

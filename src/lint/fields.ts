@@ -126,14 +126,14 @@ function* duplicateEntries(list: readonly unknown[], schema: JsonSchema, path: P
   }
 }
 
-function faultRemark({ path, field, why }: Fault, value: Manifest['value'], kind: Kind): Remark {
+function faultRemark({ path, field, why, isMisformed }: Fault, value: Manifest['value'], kind: Kind): Remark {
   const found = valueAt(value, path);
   const values = schemaAt(schemas[kind], path)?.enum;
   const remark = { rule: 'InvalidValue', path, suggestion: descriptionAt(path, kind) } as const;
   if (found === undefined) return { ...remark, message: `\`${field}\` is missing` };
   const message = `\`${field}\` does not take ${quoted(found)}`;
   if (values !== undefined) return { ...remark, message, suggestion: oneOf(found, values) };
-  if (typeof found === 'string' && why.includes('pattern')) return { ...remark, message };
+  if (isMisformed) return { ...remark, message };
   return { ...remark, message: `\`${field}\`: ${why.charAt(0).toLowerCase()}${why.slice(1)}` };
 }
 

@@ -14,10 +14,11 @@ import {
 import { quote } from '../core/message.ts';
 import { conditionsNotMet, forbiddenCandidate, holderMismatch, outOfBounds } from '../core/policy-rules.ts';
 import { reasons, type Reason } from '../core/reasons.ts';
-import type { Settings } from '../core/settings.ts';
+import type { Condition, Settings } from '../core/settings.ts';
 import { serverMs } from '../core/time.ts';
+import { viewOf } from '../core/view.ts';
 import type { Effective } from '../policy/effective.ts';
-import { readsRequester, type Policy } from '../policy/policy.ts';
+import { policyOf, readsRequester, type Policy } from '../policy/policy.ts';
 
 export interface Holding {
   readonly record: LockRecord;
@@ -25,14 +26,17 @@ export interface Holding {
   readonly requester: Requester | null;
 }
 
-/** `unknown`: the answer depends on who holds the lock, and that is not known. */
-export type Comeback =
+/** Whether a holder could take its lock again. `unknown`: the answer depends on who holds the lock, and that is not known. */
+export type Reelection =
   | { readonly kind: 'allowed' | 'unknown' }
   | {
       readonly kind: 'refused'; /** The policy whose requirement it misses. */
       readonly policy: string;
       readonly why: string;
     };
+
+/** `unmet` is the first condition that is false, if that is the reason. */
+type Refusal = Finding & { readonly unmet: Condition | undefined };
 
 /** The reasons that do not pass with time. */
 const lasting: readonly Reason[] = [
@@ -61,14 +65,18 @@ export function mayLockOut(settings: Settings): boolean {
 /** LIMIT: a condition may ask candidates to wait for a while. Nobody means an hour. */
 const patienceMs = 3_600_000;
 
-export function comebackOf(lock: LockRef, { record, requester }: Holding, effective: Effective): Comeback {
+export function reelectionOf(
+  lock: LockRef,
+  { record, requester }: Holding,
+  effective: Effective,
+): Reelection {
   const { settings } = effective;
   const { usernames, groups } = settings.exempt;
   if (requester === null && usernames.length + groups.length > 0) return { kind: 'unknown' };
   if (requester !== null && isExempt(requester, settings.exempt)) return { kind: 'allowed' };
   const known = requester === null ? withoutRequester(settings) : settings;
   const writer = requester ?? { username: '', groups: [], pod: null };
-  const refusalAfter = (waitedMs: number): Finding | undefined =>
+  const refusalAfter = (waitedMs: number): Refusal | undefined =>
     refusalOf(lock, record, writer, known, waitedMs);
   const refusal = refusalAfter(1_000) && refusalAfter(patienceMs);
   if (refusal === undefined) return { kind: requester === null && asksWho(settings) ? 'unknown' : 'allowed' };
@@ -76,12 +84,10 @@ export function comebackOf(lock: LockRef, { record, requester }: Holding, effect
   return { kind: 'refused', policy: sourceOf(refusal, effective), why };
 }
 
-function sourceOf({ reason, detail }: Finding, { sources, settings }: Effective): string {
+function sourceOf({ reason, unmet }: Refusal, { sources }: Effective): string {
   if (reason !== 'ConditionNotMet')
     return sources.get(reason === 'LeaseDurationOutOfBounds' ? 'leaseDuration' : 'candidates') ?? '';
-  // The name of a condition begins with its policy.
-  const unmet = settings.conditions.find(({ message }) => message === detail);
-  return unmet?.name.split(': ')[0] ?? '';
+  return unmet === undefined ? '' : policyOf(unmet);
 }
 
 function asksWho({ candidates: { usernames, holder, holderCondition }, conditions }: Settings): boolean {
@@ -113,7 +119,7 @@ function refusalOf(
   requester: Requester,
   settings: Settings,
   waitedMs: number,
-): Finding | undefined {
+): Refusal | undefined {
   const ageMs = Math.ceil(record.leaseDurationMs ?? 0) + waitedMs;
   const transitions = record.transitions ?? 0;
   const before = stateOf({ ...record, holder: `${record.holder ?? ''}-before`, transitions }, renewedAtMs);
@@ -128,9 +134,11 @@ function refusalOf(
     facts,
     settings,
   );
-  return [outOfBounds, forbiddenCandidate, holderMismatch, conditionsNotMet]
+  const finding = [outOfBounds, forbiddenCandidate, holderMismatch, conditionsNotMet]
     .flatMap((rule) => rule(context) ?? [])
     .find(({ reason }) => lasting.includes(reason) && settings.enforcement[reason] === 'Deny');
+  const conditions = finding?.reason === 'ConditionNotMet' ? settings.conditions : [];
+  return finding && { ...finding, unmet: conditions.find(({ holds }) => holds(viewOf(context)) === false) };
 }
 
 function stateOf(record: LockRecord, atMs: number): LockState {

@@ -2,7 +2,7 @@
 import type { LockKind } from '../core/lock.ts';
 import { milder, severity, type Enforcement, type Reason } from '../core/reasons.ts';
 import type { Path } from '../input/yaml.ts';
-import { unguardedNamespaces } from '../policy/built-in.ts';
+import { isUnguardedNamespace } from '../policy/built-in.ts';
 import { durationMs } from '../policy/duration.ts';
 import type { Effective } from '../policy/effective.ts';
 import { toleranceMsMax, type Policy } from '../policy/policy.ts';
@@ -143,7 +143,7 @@ export function* idleRemarks({ spec }: Policy): Generator<Remark> {
       'with the action `Wait`, no container is looked at',
       'set `deadHolder.action`',
     );
-  const system = match?.namespaces?.find((name) => unguardedNamespaces.includes(name));
+  const system = match?.namespaces?.find(isUnguardedNamespace);
   if (inspectRenewals === true && system !== undefined)
     yield idle(
       ['inspectRenewals'],

@@ -305,6 +305,10 @@ const status = z
     observedGeneration: count('The generation that this status describes.'),
     locksMatched: count('The number of locks that the policy applies to.'),
     rejections: count('The number of writes refused under this policy.'),
+    releaseDeniedIn: z
+      .array(z.string().max(63))
+      .optional()
+      .describe('The namespaces in which lockwarden lacks the right to release this policy’s locks early.'),
     lastValid: z
       .object({
         generation: z.int().min(0).describe('The generation of that version.'),

@@ -194,10 +194,11 @@ function isSame(a: unknown, b: unknown): boolean {
 /** Values can be long lists, and are compared again for each set of policies. */
 const texts = new WeakMap<object, string>();
 
-/** Holder expressions are compared by their text, which is their message. Their name is left out, because it names the policy. */
+/** Holder expressions are compared by their text, which is their message. Their name and their policy are left out. */
 function textOf(value: object): string {
   const text =
-    texts.get(value) ?? JSON.stringify(value, (key, child: unknown) => (key === 'name' ? undefined : child));
+    texts.get(value) ??
+    JSON.stringify(value, (key, child: unknown) => (key === 'name' || key === 'policy' ? undefined : child));
   texts.set(value, text);
   return text;
 }

@@ -58,6 +58,12 @@ export interface Policy extends PolicyObject {
 
 interface PolicyCondition extends Condition {
   readonly readsRequester: boolean;
+  readonly policy: string;
+}
+
+/** The name of the policy that has a condition. */
+export function policyOf(condition: Condition): string {
+  return (condition as Partial<PolicyCondition>).policy ?? '';
 }
 
 /** Whether the result of a condition may depend on who writes. */
@@ -70,6 +76,8 @@ export interface Fault {
   readonly path: readonly PropertyKey[];
   readonly field: string;
   readonly why: string;
+  /** A text does not have the form that the field asks for. `why` then quotes a regular expression. */
+  readonly isMisformed?: true;
 }
 
 export type ParsedPolicy =
@@ -91,7 +99,10 @@ export function parsePolicy({ ref, generation, spec: input }: PolicyObject): Par
   const schema: z.ZodType<ClusterLockPolicySpec> =
     ref.kind === 'LockPolicy' ? lockPolicy.spec : clusterLockPolicy.spec;
   const { data: spec = {}, error } = schema.safeParse(input ?? {});
-  const faults = (error?.issues ?? []).map(({ path, message }) => faultAt(path, message));
+  const faults = (error?.issues ?? []).map(({ path, message, code }): Fault => ({
+    ...faultAt(path, message),
+    ...(code === 'invalid_format' && { isMisformed: true }),
+  }));
   const layer = layerOf(spec, ref, faults);
   const conditions = (spec.conditions ?? []).map((condition, index) =>
     conditionOf(condition, ['conditions', index, 'expression'], ref, faults),
@@ -176,6 +187,7 @@ function conditionOf(
     name: `${describePolicy(ref)}: ${name}`,
     message: message ?? expression.replaceAll(/\s+/g, ' '),
     holds: compiled.ok ? compiled.holds : () => null,
+    policy: describePolicy(ref),
     readsRequester: /\brequester\b/.test(expression),
   };
 }

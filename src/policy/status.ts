@@ -17,6 +17,7 @@ export interface StatusFacts {
   /** One clause for each cause that lets an early takeover pass while lockwarden is down. */
   readonly gapsWhileDown?: readonly string[];
   readonly ifHoldersDied: readonly HolderOutlooks[];
+  readonly releaseDeniedIn?: readonly string[];
   /** The protection of its locks now: the states that occur, their numbers in words, and one clause for each cause that lets a theft pass. */
   readonly protection?: {
     readonly states: readonly string[];
@@ -25,7 +26,7 @@ export interface StatusFacts {
   };
   readonly isSuspended?: boolean;
   /** Whether the holders of its locks could take them again. Absent if the policy does not restrict who may. */
-  readonly comebacks?: Comebacks | undefined;
+  readonly reelections?: Reelections | undefined;
   /** Its `lint` errors. */
   readonly mistakes?: readonly string[] | undefined;
 }
@@ -37,7 +38,7 @@ export interface HolderOutlooks {
   readonly locks: number;
 }
 
-export interface Comebacks {
+export interface Reelections {
   /** Why holders would be refused, one clause for each lock. */
   readonly refused: readonly string[];
   /** The number of locks for which that is not known. */
@@ -56,7 +57,7 @@ const shownMax = 5;
  * @param now RFC 3339, in whole seconds
  */
 export function statusOf(facts: StatusFacts, before: PolicyStatus, now: string): PolicyStatus {
-  const { policy, locksMatched, rejections, comebacks, mistakes = [] } = facts;
+  const { policy, locksMatched, rejections, reelections, mistakes = [] } = facts;
   const observedGeneration = policy.generation;
   const byType = {
     Ready: ready(policy),
@@ -65,7 +66,7 @@ export function statusOf(facts: StatusFacts, before: PolicyStatus, now: string):
     StandIn: standIn(facts),
     ...(policy.inForce?.spec.deadHolder !== undefined && { EarlyRelease: earlyRelease(facts) }),
     ...(facts.protection !== undefined && { Enforcing: enforcing(facts.protection) }),
-    ...(comebacks !== undefined && { LocksOut: locksOut(comebacks) }),
+    ...(reelections !== undefined && { LocksOut: locksOut(reelections) }),
     ...(mistakes.length > 0 && { Mistaken: ['True', 'LintErrors', firstOf(mistakes)] as const }),
   };
   const conditions = Object.entries(byType).map(([type, [status, reason, message]]) => {
@@ -73,7 +74,9 @@ export function statusOf(facts: StatusFacts, before: PolicyStatus, now: string):
     const lastTransitionTime = known?.status === status ? known.lastTransitionTime : now;
     return { type, status, reason, message, observedGeneration, lastTransitionTime };
   });
-  return { observedGeneration, locksMatched, rejections, conditions };
+  const releaseDeniedIn = facts.releaseDeniedIn?.toSorted() ?? [];
+  const denied = releaseDeniedIn.length > 0 && { releaseDeniedIn };
+  return { observedGeneration, locksMatched, rejections, conditions, ...denied };
 }
 
 /** Why the latest version of a policy is not in force, and what is; null if it is in force. */
@@ -147,7 +150,7 @@ function earlyRelease({ ifHoldersDied }: StatusFacts): Condition {
   return [status, commonReason(actions), `if the holders of its locks died now: ${counts.join('; ')}`];
 }
 
-function locksOut({ refused, unknown, missingAccounts }: Comebacks): Condition {
+function locksOut({ refused, unknown, missingAccounts }: Reelections): Condition {
   if (refused.length > 0)
     return ['True', 'HolderRefused', firstOf([...refused.toSorted(), ...missingAccounts])];
   if (missingAccounts.length > 0) return ['True', 'ServiceAccountMissing', firstOf(missingAccounts)];

@@ -106,6 +106,11 @@ describe('a theft now', () => {
       `Partial SharedIdentity ${twoSteps}`,
       { record: { holder: 'node-1' } },
     ],
+    [
+      'if replicas cannot share so long an identity',
+      `Partial HolderUnknown ${twoSteps}`,
+      { record: { holder: 'a_'.padEnd(300, 'x') } },
+    ],
     ['if the holder’s pod is gone', `Partial HolderPodGone ${twoSteps}`, { holderProcess: 'unknown' }],
     [
       'if a condition forbids every write to a live lock',

@@ -71,6 +71,11 @@ it.each<[string, Partial<StatusFacts>, string]>([
   expect(found?.message).toContain(message);
 });
 
+it('names the namespaces in which a right to release is missing', () => {
+  expect(statusOf({ ...facts, releaseDeniedIn: ['b', 'a'] }, {}, 'now').releaseDeniedIn).toEqual(['a', 'b']);
+  expect(statusOf({ ...facts, releaseDeniedIn: [] }, {}, 'now')).not.toHaveProperty('releaseDeniedIn');
+});
+
 it('keeps the time of a condition that has not changed', () => {
   const { conditions } = statusOf({ ...facts, policy: invalid }, statusOf(facts, {}, 'earlier'), 'now');
   expect(conditions?.map((each) => each.lastTransitionTime)).toEqual(['now', 'now', 'earlier', 'earlier']);

@@ -58,7 +58,7 @@ async function conditionOf(spec: object, type = 'LocksOut'): Promise<string> {
     policies,
     checks,
     leadership: { leads: true },
-    failover: { outlook: () => null },
+    failover: { outlook: () => null, lacksRight: () => false },
     standInKeeper: { activeScope: null },
     protection: { guard: called, of: () => fullyProtected },
   };

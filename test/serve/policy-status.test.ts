@@ -43,7 +43,7 @@ beforeEach(() => {
   policies.store.put({ ref, generation: 1, spec: {} });
   leadership = { leads: true };
   const standInKeeper = { activeScope: standInScope(policies.store, 'own') };
-  const failover = { outlook: () => null };
+  const failover = { outlook: () => null, lacksRight: () => false };
   const unguarded = { ...fullyProtected, whileDown: { by: 'Nothing', gap: null } } as const;
   const protection = {
     guard: called,

@@ -1,6 +1,6 @@
 /** Checks that the documents match the code. */
 import { describe, expect, it } from 'vitest';
-import { reasons } from '../../src/core/reasons.ts';
+import { compatible, reasons, type Reason } from '../../src/core/reasons.ts';
 import { files, read } from './tree.ts';
 
 const semantics = read('docs/semantics.md');
@@ -25,6 +25,10 @@ describe('docs/semantics.md', () => {
 
   it.each(Object.keys(reasons))('%s is explained', (reason) => expect(semantics).toContain(`\`${reason}\``));
 });
+
+it.each(Object.keys(reasons))('docs/policies.md has a row for %s', (reason) =>
+  expect(read('docs/policies.md')).toContain(`\n| \`${reason}\` | ${compatible[reason as Reason]}`),
+);
 
 describe('docs/dependencies.md', () =>
   it('gives a reason for each dependency', () => {

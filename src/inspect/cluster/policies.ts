@@ -22,17 +22,19 @@ export async function readPolicies(
 }> {
   const store = await emptyStore(client, ownNamespace);
   const namespaces = { path: '/api/v1/namespaces', metadataOnly: true };
-  const conditions: PolicyCondition[] = [];
+  const statuses: ReportedStatus[] = [];
   const reads = [
-    ...listPolicies(client, namespace, store, conditions),
+    ...listPolicies(client, namespace, store, statuses),
     listEach(client, namespaces, ({ name, object }) => store.putNamespace(name, labelsOf(object))),
   ];
   const caveats = await Promise.all(
     reads.map((read) => caveatIfDenied('what policies say is not complete', read)),
   );
-  const risky = conditions
-    .filter(({ type, isTrue }) => type === 'LocksOut' && isTrue)
-    .map(({ policy, message }) => ({ policy, message }));
+  const risky = statuses.flatMap(({ policy, conditions }) =>
+    conditions
+      .filter((each) => textAt(each, 'type') === 'LocksOut' && textAt(each, 'status') === 'True')
+      .map((each) => ({ policy, message: textAt(each, 'message') })),
+  );
   return { store, risky, caveats: caveats.flat() };
 }
 
@@ -41,18 +43,18 @@ export async function requirePolicies(
   client: KubeClient,
   namespace: string,
   ownNamespace: string,
-): Promise<{ readonly store: PolicyStore; readonly conditions: readonly PolicyCondition[] }> {
+): Promise<{ readonly store: PolicyStore; readonly statuses: readonly ReportedStatus[] }> {
   const store = await emptyStore(client, ownNamespace);
-  const conditions: PolicyCondition[] = [];
+  const statuses: ReportedStatus[] = [];
   const [, { body }, own] = await Promise.all([
-    Promise.all(listPolicies(client, namespace, store, conditions)),
+    Promise.all(listPolicies(client, namespace, store, statuses)),
     client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}` }),
     // A label of lockwarden's namespace sets the default enforcement. Not every user may read it.
     readObject(client, `/api/v1/namespaces/${ownNamespace}`),
   ]);
   store.putNamespace(namespace, labelsOf(body));
   if (own.kind === 'found') store.putNamespace(ownNamespace, labelsOf(own.object));
-  return { store, conditions };
+  return { store, statuses };
 }
 
 /** A store with the default enforcement that the replicas were started with. */
@@ -67,31 +69,28 @@ export interface RiskyPolicy {
   readonly message: string;
 }
 
-/** A condition in the status of a policy. */
-export interface PolicyCondition {
+/** The status that replicas have written for a policy. */
+export interface ReportedStatus {
   readonly policy: string;
-  readonly type: string;
-  readonly isTrue: boolean;
-  readonly message: string;
+  readonly conditions: readonly unknown[];
+  readonly releaseDeniedIn: readonly unknown[];
 }
 
 function listPolicies(
   client: KubeClient,
   namespace: string | null,
   store: PolicyStore,
-  conditions: PolicyCondition[],
+  statuses: ReportedStatus[],
 ): Promise<void>[] {
   const list = (kind: PolicyRef['kind'], plural: string, scope: string | null): Promise<void> =>
     listEach(client, scopedToNamespace({ path: `/apis/${apiVersion}/${plural}` }, scope), (policy) => {
       const ref = { kind, namespace: policy.namespace, name: policy.name };
       store.put(policyObjectOf(ref, policy.object));
-      for (const condition of listAt(policy.object, 'status', 'conditions'))
-        conditions.push({
-          policy: describePolicy(ref),
-          type: textAt(condition, 'type'),
-          isTrue: textAt(condition, 'status') === 'True',
-          message: textAt(condition, 'message'),
-        });
+      statuses.push({
+        policy: describePolicy(ref),
+        conditions: listAt(policy.object, 'status', 'conditions'),
+        releaseDeniedIn: listAt(policy.object, 'status', 'releaseDeniedIn'),
+      });
     });
   return [
     list('LockPolicy', lockPolicy.plural, namespace),

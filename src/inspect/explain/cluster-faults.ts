@@ -12,7 +12,7 @@ import { installedFences } from '../../fence/installed.ts';
 import { policyPrefix } from '../../fence/objects.ts';
 import { readServed } from '../../fence/served.ts';
 import { unwrittenReasons } from '../../fence/status.ts';
-import { comebackOf, mayLockOut, type Holding } from '../../lint/lock-out.ts';
+import { reelectionOf, mayLockOut, type Holding } from '../../lint/lock-out.ts';
 import { listAt, textAt } from '../../locks/json.ts';
 import { apiVersion } from '../../policy/api.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -37,9 +37,9 @@ export async function faultsOf(
   const effective = store.effectiveFor(lock);
   const isRestricted = effective !== null && mayLockOut(effective.settings);
   const holding = isRestricted || hasFences ? await holdingOf(client, lock, found) : null;
-  const comeback = isRestricted && holding !== null ? comebackOf(lock, holding, effective) : null;
+  const reelection = isRestricted && holding !== null ? reelectionOf(lock, holding, effective) : null;
   return [
-    ...(comeback?.kind === 'refused' ? [comeback.why] : []),
+    ...(reelection?.kind === 'refused' ? [reelection.why] : []),
     ...policyFaults(store, lock),
     ...(hasFences && isSuspended
       ? ['while lockwarden is suspended, only fences that were applied by hand refuse anything']

@@ -10,7 +10,7 @@ import type { Fencing } from '../../failover/plan.ts';
 import { readStopReason } from '../../failover/stop.ts';
 import type { Effective } from '../../policy/effective.ts';
 import { findOlderKind, type FoundLock } from '../cluster/one-lock.ts';
-import type { PolicyCondition } from '../cluster/policies.ts';
+import type { ReportedStatus } from '../cluster/policies.ts';
 import type { Subject } from './explanation.ts';
 
 interface Known {
@@ -19,7 +19,7 @@ interface Known {
   readonly ownNamespace: string;
   readonly found: FoundLock;
   readonly effective: Effective | null;
-  readonly conditions: readonly PolicyCondition[];
+  readonly statuses: readonly ReportedStatus[];
   readonly isSuspended: boolean;
 }
 
@@ -39,12 +39,12 @@ export async function hindrancesOf(
 }
 
 async function obstacleIn(namespace: string, known: Known): Promise<string | null> {
-  const { client, ownNamespace, conditions, isSuspended } = known;
+  const { client, ownNamespace, statuses, isSuspended } = known;
   if (isSuspended) return 'lockwarden is suspended';
   const stopReason = await readStopReason(client, ownNamespace, namespace).catch(() => null);
-  const why = missingRight(namespace);
-  const lacksRight = conditions.some(({ type, message }) => type === 'EarlyRelease' && message.includes(why));
-  return stopReason ?? (lacksRight ? why : null);
+  // Only lockwarden can ask about its own rights.
+  const lacksRight = statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
+  return stopReason ?? (lacksRight ? missingRight(namespace) : null);
 }
 
 async function fencingOf(lock: LockRef, known: Known): Promise<Fencing | null> {

@@ -12,7 +12,7 @@ import {
 } from '../../core/lock.ts';
 import { releaseCommand } from '../../core/message.ts';
 import type { ProcessState } from '../../core/process.ts';
-import type { Enforcement, Reason } from '../../core/reasons.ts';
+import { compatible, type Enforcement, type Reason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
 import { serverMs } from '../../core/time.ts';
@@ -22,7 +22,7 @@ import { describeGap, type Gap, type GapText } from '../../judge/gaps.ts';
 import type { Protection, ProtectionState, ProtectionWhileDown } from '../../judge/protection.ts';
 import { suspendedSettings } from '../../judge/suspension.ts';
 import { describeNeed, effectOfRule } from '../../lint/needs.ts';
-import { unguardedNamespaces } from '../../policy/built-in.ts';
+import { isUnguardedNamespace } from '../../policy/built-in.ts';
 import { waiting, type SingleField } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { Effective, Field } from '../../policy/effective.ts';
@@ -74,6 +74,8 @@ export interface Explanation {
   readonly protection: ProtectionState | 'Unknown';
   /** The thefts that pass now, by their cause. */
   readonly gaps: readonly ExplainedGap[];
+  /** Who is let through although `gaps` has no such theft; null: nobody but the exempt. */
+  readonly exception: string | null;
   /** The state of the holder's process, according to the cluster. */
   readonly holderProcess: ProcessState;
   /** What would happen if its holder died now, and why; null: nobody holds it. */
@@ -112,6 +114,10 @@ export interface Subject
   readonly thief?: Requester;
 }
 
+/** SOURCE: `mayWriteFor` in src/core/found-pod.ts */
+const ofFoundPod =
+  'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
+
 const builtIn = 'built-in defaults';
 
 export function explanationOf(subject: Subject): Explanation {
@@ -148,6 +154,7 @@ export function explanationOf(subject: Subject): Explanation {
     takeover: effective && takeoverOf(subject, effective.settings),
     protection,
     gaps: gaps.map(explainGap),
+    exception: protection === 'Enforcing' && holder !== null && pod?.isFound === true ? ofFoundPod : null,
   };
 }
 
@@ -198,11 +205,14 @@ function rulesOf(effective: Effective, { kind }: LockRef): readonly ExplainedRul
 function idleValuesOf(effective: Effective, { kind, namespace }: LockRef): readonly string[] {
   const { settings, sources } = effective;
   const rules = (Object.keys(settings.enforcement) as Reason[]).flatMap((reason) => {
-    const [source, { need }] = [sources.get(`rules[${reason}]`), effectOfRule(reason, effective, kind)];
+    const { need } = effectOfRule(reason, effective, kind);
+    const isByProfile =
+      need?.isMinor !== true && settings.enforcement[reason] === 'Deny' && compatible[reason] !== 'Deny';
+    const source = sources.get(`rules[${reason}]`) ?? (isByProfile ? sources.get('profile') : undefined);
     return source === undefined || need === null ? [] : `${source}: ${describeNeed(reason, need)}`;
   });
   const fixed = (['inspectRenewals', 'failurePolicy'] as const).flatMap((field) => {
-    const source = unguardedNamespaces.includes(namespace) ? sources.get(field) : undefined;
+    const source = isUnguardedNamespace(namespace) ? sources.get(field) : undefined;
     return source === undefined
       ? []
       : `${source}: \`${field}\` has no effect in ${namespace}, which never waits for lockwarden`;

@@ -16,7 +16,7 @@ import { explanationOf, type Explanation, type Subject } from './explanation.ts'
 /** @throws KubeError */
 export async function readExplanation(scope: ClusterScope, lock: LockRef): Promise<Explanation> {
   const { client, clock, ownNamespace } = scope;
-  const [{ store, conditions }, found, allFences] = await Promise.all([
+  const [{ store, statuses }, found, allFences] = await Promise.all([
     requirePolicies(client, lock.namespace, ownNamespace),
     findLock(scope, lock),
     readFences(client),
@@ -29,7 +29,7 @@ export async function readExplanation(scope: ClusterScope, lock: LockRef): Promi
   const fences = allFences === null ? null : (allFences.get(describeLock(lock)) ?? []);
   const effective = store.effectiveFor(lock);
   const isSuspended = reading.suspension !== null;
-  const known = { client, clock, ownNamespace, found, effective, conditions, isSuspended };
+  const known = { client, clock, ownNamespace, found, effective, statuses, isSuspended };
   const target = {
     lock,
     memory: found.memory,

@@ -3,7 +3,7 @@ import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { LockFence } from '../../fence/api.ts';
 import { fenceHolderOf, type FenceHolder } from '../../fence/gaps.ts';
 import { PolicyReviewer } from '../../judge/policy-review.ts';
-import { comebackOf, mayLockOut, missingAccounts, type Comeback } from '../../lint/lock-out.ts';
+import { reelectionOf, mayLockOut, missingAccounts, type Reelection } from '../../lint/lock-out.ts';
 import { describeRemark, isError, policyRemarks } from '../../lint/policy-remarks.ts';
 import type { Effective } from '../../policy/effective.ts';
 import type { Policy } from '../../policy/policy.ts';
@@ -16,7 +16,7 @@ interface Evaluation {
   readonly effective: Effective;
   /** The other inputs of the result. */
   readonly inputs: string;
-  readonly comeback: Comeback;
+  readonly reelection: Reelection;
 }
 
 /** LIMIT: sorting this many locks by namespace takes a millisecond. More are sorted once in ten seconds, and not for each review. */
@@ -72,7 +72,7 @@ export class PolicyChecks {
   }
 
   /** Begins a pass over all locks. The function returns null for a lock that is free or open to everybody. */
-  beginPass(): (lock: LockRef, effective: Effective) => Comeback | null {
+  beginPass(): (lock: LockRef, effective: Effective) => Reelection | null {
     const { clock } = this.#context;
     const earlier = this.#evaluations;
     const spentMs = new Map<string, number>();
@@ -92,11 +92,11 @@ export class PolicyChecks {
         const spent = spentMs.get(lock.namespace) ?? 0;
         if (spent > namespaceMsMax) return { kind: 'unknown' };
         const startedAt = clock.monotonicMs();
-        evaluation = { effective, inputs, comeback: comebackOf(lock, holding, effective) };
+        evaluation = { effective, inputs, reelection: reelectionOf(lock, holding, effective) };
         spentMs.set(lock.namespace, spent + clock.monotonicMs() - startedAt);
       }
       this.#evaluations.set(describeLock(lock), evaluation);
-      return evaluation.comeback;
+      return evaluation.reelection;
     };
   }
 

@@ -14,7 +14,7 @@ import { secondTime } from '../../api-server/times.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { messageOf } from '../../errors.ts';
 import type { Failover } from '../../failover/failover.ts';
-import { restricts, type Comeback } from '../../lint/lock-out.ts';
+import { restricts, type Reelection } from '../../lint/lock-out.ts';
 import { clusterLockPolicy, type PolicyStatus } from '../../policy/api.ts';
 import type { Conflict, Effective } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -31,7 +31,7 @@ import type { ProtectionReport } from '../canary/protection-report.ts';
 interface Sources {
   readonly policies: Policies;
   readonly leadership: Pick<Leadership, 'leads'>;
-  readonly failover: Pick<Failover, 'outlook'>;
+  readonly failover: Pick<Failover, 'outlook' | 'lacksRight'>;
   readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
   readonly protection: Pick<ProtectionReport, 'guard' | 'of'>;
   readonly checks?: Pick<PolicyChecks, 'beginPass' | 'mistakesIn' | 'missingAccountsOf'>;
@@ -47,6 +47,7 @@ class Coverage {
   readonly gaps = new Map<Gap['cause'], [string, Gap]>();
   readonly gapsWhileDown = new Map<Gap['cause'], [string, Gap]>();
   readonly ifHoldersDied = new Map<string, HolderOutlooks>();
+  readonly releaseDeniedIn = new Set<string>();
   readonly refusedHolders: string[] = [];
   unknownHolders = 0;
 }
@@ -124,10 +125,10 @@ export class PolicyStatusWriter {
     const { memories, sleep } = this.#context;
     const coverages = new Map<string, Coverage>();
     const { guard } = this.#sources.protection;
-    const comebackOf = this.#sources.checks?.beginPass() ?? ((): null => null);
+    const reelectionOf = this.#sources.checks?.beginPass() ?? ((): null => null);
     // Iterates over a copy: a lock that is renewed between two slices moves to the end, and would be counted twice.
     for (const lock of [...memories.locks()]) {
-      this.#countLock(lock, guard, coverages, comebackOf);
+      this.#countLock(lock, guard, coverages, reelectionOf);
       if (this.#isSliceOver) await this.#waitFor(sleep(0, this.#stopping.signal));
     }
     return coverages;
@@ -137,12 +138,12 @@ export class PolicyStatusWriter {
     lock: LockRef,
     guard: Guard,
     coverages: Map<string, Coverage>,
-    comebackOf: (lock: LockRef, effective: Effective) => Comeback | null,
+    reelectionOf: (lock: LockRef, effective: Effective) => Reelection | null,
   ): void {
     const { policies, failover, protection } = this.#sources;
     const effective = policies.store.effectiveFor(lock);
     if (effective === null || effective.policies.length === 0) return;
-    const comeback = comebackOf(lock, effective);
+    const reelection = reelectionOf(lock, effective);
     const { now, whileDown } = protection.of(lock, guard);
     const outlook = failover.outlook(lock);
     for (const ref of effective.policies) {
@@ -154,15 +155,17 @@ export class PolicyStatusWriter {
       for (const gap of now.gaps) keepExample(coverage.gaps, lock, gap);
       if (whileDown.gap !== null) keepExample(coverage.gapsWhileDown, lock, whileDown.gap);
       if (outlook !== null) {
+        if (effective.deadHolder.action !== 'Wait' && failover.lacksRight(lock))
+          coverage.releaseDeniedIn.add(lock.namespace);
         const key = `${outlook.action} ${outlook.why}`;
         coverage.ifHoldersDied.set(key, {
           ...outlook,
           locks: (coverage.ifHoldersDied.get(key)?.locks ?? 0) + 1,
         });
       }
-      if (comeback?.kind === 'unknown') coverage.unknownHolders += 1;
-      if (comeback?.kind === 'refused' && comeback.policy === describePolicy(ref))
-        coverage.refusedHolders.push(comeback.why);
+      if (reelection?.kind === 'unknown') coverage.unknownHolders += 1;
+      if (reelection?.kind === 'refused' && reelection.policy === describePolicy(ref))
+        coverage.refusedHolders.push(reelection.why);
       for (const conflict of effective.conflicts)
         if (conflict.between.includes(ref)) coverage.conflicts.set(conflict.field, conflict);
     }
@@ -182,7 +185,9 @@ export class PolicyStatusWriter {
       clusterLockPolicy.status.safeParse(objectAt(latest.object, 'status')).data ?? {};
     const rejections = (before.rejections ?? 0) + unwrittenRejections;
     const counted = coverage === null ? { rejections } : this.#status(policy, coverage, rejections, before);
-    if (!isUnsaved && isDeepStrictEqual(counted, before)) return;
+    if (!isUnsaved && isStored(counted, before)) return;
+    // A merge patch keeps what it does not name.
+    const cleared = coverage !== null && before.releaseDeniedIn !== undefined && { releaseDeniedIn: null };
     const valid = policy.inForce;
     const lastValid =
       valid !== null && (isUnsaved || (saved === undefined && coverage !== null))
@@ -195,7 +200,7 @@ export class PolicyStatusWriter {
         contentType: 'application/merge-patch+json',
         body: {
           metadata: { resourceVersion: latest.resourceVersion },
-          status: { ...counted, ...(lastValid && { lastValid }) },
+          status: { ...cleared, ...counted, ...(lastValid && { lastValid }) },
         },
       });
       await this.#waitFor(request);
@@ -229,19 +234,37 @@ export class PolicyStatusWriter {
     const gapsWhileDown = describeExamples(coverage.gapsWhileDown);
     const isSuspended = this.#context.controls.suspension !== null;
     return statusOf(
-      { ...facts, ...this.#checked(policy, coverage), protection, gapsWhileDown, isSuspended },
+      {
+        ...facts,
+        ...this.#checked(policy, coverage),
+        protection,
+        gapsWhileDown,
+        isSuspended,
+        releaseDeniedIn: [...coverage.releaseDeniedIn],
+      },
       before,
       secondTime(this.#context.serverTime.estimateMs),
     );
   }
 
-  #checked({ inForce }: StoredPolicy, coverage: Coverage): Pick<StatusFacts, 'comebacks' | 'mistakes'> {
+  #checked({ inForce }: StoredPolicy, coverage: Coverage): Pick<StatusFacts, 'reelections' | 'mistakes'> {
     const { checks } = this.#sources;
     if (inForce === null || checks === undefined) return {};
     const { refusedHolders: refused, unknownHolders: unknown } = coverage;
-    const comebacks = { refused, unknown, missingAccounts: checks.missingAccountsOf(inForce) };
-    return { comebacks: restricts(inForce) ? comebacks : undefined, mistakes: checks.mistakesIn(inForce) };
+    const reelections = { refused, unknown, missingAccounts: checks.missingAccountsOf(inForce) };
+    return {
+      reelections: restricts(inForce) ? reelections : undefined,
+      mistakes: checks.mistakesIn(inForce),
+    };
   }
+}
+
+/** The CRD of an earlier release drops `releaseDeniedIn`, so its absence alone causes no write. */
+function isStored({ releaseDeniedIn, ...status }: PolicyStatus, before: PolicyStatus): boolean {
+  return isDeepStrictEqual(
+    before.releaseDeniedIn === undefined ? status : { ...status, releaseDeniedIn },
+    before,
+  );
 }
 
 /** A write without an answer was stored if its total has appeared. Adding its refusals again would cause the next write, and so on. */

@@ -4,7 +4,6 @@ import { collectionOf } from '../../../src/cel/admission-paths.ts';
 import { explain } from '../../../src/cli/explain/explain.ts';
 import type { Explanation } from '../../../src/inspect/explain/explanation.ts';
 import type { LockFence } from '../../../src/fence/api.ts';
-import { missingRight } from '../../../src/failover/obstacles.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
 import { overLimit } from '../../../src/fence/status.ts';
 import { fence, manifestWith } from '../../fence/support/fence.ts';
@@ -83,11 +82,7 @@ it.each([
   ['team', 'its lease runs out: lockwarden may not patch Leases in team'],
   ['team-b', 'lockwarden has not seen a pod take it'],
 ])('promises no release if a right is missing in the lock’s namespace: %s', async (namespace, outlook) => {
-  const message = `if the holders of its locks died now: Wait: ${missingRight(namespace)} (1 lock)`;
-  apply(
-    { deadHolder: { action: 'Release' } },
-    { conditions: [{ type: 'EarlyRelease', status: 'False', message }] },
-  );
+  apply({ deadHolder: { action: 'Release' } }, { releaseDeniedIn: [namespace] });
   expect(await explained()).toContain(outlook);
 });
 
