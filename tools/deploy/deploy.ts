@@ -1,13 +1,16 @@
-/** `npm run deploy`: from this checkout into a cluster. It needs docker and kubectl. Only the manifests of `--print` go to standard output. */
-import { spawnSync } from 'node:child_process';
+/** `npm run deploy`: from this checkout into a cluster. It needs kubectl, and crane or Docker. Only the manifests of `--print` go to standard output. */
+import { join } from 'node:path';
 import { CommanderError } from 'commander';
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { exitCodeOf, LockwardenError, messageOf } from '../../src/errors.ts';
 import { version } from '../../src/version.ts';
 import { prepareBuild } from '../image/build.ts';
+import { buildProgram, contentTag, programFolder } from '../image/program.ts';
+import { pushImage } from '../image/push.ts';
 import { findKind } from '../kind/kind-program.ts';
-import { objectsIn, renderedWith } from '../render.ts';
+import { objectsIn, renderedWith, root } from '../render.ts';
+import { isInstalled, outputOf, run } from '../run.ts';
 import { deployOptionsOf, type DeployOptions } from './flags.ts';
 import { chooseNamespace } from './namespace.ts';
 
@@ -47,28 +50,34 @@ async function namespaceInCluster({ context, namespace }: DeployOptions): Promis
   }
 }
 
-/** Builds the image, and pushes or loads it. Resolves to its tag, which changes with the content, so that a new build is rolled out. */
-async function shipImage({ repository, kind }: DeployOptions): Promise<string> {
-  const built = `lockwarden:${version()}`;
-  run('docker', await prepareBuild(built));
-  const id = run('docker', ['image', 'inspect', '--format={{.Id}}', built], { isCaptured: true });
-  const tag = `${version()}-${id.replace('sha256:', '').slice(0, 12)}`;
-  const image = `${repository}:${tag}`;
-  run('docker', ['tag', built, image]);
-  if (kind === null) run('docker', ['push', image]);
-  else run(await findKind(process.env, console.error), ['load', 'docker-image', `--name=${kind}`, image]);
+/** Builds the image, and pushes or loads it. Resolves to its tag. */
+async function shipImage(options: DeployOptions): Promise<string> {
+  const { repository, kind } = options;
+  const usesCrane = kind === null && isInstalled('crane');
+  if (kind === null && !usesCrane && !isInstalled('docker'))
+    throw new LockwardenError('ToolMissing', 'install crane or Docker to build the image (docs/image.md)');
+  const tag = usesCrane ? await shipWithCrane(repository) : await shipWithDocker(options);
   console.error(`For Helm: --set image.repository=${repository},image.tag=${tag}`);
   return tag;
 }
 
-/** Shows the command's output on standard error, unless it is captured. @throws LockwardenError `ToolMissing`, `ToolFailed` */
-function run(command: string, args: readonly string[], { input = '', isCaptured = false } = {}): string {
-  const stdio = ['pipe' as const, isCaptured ? ('pipe' as const) : process.stderr, process.stderr];
-  const { status, error, stdout } = spawnSync(command, args, { input, stdio, encoding: 'utf8' });
-  if (error !== undefined && status === null)
-    throw new LockwardenError('ToolMissing', `${command} cannot be run: ${error.message}`);
-  if (status !== 0) throw new LockwardenError('ToolFailed', `\`${[command, ...args].join(' ')}\` failed`);
-  return isCaptured ? stdout : '';
+async function shipWithCrane(repository: string): Promise<string> {
+  const program = join(root, programFolder);
+  await buildProgram(program);
+  const { tag, images } = pushImage({ program, repository, base: process.env['BASE'] });
+  console.error(`The image runs on ${[...images.keys()].join(' and ')}`);
+  return tag;
+}
+
+async function shipWithDocker({ repository, kind }: DeployOptions): Promise<string> {
+  const built = `lockwarden:${version()}`;
+  run('docker', await prepareBuild(built));
+  const tag = contentTag(outputOf('docker', ['image', 'inspect', '--format={{.Id}}', built]));
+  const image = `${repository}:${tag}`;
+  run('docker', ['tag', built, image]);
+  if (kind === null) run('docker', ['push', image]);
+  else run(await findKind(process.env, console.error), ['load', 'docker-image', `--name=${kind}`, image]);
+  return tag;
 }
 
 try {

@@ -54,7 +54,7 @@ export function deployOptionsOf(args: readonly string[]): DeployOptions {
     kind,
     context: flags.context ?? (kind === null ? null : `kind-${kind}`),
     namespace: flags.namespace === undefined ? null : namespaceOf(flags.namespace),
-    // host-network replaces the list of ports, so it must come before read-api. The alphabet ensures that.
+    // host-network replaces the list of ports, so it must come after gke and before read-api. The alphabet ensures that.
     components: [...new Set(chosen)].sort(),
     print: flags.print ?? false,
   };

@@ -6,28 +6,19 @@
  *   PROGRAM=prebuilt   builds the program outside the container, which then needs no network and no separate builder
  *   SOURCE             the repository URL for the image's label
  */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 
 import { root } from './bundle.ts';
-import { buildArguments, buildProgram, imageTag, manifest, programFolder } from './program.ts';
-
-/** The commit, or an empty string outside a git checkout. */
-function revision(): string {
-  try {
-    return execFileSync('git', ['rev-parse', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim();
-  } catch {
-    return '';
-  }
-}
+import { buildArguments, buildProgram, imageArguments, imageTag, programFolder } from './program.ts';
 
 /** The arguments of `docker` that build the image. With `PROGRAM=prebuilt`, the program is built first. */
 export async function prepareBuild(tag: string): Promise<readonly string[]> {
-  const { BASE, PROGRAM, SOURCE } = process.env;
+  const { BASE, PROGRAM } = process.env;
   const isPrebuilt = PROGRAM === 'prebuilt';
   if (isPrebuilt) await buildProgram(join(root, programFolder));
   const BUILDER = process.env['BUILDER'] ?? (isPrebuilt ? BASE : undefined);
-  const settings = { BASE, BUILDER, PROGRAM, SOURCE, VERSION: manifest().version, REVISION: revision() };
+  const settings = { BASE, BUILDER, PROGRAM, ...imageArguments() };
   return ['build', '--tag', tag, ...buildArguments(settings), root];
 }
 

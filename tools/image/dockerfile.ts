@@ -62,6 +62,19 @@ export function environmentOf(dockerfile: Dockerfile): Readonly<Record<string, s
   return Object.fromEntries(words.filter((word) => !word.includes('${')).map(assignmentIn));
 }
 
+/** The `NAME=value` pairs of the last stage's ENV or LABEL, without quotes, and with each `${NAME}` replaced. */
+export function assignmentsOf(
+  dockerfile: Dockerfile,
+  name: 'ENV' | 'LABEL',
+  variables: Readonly<Record<string, string>>,
+): readonly string[] {
+  return inImage(dockerfile, name)
+    .flatMap((text) => text.match(/(?:[^\s"]|"[^"]*")+/g) ?? [])
+    .map((word) =>
+      word.replaceAll('"', '').replaceAll(/\$\{(\w+)\}/g, (_, key: string) => variables[key] ?? ''),
+    );
+}
+
 function assignmentIn(text: string): readonly [name: string, value: string] {
   const [name = '', ...value] = text.split('=');
   return [name, value.join('=')];

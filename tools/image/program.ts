@@ -21,9 +21,34 @@ import { bundledPackages, licencesOf } from './licences.ts';
 /** Relative to the checkout. */
 export const programFolder = 'build/image';
 
+export const repositoryUrl = 'https://github.com/lockwarden/lockwarden';
+
 /** `IMAGE`, or a tag with the package's version. */
 export function imageTag(): string {
   return process.env['IMAGE'] ?? `lockwarden:${manifest().version}`;
+}
+
+/** A tag that changes with a digest of the content, so that a new build is rolled out. */
+export function contentTag(digest: string): string {
+  return `${manifest().version}-${digest.replace('sha256:', '').slice(0, 12)}`;
+}
+
+/** The arguments of the Dockerfile that go into the image's labels. */
+export function imageArguments(): Readonly<Record<'VERSION' | 'REVISION' | 'SOURCE', string>> {
+  return {
+    VERSION: manifest().version,
+    REVISION: revision(),
+    SOURCE: process.env['SOURCE'] ?? repositoryUrl,
+  };
+}
+
+/** The commit, or an empty string outside a git checkout. */
+function revision(): string {
+  try {
+    return execFileSync('git', ['rev-parse', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim();
+  } catch {
+    return '';
+  }
 }
 
 /** The `--build-arg` flags for docker. Missing and empty values keep the Dockerfile's defaults. */

@@ -1,15 +1,15 @@
 /** `npm run release`: writes every file of a release to `build/release`, with checksums. CONTRIBUTING.md says where each goes. */
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileDigest } from '../../src/sandbox/cache-entry.ts';
 import { version } from '../../src/version.ts';
 import { root } from '../image/bundle.ts';
 import { buildProgram, programFolder } from '../image/program.ts';
+import { checksumsName, checksumsOf } from './checksums.ts';
 import { buildExecutables } from './executables.ts';
 import { krewManifest } from './krew.ts';
+import { releaseFolder as release } from './release.ts';
 
-const release = join(root, 'build/release');
 const name = `lockwarden-${version()}`;
 
 function run(command: string, args: readonly string[], cwd = root): void {
@@ -41,11 +41,7 @@ run('tar', ['-czf', join(release, `${name}-chart.tgz`), '-C', 'charts', 'lockwar
 const archives = await buildExecutables(release, name);
 writeFileSync(join(release, 'lockwarden.krew.yaml'), await krewManifest(archives));
 
-const files = readdirSync(release).sort();
-const sums = await Promise.all(files.map((file) => fileDigest(join(release, file), 'sha256')));
-writeFileSync(
-  join(release, 'SHA256SUMS'),
-  files.map((file, index) => `${sums[index] ?? ''}  ${file}\n`).join(''),
-);
-console.log(`build/release:\n${readFileSync(join(release, 'SHA256SUMS'), 'utf8')}`);
-if (version().includes('-')) console.log(`${version()} is not a release: do not publish it`);
+const checksums = await checksumsOf(release);
+writeFileSync(join(release, checksumsName), checksums);
+console.log(`build/release:\n${checksums}`);
+if (version().endsWith('-dev')) console.log(`${version()} is not a release: do not publish it`);

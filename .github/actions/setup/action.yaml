@@ -1,0 +1,16 @@
+name: setup
+description: Installs Node, Go, the packages of the checkout, and the programs of tools/release/environment.yaml.
+runs:
+  using: composite
+  steps:
+    # Without caches, because a release must not depend on what another run has left.
+    - uses: actions/setup-node@v5
+      with: { node-version: 24, package-manager-cache: false }
+    - uses: actions/setup-go@v6
+      with: { go-version: '1.26', cache: false }
+    - uses: mamba-org/setup-micromamba@v2
+      with: { environment-file: tools/release/environment.yaml }
+    - run: echo "$MAMBA_ROOT_PREFIX/envs/lockwarden-release/bin" >>"$GITHUB_PATH"
+      shell: bash
+    - run: npm ci
+      shell: bash

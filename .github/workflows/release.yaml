@@ -1,0 +1,53 @@
+# Users verify signatures against the path of this file, so do not rename it.
+name: release
+
+on:
+  push:
+    tags: ['v*']
+
+permissions:
+  contents: read
+
+concurrency: release
+
+jobs:
+  test:
+    uses: ./.github/workflows/test.yaml
+
+  # Only macOS can sign its archives. It builds those for Linux as well.
+  build:
+    runs-on: macos-15
+    timeout-minutes: 30
+    env:
+      # Keeps the extended attributes of macOS out of the archives.
+      COPYFILE_DISABLE: '1'
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@v5
+        with: { node-version: 24, package-manager-cache: false }
+      - run: npm ci
+      - run: npm run release
+      - uses: actions/upload-artifact@v4
+        with: { name: release, path: build/release, if-no-files-found: error }
+
+  publish:
+    needs: [test, build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    environment: release
+    permissions:
+      contents: write # the release page
+      packages: write # the image and the chart
+      id-token: write # signatures, and trusted publishing to npm
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - uses: ./.github/actions/setup
+      - uses: actions/download-artifact@v5
+        with: { name: release, path: build/release }
+      # crane, cosign, syft and Helm all read Docker's file of credentials.
+      - run: crane auth login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+        env: { GH_TOKEN: '${{ github.token }}' }
+      - run: npm run release:publish
+        env: { GH_TOKEN: '${{ github.token }}' }

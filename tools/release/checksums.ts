@@ -1,0 +1,16 @@
+/** The list of a release's files. Its signature covers all of them. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileDigest } from '../../src/sandbox/cache-entry.ts';
+
+export const checksumsName = 'SHA256SUMS';
+export const signatureName = `${checksumsName}.sigstore.json`;
+
+/** In the format of `sha256sum`. */
+export async function checksumsOf(folder: string): Promise<string> {
+  const files = readdirSync(folder).filter((file) => file !== checksumsName && file !== signatureName);
+  const lines = files
+    .sort()
+    .map(async (file) => `${await fileDigest(join(folder, file), 'sha256')}  ${file}\n`);
+  return (await Promise.all(lines)).join('');
+}

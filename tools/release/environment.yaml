@@ -1,0 +1,9 @@
+# The programs that publish a release, in the versions that were rehearsed: micromamba create -f tools/release/environment.yaml
+name: lockwarden-release
+channels: [conda-forge]
+dependencies:
+  - actionlint=1.7.12
+  - cosign=3.0.4
+  - crane=0.21.6
+  - kubernetes-helm=4.2.0
+  - syft=1.44.0
