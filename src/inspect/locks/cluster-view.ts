@@ -1,6 +1,7 @@
 /** The locks of a cluster with their policies and pods, for `locks`, `status` and `ui`. Denied reads become caveats, and the rest is shown. */
 import type { WatchedResource } from '../../api-server/resource.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
+import type { MonotonicMs } from '../../core/time.ts';
 import type { Diagnosed, Hazards } from '../../history/lock-findings.ts';
 import { briefOf } from '../diagnose/brief.ts';
 import { rowsAt, type LockRow, type RowSources } from '../../history/lock-rows.ts';
@@ -35,6 +36,8 @@ export class ClusterView implements RowSources {
   diagnosed = new Map<string, Diagnosed>();
   hazards: ReadonlyMap<string, Hazards> = new Map();
   #hazardCaveats: readonly string[] = [];
+  /** When the locks were listed; null once a watch keeps them up to date. A listed lock must not age during later reads. */
+  listedAt: MonotonicMs | null = null;
   #diagnosedAt = -Infinity;
   #caveats: string[] = [];
   /** Limits that remain when the context is reloaded. */
@@ -51,12 +54,13 @@ export class ClusterView implements RowSources {
   }
 
   rows(): readonly LockRow[] {
-    return rowsAt(this.scope.clock.monotonicMs(), this);
+    return rowsAt(this.listedAt ?? this.scope.clock.monotonicMs(), this);
   }
 
   /** @throws KubeError if no kind of lock can be listed */
   async load(): Promise<void> {
     const caveats = await listLocks(this.scope, this.locks);
+    this.listedAt = this.scope.clock.monotonicMs();
     await this.reloadContext();
     this.#caveats.unshift(...caveats);
     if (this.locks.evictions > 0)

@@ -157,9 +157,7 @@ class HazardReader {
     const times = { graceMs: graceMs(leaseMsOf(history)), nowMs: this.#nowMs };
     if (releasedMs === null || record?.leaseDurationMs !== releasedLeaseMs) return null;
     if (times.nowMs - releasedMs < times.graceMs) return null;
-    const judged = memory.known.asserted.findLast(
-      ({ uid, holder }) => uid === last?.state.uid && holder !== null,
-    );
+    const judged = memory.known.asserted.findLast(({ uid }) => uid === last?.state.uid);
     const holder = lastHeld?.record.holder ?? events?.lastLeaders.get(describeLock(lock)) ?? null;
     const pod =
       judged?.pod ?? (holder === null ? null : this.#sources.pods.byIdentity(holder, lock.namespace));

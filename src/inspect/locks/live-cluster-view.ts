@@ -27,6 +27,7 @@ export class LiveClusterView {
     const { locks, podResource } = view;
     const { client, clock } = view.scope;
     this.#view = view;
+    view.listedAt = null;
     this.#reloadedAt = clock.monotonicMs();
     this.#podWatch =
       podResource &&

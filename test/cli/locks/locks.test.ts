@@ -207,6 +207,18 @@ describe('lockwarden locks', () => {
     );
   });
 
+  it('does not let a lock expire while it reads other objects', async () => {
+    const { intercept } = cluster;
+    cluster.intercept = (asked) => {
+      if (asked.url.pathname.endsWith('/pods')) nowMs += 60_000;
+      return intercept(asked);
+    };
+    const json: unknown = JSON.parse((await run({ output: 'json' })).text);
+    expect(json).toMatchObject({
+      locks: [{ name: 'orders', lease: 'live', findings: [] }, { lease: 'expired' }],
+    });
+  });
+
   it('still says that pods are not known after a reload', async () => {
     cluster.forbidden.add('/api/v1/pods');
     const view = new ClusterView({ client: cluster.server.client, clock, namespace: null, ownNamespace });
