@@ -48,7 +48,7 @@ export interface LockFinding {
 
 /** The evidence for findings that comes from other objects than the lock: webhooks, pods and Events. */
 export type Hazards = Readonly<
-  Partial<Record<'no-candidate' | 'stuck-rollout' | 'near-miss' | 'webhook', string>>
+  Partial<Record<'no-candidate' | 'stuck-rollout' | 'near-miss' | 'webhook', string | undefined>>
 >;
 
 const remedies: Readonly<Partial<Record<FindingCode, string>>> = {

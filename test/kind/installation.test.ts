@@ -134,12 +134,13 @@ describe('an installation', () => {
       ]);
       return JSON.parse(stdout) as JsonObject;
     };
-    // LIMIT: a shared identity shows after 16 gaps of two seconds. Events may recall a true near miss from the start of the cluster.
+    // LIMIT: a shared identity shows after 16 gaps of two seconds.
+    // `locks` gets one namespace, because Events may recall a true near miss from the start of the cluster.
     const reports = await Promise.all([run('preflight', '--for', '36s'), run('locks', '-n', elections)]);
     for (const report of reports) {
       const locks = listAt(report, 'locks');
       expect(locks.map((each) => textAt(each, 'name'))).toContain(lock);
-      expect(listAt(report, 'limits').join()).not.toContain('not checked');
+      expect(listAt(report, 'limits').join()).not.toContain('may not');
       const findings = locks.flatMap((each) => listAt(each, 'findings'));
       expect(findings.filter((each) => risks.includes(textAt(each, 'code')))).toEqual([]);
     }

@@ -57,7 +57,8 @@ export async function watchCluster(
   );
   const locks = report.locks.map((lock) => {
     const seen = history.locks.get(lock);
-    const found = hazards.byLock.get(describeLock(lock));
+    // The report is about the watched period, so the Events of earlier near misses do not count.
+    const found = { ...hazards.byLock.get(describeLock(lock)), 'near-miss': undefined };
     return seen === null ? lock : { ...lock, findings: foreseenFindings(seen, ownNamespace, found) };
   });
   const { kind } = await readObject(client, configurationPath);
