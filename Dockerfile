@@ -36,5 +36,5 @@ WORKDIR /app
 # A numeric user lets the kubelet verify runAsNonRoot. This user owns no files.
 USER 65532:65532
 # Without a shell, Node is the first process and receives SIGTERM itself. The flag keeps memory low (docs/image.md).
-ENTRYPOINT ["node", "--max-semi-space-size=2", "/app/bin/lockwarden.js"]
+ENTRYPOINT ["node", "--max-semi-space-size=8", "/app/bin/lockwarden.js"]
 CMD ["serve"]

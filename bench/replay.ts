@@ -1,183 +1,74 @@
 /**
- * Measures the throughput and peak memory of `lockwarden replay`: `node bench/replay.ts [MiB] [locks] [percent of other events] [gzip]`.
- * Default: 1,024 MiB, 500 locks, 50 %.
- *
- * The audit log (level RequestResponse) is generated while it is read, so it needs no disk. Each lock is created, renewed every two
- * seconds, and stolen once per 100 renewals. `made` is the time for generating the log alone.
+ * Measures reading an audit log: `node bench/replay.ts [--mebibytes 256] [--shares 0.05,0.5] [--runs 2]`. It compares the bundled `replay`
+ * and `diagnose` with jq, which only prints the holders, and with a floor. `--shares` are the parts of the events that are writes to locks.
+ * Needs jq.
  */
-import { createGzip } from 'node:zlib';
-import { Readable } from 'node:stream';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 
-import { processIo } from '../src/cli/io.ts';
-import { replay } from '../src/cli/replay/replay.ts';
-import { writeResult } from './support/result.ts';
+import { buildProgram } from '../tools/image/program.ts';
+import { writeAuditLog } from './support/audit-log.ts';
+import { peerFile } from './support/peer.ts';
+import { cpuSecondsOfChildren, peakResidentMiBOf } from './support/processes.ts';
+import { program } from './support/replica.ts';
+import { printRow, writeResult } from './support/result.ts';
 
-const [mebibytes = 1_024, locks = 500, others = 50] = process.argv.slice(2, 5).map(Number);
-const isPacked = process.argv[5] === 'gzip';
-const startMs = Date.parse('2026-03-01T00:00:00Z');
-const stolenEvery = 100;
-const chunkBytes = 256 * 1024;
-
-function time(ms: number): string {
-  return new Date(ms).toISOString().replace('Z', '000Z');
-}
-
-function lease(index: number, turn: number, atMs: number, version: number): object {
-  const term = Math.floor(turn / stolenEvery);
-  const name = `lock-${index}`;
-  const renewTime = time(atMs);
-  const spec = {
-    'f:acquireTime': {},
-    'f:holderIdentity': {},
-    'f:leaseDurationSeconds': {},
-    'f:renewTime': {},
-  };
-  const stamp = {
-    manager: 'operator',
-    operation: 'Update',
-    apiVersion: 'coordination.k8s.io/v1',
-    time: `${renewTime.slice(0, 19)}Z`,
-    fieldsType: 'FieldsV1',
-    fieldsV1: { 'f:spec': spec },
-  };
-  return {
-    kind: 'Lease',
-    apiVersion: 'coordination.k8s.io/v1',
-    metadata: {
-      name,
-      namespace: `team-${index % 50}`,
-      uid: `uid-${index}`,
-      resourceVersion: String(version),
-      creationTimestamp: '2026-03-01T00:00:00Z',
-      managedFields: [stamp],
-    },
-    spec: {
-      holderIdentity: `pod-${index}-${term}_5c1e`,
-      leaseDurationSeconds: 15,
-      acquireTime: time(startMs),
-      renewTime,
-      leaseTransitions: term,
-    },
-  };
-}
-
-function write(index: number, turn: number): object {
-  const atMs = startMs + turn * 2_000 + (index % 2_000);
-  const version = 1_000 + turn * locks + index;
-  const [sent, stored] = [version - locks, version].map((each) => lease(index, turn, atMs, each));
-  const term = Math.floor(turn / stolenEvery);
-  const account = `system:serviceaccount:team-${index % 50}:operator`;
-  const pod = (key: string, value: string): object => ({ [`authentication.kubernetes.io/${key}`]: [value] });
-  const name = `pod-${index}-${term}`;
-  return {
-    kind: 'Event',
-    apiVersion: 'audit.k8s.io/v1',
-    level: 'RequestResponse',
-    auditID: `audit-${index}-${turn}`,
-    stage: 'ResponseComplete',
-    requestURI: `/apis/coordination.k8s.io/v1/namespaces/team-${index % 50}/leases/lock-${index}?timeout=5s`,
-    verb: turn === 0 ? 'create' : 'update',
-    user: {
-      username: account,
-      groups: ['system:serviceaccounts', 'system:authenticated'],
-      extra: { ...pod('pod-name', name), ...pod('pod-uid', `${name}-uid`) },
-    },
-    sourceIPs: ['10.0.0.7'],
-    userAgent: 'operator/v1.2.3 (linux/amd64) kubernetes/abcdef0 leader-election',
-    objectRef: {
-      resource: 'leases',
-      namespace: `team-${index % 50}`,
-      name: `lock-${index}`,
-      apiGroup: 'coordination.k8s.io',
-      apiVersion: 'v1',
-    },
-    responseStatus: { metadata: {}, code: turn === 0 ? 201 : 200 },
-    requestObject: sent,
-    responseObject: stored,
-    requestReceivedTimestamp: time(atMs),
-    stageTimestamp: time(atMs + 4),
-    annotations: { 'authorization.k8s.io/decision': 'allow', 'authorization.k8s.io/reason': 'RBAC: allowed' },
-  };
-}
-
-const other = JSON.stringify(write(0, 1)).replaceAll('leases', 'pods').replaceAll('Lease', 'Pod');
-
-let bytes = 0;
-let events = 0;
-let foreign = 0;
-let peakRss = 0;
-let peakHeap = 0;
-
-function* log(): Generator<Buffer, void, void> {
-  let chunk: string[] = [];
-  let length = 0;
-  const add = (line: string): void => {
-    chunk.push(line);
-    length += line.length + 1;
-    events += 1;
-  };
-  for (let turn = 0; bytes < mebibytes * 2 ** 20; turn += 1) {
-    for (let index = 0; index < locks && bytes < mebibytes * 2 ** 20; index += 1) {
-      add(JSON.stringify(write(index, turn)));
-      for (; foreign < (events * others) / 100; foreign += 1) add(other);
-      if (length < chunkBytes) continue;
-      bytes += length;
-      const { rss, heapUsed } = process.memoryUsage();
-      peakRss = Math.max(peakRss, rss);
-      peakHeap = Math.max(peakHeap, heapUsed);
-      yield Buffer.from(`${chunk.join('\n')}\n`);
-      chunk = [];
-      length = 0;
-    }
-  }
-}
-
-function processorSeconds(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1e6;
-}
-
-const shown = (value: number): string => value.toFixed(1);
-const madeFrom = processorSeconds();
-let chunks = 0;
-for (const chunk of log()) chunks += Math.sign(chunk.length);
-const made = processorSeconds() - madeFrom;
-const whole = { bytes, events };
-[bytes, events, foreign, peakRss, peakHeap] = [0, 0, 0, 0, 0];
-let text = '';
-const started = performance.now();
-const from = processorSeconds();
-const source = Readable.from(log());
-await replay(
-  { files: ['-'], policies: [], output: 'json', records: false, lockwardenNamespace: 'lockwarden-system' },
-  {
-    ...processIo(),
-    stdout: { write: (part) => (text += part) },
-    stdin: () => (isPacked ? (source.pipe(createGzip({ level: 1 })) as AsyncIterable<Buffer>) : source),
+const { values: flags } = parseArgs({
+  options: {
+    mebibytes: { type: 'string', default: '256' },
+    shares: { type: 'string', default: '0.05,0.5' },
+    runs: { type: 'string', default: '2' },
+    only: { type: 'string' },
+    label: { type: 'string', default: 'replay' },
   },
-);
-const took = processorSeconds() - from - made;
-const elapsed = (performance.now() - started) / 1_000;
-const { judged, wouldBe } = JSON.parse(text) as { judged: number; wouldBe: { refused: number } };
-process.stdout.write(
-  [
-    `log:     ${shown(whole.bytes / 2 ** 20)} MiB, ${whole.events} events, ${judged} writes judged, ${wouldBe.refused} would have been refused`,
-    `made:    ${shown(made)} s of a processor, ${chunks} chunks`,
-    `replay:  ${shown(took)} s of a processor (${shown(whole.bytes / 2 ** 20 / took)} MiB/s), ${shown((1e6 * took) / judged)} us a write judged; ${shown(elapsed)} s in all`,
-    `memory:  rss ${shown(peakRss / 2 ** 20)} MiB, heap ${shown(peakHeap / 2 ** 20)} MiB at most`,
-    '',
-  ].join('\n'),
-);
-await writeResult('replay', {
-  mebibytes,
-  locks,
-  othersPercent: others,
-  isPacked,
-  events: whole.events,
-  judged,
-  madeSeconds: made,
-  replaySeconds: took,
-  elapsedSeconds: elapsed,
-  peakRssMiB: peakRss / 2 ** 20,
-  peakHeapMiB: peakHeap / 2 ** 20,
 });
+const mebibytes = Number(flags.mebibytes);
+
+const lockwarden = [process.execPath, join(program, 'bin/lockwarden.js')];
+const holders =
+  'select(.objectRef.resource == "leases" and .verb == "update") | [.stageTimestamp, .objectRef.name, .responseObject.spec.holderIdentity]';
+/** The file is the last argument of each. */
+const readers = {
+  replay: [...lockwarden, 'replay'],
+  diagnose: [...lockwarden, 'diagnose', '--audit-log'],
+  jq: ['jq', '-c', holders],
+  floor: [process.execPath, peerFile('log-floor.ts')],
+};
+
+async function measure([command = '', ...args]: readonly string[]): Promise<object> {
+  const [cpuBefore, startMs] = [await cpuSecondsOfChildren(), performance.now()];
+  const child = spawn(command, args, { stdio: 'ignore' });
+  let peakMiB = 0;
+  const sampling = setInterval(() => {
+    // The process may have just ended.
+    peakResidentMiBOf(child.pid ?? NaN).then(
+      (peak) => (peakMiB = peak > peakMiB ? peak : peakMiB),
+      () => undefined,
+    );
+  }, 50);
+  const [code] = (await once(child, 'exit').finally(() => clearInterval(sampling))) as [number | null];
+  if (code !== 0) throw new Error(`${[command, ...args].join(' ')} ended with ${String(code)}`);
+  const seconds = (performance.now() - startMs) / 1_000;
+  return { seconds, cpuSeconds: (await cpuSecondsOfChildren()) - cpuBefore, peakMiB };
+}
+
+await buildProgram(program);
+const folder = await mkdtemp(join(tmpdir(), 'lockwarden-bench-'));
+const file = join(folder, 'audit.log');
+const rows: object[] = [];
+try {
+  for (const lockShare of flags.shares.split(',').map(Number)) {
+    await writeAuditLog(file, mebibytes, lockShare);
+    for (let run = 1; run <= Number(flags.runs); run += 1)
+      for (const [reader, command] of Object.entries(readers))
+        if ((flags.only ?? reader) === reader)
+          rows.push(printRow({ lockShare, reader, run, ...(await measure([...command, file])) }));
+  }
+} finally {
+  await rm(folder, { recursive: true });
+}
+await writeResult(flags.label, { mebibytes, rows });

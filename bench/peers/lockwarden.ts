@@ -50,6 +50,7 @@ const judgingBy = (judge: ReviewHandler): WebhookListener =>
     createHttpsListener({ ...app, judge }, readiness),
   );
 
+/** `review` reads and checks the body, `record` reads the lock from it, and `decision` adds the facts. `records` is the whole webhook. */
 function createServer(): WebhookListener {
   switch (stage) {
     case 'connections':

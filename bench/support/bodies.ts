@@ -86,10 +86,16 @@ function configMap(name: string, held: Held, bytes: number): JsonObject {
   };
 }
 
-function review(before: JsonObject, after: JsonObject, client: string): string {
+/** The review of an update by a pod. */
+export function review(
+  before: JsonObject,
+  after: JsonObject,
+  client: string,
+  pod = 'controller-7d9c5bcbf6-x2x8v',
+): string {
   const isLease = after['kind'] === 'Lease';
   const [kind, resource] = isLease ? [leaseKind, leaseResource] : [configMapKind, configMapResource];
-  const { name } = after['metadata'] as { name: string };
+  const { name, namespace } = after['metadata'] as { name: string; namespace: string };
   const request = {
     uid: '705ab4f5-6393-11e8-b7cc-42010a800002',
     kind,
@@ -97,14 +103,14 @@ function review(before: JsonObject, after: JsonObject, client: string): string {
     requestKind: kind,
     requestResource: resource,
     name,
-    namespace: 'team',
+    namespace,
     operation: 'UPDATE',
     userInfo: {
-      username: `system:serviceaccount:team:controller${client}`,
+      username: `system:serviceaccount:${namespace}:controller${client}`,
       uid: '0b5ef0a4-2a73-4b4c-a0a4-2a0f2c8b3d11',
       groups: ['system:serviceaccounts', 'system:serviceaccounts:team', 'system:authenticated'],
       extra: {
-        'authentication.kubernetes.io/pod-name': ['controller-7d9c5bcbf6-x2x8v'],
+        'authentication.kubernetes.io/pod-name': [pod],
         'authentication.kubernetes.io/pod-uid': ['6f2a0f0e-5ad5-4f5d-9f3a-3d1c6d1f7d9e'],
       },
     },

@@ -11,6 +11,12 @@ export async function cpuSecondsOf(pid: number): Promise<number> {
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
 }
 
+/** The same for all child processes of this one that have ended. */
+export async function cpuSecondsOfChildren(): Promise<number> {
+  const { fields } = await statOf(process.pid);
+  return (Number(fields[13]) + Number(fields[14])) / ticksPerSecond;
+}
+
 /** The ID of the only process with this name and, if given, this argument. It may run in any container. Linux only. */
 export async function processNamed(name: string, argument?: string): Promise<number> {
   const pids = (await readdir('/proc')).map(Number).filter((pid) => pid > 0);

@@ -18,3 +18,12 @@ export async function writeResult(name: string, figures: object): Promise<void> 
   await mkdir(folder, { recursive: true });
   await writeFile(join(folder, `${name}.json`), `${JSON.stringify({ machine, ...figures }, null, 2)}\n`);
 }
+
+/** Prints a row of results on one line, and returns it. */
+export function printRow(row: object): object {
+  const shown = (value: unknown): string =>
+    String(typeof value === 'number' ? Number(value.toFixed(2)) : value);
+  const cells = Object.entries(row).map(([name, value]) => `${name} ${shown(value)}`);
+  process.stdout.write(`${cells.join(', ')}\n`);
+  return row;
+}

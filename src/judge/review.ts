@@ -70,8 +70,12 @@ function readRequest(request: JsonObject): AdmissionRequest {
   return {
     // LIMIT: the API server sends a UUID (36 characters). The uid is echoed in the answer, so its length is limited anyway.
     uid: uid.length <= 128 ? uid : '',
-    kind: { ...groupVersion(kind), kind: textAt(kind, 'kind') },
-    resource: { ...groupVersion(resource), resource: textAt(resource, 'resource') },
+    kind: { group: textAt(kind, 'group'), version: textAt(kind, 'version'), kind: textAt(kind, 'kind') },
+    resource: {
+      group: textAt(resource, 'group'),
+      version: textAt(resource, 'version'),
+      resource: textAt(resource, 'resource'),
+    },
     subResource: textAt(request, 'subResource'),
     namespace: textAt(request, 'namespace'),
     name: textAt(request, 'name'),
@@ -109,10 +113,11 @@ function faultOf(review: unknown, request: AdmissionRequest): string | null {
   return request.resource.resource === '' ? 'the resource is missing' : null;
 }
 
-function groupVersion(value: unknown): GroupVersion {
-  return { group: textAt(value, 'group'), version: textAt(value, 'version') };
+function stringsIn(list: unknown): readonly string[] {
+  const items = listAt(list);
+  return items.every(isString) ? items : items.filter(isString);
 }
 
-function stringsIn(list: unknown): readonly string[] {
-  return listAt(list).filter((item) => typeof item === 'string');
+function isString(value: unknown): value is string {
+  return typeof value === 'string';
 }

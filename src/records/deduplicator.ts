@@ -50,6 +50,7 @@ export class Deduplicator {
   readonly #groups = new Map<string, Group>();
   readonly #groupsOfWriter = new Map<string, number>();
   #lastNumber = 0;
+  #latest: Group | null = null;
 
   constructor(groupsMax = groupsMaxDefault) {
     this.#groupsMax = groupsMax;
@@ -72,8 +73,14 @@ export class Deduplicator {
         ? { ...group.first, count, firstSeen, lastSeen }
         : mergeRecords(group.unreported, record);
     group.seenAt = now;
-    setNewest(this.#groups, key, group);
+    if (group !== this.#latest) setNewest(this.#groups, key, group);
+    this.#latest = group;
     return true;
+  }
+
+  /** Whether the write that was added last is due. `due` looks at all groups, which is too slow for each write of a client in a loop. */
+  isLatestDue(now: MonotonicMs): boolean {
+    return this.#latest !== null && now >= this.#latest.dueAt;
   }
 
   /** Takes the reports that are due at `now`. */

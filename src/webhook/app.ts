@@ -80,7 +80,8 @@ async function serve(options: AppOptions, bodies: BodyReader, response: ServerRe
   const body = await bodies.read(response.req);
   try {
     const review = readReview(options, body, response);
-    const answer = review === null ? null : await judgeInTime(options, review, response);
+    const judged = review === null ? null : judgeInTime(options, review, response);
+    const answer = judged instanceof Promise ? await judged : judged;
     if (answer !== null) response.end(writeHead(response, 200, answer));
   } catch (error) {
     log.error({ err: error }, 'request failed');
@@ -117,24 +118,34 @@ function isJson({ headers }: IncomingMessage): boolean {
   return /^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '');
 }
 
-/** Resolves to an answer before the API server times out, even if the judge fails or hangs. Null if the caller has disconnected. */
-async function judgeInTime(
+/** Answers before the API server times out, even if the judge fails or hangs. Null if the caller has disconnected. */
+function judgeInTime(
+  options: AppOptions,
+  review: AdmissionRequest,
+  response: ServerResponse,
+): AdmissionReviewResponse | Promise<AdmissionReviewResponse | null> {
+  // Each canary attempt needs a new connection, because a reused one tests neither the Service nor the certificate.
+  if (review.dryRun && review.name === canaryName && review.namespace === options.ownNamespace)
+    response.shouldKeepAlive = false;
+  try {
+    const answer = options.judge(review);
+    return answer instanceof Promise ? waitFor(answer, options, review, response) : answer;
+  } catch (error) {
+    return answerFailed(options, review, error);
+  }
+}
+
+async function waitFor(
+  answer: Promise<AdmissionReviewResponse>,
   options: AppOptions,
   review: AdmissionRequest,
   response: ServerResponse,
 ): Promise<AdmissionReviewResponse | null> {
-  const { judge, settingsFor, ownNamespace, limits, metrics, log } = options;
-  // Each canary attempt needs a new connection, because a reused one tests neither the Service nor the certificate.
-  if (review.dryRun && review.name === canaryName && review.namespace === ownNamespace)
-    response.shouldKeepAlive = false;
-  let timer: NodeJS.Timeout | undefined;
+  const { settingsFor, limits, metrics, log } = options;
+  const { promise: interrupted, resolve } = Promise.withResolvers<'late' | 'gone'>();
+  const timer = setTimeout(resolve, judgeTimeoutMs(response.req.url ?? '', limits.judgeTimeoutMs), 'late');
+  response.once('close', () => resolve('gone'));
   try {
-    const answer = judge(review);
-    if (!(answer instanceof Promise)) return answer;
-    const interrupted = new Promise<'late' | 'gone'>((resolve) => {
-      timer = setTimeout(resolve, judgeTimeoutMs(response.req.url ?? '', limits.judgeTimeoutMs), 'late');
-      response.once('close', () => resolve('gone'));
-    });
     const result = await Promise.race([answer, interrupted]);
     if (typeof result === 'object') return result;
     if (result === 'gone') {
@@ -145,12 +156,20 @@ async function judgeInTime(
     log.warn({ reviewUid: review.uid }, 'judgement took too long');
     return answerUnjudged(review, 'it took too long', settingsFor);
   } catch (error) {
-    metrics.unjudged.inc({ cause: 'failed' });
-    log.error({ reviewUid: review.uid, err: error }, 'judgement failed');
-    return answerUnjudged(review, 'internal error', settingsFor);
+    return answerFailed(options, review, error);
   } finally {
     clearTimeout(timer);
   }
+}
+
+function answerFailed(
+  options: AppOptions,
+  review: AdmissionRequest,
+  error: unknown,
+): AdmissionReviewResponse {
+  options.metrics.unjudged.inc({ cause: 'failed' });
+  options.log.error({ reviewUid: review.uid, err: error }, 'judgement failed');
+  return answerUnjudged(review, 'internal error', options.settingsFor);
 }
 
 /**

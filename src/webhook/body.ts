@@ -35,7 +35,11 @@ export class BodyReader {
     const settle = (failure: Body['failure'] = null): void => {
       clearTimeout(timer);
       request.off('data', onData).off('end', settle).off('close', onClose);
-      resolve({ failure, bytes: Buffer.concat(chunks), reservedBytes });
+      resolve({
+        failure,
+        bytes: (chunks.length === 1 ? chunks[0] : undefined) ?? Buffer.concat(chunks),
+        reservedBytes,
+      });
     };
     const reserve = (totalBytes: number): boolean => {
       const more = Math.max(0, totalBytes - reservedBytes);
@@ -53,7 +57,8 @@ export class BodyReader {
     };
     const onClose = (): void => settle('gone');
 
-    const timer = setTimeout(settle, bodyTimeoutMs, 'slow');
+    // The socket keeps the process alive. Node would build and discard its list of such timers for each request if they did too.
+    const timer = setTimeout(settle, bodyTimeoutMs, 'slow').unref();
     // `error` needs a listener as long as the socket lives, or a reset after the answer would crash the process. The listener is not a
     // closure, which would keep the body in memory. `close` follows every error.
     request.on('error', ignore);

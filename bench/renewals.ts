@@ -1,0 +1,131 @@
+/**
+ * Measures what it costs to follow locks that are renewed: a whole replica, a client-go informer, and a floor that only parses events.
+ * The replica also answers takeovers meanwhile. The last rate is meant to be more than a replica can follow.
+ *
+ *   node bench/renewals.ts [--locks 100000] [--rates 1000,10000,50000] [--seconds 15] [--runs 2] [--only lockwarden]
+ */
+import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+
+import { ensureGoProgram } from '../src/sandbox/go-program.ts';
+import { formatKubeconfig } from '../src/sandbox/kubeconfig.ts';
+import { Namespace } from '../test/api-server/support/cluster.ts';
+import { ownNamespace } from '../test/conformance/support/switch.ts';
+import { buildProgram } from '../tools/image/program.ts';
+import { startPlane } from './support/control-plane.ts';
+import { peerFile } from './support/peer.ts';
+import { installCrds } from './support/planes.ts';
+import { cpuSecondsOf, residentMiBOf } from './support/processes.ts';
+import { heapMiBOf } from './support/production.ts';
+import { Feed, newLeases } from './support/renewals/feed.ts';
+import { expiredLocks, shareFacts, takeOver } from './support/renewals/takeovers.ts';
+import { program, startReplica } from './support/replica.ts';
+import { printRow, writeResult } from './support/result.ts';
+import { limitFor } from './support/scale/memory.ts';
+import { median, quantile } from './support/statistics.ts';
+
+const { values: flags } = parseArgs({
+  options: {
+    locks: { type: 'string', default: '100000' },
+    rates: { type: 'string', default: '1000,10000,50000' },
+    seconds: { type: 'string', default: '15' },
+    runs: { type: 'string', default: '2' },
+    only: { type: 'string' },
+  },
+});
+const [locks, seconds] = [Number(flags.locks), Number(flags.seconds)];
+/** LIMIT: a program compiles its code for the first events, and a replica counts its locks after the list. */
+const warmUpSeconds = 4;
+
+/** `port` is that of the webhook, if there is one. */
+interface Follower {
+  readonly process: ChildProcess;
+  readonly port?: number;
+}
+
+await buildProgram(program);
+const plane = await startPlane();
+const caFile = join(dirname(plane.kubeconfig), 'feed-ca.pem');
+
+const followers: Readonly<Record<string, (feed: Feed) => Promise<Follower>>> = {
+  lockwarden: async ({ url: server, caPem: authority }) => {
+    const kubeconfig = join(dirname(plane.kubeconfig), 'feed-kubeconfig');
+    // The feed adds the credentials.
+    await writeFile(
+      kubeconfig,
+      formatKubeconfig({ name: 'feed', server, authority, user: { token: 'none' } }),
+    );
+    const nodeFlags = [`--max-old-space-size=${heapMiBOf(limitFor(locks))}`];
+    return startReplica({ name: 'bench', kubeconfig, leaderElect: false, nodeFlags });
+  },
+  informer: async ({ url }) => {
+    const source = {
+      name: 'informer-peer',
+      moduleDir: peerFile('controller-runtime'),
+      packagePath: './informer',
+    };
+    const args = ['--server', url, '--ca-file', caFile];
+    const child = spawn(await ensureGoProgram(source), args, { stdio: ['pipe', 'pipe', 'inherit'] });
+    child.stdin.write('\n');
+    await once(child.stdout, 'data');
+    return { process: child };
+  },
+  floor: ({ url }) =>
+    Promise.resolve({ process: spawn(process.execPath, [peerFile('watch-floor.ts'), url, caFile]) }),
+};
+
+async function measure(
+  feed: Feed,
+  { process: { pid = NaN }, port }: Follower,
+  rate: number,
+): Promise<object> {
+  // Without a webhook there is no percentile, and a shorter time is enough.
+  const lasts = port === undefined ? seconds / 3 : seconds;
+  const before = await cpuSecondsOf(pid);
+  const [taken, took] = await Promise.all([
+    feed.renew(rate, lasts),
+    port === undefined ? null : takeOver(feed, port, lasts),
+  ]);
+  return {
+    followedPerSecond: taken / lasts,
+    cores: ((await cpuSecondsOf(pid)) - before) / lasts,
+    residentMiB: await residentMiBOf(pid),
+    ...(took !== null && { p50Ms: median(took), p99Ms: quantile(took, 0.99), maxMs: Math.max(...took) }),
+  };
+}
+
+const rows: object[] = [];
+try {
+  await Namespace.create(plane.client, ownNamespace);
+  await installCrds(plane.client);
+  const leases = newLeases(locks, expiredLocks);
+  await shareFacts(plane.client, ownNamespace, leases);
+  for (let run = 1; run <= Number(flags.runs); run += 1)
+    for (const [follower, start] of Object.entries(followers)) {
+      if ((flags.only ?? follower) !== follower) continue;
+      const feed = await Feed.start(plane, newLeases(locks, expiredLocks));
+      await writeFile(caFile, feed.caPem);
+      const startMs = performance.now();
+      const started = await start(feed);
+      try {
+        await feed.watched;
+        const listedSeconds = (performance.now() - startMs) / 1_000;
+        await feed.renew(1_000, warmUpSeconds);
+        for (const rate of flags.rates.split(',').map(Number))
+          rows.push(
+            printRow({ follower, run, rate, listedSeconds, ...(await measure(feed, started, rate)) }),
+          );
+      } finally {
+        started.process.kill('SIGKILL');
+        feed.close();
+      }
+      await sleep(100);
+    }
+} finally {
+  await plane.stop();
+}
+await writeResult('renewals', { locks, seconds, rows });
