@@ -7,7 +7,6 @@ import { readFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { Agent, createServer, request as forward, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { pipeline } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { listAt, textAt } from '../../../src/locks/json.ts';
@@ -63,9 +62,10 @@ export class Feed {
         { method, headers: withoutToken(headers), agent },
         (answer) => {
           response.writeHead(answer.statusCode ?? 500, answer.headers).flushHeaders();
-          pipeline(answer, response, () => undefined);
+          answer.on('error', () => response.destroy()).pipe(response);
         },
       );
+      response.on('close', () => outgoing.destroy());
       request.pipe(outgoing.on('error', () => response.destroy()));
     });
     server.on('close', () => agent.destroy());

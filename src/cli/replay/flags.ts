@@ -2,6 +2,7 @@
 import { Option } from 'commander';
 import { enforcements } from '../../core/reasons.ts';
 import { collected, failOn, type CliCommand } from '../command.ts';
+import { allNamespaces } from '../shared/live-flags.ts';
 
 const replayHelp = `
 Examples:
@@ -26,6 +27,7 @@ export function addReplay(program: CliCommand): void {
     .argument('<files...>', 'audit logs of one or more API servers, plain or gzip; `-` is standard input')
     .addOption(policies.default([], 'none').argParser(collected))
     .option('-n, --namespace <name>', 'check one namespace; by default all')
+    .addOption(allNamespaces())
     .outputFlag('table', 'wide', 'json', 'yaml', 'csv')
     .option('--records', 'print the records as log lines, for `lockwarden review`', false)
     .addOption(failOn('enforcements', [...enforcements, 'any']))

@@ -19,7 +19,7 @@ import { judgeAndDiagnose, refuseUnjudged } from '../../history/judge-logs.ts';
 import { printLeftOut, sourceToJudge } from '../shared/audit-logs.ts';
 import { logLine, renderReplay } from './table.ts';
 import type { ReviewFormat } from '../shared/rejection-table.ts';
-import { takesColour } from '../../print/terminal.ts';
+import { takesColour, widthOf } from '../../print/terminal.ts';
 
 export interface ReplayOptions {
   /** Audit logs; `-` is standard input. */
@@ -55,8 +55,13 @@ export async function replay(options: ReplayOptions, io: Io = processIo()): Prom
   const report = { ...replayReport(history, options.files.map(nameOf), read), incidents };
   const { stdout, env } = io;
   if (options.records) stdout.write(report.records.map(logLine).join(''));
-  else stdout.write(renderReplay(report, options.output, takesColour(stdout, env)));
-  printLeftOut(read, history, options.records ? 'records' : options.output, io);
+  else
+    stdout.write(
+      renderReplay(report, options.output, { colour: takesColour(stdout, env), width: widthOf(stdout) }),
+    );
+  const format = options.records ? 'records' : options.output;
+  // A table names what was left out, and on a terminal the note would repeat that below its last line.
+  if (stdout.isTTY !== true || !['table', 'wide'].includes(format)) printLeftOut(read, history, format, io);
   return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitFound : 0;
 }
 

@@ -7,7 +7,7 @@ import type { ReplayReport } from '../../history/replay-report.ts';
 import type { PastRecord } from '../../history/past-records.ts';
 import { lostLeaders } from '../shared/incident-text.ts';
 import type { Rejection } from '../../inspect/review/entry.ts';
-import { outcomeOf, writerOf } from '../../inspect/review/rejections.ts';
+import { writerOf } from '../../inspect/review/rejections.ts';
 import { recordMessages } from '../../records/record.ts';
 import { printable } from '../../print/text.ts';
 import { cellMax, nothing } from '../../print/cells.ts';
@@ -24,17 +24,27 @@ import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../shared
 type NotJudged = ReplayReport['notJudged'];
 
 /** Prints a report, with a final newline. */
-export function renderReplay(report: ReplayReport, format: ReviewFormat, colour: boolean): string {
+export function renderReplay(
+  report: ReplayReport,
+  format: ReviewFormat,
+  { colour, width }: { readonly colour: boolean; readonly width: number },
+): string {
   const { records, fenced, notJudged, limits: caveats } = report;
   if (format === 'json' || format === 'yaml') return printData(report, format);
   if (format === 'csv') return rejectionsCsv(records.map(rejectionOf));
+  const fit = { width, shorten: ['WHO'], omit: ['FIRST', 'LAST', 'WHO'] };
+  const table =
+    format === 'wide'
+      ? new Table([...columns, ...wideColumns], { colour })
+      : new Table(columns, { colour, fit });
   return paragraphs([
     summary(report, colour),
-    new Table(format === 'wide' ? [...columns, ...wideColumns] : columns, { colour }).print(records),
+    table.print(records),
     fenced === 0 ? '' : `Fences met ${counted(fenced, 'late write')} of old leaders.`,
     ...lostLeaders(report.incidents, colour),
     notJudgedParagraph(notJudged),
     caveatsParagraph(caveats),
+    nextStep(report),
   ]);
 }
 
@@ -52,13 +62,25 @@ function rejectionOf(record: PastRecord): Rejection {
 
 function summary({ judged, wouldBe, dryRuns, source, policies }: ReplayReport, colour: boolean): string {
   const { refused, warned, recorded } = wouldBe;
-  const style = refused > 0 ? 'red' : warned + recorded > 0 ? 'yellow' : 'green';
+  const style = refused > 0 ? 'red' : warned + recorded > 0 || judged === 0 ? 'yellow' : 'green';
   const dry = dryRuns === 0 ? '' : `; ${counted(dryRuns, 'was a dry run', 'were dry runs')}`;
-  const sentence = `${counted(judged, 'write to a lock', 'writes to locks')} judged: ${refused} would have been refused, ${warned} warned about, ${recorded} recorded${dry}.`;
+  const sentence =
+    judged === 0
+      ? 'No write to a lock could be judged, so this log does not show what would be refused.'
+      : `${counted(judged, 'write to a lock', 'writes to locks')} judged: ${refused} would have been refused, ${warned} warned about, ${recorded} recorded${dry}.`;
   const by = policies.length === 0 ? 'the built-in defaults' : counted(policies.length, 'policy', 'policies');
   const [first = '', ...others] = source.files.map((file) => printable(file, cellMax));
   const files = others.length === 0 ? first : counted(source.files.length, 'file', 'files');
   return `${painter(colour)(style, sentence)}\n${seenInLog(files, source)}; judged by ${by}.`;
+}
+
+function nextStep({ judged, wouldBe: { refused, warned, recorded } }: ReplayReport): string {
+  if (judged === 0)
+    return 'Next: give a log of a longer time, or watch the cluster with `lockwarden preflight`.';
+  if (refused + warned + recorded === 0)
+    return 'Next: takeovers are rare, so check that the log covers a rollout before you enforce.';
+  const details = 'Next: add `--records | lockwarden review` to see the details.';
+  return refused === 0 ? details : `${details} Repair these clients, or exempt them with a policy.`;
 }
 
 function notJudgedParagraph(counts: NotJudged): string {
@@ -68,10 +90,16 @@ function notJudgedParagraph(counts: NotJudged): string {
   return lines.length === 0 ? '' : ['Not judged:', ...lines].join('\n');
 }
 
+const outcomes = { Deny: 'refused', Warn: 'warned about', Audit: 'recorded' };
+
 const columns: readonly Column<PastRecord>[] = [
   ['LOCK', (record) => lockCell(record)],
   ['REASON', (record) => record.reason],
-  ['OUTCOME', (each) => outcomeOf(rejectionOf(each)), (each) => outcomeStyle(rejectionOf(each))],
+  [
+    'WOULD BE',
+    ({ enforcement, dryRun }) => `${outcomes[enforcement]}${dryRun ? ' (dry run)' : ''}`,
+    (each) => outcomeStyle(rejectionOf(each)),
+  ],
   ['WHO', (record) => writerOf(record)],
   ['COUNT', (record) => String(record.count)],
   ['FIRST', (record) => wholeSeconds(record.firstSeen)],

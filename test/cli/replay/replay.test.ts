@@ -32,12 +32,20 @@ describe('the report', () => {
       /^\d+ writes to locks judged: 1 would have been refused, 0 warned about, 0 recorded\.\n/,
     );
     expect(text).toContain('judged by the built-in defaults.');
-    expect(text).toMatch(/\nLOCK +REASON +OUTCOME +WHO +COUNT +FIRST +LAST\n/);
+    expect(text).toMatch(/\nLOCK +REASON +WOULD BE +WHO +COUNT +LAST\n/);
     expect(text).toMatch(
-      /\nlease\/el-go-lease-453f\/lock +PrematureTakeover +would have been refused +eve +1 +2026-11-22T[\d:]+Z +2026-11-22T[\d:]+Z\n/,
+      /\nlease\/el-go-lease-453f\/lock +PrematureTakeover +refused +eve +1 +2026-11-22T[\d:]+Z\n/,
     );
     expect(text).toContain('that failed because of a conflict');
     expect(errors).toBe('');
+  });
+
+  it('begins with the verdict and ends with the next step', async () => {
+    const logs = [stolen, honest, linesOf(events.slice(-1))];
+    const results = await Promise.all(logs.map((input) => run({ files: ['-'] }, { input })));
+    await expect(results.map(({ text }) => text).join('\n---\n\n')).toMatchFileSnapshot(
+      '../snapshots/replay.txt',
+    );
   });
 
   it('has more columns if they are asked for, and colours on a terminal only', async () => {
@@ -150,7 +158,7 @@ describe('logs', () => {
 
   it('may be limited to one namespace', async () => {
     const { text } = await run({ files: [fileOf(stolen)], namespace: 'another' });
-    expect(text).toContain('judged: 0 would have been refused');
+    expect(text).toMatch(/^No write to a lock could be judged/);
     expect(text).toMatch(/no lock of this namespace was written, but there were \d+ writes/);
   });
 
