@@ -91,7 +91,7 @@ export class DecisionReporter {
     if (violation !== null) {
       summary?.violated(violation);
       if (!this.#violations.add(violation, now)) dropped.inc({ record: 'violation' });
-      this.#write(this.#violations.due(now));
+      if (this.#violations.isLatestDue(now)) this.#write(this.#violations.due(now));
     }
     const change = changeRecord(write, decision, judged);
     if (change === null) return;
