@@ -58,7 +58,7 @@ function violationOf(finding: Finding, context: Context): Violation {
   const clause = exempt && finding.clause === 'U15' ? 'U14' : finding.clause;
   // U20 and U21 become U15 under `Deny`.
   const isWeak = (finding.atMost ?? 'Deny') !== 'Deny' && clause !== 'U20' && clause !== 'U21';
-  const isCapped = settings.enforcement[finding.reason] !== 'Deny' && (exempt || isWeak);
+  const isCapped = exempt || isWeak;
   return {
     ...(isCapped && { isCapped }),
     clause,

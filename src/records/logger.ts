@@ -72,7 +72,7 @@ function containsToken(word: string): boolean {
 const hiddenKeys =
   'recordVersion,namespace,name,lockUid,operation,transition,holder,podUid,rule,policy,alsoViolated,' +
   'evidence,elapsedMinMs,elapsedMaxMs,leaseDurationMs,newHolder,remainingMinMs,remainingMaxMs,' +
-  'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions,observed';
+  'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions,observed,neverRefusedFor';
 
 /** The message in pretty output. A change of holder has no `detail`, so its sentence is built here. */
 function sentenceOf(line: Readonly<Record<string, unknown>>, messageKey: string): string {

@@ -38,6 +38,13 @@ export const rejectionRecordSchema = z.strictObject({
     .array(reason)
     .max(Object.keys(reasons).length)
     .describe('Reasons of the other violations of the same write.'),
+  neverRefusedFor: z
+    .array(reason)
+    .max(Object.keys(reasons).length)
+    .optional()
+    .describe(
+      'Reasons that would not refuse this write even if set to Deny, such as a suspicion without proof.',
+    ),
   policy: text.describe('Source of the rules: `built-in defaults` or a policy.'),
   detail: z.string().max(detailMaxLength).describe('Message for the client.'),
   holder: textOrNull.describe('Holder before the write, or last holder of a deleted lock; null if none.'),

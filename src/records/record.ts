@@ -62,6 +62,7 @@ export function rejectionRecord(
     rule: first.clause,
     reason: first.reason,
     alsoViolated: others.map(({ reason }) => reason),
+    ...neverRefusedFor(decision),
     policy: short(decision.policy),
     detail: printable(first.message, detailMaxLength),
     ...remainingOf(decision),
@@ -121,6 +122,13 @@ function commonFields(write: LockWrite, decision: Decision, { reviewUid, instanc
     reviewUid: short(reviewUid),
     instance: short(instance),
   };
+}
+
+/** An audit-only record does not show by itself whether enforcing would refuse the write. */
+function neverRefusedFor({ violations }: Decision): Pick<RejectionRecord, 'neverRefusedFor'> {
+  const proven = violations.filter(({ isCapped }) => isCapped !== true).map(({ reason }) => reason);
+  const others = new Set(violations.map(({ reason }) => reason).filter((reason) => !proven.includes(reason)));
+  return others.size === 0 ? {} : { neverRefusedFor: [...others] };
 }
 
 type ElapsedFields = Pick<RejectionRecord, 'evidence' | 'elapsedMinMs' | 'elapsedMaxMs' | 'leaseDurationMs'>;

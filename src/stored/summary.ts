@@ -6,6 +6,7 @@
  */
 import { z } from 'zod';
 import { parseJson, textAt, type JsonObject } from '../locks/json.ts';
+import type { Period } from '../records/coverage.ts';
 
 export const summaryName = 'lockwarden-summary';
 export const summaryKey = 'summary.json';
@@ -83,6 +84,11 @@ const summarySchema = z.looseObject({
 export type Summary = z.infer<typeof summarySchema>;
 export type Run = Summary['runs'][number];
 export type Tally = z.infer<typeof tally>;
+export type TallyPart = Tally[number];
+
+export function timesOf(parts: Tally): Period {
+  return { fromMs: parts[0]?.[0] ?? 0, toMs: parts.at(-1)?.[1] ?? 0 };
+}
 
 export function emptySummary(): Summary {
   return { watched: [], runs: [], violations: [], changes: [], incidents: [], dropped: [] };

@@ -15,6 +15,7 @@ import { Applier } from '../conformance/support/manifests.ts';
 import { runLockwarden, untilCalled } from '../conformance/support/serve-process.ts';
 import { KindCluster, ownNamespace, replicaSelector } from './support/cluster.ts';
 import { EarlyLeaders } from './support/early-leaders.ts';
+import { KeptThefts } from './support/kept-thefts.ts';
 import { exerciseRelease, uninstall } from './support/lifecycle.ts';
 import { candidates, holderOf, impatient, rogue } from './support/electors.ts';
 
@@ -287,7 +288,11 @@ describe('under load', () => {
   const image = (name: string): Promise<string> =>
     cluster.kubectl('-n', ownNamespace, 'set', 'image', 'deployment/lockwarden', `lockwarden=${name}`);
 
+  let kept: KeptThefts;
+
   test('an upgrade and its roll-back fail no write', { timeout: 1_200_000 }, async () => {
+    kept = new KeptThefts(cluster, elections);
+    await kept.attempt(5);
     await underLoad(500, async () => {
       await image(cluster.state.images.next);
       await cluster.untilRolledOut();
@@ -301,6 +306,7 @@ describe('under load', () => {
     const [name = ''] = await cluster.replicas();
     const pod = await cluster.get(`/api/v1/namespaces/${ownNamespace}/pods/${name}`);
     const node = textAt(objectAt(pod, 'spec'), 'nodeName');
+    await kept.attempt(4);
     try {
       await underLoad(50, async () => {
         await cluster.kubectl(
@@ -318,6 +324,9 @@ describe('under load', () => {
     }
     expect(await cluster.replicas()).not.toContain(name);
   });
+
+  test('the refusals from before the upgrade and the drain are still counted, each once', () =>
+    vi.waitFor(() => kept.expectCounted(), polling));
 
   test('rotating certificates fails no write', async () => {
     const authority = new ClusterAuthority(cluster.client);

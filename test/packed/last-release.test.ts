@@ -24,6 +24,7 @@ const changing = new Set([
   'why',
   'limits',
   'remarks',
+  'suggestedPolicies',
   'tookMs',
 ]);
 

@@ -2,6 +2,7 @@
 import { span } from '../../core/span.ts';
 import { policyDocument } from '../../history/exception.ts';
 import {
+  isSeenEnough,
   namespacePolicy,
   type EnforcementAnswer,
   type HeldBack,
@@ -29,21 +30,25 @@ const columns: readonly Column<WouldBeRefused>[] = [
   ['WHO', ({ requester }) => shortUsername(requester)],
   ['REASON', ({ reasons }) => reasons.join(',')],
   ['COUNT', ({ count }) => String(count)],
-  ['LAST', ({ lastSeen }) => instant(Date.parse(lastSeen))],
 ];
 const wideColumns: readonly Column<WouldBeRefused>[] = [
   ...columns,
   ['FIRST', ({ firstSeen }) => instant(Date.parse(firstSeen))],
+  ['LAST', ({ lastSeen }) => instant(Date.parse(lastSeen))],
   ['UID', ({ reviewUid }) => reviewUid],
 ];
 
 export function answerText(answer: EnforcementAnswer, { colour, width, ownNamespace }: AnswerLayout): string {
   const { coverage, changesJudged, refused } = answer;
   const judged = changesJudged === 0 ? 'no change' : `at least ${counted(changesJudged, 'change')}`;
+  const age: Column<WouldBeRefused> = [
+    'LAST',
+    (row) => `${roughly(coverage.toMs - Date.parse(row.lastSeen))} ago`,
+  ];
   const table =
     width === null
       ? new Table(wideColumns)
-      : new Table(columns, { fit: { width, shorten: ['LOCK', 'WHO', 'REASON'] } });
+      : new Table([...columns, age], { fit: { width, shorten: ['LOCK', 'WHO', 'REASON'] } });
   return paragraphs([
     [
       painter(colour)(styles[answer.answer], verdict(answer)),
@@ -57,45 +62,51 @@ export function answerText(answer: EnforcementAnswer, { colour, width, ownNamesp
 }
 
 /** The policies for the next step: the exceptions, or else the one that enforces a namespace. */
-export function policiesOf({ answer, namespace, policies, heldBackBy }: EnforcementAnswer): string {
+function policiesOf({ answer, namespace, policies, heldBackBy }: EnforcementAnswer): string {
   const isDue = answer === 'yes' && namespace !== null && !isEnforcing(heldBackBy);
   return isDue ? policyDocument(namespacePolicy(namespace)) : policies;
 }
 
 export function verdict({ answer, namespace, refused, coverage, heldBackBy }: EnforcementAnswer): string {
   const where = namespace === null ? 'this cluster' : `the namespace ${namespace}`;
-  if (answer === 'yes') return `Yes: enforcing in ${where} would have refused nobody.`;
+  if (answer === 'yes')
+    return `Yes: enforcing in ${where} would have refused nobody${isComplete(coverage) ? '' : ' in the time that was seen'}.`;
   if (answer === 'no') {
     const writers = counted(new Set(refused.map(({ requester }) => requester)).size, 'writer');
     const locks = counted(new Set(refused.map(({ lock }) => lock)).size, 'lock');
     return `No: enforcing in ${where} would have refused ${writers} on ${locks}.`;
   }
-  if (!isComplete(coverage)) return `Not known yet: ${where} was not watched for the whole period.`;
+  if (!isSeenEnough(coverage)) return `Not known yet: ${where} was not watched for the whole period.`;
   if (heldBackBy === null) return 'Not known: you may not read the policies.';
   return `Not known yet: no guarded lock in ${where} has changed hands.`;
 }
 
 function nextStep(answer: EnforcementAnswer, ownNamespace: string): string {
   const { coverage, heldBackBy, refused, namespace } = answer;
-  const apply = 'repeat this command with `-o policies | kubectl apply -f -`';
   if (answer.answer === 'no')
     return refused.every(({ hasPolicy }) => hasPolicy)
-      ? `Repair these clients. To allow them, ${apply}.`
+      ? 'Repair these clients. To allow them, repeat this command with `-o policies | kubectl apply -f -`.'
       : 'Repair these clients. Not all can pass by a new policy: see `lockwarden explain LOCK`.';
   if (answer.answer === 'yes' && heldBackBy !== null) {
     if (isEnforcing(heldBackBy))
       return 'Enforcement is already on. `lockwarden status` shows whether it works.';
-    return namespace === null ? howToEnforce(heldBackBy, ownNamespace) : `To enforce, ${apply}.`;
+    return namespace === null
+      ? howToEnforce(heldBackBy, ownNamespace)
+      : 'To enforce, apply this policy with `kubectl apply`.';
   }
-  if (isComplete(coverage))
+  if (isSeenEnough(coverage))
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'
       : 'Restart the programs that elect a leader, or drain a node. Then ask again.';
   const last = coverage.seen.at(-1);
   if (last?.toMs !== coverage.toMs)
     return 'The present is not seen either. Run `lockwarden status` to find out why.';
-  const [largestUnit] = span(Math.max(1_000, lengthOf([last]))).split(' ');
-  return `Ask again later, or accept less evidence with \`--since ${largestUnit ?? ''}\`.`;
+  return `Ask again later, or accept less evidence with \`--since ${roughly(lengthOf([last]))}\`.`;
+}
+
+/** Rounded down to its largest unit, as `--since` takes it. */
+function roughly(ms: number): string {
+  return span(Math.max(1_000, ms)).split(' ')[0] ?? '';
 }
 
 function isEnforcing(heldBack: HeldBack | null): boolean {

@@ -32,7 +32,7 @@ import {
   type ReviewSourceOptions,
 } from '../shared/review-io.ts';
 import { headLines, listText, type RejectionList } from './list-text.ts';
-import { answerText, policiesOf, verdict } from './may-enforce.ts';
+import { answerText, verdict } from './may-enforce.ts';
 
 export interface ReviewOptions extends ReviewSourceOptions {
   readonly lock?: string;
@@ -124,7 +124,7 @@ async function answer(options: ReviewOptions, io: ReviewIo): Promise<number> {
   const sources = sourcesOf({ ...options, since, cluster: true });
   const result = await mayEnforce(sources, sourceIoOf(io));
   if (output === 'policies') {
-    io.stdout.write(policiesOf(result));
+    io.stdout.write(result.policies);
     io.stderr.write(`lockwarden: ${verdict(result)}\n`);
   } else if (output === 'json' || output === 'yaml')
     io.stdout.write(printData({ ...result, coverage: coverageData(result.coverage) }, output));

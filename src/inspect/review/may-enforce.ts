@@ -4,7 +4,7 @@ import { policyDocument, type Exception } from '../../history/exception.ts';
 import { enforcementLabel } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { isComplete, type Coverage } from '../../records/coverage.ts';
+import { lengthOf, type Coverage } from '../../records/coverage.ts';
 import { readPolicies } from '../cluster/policies.ts';
 import { ByPolicies, byRecords, holdsBack, type Enforcing } from './enforcing.ts';
 import { lockKey, type Entry, type Rejection } from './entry.ts';
@@ -15,7 +15,7 @@ import { startTimeOf, type LogSources, type SourceIo } from './sources/options.t
 import { Cluster } from './sources/replicas.ts';
 
 export interface EnforcementAnswer {
-  /** `yes` only if the whole period was seen, locks changed hands in it, and none of its writes would be refused. */
+  /** `yes` only if the period was seen, locks changed hands in it, and none of its writes would be refused. */
   readonly answer: 'yes' | 'no' | 'not known';
   /** Null: the whole cluster. */
   readonly namespace: string | null;
@@ -45,6 +45,17 @@ export interface HeldBack {
   /** The source of a default enforcement other than Deny. */
   readonly byDefault: 'label' | 'flag' | null;
   readonly policies: readonly string[];
+}
+
+/** LIMIT: ten minutes of a week. A restart of the control plane must not cost another week of waiting. */
+const unseenShareMax = 0.001;
+
+/** Dropped records were violations, however short their period is. */
+export function isSeenEnough(coverage: Coverage): boolean {
+  const { gaps } = coverage;
+  return (
+    lengthOf(gaps) <= unseenShareMax * lengthOf([coverage]) && gaps.every(({ cause }) => cause !== 'Overflow')
+  );
 }
 
 /** The policy that enforces one namespace, whatever the cluster's default is. */
@@ -85,7 +96,7 @@ export async function mayEnforce(sources: LogSources, io: SourceIo): Promise<Enf
   const rejections = [...logged.entries(), ...summarised].filter(isRefused).sort((a, b) => a.atMs - b.atMs);
   const byLock = [...Map.groupBy(rejections, ({ record }) => lockKey(record)).values()];
   const locks = byLock.map((each) => refusalsOfLock(each, enforcing));
-  const isKnown = isComplete(coverage) && changes > 0 && store !== null;
+  const isKnown = isSeenEnough(coverage) && changes > 0 && store !== null;
   return {
     answer: rejections.length > 0 ? 'no' : isKnown ? 'yes' : 'not known',
     namespace,
@@ -97,14 +108,14 @@ export async function mayEnforce(sources: LogSources, io: SourceIo): Promise<Enf
   };
 }
 
-/** `rejections` are of one lock, oldest first. */
+/** `rejections` are of one lock. */
 function refusalsOfLock(
   rejections: readonly Rejection[],
   enforcing: Enforcing,
 ): { readonly refused: readonly WouldBeRefused[]; readonly exception: Exception | null } {
   const exception = enforcing.exceptionFor(rejections.map(({ record }) => record));
   const refused = [...Map.groupBy(rejections, ({ record }) => record.requester).values()].map((group) => {
-    const { record: first } = group.reduce((a) => a);
+    const { record: first } = group.reduce((a, b) => (b.atMs < a.atMs ? b : a));
     return {
       lock: lockOfRecord(first),
       requester: first.requester,

@@ -3,7 +3,7 @@ import { textAt } from '../../locks/json.ts';
 import { quote, seconds } from '../../core/message.ts';
 import { reasons } from '../../core/reasons.ts';
 import { span as duration } from '../../core/span.ts';
-import { instant } from '../../print/words.ts';
+import { counted, instant } from '../../print/words.ts';
 import { clauses } from './clauses.ts';
 import { lockTitle, type Change, type Entry, type Rejection } from './entry.ts';
 import { countWrites, groupKey, isReplayed, outcomeOf, shortUsername } from './rejections.ts';
@@ -162,7 +162,7 @@ function* frequency(rejection: Rejection, { rejections }: Timeline): Iterable<st
   const others = rejections.filter((each) => each !== group);
   const otherReasons = [...new Set(others.map((each) => each.record.reason))].sort();
   if (others.length === 0) yield 'These logs tell of no other violation on this lock.';
-  else yield `On this lock there were ${countWrites(others)} other violations: ${otherReasons.join(', ')}.`;
+  else yield `This lock had ${counted(countWrites(others), 'other violation')}: ${otherReasons.join(', ')}.`;
 }
 
 /** Advice for reasons that depend on a field of the policy. */

@@ -11,7 +11,9 @@ import {
   summaryPlace,
   violationKey,
   type Summary,
+  timesOf,
   type Tally,
+  type TallyPart,
 } from '../../stored/summary.ts';
 import { readObject } from '../cluster/installation.ts';
 import { listEach, type ClusterScope } from '../cluster/read.ts';
@@ -72,8 +74,8 @@ export async function readKeptIncidents(
 export class SummaryBeyondLogs {
   readonly #summary: Summary;
   readonly #fromMs: number;
-  /** By the key of each row: its first time, and the log entries that it has counted too, with their counts. */
-  readonly #rows: ReadonlyMap<string, { readonly firstMs: number; readonly logged: Map<string, number> }>;
+  /** By the key of each row: its first time, and the log entries that it has counted too. */
+  readonly #rows: ReadonlyMap<string, { readonly firstMs: number; readonly logged: Map<string, TallyPart> }>;
 
   constructor(summary: Summary, fromMs: number | null) {
     this.#summary = summary;
@@ -95,7 +97,7 @@ export class SummaryBeyondLogs {
     if (saved === null) return;
     // A line for repeated writes may reach beyond a save. Only its first and its last write have a known time.
     const unsaved = Number(entry.atMs < saved.fromMs) + Number(entry.lastMs > saved.toMs);
-    row.logged.set(entryKey(entry), entry.record.count - unsaved);
+    row.logged.set(entryKey(entry), [entry.atMs, entry.lastMs, entry.record.count - unsaved]);
   }
 
   /** Whether the summary has counted this change of holder. */
@@ -113,13 +115,14 @@ export class SummaryBeyondLogs {
   rejections(logs: readonly ReplicaLog[]): readonly Rejection[] {
     return this.#summary.violations.flatMap(({ record, tally }) => {
       const parts = tally.filter(([, toMs]) => toMs >= this.#fromMs);
-      const period = { fromMs: parts[0]?.[0] ?? 0, toMs: parts.at(-1)?.[1] ?? 0 };
       const logged = [...(this.#rows.get(violationKey(record))?.logged.values() ?? [])];
-      const count = logged.reduce((rest, each) => rest - each, countOf(parts));
+      const count = countOf(parts) - countOf(logged);
+      const period = timesOf(parts);
       const asked = { ...period, fromMs: Math.max(period.fromMs, this.#fromMs) };
       // Complete logs are more exact about times, and will report their pending repeats themselves.
       if (count <= 0 || (logged.length > 0 && isLogged({ summary: this.#summary, logs }, asked))) return [];
-      const [firstSeen, lastSeen] = [period.fromMs, period.toMs].map((ms) => new Date(ms).toISOString());
+      const { fromMs, toMs } = timesOf(beforeLogged(parts, logged));
+      const [firstSeen, lastSeen] = [fromMs, toMs].map((ms) => new Date(ms).toISOString());
       const enforcement = enforcements.find((each) => each === record.enforcement) ?? 'Audit';
       return parseRejection({ ...record, count, firstSeen, lastSeen }, enforcement, null) ?? [];
     });
@@ -132,6 +135,13 @@ export class SummaryBeyondLogs {
     );
     return run === undefined ? null : { fromMs: run.fromMs, toMs: run.savedMs };
   }
+}
+
+/** Leaves out the newest parts if the logs have all their writes. */
+function beforeLogged(parts: Tally, logged: Tally): Tally {
+  const loggedFromMs = logged.reduce((first, [fromMs]) => Math.min(first, fromMs), Infinity);
+  const before = parts.filter(([fromMs]) => fromMs < loggedFromMs);
+  return countOf(parts) - countOf(before) <= countOf(logged) ? before : parts;
 }
 
 function countOf(tally: Tally): number {

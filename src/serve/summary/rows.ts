@@ -1,9 +1,9 @@
 /** Merges the rows of summaries, and keeps them within their limits. Pure. */
 import { namespaceOfLock } from '../../diagnosis/evidence.ts';
 import { extentOf, type Period } from '../../records/coverage.ts';
-import { violationKey, type Summary, type Tally } from '../../stored/summary.ts';
+import { timesOf, violationKey, type Summary, type Tally } from '../../stored/summary.ts';
 import { fairShare } from './fair-share.ts';
-import { addTallies, timesOf } from './tally.ts';
+import { addTallies } from './tally.ts';
 
 export type Rows = Pick<Summary, 'violations' | 'changes' | 'incidents' | 'dropped'>;
 type Incident = Rows['incidents'][number];

@@ -1,15 +1,13 @@
 /** Counts over time in bounded space. The counts stay exact, and older times become coarser. Pure. */
-import type { Tally } from '../../stored/summary.ts';
+import { timesOf, type Tally, type TallyPart } from '../../stored/summary.ts';
 
 /** LIMIT: enough to tell the last hour from the last day and the last week, in 400 bytes. */
 const partsMax = 12;
 /** LIMIT: within the last hour, all times matter equally. */
 const recentMs = 3_600_000;
 
-type Part = Tally[number];
-
 export function addTallies(a: Tally, b: Tally): Tally {
-  const parts: Part[] = [];
+  const parts: TallyPart[] = [];
   for (const part of [...a, ...b].sort(([x], [y]) => x - y)) {
     const last = parts.at(-1);
     if (last !== undefined && part[0] <= last[1]) parts.splice(-1, 1, joinParts(last, part));
@@ -19,12 +17,8 @@ export function addTallies(a: Tally, b: Tally): Tally {
   return parts;
 }
 
-export function timesOf(tally: Tally): { readonly fromMs: number; readonly toMs: number } {
-  return { fromMs: tally[0]?.[0] ?? 0, toMs: tally.at(-1)?.[1] ?? 0 };
-}
-
 /** Joins the two neighbours that are closest for their age. */
-function joinClosest(parts: Part[]): void {
+function joinClosest(parts: TallyPart[]): void {
   const newestMs = timesOf(parts).toMs;
   const pairs = parts.slice(1).map((next, index) => {
     const both = joinParts(parts[index] ?? next, next);
@@ -34,6 +28,6 @@ function joinClosest(parts: Part[]): void {
   parts.splice(index, 2, both);
 }
 
-function joinParts([fromMs, toMs, count]: Part, later: Part): Part {
+function joinParts([fromMs, toMs, count]: TallyPart, later: TallyPart): TallyPart {
   return [fromMs, Math.max(toMs, later[1]), count + later[2]];
 }

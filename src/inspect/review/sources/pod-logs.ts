@@ -30,7 +30,7 @@ export class PodLogs implements ReplicaSource<Pod> {
     this.#io = io;
     this.#collector = collector;
     this.noReplicas = new NoReplicas(
-      `there is no pod of lockwarden in the namespace \`${sources.lockwardenNamespace}\`: \`lockwarden status\` says whether it is installed; or give its log as a file`,
+      `there is no pod of lockwarden in the namespace \`${sources.lockwardenNamespace}\`: run \`lockwarden status\` to see whether it is installed`,
     );
   }
 

@@ -1,0 +1,71 @@
+/** The summary counts every refusal once, through a rollout, and admits what a killed replica took with it. */
+import { expect, test } from 'vitest';
+import { periodSeen } from '../../src/inspect/review/period-seen.ts';
+import { textAt } from '../../src/locks/json.ts';
+import { parseSummary, summaryName, type Summary } from '../../src/stored/summary.ts';
+import { crash } from './faults.ts';
+import { play, type Scenario } from './scenario.ts';
+import { steal } from './thief.ts';
+
+function summaryIn(scenario: Scenario): Summary {
+  return parseSummary(scenario.own('ConfigMap', summaryName) ?? {})!;
+}
+
+function gapsSince(scenario: Scenario, fromMs: number, nowMs: number): readonly string[] {
+  const question = { fromMs, nowMs, namespace: null, of: 'violations' } as const;
+  return periodSeen({ summary: summaryIn(scenario), logs: [] }, question).gaps.map(({ cause }) => cause);
+}
+
+test('a rollout of all replicas loses no refusal, and leaves no gap', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const workload = await scenario.addWorkload();
+      await scenario.wait(3_000);
+      const fromMs = cluster.api.nowMs();
+      let thefts = 0;
+      const stealFor = async (seconds: number): Promise<void> => {
+        for (const last = thefts + seconds; thefts < last; thefts += 1) {
+          expect(await steal(cluster, workload, 'takes the lock')).toBe(false);
+          await scenario.wait(1_000);
+        }
+      };
+      for (const old of [...cluster.replicas]) {
+        cluster.addReplica();
+        await stealFor(5);
+        old.stop();
+        await stealFor(18);
+      }
+      const toMs = cluster.api.nowMs();
+      await scenario.wait(2_000);
+      for (const replica of cluster.replicas.slice(2)) replica.stop();
+      await scenario.wait(20_000);
+
+      const parts = summaryIn(scenario).violations.flatMap(({ tally }) => tally);
+      expect(parts.reduce((sum, [, , count]) => sum + count, 0)).toBe(thefts);
+      expect(gapsSince(scenario, fromMs, toMs)).toEqual([]);
+      expect(gapsSince(scenario, fromMs, cluster.api.nowMs())).toEqual(['NoRecord']);
+    },
+    { replicas: 2 },
+  ));
+
+test('a killed replica leaves a gap although the other one watched, and idle replicas rarely write', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      await scenario.wait(5_000);
+      const version = (): string =>
+        textAt(scenario.own('ConfigMap', summaryName), 'metadata', 'resourceVersion');
+      const [fromMs, before] = [cluster.api.nowMs(), version()];
+      await scenario.wait(40_000);
+      expect(version()).toBe(before);
+
+      crash(cluster, cluster.replicas[0]!, 1_000);
+      await scenario.wait(10_000);
+      const toMs = cluster.api.nowMs();
+      for (const replica of cluster.replicas) replica.stop();
+      await scenario.wait(20_000);
+      expect(gapsSince(scenario, fromMs, toMs)).toContain('ReplicaLost');
+    },
+    { replicas: 2 },
+  ));
