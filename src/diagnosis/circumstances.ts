@@ -1,5 +1,9 @@
 /** Picks the facts that bear on one loss, by lock, pod and time. Pure. */
+import { joined } from '../records/coverage.ts';
 import type { Fact, FactOf, Loss } from './evidence.ts';
+import { isHeldUp } from './meanwhile.ts';
+import { usualGraceMs } from './pod-facts.ts';
+import { isUndated, roundingMs, Timeline, togetherMs, usualDeadlineMs, usualLeaseMs } from './timing.ts';
 
 type Failure = FactOf<'failed'>;
 
@@ -13,6 +17,16 @@ export interface Circumstances {
   readonly failures: readonly Failure[];
   /** The requests of other processes that failed in the same period. */
   readonly othersFailed: readonly Failure[];
+  /** The requests for this lock that failed then or soon after, of any candidate. Their errors may say more than a timeout. */
+  readonly aftermath: readonly Failure[];
+  /** The lines that show a fault of etcd, a webhook or the API server at that time. */
+  readonly signs: readonly FactOf<'sign'>[];
+  /** What a replica saw while the renewal was late. */
+  readonly meanwhile: FactOf<'meanwhile'> | null;
+  /** A kill of one of the holder's containers by its probe, before the next holder came. */
+  readonly probeKill: FactOf<'probeKill'> | null;
+  /** Whether the holder's process still wrote as the leader a whole lease after another one had begun to lead. */
+  readonly hasLedOn: boolean;
   /** The last request for this lock that failed, of any candidate. */
   readonly lastFailure: Failure | null;
   /** The first end of one of the holder's containers since it was known to hold the lock. */
@@ -31,10 +45,6 @@ export interface Circumstances {
   readonly served: FactOf<'served'> | null;
 }
 
-/** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go */
-export const usualLeaseMs = 15_000;
-/** LIMIT: the times of containers, deletions and stamps are rounded down to seconds. */
-export const roundingMs = 1_000;
 /** LIMIT: the time for a renewal to reach the API server, or for a runtime to notice an exit. */
 const latencyMs = 750;
 /** LIMIT: the API server accepts the token of a deleted pod for ten seconds, and a runtime takes a few to kill it. */
@@ -45,20 +55,46 @@ const backOffMs = 300_000;
 /** LIMIT: in a quiet cluster, the API server is seen to work only every few seconds, and with a short lease only after it. */
 export const [holeMinMs, afterLeaseMs] = [3_000, 1_500];
 
+/** LIMIT: a webhook's own error comes up to 30 s after the request, and a new candidate waits for a lease before it writes. */
+const aftermathMs = 45_000;
+/** LIMIT: more facts of one kind than fit into the longest usual lease. */
+const nearMax = 100;
+/** LIMIT: a replica looks at a pod a dozen times for one loss, and a cluster has a few replicas. */
+const neighboursMax = 40;
+
+const timeOf = (fact: Fact): number =>
+  'atMs' in fact ? fact.atMs : fact.kind === 'served' || fact.kind === 'outage' ? fact.fromMs : fact.toMs;
+const noFacts = new Timeline<Fact>([], timeOf);
+
 /** The facts of a diagnosis, indexed so that many losses can be looked up. */
 export class FactIndex {
-  readonly #byPod: ReadonlyMap<string | null, readonly Fact[]>;
-  readonly #failures: readonly Failure[];
-  readonly #failuresByLock: ReadonlyMap<string | null, readonly Failure[]>;
-  readonly #served: readonly FactOf<'served'>[];
-  readonly #outages: readonly FactOf<'outage'>[];
+  /** By `KIND`, and by `KIND SUBJECT`, where the subject is a lock or a pod. */
+  readonly #timelines = new Map<string, Timeline<Fact>>();
 
   constructor(facts: readonly Fact[]) {
-    this.#byPod = Map.groupBy(facts, (fact) => ('pod' in fact ? fact.pod : null));
-    this.#failures = ofKind(facts, 'failed').sort((a, b) => a.atMs - b.atMs);
-    this.#failuresByLock = Map.groupBy(this.#failures, ({ lock }) => lock);
-    this.#served = ofKind(facts, 'served').sort((a, b) => a.fromMs - b.fromMs);
-    this.#outages = ofKind(facts, 'outage').sort((a, b) => a.fromMs - b.fromMs);
+    const served = [false, true].flatMap((isAudited) =>
+      joined(ofKind(facts, 'served').filter((each) => each.isAudited === isAudited)).map((period) => ({
+        kind: 'served' as const,
+        isAudited,
+        ...period,
+      })),
+    );
+    // Every incident of an outage reports it.
+    const outages = new Map(
+      ofKind(facts, 'outage').map((each) => [`${each.fromMs} ${each.toMs} ${each.isAudited}`, each]),
+    );
+    const all = [
+      ...facts.filter(({ kind }) => kind !== 'served' && kind !== 'outage'),
+      ...served,
+      ...outages.values(),
+    ];
+    const subjectOf = (fact: Fact): string =>
+      'lock' in fact ? fact.lock : 'pod' in fact ? (fact.pod ?? '') : '';
+    for (const keyOf of [
+      ({ kind }: Fact): string => kind,
+      (fact: Fact): string => `${fact.kind} ${subjectOf(fact)}`,
+    ])
+      for (const [key, each] of Map.groupBy(all, keyOf)) this.#timelines.set(key, new Timeline(each, timeOf));
   }
 
   circumstancesOf(loss: Loss): Circumstances {
@@ -67,46 +103,96 @@ export class FactIndex {
     // The jitter must not reach the renew deadline, at which a leader exits by itself.
     const waitMs = Math.min(1.2 * everyMs + latencyMs, Math.max(leaseMs / 2, everyMs + latencyMs));
     const dueMs = loss.isLastRenewal ? loss.atMs + waitMs : null;
-    const ofPod = loss.pod === null ? [] : (this.#byPod.get(loss.pod) ?? []);
-    const end = endOf(loss, leaseMs, ofKind(ofPod, 'ended'));
+    const ofPod = <Kind extends Fact['kind']>(kind: Kind): readonly FactOf<Kind>[] =>
+      loss.pod === null ? [] : this.#of(kind, loss.pod).near(loss.atMs, neighboursMax);
+    const end = endOf(loss, leaseMs, ofPod('ended'));
     const [fromMs, toMs] = troubleOf(loss, leaseMs, end);
-    const inTrouble = this.#failures.filter(({ atMs }) => atMs > fromMs && atMs <= toMs);
-    const failures = inTrouble.filter((each) => isOfHolder(each, loss));
+    const ofLock = this.#of('failed', loss.lock);
+    const failures = ofLock.between(fromMs, toMs).filter((each) => isOfHolder(each, loss));
     const stoppedMs = dueMs ?? failures[0]?.atMs ?? loss.gaveUpMs;
     return {
       loss,
       leaseMs,
       dueMs,
       failures,
-      othersFailed: inTrouble.filter((each) => !isOfHolder(each, loss)),
-      lastFailure: this.#failuresByLock.get(loss.lock)?.at(-1) ?? null,
+      ...this.#surroundingsOf(loss, fromMs, toMs),
+      hasLedOn: hasLedOn(loss, leaseMs, ofLock),
+      lastFailure: ofLock.near(Infinity, nearMax).findLast(({ error }) => error !== 'conflict') ?? null,
       end,
-      deletion: deletionOf(loss, stoppedMs, ofKind(ofPod, 'deleted')),
-      ranUntilMs: ranUntil(loss, ofPod),
-      ...nodeOf(loss, dueMs, ofKind(ofPod, 'node')),
+      probeKill: probeKillOf(loss, leaseMs, end, ofPod('probeKill')),
+      deletion: deletionOf(loss, stoppedMs, ofPod('deleted')),
+      ranUntilMs: ranUntil(loss, ofPod('ended'), ofPod('running')),
+      ...nodeOf(loss, dueMs, ofPod('node')),
       outage: this.#outageOf(loss, fromMs, stoppedMs ?? fromMs + waitMs),
       served: dueMs === null ? null : this.#servedDuring(loss.atMs + 0.4 * leaseMs, loss.atMs + leaseMs),
     };
   }
 
+  #of<Kind extends Fact['kind']>(kind: Kind, subject?: string): Timeline<FactOf<Kind>> {
+    const timeline = this.#timelines.get(subject === undefined ? kind : `${kind} ${subject}`);
+    return (timeline ?? noFacts) as unknown as Timeline<FactOf<Kind>>;
+  }
+
+  #surroundingsOf(
+    loss: Loss,
+    fromMs: number,
+    toMs: number,
+  ): Pick<Circumstances, 'othersFailed' | 'aftermath' | 'signs' | 'meanwhile'> {
+    if (fromMs >= toMs) return { othersFailed: [], aftermath: [], signs: [], meanwhile: null };
+    const untilMs = Math.min(toMs + aftermathMs, Math.max(toMs, loss.next?.atMs ?? Infinity));
+    // Logs without times all begin at the same made-up time.
+    const isOther = (each: Failure): boolean =>
+      !isOfHolder(each, loss) && (!isUndated(toMs) || each.process === loss.process);
+    // A pod may run an etcd of its own.
+    const isOfCluster = ({ pod }: FactOf<'sign'>): boolean =>
+      pod === null || pod === loss.pod || pod.startsWith('kube-system/');
+    const seen = this.#of('meanwhile', loss.lock).between(fromMs, fromMs + (loss.leaseMs ?? usualLeaseMs));
+    return {
+      othersFailed: this.#of('failed')
+        .between(fromMs, toMs + togetherMs, 10 * nearMax)
+        .filter(isOther),
+      aftermath: this.#of('failed', loss.lock).between(fromMs, untilMs, 10 * nearMax),
+      signs: this.#of('sign')
+        .between(
+          Math.min(fromMs - togetherMs, toMs - usualDeadlineMs - togetherMs),
+          toMs + togetherMs,
+          10 * nearMax,
+        )
+        .filter(isOfCluster),
+      // Each replica asks one API server, and only one of those had the holder's request.
+      meanwhile:
+        seen.find(({ server }) => server !== null && isHeldUp(server)) ??
+        seen.find(({ server }) => server !== null) ??
+        seen[0] ??
+        null,
+    };
+  }
+
   #outageOf(loss: Loss, fromMs: number, stoppedMs: number): Circumstances['outage'] {
-    const outages = this.#outages.filter((each) => each.fromMs <= stoppedMs && each.toMs > fromMs);
+    const near = this.#of('outage').near(stoppedMs, nearMax);
+    const outages = near.filter((each) => each.fromMs <= stoppedMs && each.toMs > fromMs);
     // Of several reports of one outage, the last has seen its end.
-    const outage = outages.toSorted((a, b) => a.toMs - b.toMs).at(-1);
-    if (outage === undefined) return null;
-    // If a write was stored meanwhile, only the observer was cut off. An audit log that misses writes has a hole of its own.
+    return outages.sort((a, b) => b.toMs - a.toMs).find((each) => !this.#isRefuted(each, loss)) ?? null;
+  }
+
+  /** If a write was stored meanwhile, only the observer was cut off. An audit log that misses writes has a hole of its own. */
+  #isRefuted(outage: FactOf<'outage'>, { next, ending }: Loss): boolean {
     const isInside = (ms: number): boolean => ms > outage.fromMs + 3_000 && ms < outage.toMs - 3_000;
     // A client dates a takeover when it sends it, and a starting API server makes it wait.
-    const isEarly = loss.next !== null && isInside(loss.next.atMs) && isInside(loss.next.atMs + usualLeaseMs);
-    const isRefuted =
-      (loss.ending === 'replaced' && (outage.isAudited || isEarly)) ||
-      this.#served.some((each) => isInside(Math.max(each.fromMs, Math.min(each.toMs, middleOf(outage)))));
-    return isRefuted ? null : outage;
+    const isEarly = next !== null && isInside(next.atMs) && isInside(next.atMs + usualLeaseMs);
+    const middleMs = (outage.fromMs + outage.toMs) / 2;
+    const served = this.#of('served').near(middleMs, nearMax);
+    return (
+      (ending === 'replaced' && (outage.isAudited || isEarly)) ||
+      served.some((each) => isInside(Math.max(each.fromMs, Math.min(each.toMs, middleMs))))
+    );
   }
 
   /** Null if the period has a hole in which a holder might have been unable to renew. */
   #servedDuring(fromMs: number, toMs: number): Circumstances['served'] {
-    const periods = this.#served.filter((each) => each.toMs >= fromMs && each.fromMs <= toMs + afterLeaseMs);
+    const periods = this.#of('served')
+      .near(fromMs, nearMax)
+      .filter((each) => each.toMs >= fromMs && each.fromMs <= toMs + afterLeaseMs);
     const holeMaxMs = Math.max(holeMinMs, 0.4 * (toMs - fromMs));
     let untilMs = fromMs;
     for (const each of periods)
@@ -116,32 +202,62 @@ export class FactIndex {
   }
 }
 
-function middleOf({ fromMs, toMs }: FactOf<'outage'>): number {
-  return (fromMs + toMs) / 2;
-}
-
 function ofKind<Kind extends Fact['kind']>(facts: readonly Fact[], kind: Kind): FactOf<Kind>[] {
   return facts.filter((fact): fact is FactOf<Kind> => fact.kind === kind);
 }
 
 /** The period in which a failed request may have cost the lock. */
 function troubleOf(loss: Loss, leaseMs: number, end: Circumstances['end']): readonly [number, number] {
-  const { ending, atMs, gaveUpMs, next } = loss;
-  if (ending === 'blocked') return [atMs - 1, next?.atMs ?? Infinity];
-  if (!loss.isLastRenewal)
-    return gaveUpMs === null ? [atMs, atMs] : [Math.max(loss.heldMs ?? 0, gaveUpMs - leaseMs), gaveUpMs];
+  const { ending, atMs, gaveUpMs, failing, next } = loss;
+  if (ending === 'blocked') return [atMs - 1, failing?.toMs ?? next?.atMs ?? Infinity];
+  if (!loss.isLastRenewal) {
+    const beganMs = (failing?.fromMs ?? Infinity) - 1;
+    if (gaveUpMs === null) return failing === null ? [atMs, atMs] : [beganMs, failing.toMs];
+    return [Math.max(loss.heldMs ?? 0, Math.min(beganMs, gaveUpMs - leaseMs)), gaveUpMs + roundingMs];
+  }
   const endMs = end === null ? null : end.atMs + roundingMs;
   // The API server logs a request that hung only after the client has given it up.
   const limits = [gaveUpMs && gaveUpMs + roundingMs, next?.atMs, loss.releasedMs, endMs].filter(
     (each) => each != null,
   );
-  return [atMs, Math.min(atMs + leaseMs, ...limits)];
+  return [atMs, Math.min(Math.max(atMs + leaseMs, failing?.toMs ?? 0), ...limits)];
 }
 
-function isOfHolder(failure: Failure, { lock, pod, ending }: Loss): boolean {
-  // A log from a file may not show the pod's namespace.
-  if (failure.lock === null) return failure.pod !== null && `/${pod ?? ''}`.endsWith(`/${failure.pod}`);
-  return failure.lock === lock && (failure.isHolder || ending === 'blocked');
+function isOfHolder(failure: Failure, { lock, pod, process, ending }: Loss): boolean {
+  const isOtherPod = process !== null && pod !== null && failure.pod !== null && failure.pod !== pod;
+  // A file without the name of its pod may be one of several of the same process.
+  const isOtherLog =
+    ending === 'blocked' && process !== null && failure.process !== null && failure.process !== process;
+  return failure.lock === lock && !isOtherPod && !isOtherLog && (failure.isHolder || ending === 'blocked');
+}
+
+function hasLedOn({ ending, process, next }: Loss, leaseMs: number, failures: Timeline<Failure>): boolean {
+  if (ending !== 'replaced' || process === null || next === null) return false;
+  const later = failures.between(next.atMs + leaseMs, Infinity, nearMax);
+  return later.some((each) => each.process === process && each.isHolder && each.error === 'conflict');
+}
+
+function probeKillOf(
+  loss: Loss,
+  leaseMs: number,
+  end: Circumstances['end'],
+  kills: readonly FactOf<'probeKill'>[],
+): Circumstances['probeKill'] {
+  const aliveMs = loss.isLastRenewal
+    ? loss.atMs
+    : (loss.releasedMs ?? loss.gaveUpMs ?? end?.atMs ?? loss.atMs - leaseMs);
+  // A process may go on renewing for its grace period.
+  const sinceMs = Math.max(
+    aliveMs - usualGraceMs - afterGraceMs,
+    loss.isLastRenewal ? 0 : (loss.heldMs ?? 0),
+  );
+  const limits = [loss.releasedMs, loss.gaveUpMs, end?.atMs, loss.next?.atMs].filter((each) => each != null);
+  const untilMs = Math.min(aliveMs + 4 * leaseMs, ...limits) + roundingMs;
+  const isOfContainer = ({ message }: FactOf<'probeKill'>): boolean =>
+    end === null || message.includes(` ${end.container} `);
+  return (
+    kills.findLast((each) => each.atMs >= sinceMs && each.atMs <= untilMs && isOfContainer(each)) ?? null
+  );
 }
 
 function endOf(loss: Loss, leaseMs: number, ends: readonly FactOf<'ended'>[]): Circumstances['end'] {
@@ -163,14 +279,15 @@ function deletionOf(
   return deletions.find(({ fromMs, toMs }) => fromMs <= beforeMs && toMs + afterGraceMs >= aliveMs) ?? null;
 }
 
-function ranUntil({ atMs, isClockOff }: Loss, ofPod: readonly Fact[]): number | null {
+function ranUntil(
+  { atMs, isClockOff }: Loss,
+  ends: readonly FactOf<'ended'>[],
+  runs: readonly FactOf<'running'>[],
+): number | null {
   // On a node whose clock is behind, the restart that ended the term seems to lie before it.
   const sinceMs = atMs - (isClockOff ? backOffMs : 4 * roundingMs);
-  if (ofKind(ofPod, 'ended').some((each) => each.atMs > sinceMs && each.atMs <= atMs)) return null;
-  const ends = ofKind(ofPod, 'running')
-    .filter(({ fromMs }) => fromMs <= atMs)
-    .map(({ toMs }) => toMs);
-  return ends.length === 0 ? null : Math.max(...ends);
+  if (ends.some((each) => each.atMs > sinceMs && each.atMs <= atMs)) return null;
+  return runs.findLast(({ fromMs }) => fromMs <= atMs)?.toMs ?? null;
 }
 
 function nodeOf(

@@ -3,18 +3,35 @@
  *
  * INVARIANT: each cause needs evidence for itself. None follows from the mere absence of the others, and the answer in doubt is `Unknown`.
  */
-import type { Cause, FactOf } from './evidence.ts';
-import type { ErrorKind } from './failure.ts';
-import { roundingMs, type Circumstances } from './circumstances.ts';
+import { hasPodName } from '../core/pod-names.ts';
+import type { Circumstances } from './circumstances.ts';
+import type { Cause } from './evidence.ts';
+import {
+  causeOfFailure,
+  isTimeout,
+  laterFailure,
+  lastingFailure,
+  tellingSign,
+  wasAwayForOthers,
+  wasKilled,
+} from './failed-requests.ts';
+import { isHeldUp, slowAnswerMs } from './meanwhile.ts';
+import { toleranceMs } from './tenure.ts';
+import { roundingMs } from './timing.ts';
 
 /** The order matters: a leader that cannot renew exits, the pod of a lost node is deleted, and no node reports during an outage. */
 const rules: readonly ((around: Circumstances) => Cause | null)[] = [
+  sharedIdentity,
+  takeover,
   handover,
   deletion,
   outage,
   failedRequests,
+  failedProbe,
   containerEnd,
+  heldUp,
   lostNode,
+  explainedByOthers,
   unreachable,
   stall,
 ];
@@ -43,73 +60,119 @@ function firstCause(around: Circumstances): Cause {
   return 'Unknown';
 }
 
-function handover({ loss, leaseMs, end, deletion }: Circumstances): Cause | null {
-  const { ending, gaveUpMs, next } = loss;
-  if (ending === 'taken') {
-    const stoppedMs = Math.min(gaveUpMs ?? Infinity, (end?.atMs ?? Infinity) + roundingMs);
-    return stoppedMs <= (next?.atMs ?? 0) ? null : 'TakenEarly';
-  }
-  if (ending !== 'released' || gaveUpMs !== null) return null;
+function sharedIdentity(around: Circumstances): Cause | null {
+  const { ending, holder, process, next, gaveUpMs } = around.loss;
+  if (ending === 'shared') return 'SharedIdentity';
+  if (
+    ending !== 'replaced' ||
+    process === null ||
+    next?.process == null ||
+    next.process === process ||
+    gaveUpMs !== null
+  )
+    return null;
+  // With another identity, the first process would have given up within its lease.
+  const isSameIdentity =
+    holder !== null && holder === next.holder && ranAt(around, next.atMs + around.leaseMs);
+  return isSameIdentity || around.hasLedOn ? 'SharedIdentity' : null;
+}
+
+function takeover(around: Circumstances): Cause | null {
+  const { loss, end } = around;
+  const { ending, gaveUpMs, next, releaser, releasedMs } = loss;
+  const stoppedMs = Math.min(gaveUpMs ?? Infinity, (end?.atMs ?? Infinity) + roundingMs);
+  if (releaser === 'deleter' && gaveUpMs !== null && gaveUpMs > (releasedMs ?? 0)) return 'LockDeleted';
+  if ((ending !== 'taken' && !wasEmptiedAndTaken(around)) || stoppedMs <= (next?.atMs ?? 0)) return null;
+  return releaser === 'deleter' ? 'LockDeleted' : 'TakenEarly';
+}
+
+/** Whether another than the holder ended a term that was being renewed, and the next one began before its lease had run out. */
+function wasEmptiedAndTaken({ loss, leaseMs, dueMs, deletion }: Circumstances): boolean {
+  const { holder, next, releaser, releaserPod: pod, releasedMs, atMs } = loss;
+  if (
+    next === null ||
+    releasedMs === null ||
+    next.holder === holder ||
+    releaser === 'lockwarden' ||
+    deletion !== null
+  )
+    return false;
+  const isByNext = pod !== null && hasPodName(next.holder ?? '', pod) && !hasPodName(holder ?? '', pod);
+  return (
+    (releaser !== null || isByNext) &&
+    releasedMs <= (dueMs ?? Infinity) &&
+    next.atMs < atMs + leaseMs - toleranceMs
+  );
+}
+
+function handover({ loss, leaseMs, deletion, probeKill }: Circumstances): Cause | null {
+  if (loss.ending !== 'released' || loss.gaveUpMs !== null) return null;
+  if (probeKill !== null && deletion === null) return 'ProbeFailed';
   // client-go also releases a lock that it has failed to renew.
   const isPrompt = !loss.isLastRenewal || (loss.releasedMs ?? 0) - loss.atMs < leaseMs / 2;
   return isPrompt || deletion !== null ? 'Released' : null;
 }
 
-function deletion(around: Circumstances): Cause | null {
-  // Without the end of the term, it is not known whether the pod released its lock.
-  return around.deletion !== null && around.loss.ending !== 'replaced' ? 'PodDeleted' : null;
+function deletion({ deletion, loss, leaseMs }: Circumstances): Cause | null {
+  if (deletion === null) return null;
+  if (loss.ending !== 'replaced' && loss.ending !== 'silent') return 'PodDeleted';
+  // The end of the term was not seen. But a successor that did not wait for a whole lease has found the lock released.
+  const lastMs = loss.isLastRenewal ? loss.atMs : deletion.fromMs;
+  return (loss.next?.atMs ?? Infinity) - lastMs < (2 / 3) * leaseMs ? 'Released' : 'PodDeleted';
 }
 
 function outage({ outage, loss, leaseMs, end, failures }: Circumstances): Cause | null {
-  if (outage === null || loss.ending === 'blocked') return null;
+  if (
+    outage === null ||
+    loss.ending === 'waiting' ||
+    (loss.ending === 'blocked' && !failures.every(isTimeout))
+  )
+    return null;
   if (end !== null && (end.atMs + roundingMs <= outage.fromMs || end.reason === 'OOMKilled')) return null;
   const first = failures[0];
-  if (first !== undefined && causeByError[first.error] !== undefined && first.atMs < outage.fromMs)
-    return null;
+  if (first !== undefined && causeOfFailure(first) !== null && first.atMs < outage.fromMs) return null;
   // Some clients exit at their first error. All others outlast a short outage.
   const endedInIt = end !== null && !wasKilled(end) && end.atMs <= outage.toMs;
   const isLong = outage.toMs - Math.max(outage.fromMs, loss.heldMs ?? 0) >= leaseMs / 2;
   return isLong || endedInIt || failures.length > 0 ? 'ControlPlaneUnavailable' : null;
 }
 
-export const causeByError: Readonly<Partial<Record<ErrorKind, Cause>>> = {
-  forbidden: 'Forbidden',
-  admission: 'BlockedByAdmission',
-  throttled: 'Throttled',
-  limiter: 'Throttled',
-  unavailable: 'ControlPlaneUnavailable',
-};
-
-/**
- * The failure that tells most. It is the first one with a clear error: an API server that has just started refuses requests for a moment.
- * The rate limiter counts only by itself, because it also fails a request whose time other failures have used up.
- */
-export function tellingFailure({ failures }: Pick<Circumstances, 'failures'>): FactOf<'failed'> | null {
-  const clear = failures.find(({ error }) => error !== 'noAnswer' && error !== 'limiter');
-  const limited = failures.filter(({ error }) => error === 'limiter');
-  const isLimited = limited.length >= 2 && limited.length > failures.length / 2;
-  return clear ?? (isLimited ? limited[0] : failures.find(({ error }) => error === 'noAnswer')) ?? null;
-}
-
-/** LIMIT: a process that gives up because of an error does so within its retry period. */
-const reactionMs = 3_000;
-
-/** One failure that the holder outlived explains nothing. */
-function lastingFailure(around: Circumstances): FactOf<'failed'> | null {
-  const { failures, loss, end } = around;
-  const stoppedMs = loss.gaveUpMs ?? (end === null || wasKilled(end) ? Infinity : end.atMs);
-  const isLasting = failures.length > 1 || stoppedMs - (failures[0]?.atMs ?? 0) <= reactionMs;
-  return isLasting ? tellingFailure(around) : null;
-}
-
 function failedRequests(around: Circumstances): Cause | null {
   const failure = lastingFailure(around);
-  return failure && (causeByError[failure.error] ?? null);
+  return failure && causeOfFailure(failure);
 }
 
-/** SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html (128 plus the signal; runtimes report the same) */
-export function wasKilled({ exitCode }: FactOf<'ended'>): boolean {
-  return exitCode > 128 && exitCode < 160;
+/** A probe that fails because the renewals do is not the first cause. The rules for those come before this one. */
+function failedProbe({ probeKill, failures, meanwhile }: Circumstances): Cause | null {
+  const hadFailed =
+    failures.some(({ atMs }) => atMs < (probeKill?.atMs ?? 0)) ||
+    (meanwhile?.server != null && isHeldUp(meanwhile.server));
+  return probeKill === null || hadFailed ? null : 'ProbeFailed';
+}
+
+/** Where the API server had the holder's request, according to its own account. */
+function heldUp({ meanwhile, failures, loss, end }: Circumstances): Cause | null {
+  if (meanwhile?.server == null) return null;
+  const { answerMs, peers, server } = meanwhile;
+  const hasTimedOut = failures.some(isTimeout) || (!loss.isLogged && end !== null && !wasKilled(end));
+  // The API server gave its account at once, so it was etcd that delayed the replica's reads.
+  if (answerMs >= slowAnswerMs)
+    return hasTimedOut || isHeldUp(server) || peers.late > peers.onTime ? 'ControlPlaneUnavailable' : null;
+  // Reads wait for a slow disk of etcd too. Only admission delays writes alone.
+  if (server.writeMs > 0) return 'BlockedByAdmission';
+  if (server.queuedIn !== null || (server.fullLevel !== null && hasTimedOut)) return 'Throttled';
+  // Another API server may have had the request.
+  const timeouts = failures.filter(isTimeout);
+  const isOfWrites =
+    timeouts.some(({ isAfterRead }) => isAfterRead) && !timeouts.some(({ isRead }) => isRead);
+  return isOfWrites ? 'BlockedByAdmission' : null;
+}
+
+/** A timeout says nothing itself, but a later error or another line of the log may. */
+function explainedByOthers(around: Circumstances): Cause | null {
+  const [later, sign] = [laterFailure(around), tellingSign(around)];
+  if (later !== null) return causeOfFailure(later) ?? 'ControlPlaneUnavailable';
+  return sign && (sign.about === 'webhook' ? 'BlockedByAdmission' : 'ControlPlaneUnavailable');
 }
 
 function containerEnd(around: Circumstances): Cause | null {
@@ -144,17 +207,6 @@ function unreachable(around: Circumstances): Cause | null {
   return failure.error === 'refused' || wasAwayForOthers(around) ? 'ControlPlaneUnavailable' : null;
 }
 
-function wasAwayForOthers({ failures, othersFailed }: Circumstances): boolean {
-  const has = (...errors: readonly ErrorKind[]): boolean =>
-    othersFailed.some(({ error }) => errors.includes(error));
-  if (has('refused', 'unavailable')) return true;
-  if (has('forbidden', 'admission', 'throttled')) return false;
-  // One other timeout may be chance, and timeouts of writes alone may come from a webhook.
-  const silent = othersFailed.filter(({ error }) => error === 'noAnswer');
-  const processes = new Set(silent.map(({ lock, pod, isHolder }) => pod ?? `${lock ?? ''} ${isHolder}`));
-  return processes.size >= 2 && [...failures, ...silent].some(({ isRead }) => isRead);
-}
-
 /** LIMIT: a kubelet reports the end of a container within two seconds. */
 const reportMs = 2_000;
 
@@ -166,16 +218,28 @@ function ranAt(around: Circumstances, atMs: number): boolean {
 
 function stall(around: Circumstances): Cause | null {
   const { loss, leaseMs, failures, served } = around;
-  if (!loss.isLastRenewal || loss.ending === 'freed' || loss.ending === 'failing') return null;
+  if (!loss.isLastRenewal || ['freed', 'failing', 'shared'].includes(loss.ending)) return null;
+  if (loss.ending === 'silent' && loss.gaveUpMs === null) return null;
   const expiredMs = loss.atMs + leaseMs;
   if (failures.length === 0 && loss.isLogged && (loss.gaveUpMs ?? 0) > expiredMs) return 'HolderStalled';
   if (served === null || isSilent(around, nodeLate)) return null;
   if (failures.length === 0) return ranAt(around, expiredMs + reportMs) ? 'HolderStalled' : null;
+  if (loss.gaveUpMs !== null && neverArrived(around)) return 'HolderStalled';
   // A timeout may come from a webhook or a queue in the API server. It did not if the audit log has no such request.
-  const isCutOff = failures.every(({ error, isAudited }) =>
-    served.isAudited ? !isAudited && causeByError[error] === undefined : error === 'refused',
+  const isCutOff = failures.every((each) =>
+    served.isAudited
+      ? !each.isAudited && each.error !== 'conflict' && causeOfFailure(each) === null
+      : each.error === 'refused',
   );
   return isCutOff && loss.gaveUpMs !== null && !wasAwayForOthers(around) ? 'HolderStalled' : null;
+}
+
+/** The holder's requests timed out, but the API server had none of them, and the trouble did not reach beyond the holder's node. */
+function neverArrived({ meanwhile, failures }: Circumstances): boolean {
+  if (meanwhile?.server == null || meanwhile.answerMs >= slowAnswerMs || !failures.every(isTimeout))
+    return false;
+  // No webhook delays a read.
+  return meanwhile.peers.late === 0 || meanwhile.peers.areLateOnNode || failures.some(({ isRead }) => isRead);
 }
 
 /** How long a lock may be without a leader before nobody is standing: a new candidate waits for a whole lease, and then tries again. */
@@ -194,10 +258,16 @@ const retryMaxMs = 60_000;
 /** Why nobody has taken the lock; null if somebody has, or it is too early to ask. */
 function whyVacant(around: Circumstances): Cause | null {
   const { loss, leaseMs, lastFailure } = around;
-  if (loss.next !== null || loss.vacantMs === null || loss.vacantMs < overdueMs(around)) return null;
+  if (
+    loss.next !== null ||
+    loss.vacantMs === null ||
+    loss.ending === 'silent' ||
+    loss.vacantMs < overdueMs(around)
+  )
+    return null;
   const openMs = loss.releasedMs ?? loss.atMs + leaseMs;
   if (lastFailure !== null && lastFailure.atMs > Math.max(openMs, loss.vacantMs - retryMaxMs))
-    return causeByError[lastFailure.error] ?? null;
+    return causeOfFailure(lastFailure);
   // A process that was restarted may be trying and failing, so only one that has run all along counts.
   return ranAt(around, overdueMs(around)) ? 'NoCandidate' : null;
 }

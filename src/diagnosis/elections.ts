@@ -1,17 +1,23 @@
 /** Tells elections from the Leases that are known to be something else, and reads what the stored state of a lock says about its past. */
 import { describeLock, type LockRef, type LockState } from '../core/lock.ts';
 import { promisedAt, recordOf } from '../core/stamps.ts';
-import { builtInSettings, isNodeLease, isUnguardedNamespace } from '../policy/built-in.ts';
+import { builtInSettings, isUnguardedNamespace, nodeNamespace } from '../policy/built-in.ts';
 import { cutIdentity, lossOf, type Evidence } from './evidence.ts';
 import { podOfHolder } from './pod-facts.ts';
-import { roundingMs } from './circumstances.ts';
 import { isOutsider, toleranceMs } from './tenure.ts';
+import { roundingMs } from './timing.ts';
+
+/**
+ * The Leases by which nodes and API servers show that they are alive.
+ * SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/
+ */
+export function isHeartbeat({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>): boolean {
+  return namespace === nodeNamespace || (namespace === 'kube-system' && /^(kube-)?apiserver-/.test(name));
+}
 
 /** Includes the elections of the control plane, which are not judged. lockwarden reports its own election by itself. */
 export function mayElect(lock: LockRef, ownNamespace: string): boolean {
-  // SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/#api-server-identity
-  const isApiServer = lock.namespace === 'kube-system' && /^(kube-)?apiserver-/.test(lock.name);
-  if (isApiServer || isNodeLease(lock)) return false;
+  if (isHeartbeat(lock)) return false;
   return isUnguardedNamespace(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
 }
 
@@ -38,7 +44,15 @@ export function addStored(evidence: Evidence, ref: LockRef, state: LockState, no
   const isElection = acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= roundingMs;
   const pod = podOfHolder(lock, holder);
   if (isElection && !isClockOff) {
-    evidence.acquisitions.push({ lock, atMs: acquiredMs, holder, pod, isElection, isLogged: false });
+    evidence.acquisitions.push({
+      lock,
+      atMs: acquiredMs,
+      untilMs: atMs,
+      holder,
+      pod,
+      isElection,
+      isLogged: false,
+    });
     const replaced = { lock, atMs: acquiredMs, leaseMs, isElection, next: { holder, atMs: acquiredMs } };
     if ((transitions ?? 0) > 0) evidence.losses.push(lossOf({ ...replaced, ending: 'replaced' }));
   }

@@ -5,7 +5,12 @@ import { textMax, type Evidence } from './evidence.ts';
 import { addObserved, incidentAnnotation, parseObserved } from './incident-record.ts';
 import { podOfHolder, timeAt, usualGraceMs } from './pod-facts.ts';
 
-export function addEvent(evidence: Evidence, event: unknown): void {
+/** `isGone` tells by its uid whether a pod is known to be deleted. */
+export function addEvent(
+  evidence: Evidence,
+  event: unknown,
+  isGone: (uid: string) => boolean = () => false,
+): void {
   const [kind = '', namespace = '', name = ''] = ['kind', 'namespace', 'name'].map((key) =>
     textAt(event, 'involvedObject', key),
   );
@@ -24,15 +29,22 @@ export function addEvent(evidence: Evidence, event: unknown): void {
     const pod = podOfHolder(lock, holder);
     evidence.acquisitions.push({ lock, atMs, holder, pod, isElection: true, isLogged: false });
   }
-  // A failed probe has the same reason, but another message.
-  const isStopped = reason === 'Killing' && message.startsWith('Stopping container');
-  if (kind === 'Pod' && (isStopped || reason === 'Evicted')) {
-    const period = { fromMs: atMs - 1_000, toMs: atMs + usualGraceMs };
-    evidence.facts.push({
-      kind: 'deleted',
-      pod: `${namespace}/${name}`,
-      reason: isStopped ? '' : reason,
-      ...period,
-    });
+  if (kind === 'Pod') addStop(evidence, event, atMs, isGone(textAt(event, 'involvedObject', 'uid')));
+}
+
+/** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kuberuntime/kuberuntime_container.go (killContainer) */
+function addStop({ facts }: Evidence, event: unknown, atMs: number, isGone: boolean): void {
+  const [reason, message] = [textAt(event, 'reason'), printable(textAt(event, 'message'), textMax)];
+  const pod = `${textAt(event, 'involvedObject', 'namespace')}/${textAt(event, 'involvedObject', 'name')}`;
+  if (reason === 'Killing' && /failed (?:liveness|startup) probe/.test(message)) {
+    // One Event counts all repetitions, and dates only the first and the last.
+    const times = [atMs, timeAt(event, 'firstTimestamp'), timeAt(event, 'series', 'lastObservedTime')];
+    for (const each of new Set(times))
+      if (each !== null) facts.push({ kind: 'probeKill', atMs: each, pod, message });
   }
+  // The kubelet also says this when it restarts a container in a pod that stays.
+  const isDeleted = isGone && reason === 'Killing' && message.startsWith('Stopping container');
+  const period = { fromMs: atMs - 1_000, toMs: atMs + usualGraceMs };
+  if (isDeleted || reason === 'Evicted')
+    facts.push({ kind: 'deleted', pod, reason: isDeleted ? '' : reason, ...period });
 }

@@ -21,6 +21,12 @@ export const causes = [
   'BlockedByAdmission',
   'TakenEarly',
   'NoCandidate',
+  'ProbeFailed',
+  'BadCertificate',
+  'NamespaceMissing',
+  'LockMissing',
+  'LockDeleted',
+  'SharedIdentity',
   'Unknown',
 ] as const;
 
@@ -33,6 +39,10 @@ const text = z.string().transform((each) => printable(each, textMax));
 /** LIMIT: up to the year 9999, so that every time can be printed. */
 const ms = z.number().min(0).max(253_402_300_799_000);
 
+const period = { fromMs: ms, toMs: ms };
+/** Names the log of one process. Older replicas do not write this key, nor the others that have a default. */
+const process = text.nullable().default(null);
+
 export const lossSchema = z.object({
   lock: z
     .string()
@@ -40,11 +50,17 @@ export const lossSchema = z.object({
     .pipe(text),
   holder: text.nullable(),
   pod: text.nullable(),
+  process,
+  /** The client that stands for the holder, where an audit log has no identities. */
+  writer: text.optional(),
   /**
    * `released`: by its holder. `freed`: by somebody else. `taken`: by another identity, while it was live. `expired`: it ran out.
    * `paused`: renewals were late, but the lock did not run out. `gaveUp`: the holder logged that it could not renew. `replaced`: somebody
    * took the lock, and the end of the term before is not known. `failing`: the evidence ends while renewals fail. `blocked`: a candidate
-   * could not stand.
+   * could not stand. `waiting`: a candidate waits for a holder that does not renew. `silent`: the holder's writes stopped, and their content
+   * is not known. `shared`: two pods renewed under one identity.
+   *
+   * INVARIANT: replicas write no ending that an older command does not know. They add a key instead.
    */
   ending: z.enum([
     'released',
@@ -56,6 +72,9 @@ export const lossSchema = z.object({
     'replaced',
     'failing',
     'blocked',
+    'waiting',
+    'silent',
+    'shared',
   ]),
   /** The last renewal if that is known, else the first sign of the loss. */
   atMs: ms,
@@ -70,10 +89,22 @@ export const lossSchema = z.object({
   /** The holder's clock disagrees with the API server's, so the times of its containers may be off as well. */
   isClockOff: z.boolean(),
   releasedMs: ms.nullable(),
+  /** The pod that released the lock, and what it is to the holder if it is known to be another. A `deleter` has deleted the lock. */
+  releaserPod: text.nullable().default(null),
+  releaser: z.enum(['lockwarden', 'stranger', 'deleter']).nullable().default(null),
   gaveUpMs: ms.nullable(),
+  /** From the first to the last of the failed requests that the process logged in a row. */
+  failing: z.object(period).nullable().default(null),
   /** The holder's own log was read, so a failure that is not among the facts did not happen. */
   isLogged: z.boolean(),
-  next: z.object({ holder: text.nullable(), atMs: ms }).nullable(),
+  next: z
+    .object({
+      holder: text.nullable(),
+      atMs: ms,
+      process: text.nullable().optional(),
+      writer: text.optional(),
+    })
+    .nullable(),
   /** The latest time at which the lock was seen without a leader. */
   vacantMs: ms.nullable(),
 });
@@ -85,6 +116,7 @@ export function lossOf(known: Pick<Loss, 'lock' | 'ending' | 'atMs'> & Partial<L
   const { holder = null, next = null } = known;
   return {
     pod: null,
+    process: null,
     isLastRenewal: false,
     heldMs: null,
     leaseMs: null,
@@ -92,7 +124,10 @@ export function lossOf(known: Pick<Loss, 'lock' | 'ending' | 'atMs'> & Partial<L
     isElection: false,
     isClockOff: false,
     releasedMs: null,
+    releaserPod: null,
+    releaser: null,
     gaveUpMs: null,
+    failing: null,
     isLogged: false,
     vacantMs: null,
     ...known,
@@ -105,20 +140,53 @@ export function cutIdentity(holder: string | null): string | null {
   return holder && printable(holder, textMax);
 }
 
-const period = { fromMs: ms, toMs: ms };
-
 export const factSchema = z.discriminatedUnion('kind', [
-  /** A request for a lock failed. failure.ts explains `error`. `lock` is null if the log line does not name it. */
+  /** A request for a lock failed. failure.ts explains `error`. `isAfterRead`: a write, right after a read that succeeded. */
   z.object({
     kind: z.literal('failed'),
     atMs: ms,
-    lock: text.nullable(),
+    lock: text,
     pod: text.nullable(),
+    process,
     isHolder: z.boolean(),
     isRead: z.boolean(),
+    isAfterRead: z.boolean().default(false),
     isAudited: z.boolean(),
-    error: z.enum(['forbidden', 'admission', 'throttled', 'limiter', 'unavailable', 'refused', 'noAnswer']),
+    error: z.enum([
+      'forbidden',
+      'unauthorized',
+      'admission',
+      'throttled',
+      'limiter',
+      'unavailable',
+      'refused',
+      'noAnswer',
+      'certificate',
+      'noNamespace',
+      'noLock',
+      'conflict',
+      'other',
+    ]),
     message: text,
+  }),
+  /** A line that is not about a lock shows a fault. logs/wordings.ts has them. `pod` is null for a file. */
+  z.object({
+    kind: z.literal('sign'),
+    atMs: ms,
+    about: z.enum(['etcd', 'webhook', 'refused', 'expiredClient']),
+    pod: text.nullable(),
+    message: text,
+  }),
+  /** The kubelet began to kill a container, because its probe had failed. */
+  z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
+  /** What a replica saw while the renewal of `lock` was late. meanwhile.ts explains the keys. */
+  z.object({
+    kind: z.literal('meanwhile'),
+    lock: text,
+    ...period,
+    answerMs: ms,
+    peers: z.object({ onTime: ms, late: ms, areLateOnNode: z.boolean() }),
+    server: z.object({ queuedIn: text.nullable(), fullLevel: text.nullable(), writeMs: ms }).nullable(),
   }),
   /** A container ended. `isOnly`: the pod has no other that could run the elector. */
   z.object({
@@ -153,6 +221,9 @@ export interface Acquisition {
   readonly atMs: number;
   readonly holder: string | null;
   readonly pod: string | null;
+  readonly process?: string | null;
+  /** The term is known to have lasted until then. */
+  readonly untilMs?: number;
   /** An election library has reported it. */
   readonly isElection: boolean;
   /** It comes from the log of the process that took the lock. */

@@ -4,16 +4,21 @@ import type { FactOf } from './evidence.ts';
 /**
  * `unavailable`: the API server said that it or etcd is away. `refused`: nothing listened at its address. `noAnswer`: a timeout or a broken
  * connection, which the API server, a webhook or the network may cause. `limiter`: the client's rate limiter did not send the request.
+ * `certificate`: the client does not trust the API server. `conflict`: somebody else wrote the lock first. `other`: it is not understood.
  */
 export type ErrorKind = FactOf<'failed'>['error'];
 
 const admitter =
-  /(?:admission webhook|failed calling webhook) \\*"([^"\\]+)|ValidatingAdmissionPolicy '([^']+)'/;
+  /(?:admission webhook|failed calling webhook) \\{0,7}"{1,2}([^"\\]+)|ValidatingAdmissionPolicy '([^']+)'/;
 
 /** lockwarden's answer to a candidate that comes too early. It shows a healthy lock, not a blocked one. */
 const protectsHolder = /PrematureTakeover|PrematureRecreation|ForeignRelease|ForeignRenewal/;
 
-/** The first match wins. The error of a webhook quotes the webhook's own connection error, so it comes first. */
+/** These show that no connection to the API server was made. */
+export const noConnection =
+  /dial tcp|no route to host|network is unreachable|no such host|UnknownHost|connect timed out|ConnectTimeout|NewConnectionError|dns error/i;
+
+/** The first match wins. The errors of a webhook and of etcd quote their own connection errors, so they come first. */
 const patterns: readonly (readonly [ErrorKind | null, RegExp])[] = [
   [null, protectsHolder],
   ['admission', admitter],
@@ -22,29 +27,58 @@ const patterns: readonly (readonly [ErrorKind | null, RegExp])[] = [
   ['limiter', /rate: Wait\(n=\d+\) would exceed|client-side throttling/],
   [
     'unavailable',
-    /etcdserver: |rpc error: code = Unavailable|apiserver is shutting down|apiserver not ready/,
+    /etcdserver: |rpc error: code = |etcd cluster is unavailable|storage is \(re\)initializing/,
   ],
-  ['unavailable', /currently unable to handle the request|Service Unavailable/],
+  [
+    'unavailable',
+    /apiserver (?:is shutting down|not ready)|currently unable to handle the request|Service Unavailable|Bad Gateway/,
+  ],
   ['throttled', /too many requests/i],
-  [null, /because it is being terminated|exceeded quota/],
-  ['forbidden', /is forbidden: User|\bUnauthorized\b|provide credentials|\bas Forbidden\b/],
-  ['refused', /connection refused/i],
-  ['noAnswer', /deadline exceeded|time(?:d )?out|time allotted|connection (?:reset|lost)|\bEOF\b/i],
-  ['noAnswer', /no route to host|network is unreachable/],
+  ['certificate', /x509: |tls: (?:failed to verify|bad certificate|expired certificate|unknown certificate)/],
+  [
+    'certificate',
+    /PKIX path|CERTIFICATE_VERIFY_FAILED|certificate verify failed|invalid peer certificate|SSLPeerUnverified/,
+  ],
+  ['noNamespace', /namespaces \\{0,7}"{1,2}[^"\\]{1,63}\\{0,7}"{1,2} not found/],
+  ['other', /is forbidden: (?!User)|exceeded quota/],
+  ['unauthorized', /\bUnauthorized\b|provide credentials/],
+  ['forbidden', /is forbidden: User|\bForbidden\b|no permission to lease|ERROR: Permission denied/i],
+  [
+    'noLock',
+    /(?:leases\.coordination\.k8s\.io|configmaps|endpoints) \S{1,270} not found|UID in precondition/,
+  ],
+  ['conflict', /object has been modified|already exists|\bConflict\b|Concurrent update/],
+  ['refused', /connection refused|ECONNREFUSED|actively refused/i],
+  [
+    'noAnswer',
+    /deadline (?:exceeded|has elapsed)|time(?:d ?)?out(?!=|Seconds)|time allotted|connection (?:reset|lost|closed)/i,
+  ],
+  ['noAnswer', /\bEOF\b|GOAWAY|broken pipe|closed network connection|request canceled/],
+  ['noAnswer', noConnection],
 ];
 
 const byStatus: Readonly<Partial<Record<number, ErrorKind>>> = {
-  401: 'forbidden',
+  401: 'unauthorized',
   403: 'forbidden',
+  409: 'conflict',
   429: 'throttled',
   503: 'unavailable',
   504: 'noAnswer',
 };
 
-/** Null for a failure that is part of a normal election, such as a conflict, and for one that is not understood. */
-export function errorKindOf(message: string, status = 0): ErrorKind | null {
+/** Null for a refusal that protects the holder. Clients that log no message often log the status. */
+export function errorKindOf(message: string, status = statusIn(message)): ErrorKind | null {
   const match = patterns.find(([, pattern]) => pattern.test(message));
-  return match === undefined ? (byStatus[status] ?? null) : match[0];
+  return match === undefined ? (byStatus[status] ?? 'other') : match[0];
+}
+
+function statusIn(message: string): number {
+  return Number(/\b(?:code|status|HTTP|received)[=: ]{1,2}([45]\d\d)\b/i.exec(message)?.[1] ?? 0);
+}
+
+/** Whether a request that fails like this goes on failing until somebody repairs it. */
+export function isLasting(kind: ErrorKind | null): boolean {
+  return kind !== null && ['forbidden', 'admission', 'certificate', 'noNamespace', 'noLock'].includes(kind);
 }
 
 /** `the webhook NAME` or `the admission policy NAME`; null if the message names neither. */

@@ -1,10 +1,13 @@
 /** Turns evidence into incidents: a loss with its cause, in words. Pure. */
-import { causeByError, causesOf, tellingFailure } from './classify.ts';
-import type { Cause, Evidence } from './evidence.ts';
-import { admitterIn } from './failure.ts';
-import { mergedLosses } from './merge.ts';
+import { admitterOf, advice } from './advice.ts';
 import { FactIndex, type Circumstances } from './circumstances.ts';
-import { advice, duration, evidenceOf } from './sentences.ts';
+import { causesOf } from './classify.ts';
+import type { Cause, Evidence, FactOf } from './evidence.ts';
+import { causeOfFailure, laterFailure, tellingFailure } from './failed-requests.ts';
+import { withLocksNamed } from './lock-names.ts';
+import { mergedLosses } from './merge.ts';
+import { duration, evidenceOf } from './sentences.ts';
+import { isUndated } from './timing.ts';
 
 /** docs/diagnose.md describes the keys. Times are RFC 3339. */
 export interface Incident {
@@ -15,6 +18,7 @@ export interface Incident {
   readonly pod: string | null;
   readonly nextHolder: string | null;
   readonly ledAgain: string | null;
+  readonly failedUntil: string | null;
   readonly leaderlessMs: number | null;
   readonly ongoing: boolean;
   readonly group: string;
@@ -22,15 +26,63 @@ export interface Incident {
   readonly advice: string;
 }
 
-/** Oldest first. */
+/** The failed requests for one lock that belong to no incident. docs/diagnose.md describes the keys. */
+export interface OtherFailures {
+  readonly lock: string;
+  readonly count: number;
+  readonly first: string;
+  readonly last: string;
+  /** The last one. */
+  readonly message: string;
+}
+
+export interface Diagnosis {
+  /** Oldest first. */
+  readonly incidents: readonly Incident[];
+  readonly otherFailures: readonly OtherFailures[];
+}
+
 export function incidentsIn(evidence: Evidence): readonly Incident[] {
+  return diagnosisOf(evidence).incidents;
+}
+
+/** Failures before `sinceMs` are left out. */
+export function diagnosisOf(found: Evidence, sinceMs = 0): Diagnosis {
+  const evidence = withLocksNamed(found);
   const facts = new FactIndex(evidence.facts);
-  const incidents = mergedLosses(evidence).flatMap((loss) => incidentsOf(facts.circumstancesOf(loss)));
-  return withOutagesGrouped(incidents.sort((a, b) => Date.parse(a.time) - Date.parse(b.time)));
+  const others = new Set(evidence.facts.filter((fact) => fact.kind === 'failed'));
+  const incidents = mergedLosses(evidence).flatMap((loss) => {
+    const around = facts.circumstancesOf(loss);
+    const ofLoss = incidentsOf(around);
+    if (ofLoss.length > 0) for (const failure of explainedBy(around)) others.delete(failure);
+    return ofLoss;
+  });
+  const recent = [...others]
+    .filter(({ atMs }) => atMs >= sinceMs || isUndated(atMs))
+    .sort((a, b) => a.atMs - b.atMs);
+  return {
+    incidents: withOutagesGrouped(
+      incidents.sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time)),
+    ),
+    otherFailures: [...Map.groupBy(recent, ({ lock }) => lock)].map(([lock, failures]) => ({
+      lock,
+      count: failures.length,
+      first: new Date(failures[0]?.atMs ?? 0).toISOString(),
+      last: new Date(failures.at(-1)?.atMs ?? 0).toISOString(),
+      message: failures.at(-1)?.message ?? '',
+    })),
+  };
+}
+
+/** The holder's failures, and those of the other candidates that met the same error. */
+function explainedBy(around: Circumstances): readonly FactOf<'failed'>[] {
+  const { failures, aftermath } = around;
+  const errors = new Set([...failures, laterFailure(around)].map((each) => each?.error));
+  return [...failures, ...aftermath.filter(({ error }) => errors.has(error))];
 }
 
 export function incidentsOf(around: Circumstances): readonly Incident[] {
-  const { lock, holder, pod, next, vacantMs } = around.loss;
+  const { lock, holder, pod, next, vacantMs, failing } = around.loss;
   const stoppedMs = stoppedLeadingMs(around);
   const untilMs = next?.atMs ?? vacantMs;
   return causesOf(around).map((cause) => ({
@@ -41,6 +93,7 @@ export function incidentsOf(around: Circumstances): readonly Incident[] {
     pod,
     nextHolder: next?.holder ?? null,
     ledAgain: next && new Date(next.atMs).toISOString(),
+    failedUntil: failing && new Date(failing.toMs).toISOString(),
     leaderlessMs:
       stoppedMs === null || untilMs === null ? null : Math.max(0, Math.round(untilMs - stoppedMs)),
     ongoing: next === null && vacantMs !== null,
@@ -51,9 +104,13 @@ export function incidentsOf(around: Circumstances): readonly Incident[] {
 function wordsOf(cause: Cause, whole: Circumstances): Pick<Incident, 'group' | 'evidence' | 'advice'> {
   const { lastFailure } = whole;
   const isAbout = (failure: Circumstances['lastFailure']): boolean =>
-    failure !== null && causeByError[failure.error] === cause;
+    failure !== null && causeOfFailure(failure) === cause;
   // The cause may be a failure of the candidates that came after the holder.
-  const isLater = lastFailure !== null && isAbout(lastFailure) && !isAbout(tellingFailure(whole));
+  const isLater =
+    lastFailure !== null &&
+    whole.loss.vacantMs !== null &&
+    isAbout(lastFailure) &&
+    !isAbout(tellingFailure(whole));
   const around = isLater ? { ...whole, failures: [lastFailure] } : whole;
   return {
     group: groupOf(cause, around),
@@ -65,7 +122,7 @@ function wordsOf(cause: Cause, whole: Circumstances): Pick<Incident, 'group' | '
 /** When the holder stopped leading: it released, gave up or ended. If it did none of these, its last renewal counts. */
 function stoppedLeadingMs({ loss, end, leaseMs }: Circumstances): number | null {
   const { ending, atMs, next, isLastRenewal } = loss;
-  if (ending === 'blocked') return atMs;
+  if (ending === 'blocked' || ending === 'waiting') return atMs;
   const signs = [ending === 'released' ? loss.releasedMs : null, loss.gaveUpMs, end?.atMs ?? null];
   if (ending === 'taken') signs.push(next?.atMs ?? null);
   const firstMs = Math.min(...signs.filter((each) => each !== null));
@@ -76,7 +133,7 @@ function stoppedLeadingMs({ loss, end, leaseMs }: Circumstances): number | null 
 /** The key that the incidents of a common cause share. */
 function groupOf(cause: Cause, around: Circumstances): string {
   if (cause === 'NodeLost') return `the node ${around.nodeSilence?.node ?? ''}`;
-  const admitter = cause === 'BlockedByAdmission' ? admitterIn(tellingFailure(around)?.message ?? '') : null;
+  const admitter = cause === 'BlockedByAdmission' ? admitterOf(around) : null;
   return admitter ?? around.loss.lock;
 }
 
@@ -88,6 +145,7 @@ function withOutagesGrouped(incidents: readonly Incident[]): readonly Incident[]
   return incidents.map((incident) => {
     if (incident.cause !== 'ControlPlaneUnavailable') return incident;
     const atMs = Date.parse(incident.time);
+    if (isUndated(atMs)) return incident;
     if (atMs - lastMs > sameOutageMs) group = `the outage at ${incident.time.slice(0, 19)}Z`;
     lastMs = atMs;
     return { ...incident, group };
@@ -96,7 +154,8 @@ function withOutagesGrouped(incidents: readonly Incident[]): readonly Incident[]
 
 /** How long nobody led, as a clause. */
 export function leaderlessOf({ leaderlessMs, ongoing, cause }: Incident): string {
-  if (cause === 'TakenEarly') return 'two may have led at once';
+  if (cause === 'SharedIdentity') return 'two led at once';
+  if (cause === 'TakenEarly' || cause === 'LockDeleted') return 'two may have led at once';
   if (leaderlessMs === null) return 'how long nobody led is not known';
   return ongoing
     ? `no leader for ${duration(leaderlessMs)} so far`

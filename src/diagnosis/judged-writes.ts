@@ -1,4 +1,6 @@
 /** Reads evidence from the records of writes that lockwarden has judged. All versions log these, also those that log no incidents. */
+import { resolvePod } from '../core/holder-pod.ts';
+import { hasPodName, workloadOf } from '../core/pod-names.ts';
 import { printable } from '../print/text.ts';
 import { lossOf, textMax, type Evidence, type FactOf, type Loss } from './evidence.ts';
 import { errorKindOf } from './failure.ts';
@@ -49,7 +51,14 @@ export function refusalFacts(record: Refusal): readonly FactOf<'failed'>[] {
     errorKindOf(message) === null
   )
     return [];
-  const how = { isHolder: holder === wouldBeHolder, isRead: false, isAudited: false, message };
+  const how = {
+    isHolder: holder === wouldBeHolder,
+    process: null,
+    isRead: false,
+    isAfterRead: false,
+    isAudited: false,
+    message,
+  };
   return [...new Set([record.firstSeen, record.lastSeen])].map((time) => ({
     kind: 'failed',
     atMs: Date.parse(time),
@@ -60,18 +69,19 @@ export function refusalFacts(record: Refusal): readonly FactOf<'failed'>[] {
   }));
 }
 
-/** Whether a release by another pod than the holder's was let through. */
-export function isForeignRelease({ reason, enforcement, dryRun }: Refusal): boolean {
-  return reason === 'ForeignRelease' && enforcement !== 'Deny' && !dryRun;
+/** Who has ended another's term, if the record is of such a write that was let through. */
+export function foreignEndIn({ reason, enforcement, dryRun }: Refusal): 'stranger' | 'deleter' | null {
+  if (enforcement === 'Deny' || dryRun) return null;
+  return reason === 'ForeignRelease' ? 'stranger' : reason === 'LiveLockDeleted' ? 'deleter' : null;
 }
 
 export function addViolation({ facts, losses }: Evidence, record: Refusal): void {
   facts.push(...refusalFacts(record));
-  if (!isForeignRelease(record)) return;
+  const releaser = foreignEndIn(record);
+  if (releaser === null) return;
   const atMs = Date.parse(record.firstSeen);
-  losses.push(
-    lossOf({ lock: lockOfRecord(record), ending: 'freed', holder: record.holder, atMs, releasedMs: atMs }),
-  );
+  const known = { lock: lockOfRecord(record), holder: record.holder, atMs, releasedMs: atMs };
+  losses.push(lossOf({ ...known, ending: 'freed', releaser }));
 }
 
 /** LIMIT: a stamp and the API server's time are each known to a second. */
@@ -91,16 +101,25 @@ export function addChange(evidence: Evidence, change: Change, changedMs: number)
   const atMs = isLastRenewal ? Math.max(0, changedMs - (min + max) / 2) : changedMs;
   const end =
     newHolder === null
-      ? { releasedMs: changedMs }
+      ? { releasedMs: changedMs, releaser: releaserOf(change), releaserPod: change.pod }
       : { isElection: true, next: { holder: newHolder, atMs: changedMs } };
   evidence.losses.push(lossOf({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end }));
+}
+
+/** A replica need not have seen the holder's pod write. A sibling of the pod that the identity names is another one all the same. */
+function releaserOf(change: Change): Loss['releaser'] {
+  const { holder, pod, releaseReason, requester } = change;
+  if (releaseReason !== null || requester.endsWith(':lockwarden')) return 'lockwarden';
+  const named = resolvePod(change, holder ?? '');
+  if (pod === null || named?.certainty !== 'likely' || hasPodName(holder ?? '', pod)) return null;
+  return workloadOf(pod)?.name === workloadOf(named.name)?.name ? 'stranger' : null;
 }
 
 function endingOf(change: Change, isLastRenewal: boolean): Loss['ending'] | null {
   const { holder, pod, elapsedMaxMs, leaseDurationMs } = change;
   switch (change.transition) {
     case 'release':
-      return change.releaseReason !== null || change.requester.endsWith(':lockwarden') ? 'freed' : 'released';
+      return releaserOf(change) === null ? 'released' : 'freed';
     case 'delete':
       return podOfHolder(lockOfRecord(change), holder ?? '') === `${change.namespace}/${pod ?? ''}`
         ? 'released'

@@ -1,7 +1,9 @@
 /** Joins what several sources say about the same loss, and finds the losses that only a new holder reveals. Pure. */
+import { extentOf } from '../records/coverage.ts';
 import { lossOf, type Acquisition, type Evidence, type Loss } from './evidence.ts';
+import { isPartial } from './lock-names.ts';
 import { podOfHolder } from './pod-facts.ts';
-import { usualLeaseMs } from './circumstances.ts';
+import { Timeline, usualLeaseMs } from './timing.ts';
 
 /** LIMIT: sources date the same write by a stamp of whole seconds, by its arrival, or by the holder's clock. */
 const sameMs = 2_000;
@@ -15,29 +17,34 @@ const endingsByRank: readonly Loss['ending'][] = [
   'released',
   'expired',
   'paused',
+  'silent',
   'failing',
   'gaveUp',
   'replaced',
   'blocked',
+  'waiting',
+  'shared',
 ];
+/** These end no term: they are about a candidate, or about two holders. */
+const lastingEndings: readonly Loss['ending'][] = ['blocked', 'waiting', 'shared'];
+/** LIMIT: no more other losses of a lock lie between two reports of the same one. */
+const neighbours = 8;
 
 export function mergedLosses({ losses, acquisitions }: Evidence): readonly Loss[] {
-  const lossesByLock = Map.groupBy(losses, ({ lock }) => lock);
-  const takenByLock = Map.groupBy(acquisitions, ({ lock }) => lock);
+  // Locks without a name are not known to be the same.
+  const keyOf = ({ lock, process }: Loss | Acquisition): string =>
+    isPartial(lock) ? `${lock} ${process ?? ''}` : lock;
+  const [lossesByLock, takenByLock] = [Map.groupBy(losses, keyOf), Map.groupBy(acquisitions, keyOf)];
   return [...new Set([...lossesByLock.keys(), ...takenByLock.keys()])].flatMap((lock) =>
-    lossesOfLock(lossesByLock.get(lock) ?? [], distinct(takenByLock.get(lock) ?? [])),
+    lossesOfLock(lossesByLock.get(lock) ?? [], timelineOf(distinct(takenByLock.get(lock) ?? []))),
   );
 }
 
-function lossesOfLock(losses: readonly Loss[], taken: readonly Acquisition[]): readonly Loss[] {
-  const merged: Loss[] = [];
-  const add = (loss: Loss): void => {
-    const fits = (known: Loss): boolean => isSame(known, loss);
-    const index = loss.ending === 'replaced' ? merged.findLastIndex(fits) : merged.findIndex(fits);
-    const known = merged[index];
-    if (known === undefined) merged.push(loss);
-    else merged[index] = join(known, loss);
-  };
+function timelineOf<Item extends Loss | Acquisition>(items: readonly Item[]): Timeline<Item> {
+  return new Timeline(items, ({ atMs }) => atMs);
+}
+
+function lossesOfLock(losses: readonly Loss[], taken: Timeline<Acquisition>): readonly Loss[] {
   // Losses with a known last renewal come first, in time order, so that each other one meets the first that fits it.
   const ordered = losses.toSorted(
     (a, b) => Number(b.isLastRenewal) - Number(a.isLastRenewal) || a.atMs - b.atMs,
@@ -45,42 +52,77 @@ function lossesOfLock(losses: readonly Loss[], taken: readonly Acquisition[]): r
   const {
     seen = [],
     replaced = [],
-    blocked = [],
+    lasting = [],
   } = Object.groupBy(ordered, ({ ending }) =>
-    ending === 'replaced' || ending === 'blocked' ? ending : 'seen',
+    ending === 'replaced' ? ending : lastingEndings.includes(ending) ? 'lasting' : 'seen',
   );
-  seen.forEach(add);
-  merged.forEach((loss, index) => (merged[index] = withSuccessor(withHolder(loss, taken), taken)));
-  [...replaced, ...replacements(taken, merged)].forEach(add);
-  for (const loss of blocked) if (!isLed(loss, merged, taken)) add(withSuccessor(loss, taken));
-  return merged.map(withPod);
+  const ended = timelineOf(
+    withAll(timelineOf<Loss>([]), seen).all.map((loss) => withSuccessor(withHolder(loss, taken), taken)),
+  );
+  withAll(ended, [...replaced, ...replacements(taken.all, ended)]);
+  const unled = lasting.flatMap((loss) =>
+    loss.ending === 'shared' ? loss : isLed(loss, ended, taken) ? [] : withSuccessor(loss, taken),
+  );
+  return [...ended.all, ...withAll(timelineOf<Loss>([]), unled).all].map(withPod);
+}
+
+/** Adds each loss, or joins it with the one that it repeats. */
+function withAll(merged: Timeline<Loss>, losses: readonly Loss[]): Timeline<Loss> {
+  for (const loss of losses) {
+    const near = merged.near(loss.atMs, neighbours);
+    const fits = (known: Loss): boolean => isSame(known, loss);
+    const known = loss.ending === 'replaced' ? near.findLast(fits) : near.find(fits);
+    if (known === undefined) merged.add(loss);
+    else merged.replace(known, join(known, loss));
+  }
+  return merged;
 }
 
 function distinct(acquisitions: readonly Acquisition[]): readonly Acquisition[] {
   const result: Acquisition[] = [];
+  const stored = acquisitions.find(({ untilMs }) => untilMs !== undefined);
   for (const each of acquisitions.toSorted((a, b) => a.atMs - b.atMs)) {
     const last = result.at(-1);
     const windowMs = last?.isLogged === true && each.isLogged ? 0 : slowMs;
-    if (last === undefined || each.atMs - last.atMs > windowMs || !agree(last.holder, each.holder))
-      result.push(each);
+    // A process that logs a takeover in the middle of the stored term has that term's identity.
+    const isInStored = stored !== undefined && each.atMs > stored.atMs && each.atMs < (stored.untilMs ?? 0);
+    const holder = each.holder ?? (isInStored ? stored.holder : null);
+    if (last === undefined || each.atMs - last.atMs > windowMs || !agree(last.holder, holder))
+      result.push({ ...each, holder });
     else {
-      const [holder, pod] = [last.holder ?? each.holder, last.pod ?? each.pod];
-      const [isElection, isLogged] = [last.isElection || each.isElection, last.isLogged || each.isLogged];
-      result[result.length - 1] = { ...last, holder, pod, isElection, isLogged };
+      // A pod's own log names it better than an identity does.
+      const [first, second] = each.isLogged ? [each, last] : [last, each];
+      const known = {
+        holder: last.holder ?? holder,
+        pod: first.pod ?? second.pod,
+        process: first.process ?? null,
+      };
+      result[result.length - 1] = {
+        ...last,
+        ...known,
+        isElection: last.isElection || each.isElection,
+        isLogged: first.isLogged,
+      };
     }
   }
   return result;
 }
 
-function replacements(taken: readonly Acquisition[], losses: readonly Loss[]): readonly Loss[] {
-  return taken.flatMap(({ holder: successor, atMs }, index) => {
+function replacements(taken: readonly Acquisition[], losses: Timeline<Loss>): readonly Loss[] {
+  return taken.flatMap(({ holder: successor, atMs, process: by = null }, index) => {
     const before = taken[index - 1];
     if (before === undefined) return [];
-    const { lock, holder, pod, isElection, isLogged } = before;
-    const known = { lock, ending: 'replaced', atMs, isElection, next: { holder: successor, atMs } } as const;
+    const { lock, holder, pod, process = null, isElection, isLogged } = before;
+    const known = {
+      lock,
+      ending: 'replaced',
+      atMs,
+      isElection,
+      next: { holder: successor, atMs, process: by },
+    } as const;
     // If that term is known to have ended earlier, somebody else has led in between.
-    const hasEnded = losses.some((each) => each.atMs >= before.atMs - sameMs && each.atMs < atMs);
-    return lossOf(hasEnded ? known : { ...known, holder, pod, isLogged, heldMs: before.atMs });
+    const hasEnded = (losses.firstAfter(before.atMs - sameMs - 1)?.atMs ?? Infinity) < atMs;
+    return lossOf(hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs });
   });
 }
 
@@ -89,8 +131,8 @@ function agree<T>(a: T | null, b: T | null): boolean {
 }
 
 function isSame(known: Loss, loss: Loss): boolean {
-  if (loss.ending === 'blocked')
-    return known.ending === 'blocked' && agree(known.next?.atMs ?? null, loss.next?.atMs ?? null);
+  if (lastingEndings.includes(loss.ending))
+    return known.ending === loss.ending && agree(known.next?.atMs ?? null, loss.next?.atMs ?? null);
   const isNear = (a: number | null = null, b: number | null = null): boolean =>
     a !== null && b !== null && Math.abs(a - b) <= sameMs;
   if (loss.ending === 'replaced') {
@@ -104,10 +146,13 @@ function isSame(known: Loss, loss: Loss): boolean {
     return loss.next.atMs >= sinceMs && loss.next.atMs <= known.next.atMs + lateMs;
   }
   if (!agree(known.holder, loss.holder)) return false;
+  if (known.process !== null && loss.process !== null && !agree(known.pod, loss.pod)) return false;
   if (isNear(known.releasedMs, loss.releasedMs) || isNear(known.gaveUpMs, loss.gaveUpMs)) return true;
   if (loss.isLastRenewal) return isNear(known.atMs, loss.atMs);
-  if (loss.gaveUpMs === null) return isNear(known.next?.atMs, loss.next?.atMs) || isReleaseOf(known, loss);
-  return agree(known.pod, loss.pod) && known.gaveUpMs === null && isNoticedAt(known, loss, loss.gaveUpMs);
+  // A client that never says that it gives up does so after its last failure.
+  const noticedMs = loss.gaveUpMs ?? loss.failing?.toMs;
+  if (noticedMs === undefined) return isNear(known.next?.atMs, loss.next?.atMs) || isReleaseOf(known, loss);
+  return agree(known.pod, loss.pod) && known.gaveUpMs === null && isNoticedAt(known, loss, noticedMs);
 }
 
 /** client-go releases a lock right after it has given up. */
@@ -139,6 +184,14 @@ function join(a: Loss, b: Loss): Loss {
     heldMs: timed.heldMs ?? other.heldMs,
     holder: best.holder ?? other.holder,
     pod: best.pod ?? other.pod,
+    process: best.process ?? other.process,
+    failing:
+      best.failing && other.failing
+        ? extentOf([best.failing, other.failing])
+        : (best.failing ?? other.failing),
+    releaserPod: best.releaserPod ?? other.releaserPod,
+    // lockwarden's own releases are logged as foreign too.
+    releaser: other.releaser === 'lockwarden' ? other.releaser : (best.releaser ?? other.releaser),
     leaseMs: best.leaseMs ?? other.leaseMs,
     everyMs: best.everyMs ?? other.everyMs,
     isElection: a.isElection || b.isElection,
@@ -146,14 +199,14 @@ function join(a: Loss, b: Loss): Loss {
     isLogged: a.isLogged || b.isLogged,
     releasedMs: best.releasedMs ?? other.releasedMs,
     gaveUpMs: best.gaveUpMs ?? other.gaveUpMs,
-    next: next && { ...next, holder: next.holder ?? other.next?.holder ?? null },
+    next: next && { ...other.next, ...next, holder: next.holder ?? other.next?.holder ?? null },
     vacantMs: Math.max(a.vacantMs ?? 0, b.vacantMs ?? 0) || null,
   };
 }
 
 /** A free lock does not say who has released it. */
-function withHolder(loss: Loss, taken: readonly Acquisition[]): Loss {
-  const last = taken.findLast(({ atMs }) => atMs <= loss.atMs + sameMs / 2);
+function withHolder(loss: Loss, taken: Timeline<Acquisition>): Loss {
+  const last = taken.lastUntil(loss.atMs + sameMs / 2);
   if (loss.ending !== 'released' || last === undefined || !agree(loss.holder, last.holder)) return loss;
   const [holder, pod] = [loss.holder ?? last.holder, loss.pod ?? last.pod];
   return { ...loss, holder, pod, isElection: loss.isElection || last.isElection };
@@ -162,25 +215,27 @@ function withHolder(loss: Loss, taken: readonly Acquisition[]): Loss {
 /** LIMIT: a container restarts within five minutes. A later holder may have followed others, whose logs are gone. */
 const successorMaxMs = 360_000;
 
-function withSuccessor(loss: Loss, taken: readonly Acquisition[]): Loss {
+function withSuccessor(loss: Loss, taken: Timeline<Acquisition>): Loss {
   const { heldMs, atMs, leaseMs, vacantMs } = loss;
   // A process that gives up may have been replaced a while ago.
   const sinceMs = loss.ending === 'gaveUp' ? (heldMs ?? atMs - (leaseMs ?? usualLeaseMs)) : atMs;
-  const next = taken.find((each) => each.atMs > Math.max(sinceMs + 100, (vacantMs ?? 0) - sameMs));
+  const next = taken.firstAfter(
+    Math.max(sinceMs + (loss.releaser === null ? 100 : -1), (vacantMs ?? 0) - sameMs),
+  );
   if (loss.next !== null || next === undefined) return loss;
   if (loss.ending === 'gaveUp' && next.atMs - atMs > successorMaxMs) return loss;
   return { ...loss, next: { holder: next.holder, atMs: next.atMs } };
 }
 
 /** A candidate that cannot stand is no incident while another one leads, or if the loss of the leader is one already. */
-function isLed({ atMs }: Loss, losses: readonly Loss[], taken: readonly Acquisition[]): boolean {
-  const others = losses.filter(({ ending }) => ending !== 'blocked');
-  const last = others
-    .filter((each) => each.atMs <= atMs)
-    .sort((a, b) => a.atMs - b.atMs)
-    .at(-1);
-  if (last === undefined) return others.length > 0 || taken.some((each) => each.atMs <= atMs);
-  return last.next !== null || atMs - last.atMs < 4 * (last.leaseMs ?? usualLeaseMs);
+function isLed({ atMs, process }: Loss, losses: Timeline<Loss>, taken: Timeline<Acquisition>): boolean {
+  const [last, lastTaken] = [losses.lastUntil(atMs), taken.lastUntil(atMs)];
+  const isOther = (each?: Loss | Acquisition): boolean =>
+    each !== undefined && (process === null || each.process !== process);
+  if (last === undefined) return isOther(lastTaken ?? losses.all[0]);
+  if ((last.next?.atMs ?? Infinity) > atMs)
+    return atMs - (last.gaveUpMs ?? last.atMs) < 4 * (last.leaseMs ?? usualLeaseMs);
+  return isOther(lastTaken ?? last);
 }
 
 function withPod(loss: Loss): Loss {

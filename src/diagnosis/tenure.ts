@@ -14,8 +14,8 @@ export interface TenureWrite {
   readonly isClockOff: boolean;
   /** The pod that holds the lock, if that is known. */
   readonly pod: string | null;
-  /** The writer of a release. `outsider`: lockwarden or a person. `stranger`: another program or pod than the holder's. */
-  readonly by: 'holder' | 'outsider' | 'stranger';
+  /** The writer of a release. `person`: kubectl. `stranger`: another program or pod than the holder's. `deleter`: one that deleted the lock. */
+  readonly by: 'holder' | 'lockwarden' | 'person' | 'stranger' | 'deleter';
 }
 
 /** The term of the last holder. It is kept after a release, until the next holder comes. */
@@ -78,6 +78,14 @@ export function lateAfterMs(tenure: Tenure): number {
   return Math.min(tenure.leaseMs, gapMs + thirdMs, Math.max(thirdMs, 3 * gapMs));
 }
 
+const releasers = {
+  holder: null,
+  lockwarden: 'lockwarden',
+  person: 'stranger',
+  stranger: 'stranger',
+  deleter: 'deleter',
+} as const;
+
 export function endedAs(lock: string, tenure: Tenure, ending: Loss['ending']): Loss {
   const { holder, pod, leaseMs, renewedMs, isClockOff, release } = tenure;
   const isLastRenewal = ending !== 'replaced' && release?.isNext !== false;
@@ -89,6 +97,7 @@ export function endedAs(lock: string, tenure: Tenure, ending: Loss['ending']): L
     everyMs: usualGapMs(tenure),
     isElection: tenure.gapsMs.length > 0,
     releasedMs: release?.atMs ?? null,
+    releaser: releasers[release?.by ?? 'holder'],
   });
 }
 
@@ -99,11 +108,13 @@ function endOfPause(tenure: Tenure, { atMs, isNext }: TenureWrite): Loss['ending
   return isNext && gapMs > tenure.leaseMs + toleranceMs ? 'expired' : 'paused';
 }
 
-function endOfTenure(tenure: Tenure, { atMs, isNext }: TenureWrite): Loss['ending'] {
+function endOfTenure(tenure: Tenure, { atMs, isNext, record }: TenureWrite): Loss['ending'] | null {
   if (tenure.release === null && !isNext) return 'replaced';
   const isEarly = atMs - tenure.renewedMs < tenure.leaseMs - toleranceMs;
-  // Emptying another's lock and then taking it is a takeover in two steps.
-  if (isEarly && isNext && tenure.release?.by === 'stranger') return 'taken';
+  const by = tenure.release?.by;
+  // Emptying or deleting another's lock and then taking it is a takeover in two steps. A holder that takes it back has lost nothing.
+  if (isEarly && ((isNext && by === 'stranger') || by === 'deleter'))
+    return record.holder === tenure.holder ? null : 'taken';
   return releaseOf(tenure) ?? (isEarly ? 'taken' : 'expired');
 }
 
@@ -112,12 +123,16 @@ function releaseOf({ release }: Tenure): 'released' | 'freed' | null {
 }
 
 /** The median, because client-go renews at once after it has taken a lock, and one renewal may be slow. */
-function usualGapMs({ gapsMs }: Tenure): number | null {
+export function usualGapMs({ gapsMs }: Tenure): number | null {
   if (gapsMs.length < 2) return null;
   return gapsMs.toSorted((a, b) => a - b)[1] ?? null;
 }
 
 /** SOURCE: the field managers of failover/release.ts, `lockwarden release` and kubectl, which are also their user agents. */
+export function strangerKindOf(manager: string): 'lockwarden' | 'person' | 'stranger' {
+  return /^lockwarden\b/.test(manager) ? 'lockwarden' : /^kubectl\b/.test(manager) ? 'person' : 'stranger';
+}
+
 export function isOutsider(manager: string): boolean {
-  return /^(lockwarden|kubectl)\b/.test(manager);
+  return strangerKindOf(manager) !== 'stranger';
 }

@@ -3,7 +3,7 @@ import type { LockState } from '../core/lock.ts';
 import { promisedAt, recordOf, writtenEntry } from '../core/stamps.ts';
 import { samePair, type Stored } from '../core/stored.ts';
 import { stampResolutionMs } from '../core/time.ts';
-import { isOutsider, type TenureWrite } from './tenure.ts';
+import { strangerKindOf, type TenureWrite } from './tenure.ts';
 
 /** LIMIT: a stamp is up to a second early, and a request may take another. */
 const agreeMs = 2_000;
@@ -49,5 +49,5 @@ function writerOf(before: LockState, after: LockState): TenureWrite['by'] {
     {};
   const renewers = before.stamps.entries.filter(({ ownsRenewTime }) => ownsRenewTime);
   if (manager === undefined || renewers.some((each) => each.manager === manager)) return 'holder';
-  return isOutsider(manager) ? 'outsider' : 'stranger';
+  return strangerKindOf(manager);
 }

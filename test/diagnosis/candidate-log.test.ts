@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CandidateLog } from '../../src/diagnosis/candidate-log.ts';
+import { CandidateLog } from '../../src/diagnosis/logs/candidate-log.ts';
 import { noEvidence } from '../../src/diagnosis/evidence.ts';
 import { incidentsIn } from '../../src/diagnosis/incident.ts';
 
@@ -12,7 +12,7 @@ type Lines = readonly (readonly [second: number, text: string])[];
 
 function incidentsOf(lines: Lines, format = klog) {
   const evidence = noEvidence();
-  const log = new CandidateLog(evidence, null, nowMs);
+  const log = new CandidateLog(evidence, { file: 'a.log', pod: null, nowMs });
   for (const [second, text] of lines) log.read(format(second, text));
   log.end();
   return incidentsIn(evidence);
@@ -92,7 +92,10 @@ describe('the log of a candidate', () => {
   it.each<[string, Lines]>([
     ['failures that the leader survived', [acquired, read(20, denied), read(22, denied)]],
     ['a stop on request', [acquired, [30, 'failed to renew lease team/orders: context canceled']]],
-    ['a follower during an outage', [read(20, refused), read(22, refused)]],
+    [
+      'a follower during an outage',
+      [[0, 'lock is held by a and has not yet expired'], read(20, refused), read(22, refused)],
+    ],
     [
       'a thief that lockwarden refuses',
       [20, 22].map((second) =>

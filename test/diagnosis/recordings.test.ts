@@ -23,7 +23,7 @@ async function diagnosisOf(recording: string, files: readonly string[]) {
   };
 }
 
-describe.each(['faults', 'api-server', 'etcd'])('the recording `%s`', (recording) => {
+describe.each(['faults', 'api-server', 'etcd', 'slow-etcd'])('the recording `%s`', (recording) => {
   it('gives the right cause for at least nine locks in ten, and no wrong one', async () => {
     const { right, unknown, wrong } = await diagnosisOf(recording, [own, candidates, audit]);
     expect(wrong).toEqual([]);
@@ -35,10 +35,22 @@ describe.each(['faults', 'api-server', 'etcd'])('the recording `%s`', (recording
     async (...files) => {
       const { right, wrong } = await diagnosisOf(recording, files);
       expect(wrong).toEqual([]);
-      expect(right).not.toEqual([]);
+      // Mere timeouts tell nothing by themselves.
+      if (recording !== 'timeouts' || files.join() !== candidates) expect(right).not.toEqual([]);
     },
   );
 });
+
+it.each(['slow-etcd'])(
+  'explains all of `%s` without the audit log, and no worse with it',
+  async (recording) => {
+    for (const files of [
+      [own, candidates],
+      [own, candidates, audit],
+    ])
+      expect(await diagnosisOf(recording, files)).toMatchObject({ unknown: [], wrong: [] });
+  },
+);
 
 it('shows the leaders that one outage has cost together, with a renew deadline that outlasts it', async () => {
   const { incidents } = await diagnosisOf('etcd', [own]);

@@ -174,6 +174,26 @@ describe('the incident recorder', () => {
     expect(world.causes).toEqual(['TakenEarly']);
   });
 
+  it.each([
+    [['LockDeleted'], 'b'],
+    [[], 'a'],
+  ])('reports %j if a stranger deletes the live lock, and %s creates it', async (causes, holder) => {
+    const world = await new World().lead();
+    const seen = new Date(t0 + 8_000).toISOString();
+    const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders', holder: 'a', wouldBeHolder: null };
+    world.recorder.refused({
+      ...lock,
+      enforcement: 'Audit',
+      reason: 'LiveLockDeleted',
+      dryRun: false,
+      firstSeen: seen,
+      lastSeen: seen,
+    });
+    world.recorder.shown({ kind: 'Lease', namespace: 'team', name: 'orders' }, null, null);
+    await world.failOver(holder, 2);
+    expect(world.causes).toEqual(causes);
+  });
+
   it('does not call it a stall if the clock of the node dates a restart before the last renewal', async () => {
     const world = await new World().lead();
     world.pod('a', { ended: { at: 6, exitCode: 137 } });

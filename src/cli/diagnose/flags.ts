@@ -1,11 +1,13 @@
 /** The arguments and flags of `lockwarden diagnose`. */
+import { existsSync } from 'node:fs';
 import { Option } from 'commander';
 import { collected, type CliCommand } from '../command.ts';
+import type { DiagnoseOptions } from './diagnose.ts';
 import { readsCluster } from './sources.ts';
 
 export function addDiagnose(program: CliCommand): void {
   const files = (flags: string, description: string): Option =>
-    new Option(flags, `${description}; may be repeated`).default([], 'none').argParser(collected);
+    new Option(flags, `${description}; takes several`).default([], 'none').argParser(collected);
   program
     .command('diagnose')
     .description('Say why leaders lost their locks, and what to change.')
@@ -14,19 +16,39 @@ export function addDiagnose(program: CliCommand): void {
     .option('-n, --namespace <name>', 'one namespace; by default the context’s, or all that files mention')
     .option('-A, --all-namespaces', 'all namespaces', false)
     .option('--since <duration>', 'only newer incidents: 30m, 12h, 7d; by default 24h, or all in files')
-    .addOption(files('--log <file>', 'a log of lockwarden or of a candidate (`-`: standard input)'))
-    .addOption(files('--audit-log <file>', 'an audit log of an API server'))
+    .addOption(files('--log <file...>', 'a log of lockwarden or of a candidate (`-`: standard input)'))
+    .addOption(files('--audit-log <file...>', 'an audit log of an API server'))
     .outputFlag('text', 'json', 'yaml')
     .lockwardenNamespaceFlag('', (given) => readsCluster(given))
     .addHelpText('after', examples)
-    .runs(async () => (await import('./diagnose.ts')).diagnose);
+    .runs(async () => {
+      const { diagnose } = await import('./diagnose.ts');
+      return (options: DiagnoseOptions) => diagnose(withLockFromFiles(options));
+    });
+}
+
+/** A flag that takes several files also takes a lock that follows them: `--log a.log lease/orders`. No such file exists then. */
+export function withLockFromFiles(options: DiagnoseOptions): DiagnoseOptions {
+  const isLock = (word: string, index: number): boolean =>
+    index > 0 &&
+    /^[a-zA-Z0-9]/.test(word) &&
+    !/\.(?:log|gz|txt|jsonl?|csv|zst)$/.test(word) &&
+    !existsSync(word);
+  const lock =
+    options.lock === undefined
+      ? [...options.log.filter(isLock), ...options.auditLog.filter(isLock)][0]
+      : undefined;
+  const files = (words: readonly string[]): readonly string[] => words.filter((each) => each !== lock);
+  return lock === undefined
+    ? options
+    : { ...options, lock, log: files(options.log), auditLog: files(options.auditLog) };
 }
 
 const examples = `
 Examples:
   lockwarden diagnose -n team                        why did the operator restart last night?
   lockwarden diagnose -A --since 7d -o json
-  lockwarden diagnose lease/orders --log orders-0.log --log orders-1.log
+  lockwarden diagnose lease/orders --log orders-*.log
   lockwarden diagnose --audit-log audit.log
 
 It only reads, and also works where lockwarden is not installed. With files, it reads a cluster only if --kubeconfig or --context

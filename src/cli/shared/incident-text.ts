@@ -1,18 +1,31 @@
 /** Prints incidents for people. Those with a common cause are shown together. Pure. */
 import { leaderlessOf, type Incident } from '../../diagnosis/incident.ts';
+import { lockInWords } from '../../diagnosis/lock-names.ts';
+import { isUndated } from '../../diagnosis/timing.ts';
 import { painter, type Style } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import { counted, instant } from '../../print/words.ts';
 
 /** LIMIT: a few lines show a pattern; `-o json` has all. */
 const linesMax = 8;
+/** LIMIT: nobody reads more. Beyond it, all incidents of one cause share a paragraph. */
+const paragraphsMax = 25;
 
 /** A paragraph for each group: faults in the order of their latest incident, then the orderly handovers. */
 export function incidentParagraphs(incidents: readonly Incident[], colour: boolean): readonly string[] {
-  const groups = [...Map.groupBy(incidents, ({ cause, group }) => `${cause} ${group}`).values()];
+  const grouped = (keyOf: (each: Incident) => string): Incident[][] => [
+    ...Map.groupBy(incidents, (each) => `${each.cause} ${keyOf(each)}`).values(),
+  ];
   const orderOf = (group: readonly Incident[]): string =>
     `${Number(group[0]?.cause === 'Released')} ${group.at(-1)?.time ?? ''}`;
+  const all = grouped(({ group }) => group);
+  const groups = all.length <= paragraphsMax ? all : grouped(() => '');
   return groups.sort((a, b) => (orderOf(a) < orderOf(b) ? -1 : 1)).map((group) => paragraphOf(group, colour));
+}
+
+export function timeText(time: string): string {
+  const ms = Date.parse(time);
+  return isUndated(ms) ? 'an unknown time' : instant(ms);
 }
 
 function paragraphOf(group: readonly Incident[], colour: boolean): string {
@@ -22,8 +35,11 @@ function paragraphOf(group: readonly Incident[], colour: boolean): string {
   const style: Style =
     cause === 'Released' ? 'green' : group.some(({ ongoing }) => ongoing) ? 'red' : 'yellow';
   const count = group.length === 1 ? '' : ` (${group.length} incidents)`;
+  const locks = new Set(group.map(({ lock }) => lock));
+  const isOneGroup = group.every((each) => each.group === last.group);
+  const subject = isOneGroup ? last.group : locks.size === 1 ? last.lock : `${locks.size} locks`;
   const lineOf = (each: Incident): string =>
-    `${instant(Date.parse(each.time))}  ${each.lock === each.group ? '' : `${each.lock}: `}${leaderlessOf(each)}`;
+    `${timeText(each.time)}  ${each.lock === subject ? '' : `${lockInWords(each.lock)}: `}${leaderlessOf(each)}`;
   const details =
     cause === 'Released'
       ? []
@@ -33,11 +49,15 @@ function paragraphOf(group: readonly Incident[], colour: boolean): string {
           `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${last.advice}`,
         ];
   const lines = [
-    ...(group.length > linesMax ? [`${group.length - linesMax} earlier ones are left out: -o json`] : []),
+    ...(group.length > linesMax
+      ? [
+          `${group.length - linesMax} earlier ones since ${timeText(group[0]?.time ?? last.time)} are left out: -o json`,
+        ]
+      : []),
     ...group.slice(-linesMax).map(lineOf),
     ...details,
   ];
-  const title = `${painter(colour)(style, cause)}: ${printable(last.group)}${count}`;
+  const title = `${painter(colour)(style, cause)}: ${printable(subject === last.lock ? lockInWords(subject) : subject)}${count}`;
   return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
 }
 

@@ -5,6 +5,7 @@ import { describeLock, type LockRef } from '../../core/lock.ts';
 import { addStored, mayElect } from '../../diagnosis/elections.ts';
 import { addEvent } from '../../diagnosis/event-facts.ts';
 import { namespaceOfLock, type Evidence } from '../../diagnosis/evidence.ts';
+import { addObserved } from '../../diagnosis/incident-record.ts';
 import { mergedLosses } from '../../diagnosis/merge.ts';
 import { nodeFacts, podFacts, podKey, podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { addRestarts } from '../../diagnosis/restarts.ts';
@@ -12,10 +13,12 @@ import { LockStore } from '../../history/lock-store.ts';
 import { at, listAt, textAt, type JsonObject } from '../../locks/json.ts';
 import { nodeNamespace } from '../../policy/built-in.ts';
 import { counted } from '../../print/words.ts';
+import type { Coverage } from '../../records/coverage.ts';
 import { listLocks } from '../cluster/locks.ts';
 import { getObject, caveatIfDenied, listEach, type ClusterScope } from '../cluster/read.ts';
 import { replicaSelector } from '../../stored/names.ts';
-import { readLogInto } from './logs.ts';
+import { readKeptIncidents } from '../review/summary.ts';
+import { readLogInto, type Source } from './logs.ts';
 
 export interface Question extends ClusterScope {
   readonly isWanted: (lock: string) => boolean;
@@ -31,6 +34,9 @@ const logTimeoutMs = 15_000;
 
 export class ClusterEvidence {
   readonly caveats: string[] = [];
+  readonly sources: Source[] = [];
+  /** The times in which lockwarden's records would show every loss. */
+  coverage: Coverage | null = null;
   /** The API server's time. */
   nowMs = 0;
   /** The holder of each lock that is asked about. */
@@ -39,6 +45,8 @@ export class ClusterEvidence {
   readonly #evidence: Evidence;
   readonly #pods = new Map<string, JsonObject>();
   readonly #unread: string[] = [];
+  /** Null if lockwarden's pods may not be listed. */
+  #hasReplicas: boolean | null = null;
 
   constructor(question: Question, evidence: Evidence) {
     this.#question = question;
@@ -49,16 +57,24 @@ export class ClusterEvidence {
   async read(): Promise<void> {
     const { client, namespace } = this.#question;
     await this.#readLocks();
+    const unlisted = await caveatIfDenied('pods were not read', this.#readPods());
+    this.caveats.push(...unlisted);
+    const staying = new Set(
+      [...this.#pods.values()].flatMap((pod) =>
+        at(pod, 'metadata', 'deletionTimestamp') == null ? textAt(pod, 'metadata', 'uid') : [],
+      ),
+    );
+    const isGone = (uid: string): boolean => unlisted.length === 0 && uid !== '' && !staying.has(uid);
     const events = scopedToNamespace({ path: '/api/v1/events' }, namespace);
     await this.#ifAllowed(
       'Events were not read',
-      listEach(client, events, ({ object }) => addEvent(this.#evidence, object)),
+      listEach(client, events, ({ object }) => addEvent(this.#evidence, object, isGone)),
     );
     await this.#ifAllowed(
-      'lockwarden’s log was not read, so only its Events of the last hour count',
+      'lockwarden’s log was not read, so only its summary and its Events of the last hour count',
       this.#readOwnLogs(),
     );
-    await this.#ifAllowed('pods were not read', this.#readPods());
+    await this.#readSummary();
     const pods = this.#candidates();
     if (pods.length > podsMax)
       this.caveats.push(
@@ -69,6 +85,8 @@ export class ClusterEvidence {
     await this.#ifAllowed('the logs of candidates were not read', forEach(pods.slice(0, podsMax), read));
     await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
     addRestarts(this.#evidence, this.holders, this.#pods);
+    if (this.holders.size === 0)
+      this.caveats.unshift('there is no such lock in the cluster now: check the name, and -n or -A');
     const [first] = this.#unread;
     if (first !== undefined)
       this.caveats.push(`${counted(this.#unread.length, 'log')} could not be read, such as that of ${first}`);
@@ -99,17 +117,32 @@ export class ClusterEvidence {
     const replicas: JsonObject[] = [];
     const resource = { path: `/api/v1/namespaces/${ownNamespace}/pods`, labelSelector: replicaSelector };
     await listEach(client, resource, ({ object }) => replicas.push(object));
-    if (replicas.length === 0)
+    this.#hasReplicas = replicas.length > 0;
+    await forEach(replicas, (pod) => this.#readLogs(pod, {}));
+  }
+
+  /** The incidents that replicas have kept, which outlive their logs. */
+  async #readSummary(): Promise<void> {
+    const { ownNamespace, sinceAgoMs } = this.#question;
+    const { observed, coverage, isFound, caveats } = await readKeptIncidents(this.#question, {
+      fromMs: this.nowMs - sinceAgoMs,
+      toMs: this.nowMs,
+    });
+    for (const each of observed) addObserved(this.#evidence, each);
+    this.coverage = coverage;
+    this.caveats.push(...caveats);
+    if (this.#hasReplicas === false && !isFound)
       this.caveats.push(
         `no pod of lockwarden runs in ${ownNamespace}. Without its log, only the last term of each lock, the last restart of each container, the logs of existing pods and the Events of the last hour are known`,
       );
-    await forEach(replicas, (pod) => this.#readLogs(pod, {}));
   }
 
   async #readPods(): Promise<void> {
     const { client, namespace } = this.#question;
     const namespaces =
-      namespace === null ? new Set([...this.holders.keys()].map(namespaceOfLock)) : [namespace];
+      namespace === null
+        ? new Set([this.#question.ownNamespace, ...[...this.holders.keys()].map(namespaceOfLock)])
+        : [namespace];
     await forEach([...namespaces], (each) =>
       listEach(client, { path: `/api/v1/namespaces/${each}/pods` }, ({ object }) => {
         this.#pods.set(podKey(object), object);
@@ -149,7 +182,16 @@ export class ClusterEvidence {
         const request = { method: 'GET', path, query, accept: 'application/json, */*' } as const;
         try {
           const { chunks } = await client.stream({ ...request, timeoutMs: logTimeoutMs });
-          await readLogInto(this.#evidence, chunks, { pod: key, nowMs: this.nowMs });
+          const origin = {
+            file: null,
+            pod: key,
+            nowMs: this.nowMs,
+            isLive: !previous && at(status, 'state', 'running') !== undefined,
+          };
+          const { lines, election, own, signs } = await readLogInto(this.#evidence, chunks, origin);
+          const name = `${key} (${query.container}${previous ? ', previous' : ''})`;
+          if (election + own > 0)
+            this.sources.push({ name, lines, electionLines: election, otherLines: own + signs });
         } catch (error) {
           if (!(error instanceof KubeError) || error.kind === 'forbidden') throw error;
           this.#unread.push(`${key}: ${error.message}`);

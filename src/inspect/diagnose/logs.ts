@@ -1,51 +1,58 @@
 /** Reads one log into evidence. It may be lockwarden's, a candidate's, or several mixed by `kubectl logs --prefix`. */
-import { CandidateLog } from '../../diagnosis/candidate-log.ts';
+import { CandidateLog, type LogOrigin, type LogSummary } from '../../diagnosis/logs/candidate-log.ts';
 import type { Evidence } from '../../diagnosis/evidence.ts';
 import { addObserved } from '../../diagnosis/incident-record.ts';
 import { addChange, addViolation } from '../../diagnosis/judged-writes.ts';
 import { piecesByChunk } from '../../input/log-pieces.ts';
+import type { Period } from '../../records/coverage.ts';
+import { FilePeriods } from '../review/log-periods.ts';
 import { parseLine, type ParsedRecord } from '../review/entry.ts';
 
-export interface LogCounts {
-  /** Lines of lockwarden, and lines of a candidate about its election. */
-  readonly own: number;
-  readonly election: number;
-  /** Lines about an election that have no time, and so cannot be used. */
-  readonly undated: number;
+/** How much evidence one source had. docs/diagnose.md describes the keys. */
+export interface Source {
+  readonly name: string;
+  readonly lines: number;
+  readonly electionLines: number;
+  /** Lines of lockwarden, and lines about etcd, webhooks and the API server. */
+  readonly otherLines: number;
 }
 
-/** LIMIT: more containers than one program has. */
-const containersMax = 1_000;
+export interface LogCounts extends LogSummary {
+  readonly lines: number;
+  /** Lines of lockwarden. */
+  readonly own: number;
+  readonly seen: readonly Period[];
+}
 
-/** `pod` is the pod that wrote the log, if that is known. */
+/** Any program's JSON line has a level, a time and a message. lockwarden's have them in this order, or its name. */
+const looksOwn = /lockwarden|"level":"\w{4,5}","time":"/;
+
 export async function readLogInto(
   evidence: Evidence,
   chunks: AsyncIterable<Buffer>,
-  { pod, nowMs }: { readonly pod: string | null; readonly nowMs: number },
+  origin: LogOrigin,
 ): Promise<LogCounts> {
-  const logs = new Map<string, CandidateLog>();
-  let own = 0;
+  const log = new CandidateLog(evidence, origin);
+  const periods = new FilePeriods();
+  const onOwn = periods.add.bind(periods);
+  let [lines, own] = [0, 0];
   for await (const pieces of piecesByChunk(chunks))
     for (const piece of pieces) {
-      if ('tooLong' in piece) continue;
+      if ('tooLong' in piece || piece.bytes.length === 0) continue;
       const line = piece.bytes.toString('utf8');
-      const records = own === 0 || line.includes('lock') ? parseLine(line) : [];
+      lines += 1;
+      const records =
+        line.includes('msg') && (line.includes('lock') || looksOwn.test(line)) ? parseLine(line, onOwn) : [];
       const added = records.filter((record) => addOwnRecord(evidence, record)).length;
-      own += added + Number(records.includes('other'));
-      // A candidate's line may pass for one of lockwarden's other lines.
-      if (added > 0) continue;
-      const [prefix = '', name = null] = /^\[pod\/([^/\]]+)\/[^\]]+\]/.exec(line) ?? [];
-      if (!logs.has(prefix) && logs.size < containersMax)
-        logs.set(prefix, new CandidateLog(evidence, pod ?? name, nowMs));
-      logs.get(prefix)?.read(line);
+      own += added || Number(records.includes('other') && looksOwn.test(line));
+      if (added > 0) log.skip(line);
+      else log.read(line);
     }
-  const counts = { own, election: 0, undated: 0 };
-  for (const log of logs.values()) {
-    log.end();
-    counts.election += log.lines;
-    counts.undated += log.undated;
-  }
-  return counts;
+  const summary = log.end();
+  // lockwarden's log proves nothing about the time between two of its processes.
+  const seen =
+    summary.election === 0 && own > 0 ? periods.periods : summary.period === null ? [] : [summary.period];
+  return { lines, own, seen, ...summary };
 }
 
 /** Returns whether the record is about a lock. */

@@ -19,6 +19,14 @@ export interface LookupOptions {
   readonly nowMs: () => number;
 }
 
+/** Where a pod runs, and as which user. */
+export interface PodPlace {
+  readonly node: string;
+  readonly user: string;
+}
+
+/** LIMIT: about 5,000 requests, which is eight times as many as an API server works on by default. */
+const tableBytesMax = 2 * 2 ** 20;
 /** LIMIT: client-go gives a request for its lock at least a second, and five by default. */
 const timeoutMs = 2_000;
 /** LIMIT: the API server replays past watch events at once. */
@@ -58,7 +66,11 @@ export class IncidentLookups {
   }
 
   /** The facts about a pod and its node since the lock had `version`. @throws KubeError */
-  async factsAbout(pod: string, version: string, signal: AbortSignal): Promise<readonly Fact[]> {
+  async factsAbout(
+    pod: string,
+    version: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly facts: readonly Fact[]; readonly place: PodPlace | null }> {
     const [namespace = '', name = ''] = pod.split('/').map(encodeURIComponent);
     const pods = `/api/v1/namespaces/${namespace}/pods`;
     const seenMs = this.#options.nowMs();
@@ -69,11 +81,61 @@ export class IncidentLookups {
     const past = found === null || isYoung ? await this.#pastStates(pods, name, version, signal) : [];
     const node = textAt(found, 'spec', 'nodeName');
     const lease = node === '' ? null : await this.#get(leasePath(nodeNamespace, node), signal);
-    return [
+    const all = [
       ...past.flatMap((state) => podFacts(state, seenMs)).filter(({ kind }) => kind !== 'running'),
       ...facts,
       ...nodeFacts(pod, lease, seenMs),
     ];
+    return { facts: all, place: placeOf(found) };
+  }
+
+  /** Null if there is no such pod. @throws KubeError */
+  async placeOf(pod: string, signal: AbortSignal): Promise<PodPlace | null> {
+    const [namespace = '', name = ''] = pod.split('/').map(encodeURIComponent);
+    return placeOf(await this.#get(`/api/v1/namespaces/${namespace}/pods/${name}`, signal));
+  }
+
+  /** The API server's tables of its priority levels and of the requests in them. They need no etcd. Null if it did not answer. */
+  async flowControl(signal: AbortSignal): Promise<Record<'levels' | 'requests', string> | 'refused' | null> {
+    try {
+      const [levels, requests] = await Promise.all([
+        this.#table('dump_priority_levels', signal),
+        this.#table('dump_requests', signal),
+      ]);
+      return { levels, requests };
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      return error.kind === 'forbidden' || error.kind === 'not-found' ? 'refused' : null;
+    }
+  }
+
+  async #table(name: string, signal: AbortSignal): Promise<string> {
+    const { client, sleep } = this.#options;
+    const [path, query] = [`/debug/api_priority_and_fairness/${name}`, { includeRequestDetails: '1' }];
+    const stream = await client.stream({
+      method: 'GET',
+      path,
+      query,
+      accept: '*/*',
+      timeoutMs,
+      signal,
+      isRepeated: false,
+    });
+    const over = new AbortController();
+    void sleep(timeoutMs, over.signal).then(() => stream.close());
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    try {
+      for await (const chunk of stream.chunks) {
+        bytes += chunk.length;
+        if (bytes > tableBytesMax) throw new KubeError('too-large', `the table ${name} is too large`);
+        chunks.push(chunk);
+      }
+    } finally {
+      over.abort();
+      stream.close();
+    }
+    return Buffer.concat(chunks).toString('utf8');
   }
 
   /** The API server keeps the history of a watch for a minute or more. If it has less, the pod's end stays unknown. */
@@ -112,6 +174,11 @@ export class IncidentLookups {
 
 /** LIMIT: longer than the history of a watch. */
 const youngMs = 300_000;
+
+function placeOf(pod: unknown): PodPlace | null {
+  const user = `system:serviceaccount:${textAt(pod, 'metadata', 'namespace')}:${textAt(pod, 'spec', 'serviceAccountName')}`;
+  return pod === null ? null : { node: textAt(pod, 'spec', 'nodeName'), user };
+}
 
 function leasePath(namespace: string, name: string): string {
   return `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${encodeURIComponent(name)}`;

@@ -1,6 +1,6 @@
 /**
  * Keeps the evidence of lost locks that would be gone by the morning. It follows all renewals that the watch shows. If they stop, it
- * checks its own contact with the API server, reads the holder's pod, and reports the incident once its cause is settled.
+ * samples the API server and the other leaders, reads the holder's pod, and reports the incident once its cause is settled.
  *
  * INVARIANT: while all renewals come in time, it makes no request. Otherwise its requests have a fixed rate, however many locks are lost.
  */
@@ -16,7 +16,7 @@ import { causesOf, graceMs, isSettled, overdueMs } from '../../diagnosis/classif
 import { Contact } from '../../diagnosis/contact.ts';
 import type { Fact, Loss } from '../../diagnosis/evidence.ts';
 import { mayElect } from '../../diagnosis/elections.ts';
-import { isForeignRelease, lockOfRecord, refusalFacts, type Refusal } from '../../diagnosis/judged-writes.ts';
+import { foreignEndIn, lockOfRecord, refusalFacts, type Refusal } from '../../diagnosis/judged-writes.ts';
 import { podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { afterLeaseMs, FactIndex, type Circumstances } from '../../diagnosis/circumstances.ts';
 import { afterWrite, lateAfterMs, vacancyOf, type Tenure, type TenureWrite } from '../../diagnosis/tenure.ts';
@@ -24,6 +24,7 @@ import { tenureWriteOf } from '../../diagnosis/watched-write.ts';
 import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
 import { IncidentLookups, type LookupOptions } from './lookups.ts';
 import type { IncidentReporter } from './reporter.ts';
+import { peersLookedUp, Surroundings, type Peers } from './surroundings.ts';
 
 export interface IncidentRecorderOptions extends LookupOptions {
   readonly clock: MonotonicClock;
@@ -41,8 +42,8 @@ interface Followed {
   latest: Stored;
   /** The writes that this replica has refused since the last one that was stored. */
   refusals: readonly Fact[];
-  /** When this replica last let another pod release the lock. */
-  foreignReleaseMs?: number;
+  /** When this replica last let another than the holder release or delete the lock. */
+  foreignEnd?: { readonly by: 'stranger' | 'deleter'; readonly atMs: number };
   /** Set while nobody leads. */
   vacancy: Case | null;
 }
@@ -62,12 +63,17 @@ interface Case {
   countsUntilMs: number | null;
 }
 
+/** Whether a renewal is late that has not been explained, and whether its holder may still be trying. */
+type Lateness = 'none' | 'inLease' | 'afterLease';
+
 const tickMs = 1_000;
+/** LIMIT: longer than the usual renew deadlines. A lease may be hours. */
+const sampledMaxMs = 120_000;
 /** LIMIT: if another lock was written this recently, the API server works and need not be asked. */
 const quietMs = 1_000;
 /** LIMIT: the time of a review and the stamp of its write are each known to a second. */
 const sameWriteMs = 2_000;
-/** LIMIT: a look is at most four requests. The leaders of a lost node are looked at within seconds, those of a zone within minutes. */
+/** LIMIT: a look is at most seven requests. The leaders of a lost node are looked at within seconds, those of a zone within minutes. */
 const lookRate: RateLimit = { burst: 50, perSecond: 5 };
 const looksAtOnce = 8;
 /** LIMIT: a silent node counts as lost after 24 s, and is looked at every few seconds until then. */
@@ -85,6 +91,7 @@ const mutexMaxMs = 600_000;
 export class IncidentRecorder {
   readonly #options: IncidentRecorderOptions;
   readonly #lookups: IncidentLookups;
+  readonly #surroundings: Surroundings;
   readonly #followed = new Map<string, Followed>();
   /** The cases that are not reported yet, the longest waiting first. */
   readonly #cases = new Set<Case>();
@@ -95,6 +102,7 @@ export class IncidentRecorder {
   constructor(options: IncidentRecorderOptions) {
     this.#options = options;
     this.#lookups = new IncidentLookups(options);
+    this.#surroundings = new Surroundings(this.#lookups, options);
     this.#loop = new Loop({
       check: (signal) => this.#tick(signal).then(() => tickMs),
       onError: (error) => options.logger.error({ err: error }, 'search for lost locks failed'),
@@ -123,9 +131,8 @@ export class IncidentRecorder {
   shown(lock: LockRef, before: Stored | null, after: Stored | null): void {
     const key = describeLock(lock);
     const known = this.#followed.get(key);
-    // A deletion may be a release, a theft or a cleanup. Only the log line of its review can tell.
     if (after === null) {
-      this.#forget(key);
+      this.#deleted(key, known);
       return;
     }
     const write = tenureWriteOf(before, after, this.#options.nowMs);
@@ -157,7 +164,17 @@ export class IncidentRecorder {
     if (followed === undefined) return;
     const facts = refusalFacts(record);
     if (facts.length > 0) followed.refusals = [...followed.refusals.slice(0, 2), ...facts];
-    if (isForeignRelease(record)) followed.foreignReleaseMs = Date.parse(record.lastSeen);
+    const by = foreignEndIn(record);
+    if (by !== null) followed.foreignEnd = { by, atMs: Date.parse(record.lastSeen) };
+  }
+
+  /** A deletion may be a release, a theft or a cleanup. Only its review can tell, and only the next holder makes it an incident. */
+  #deleted(key: string, known: Followed | undefined): void {
+    const { by, atMs = 0 } = known?.foreignEnd ?? {};
+    const isForeign = by === 'deleter' && this.#options.nowMs() - atMs <= sameWriteMs;
+    if (isForeign && known?.vacancy === null)
+      known.tenure = { ...known.tenure, release: { atMs, isNext: true, by } };
+    else this.#forget(key);
   }
 
   #withPod(lock: LockRef, tenure: Tenure): Tenure {
@@ -197,13 +214,8 @@ export class IncidentRecorder {
   }
 
   async #tick(signal: AbortSignal): Promise<void> {
-    const { nowMs, ownNamespace } = this.#options;
-    const isAnyLate = this.#findVacancies(nowMs());
-    if ((isAnyLate || this.#contact.isAway) && nowMs() - (this.#contact.servedMs ?? 0) >= quietMs) {
-      const isServed = await this.#lookups.isServed(ownNamespace, signal);
-      if (isServed === true) this.#contact.served(nowMs());
-      else if (isServed === false) this.#contact.failed(nowMs());
-    }
+    const { nowMs } = this.#options;
+    await this.#checkServer(this.#findVacancies(nowMs()), signal);
     if (this.#contact.isAway) return;
     const startMs = nowMs();
     const due = [...this.#cases].filter(({ dueMs }) => dueMs <= startMs);
@@ -221,22 +233,55 @@ export class IncidentRecorder {
     await Promise.all(looks);
   }
 
-  /** Opens a case for each lock that has run out or is free. Returns whether a renewal is late that has not been explained. */
-  #findVacancies(nowMs: number): boolean {
-    let isAnyLate = false;
+  async #checkServer(late: Lateness, signal: AbortSignal): Promise<void> {
+    const { nowMs, ownNamespace } = this.#options;
+    const isQuiet =
+      (late !== 'none' || this.#contact.isAway) && nowMs() - (this.#contact.servedMs ?? 0) >= quietMs;
+    if (!isQuiet && late !== 'inLease') return;
+    const read = this.#lookups.isServed(ownNamespace, signal);
+    const isServed = await (late === 'inLease'
+      ? this.#surroundings.sample(this.#peers(nowMs()), read, signal)
+      : read);
+    if (isQuiet && isServed === true) this.#contact.served(nowMs());
+    else if (isQuiet && isServed === false) this.#contact.failed(nowMs());
+  }
+
+  #peers(nowMs: number): Peers {
+    const peers = { onTime: 0, late: 0, latePods: [] as Peers['latePods'][number][] };
+    for (const [lock, { tenure }] of this.#followed) {
+      const silentMs = nowMs - tenure.renewedMs;
+      if (tenure.release !== null || tenure.gapsMs.length === 0 || silentMs > 2 * tenure.leaseMs) continue;
+      const isLate = silentMs > lateAfterMs(tenure);
+      peers[isLate ? 'late' : 'onTime'] += 1;
+      // One of them is the holder that a later case is about.
+      if (isLate && peers.latePods.length <= peersLookedUp)
+        peers.latePods.push({ lock, pod: tenure.pod ?? podOfHolder(lock, tenure.holder) });
+    }
+    return peers;
+  }
+
+  /** Opens a case for each lock that has run out or is free. */
+  #findVacancies(nowMs: number): Lateness {
+    let late: Lateness = 'none';
     for (const [key, followed] of this.#followed) {
       const { tenure, vacancy } = followed;
       const silentMs = nowMs - tenure.renewedMs;
+      if (tenure.release?.by === 'deleter') {
+        if (silentMs > tenure.leaseMs) this.#forget(key);
+        continue;
+      }
       if (silentMs < tenure.leaseMs / 3 || tenure.gapsMs.length === 0 || vacancy?.countsUntilMs != null)
         continue;
-      isAnyLate ||= tenure.release === null && silentMs > lateAfterMs(tenure);
+      if (tenure.release === null && silentMs > lateAfterMs(tenure) && late !== 'inLease')
+        late =
+          silentMs <= Math.min(tenure.leaseMs, lateAfterMs(tenure) + sampledMaxMs) ? 'inLease' : 'afterLease';
       const loss = vacancy === null ? vacancyOf(key, tenure, nowMs) : null;
       if (loss === null) continue;
       followed.vacancy = this.#open(followed, loss, []);
       if (followed.vacancy !== null && loss.ending === 'released')
         followed.vacancy.dueMs = (loss.releasedMs ?? 0) + graceMs(tenure.leaseMs);
     }
-    return isAnyLate;
+    return late;
   }
 
   async #look(open: Case, signal: AbortSignal): Promise<void> {
@@ -245,8 +290,16 @@ export class IncidentRecorder {
     open.dueMs = nowMs() + lookEveryMs;
     if (next === null && !(await this.#confirm(open, signal))) return;
     const version = String(open.renewed.version);
-    const found = pod === null ? [] : await this.#lookups.factsAbout(pod, version, signal).catch(orNull);
-    open.facts = distinct([...open.facts, ...(found ?? [])]);
+    const none = { facts: [], place: null };
+    const found = pod === null ? none : await this.#lookups.factsAbout(pod, version, signal).catch(orNull);
+    open.facts = distinct([...open.facts, ...(found?.facts ?? [])]);
+    if (found !== null && !open.facts.some(({ kind }) => kind === 'meanwhile')) {
+      const isOpen = ['Unknown', 'HolderStalled'].includes(
+        causesOf(this.#circumstancesOf(open))[0] ?? 'Unknown',
+      );
+      const meanwhile = await this.#surroundings.during(open.loss, found.place, isOpen, signal).catch(orNull);
+      if (meanwhile !== null) open.facts = [...open.facts, meanwhile];
+    }
     if (!this.#cases.has(open)) return;
     const around = this.#circumstancesOf(open);
     if (next === null && (open.loss.vacantMs ?? 0) < overdueMs(around)) open.dueMs = overdueMs(around);
@@ -293,14 +346,14 @@ export class IncidentRecorder {
 }
 
 /** Adds what the watch does not show. */
-function withKnown(write: TenureWrite, { vacancy, foreignReleaseMs = 0 }: Followed): TenureWrite {
-  const isForeign = Math.abs(write.atMs - foreignReleaseMs) <= sameWriteMs;
+function withKnown(write: TenureWrite, { vacancy, foreignEnd }: Followed): TenureWrite {
+  const isForeign = foreignEnd?.by === 'stranger' && Math.abs(write.atMs - foreignEnd.atMs) <= sameWriteMs;
   if (!isForeign && vacancy?.isConfirmed !== true) return write;
   return {
     ...write,
     isNext: write.isNext || vacancy?.isConfirmed === true,
-    // A release by lockwarden or a person is foreign too, but is no step of a theft.
-    by: isForeign && write.by !== 'outsider' ? 'stranger' : write.by,
+    // The watch cannot tell the pods of one program apart.
+    by: isForeign && write.by === 'holder' ? 'stranger' : write.by,
   };
 }
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { diagnose, type DiagnoseOptions } from '../../../src/cli/diagnose/diagnose.ts';
+import { withLockFromFiles } from '../../../src/cli/diagnose/flags.ts';
 import { locks } from '../../../src/cli/locks/locks.ts';
 import { replay } from '../../../src/cli/replay/replay.ts';
 import { processReviewIo } from '../../../src/cli/shared/review-io.ts';
@@ -175,12 +176,45 @@ describe('an incident that replicas have recorded', () => {
   });
 });
 
-describe('files that cannot be used', () => {
-  it.each([
-    ['hello\n', /no line of lockwarden or about an election/],
-    ['INFO:leaderelection:Error retrieving resource lock orders as Forbidden\n', /kubectl logs --timestamps/],
-  ])('are an error, and not a clean result: %j', async (content, message) => {
-    await expect(run({ log: [fileOf(content)] })).rejects.toThrow(message);
+describe('a file', () => {
+  it('is an error, and not a clean result, if it is about no election', async () => {
+    await expect(run({ log: [fileOf('hello\n')] })).rejects.toThrow(
+      /no line of lockwarden or about an election/,
+    );
+  });
+
+  it('without times has its incident, and says what is missing', async () => {
+    const log = [fileOf('INFO:leaderelection:Error retrieving resource lock orders as Forbidden\n')];
+    expect((await run({ log, since: '1h' })).text).toMatch(
+      /^Forbidden: the lock orders\n +an unknown time[^]*kubectl logs --timestamps/m,
+    );
+  });
+
+  it('has its lines counted, and its failures shown although they cost no lock', async () => {
+    const lines = [
+      'successfully acquired lease team/orders',
+      'error retrieving resource lock team/orders: Unauthorized',
+      'ready',
+    ];
+    const log = [fileOf(lines.map((each, index) => `${timeAt(100 * index)} ${each}\n`).join(''))];
+    const { text } = await run({ log });
+    expect(text).toMatch(
+      /^1 request for a lock failed, but no leader is known to be lost[^]*Unauthorized[^]*3 lines, 2 about an election\nSeen: all/,
+    );
+    expect(text).not.toContain('No incident');
+  });
+
+  it('says that it has incidents of another lock than the one that is asked about', async () => {
+    expect((await run({ log: [fileOf(line)], lock: 'ordrs' })).text).toContain('1 incident of other locks');
+  });
+
+  it('may be one of several after the flag, with the lock behind them', () => {
+    const log = [fileOf(line), fileOf(line), 'missing.log'];
+    const options = { auditLog: [], allNamespaces: false, lockwardenNamespace, output: 'text' } as const;
+    expect(withLockFromFiles({ ...options, log: [...log, 'lease/orders'] })).toMatchObject({
+      log,
+      lock: 'lease/orders',
+    });
   });
 });
 

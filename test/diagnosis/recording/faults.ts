@@ -95,12 +95,12 @@ async function addPolicy(stage: Stage): Promise<void> {
   await create(stage, `${admission}/validatingadmissionpolicybindings`, { metadata, spec: binding });
 }
 
-async function throttle(stage: Stage): Promise<void> {
+async function throttle(stage: Stage, limitResponse: object = { type: 'Reject' }): Promise<void> {
   const metadata = { name: stage.lock };
   const limited = {
     nominalConcurrencyShares: 0,
     borrowingLimitPercent: 0,
-    limitResponse: { type: 'Reject' },
+    limitResponse,
   };
   await create(stage, `${flowControl}/prioritylevelconfigurations`, {
     metadata,
@@ -126,8 +126,11 @@ async function throttle(stage: Stage): Promise<void> {
   const client = clientFor(stage.leader.kubeconfig);
   const path = `/api/v1/namespaces/${stage.namespace}/configmaps`;
   const write = () => client.request({ method: 'POST', path, query: { dryRun: 'All' }, body: { metadata } });
-  for (const endMs = Date.now() + 1.5 * lease * 1_000; Date.now() < endMs;)
-    await write().catch(() => sleep(20));
+  const endMs = Date.now() + 1.5 * lease * 1_000;
+  const crowd = async (): Promise<void> => {
+    while (Date.now() < endMs) await write().catch(() => sleep(20));
+  };
+  await Promise.all('queuing' in limitResponse ? [crowd(), crowd(), crowd()] : [crowd()]);
 }
 
 async function steal({ admin, namespace, lock }: Stage): Promise<void> {
@@ -174,7 +177,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     flags: ['--release', '--console'],
     inject: addPolicy,
   },
-  'too-many': { causes: ['Throttled'], inject: throttle },
+  'too-many': { causes: ['Throttled'], inject: (stage) => throttle(stage) },
   limiter: {
     causes: ['Throttled'],
     libraries: ['client-go'],
@@ -197,6 +200,28 @@ export const faults: Readonly<Record<string, Fault>> = {
     inject: (stage) => takeRights(stage, pastDeadlineMs),
   },
 };
+
+const queue = { type: 'Queue', queuing: { queues: 1, handSize: 1, queueLengthLimit: 50 } };
+const timeoutFaults: Readonly<Record<string, Fault>> = {
+  'cut-off': { causes: ['HolderStalled'], inject: ({ proxy }) => proxy.drop() },
+  'webhook-slow': { causes: ['BlockedByAdmission'], inject: (stage) => addSlowWebhook(stage) },
+  'level-queues': { causes: ['Throttled'], inject: (stage) => throttle(stage, queue) },
+  'level-rejects': { causes: ['Throttled'], inject: (stage) => throttle(stage) },
+  // This one is last, because its timeouts come only when it wakes up.
+  frozen: { causes: ['HolderStalled'], inject: (stage) => freeze(stage, 1.5 * lease * 1_000) },
+};
+
+/** The faults that a Go client logs as mere timeouts, or not at all. They come one after another, as they would in a cluster. */
+export const timeouts: Readonly<Record<string, Fault>> = Object.fromEntries(
+  Object.entries(timeoutFaults).map(([name, { causes, inject }], index) => [
+    name,
+    {
+      causes,
+      libraries: go,
+      inject: (stage: Stage) => sleep(index * 1.2 * lease * 1_000).then(() => inject(stage)),
+    },
+  ]),
+);
 
 /** The leaders that run while the whole control plane has a fault. */
 export const bystanders: Readonly<Record<string, Fault>> = {

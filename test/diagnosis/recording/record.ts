@@ -1,8 +1,8 @@
 /**
  * Injects faults into real leaders on a real API server, and saves the logs as fixtures. It takes about ten minutes.
  *
- *   go -C test/diagnosis/clients build -o /tmp/leader . && python3 -m pip install kubernetes
- *   node test/diagnosis/recording/record.ts /tmp/leader python3 [faults | api-server | etcd]...
+ *   go -C test/diagnosis/clients build -trimpath -o /tmp/leader . && python3 -m pip install kubernetes
+ *   node test/diagnosis/recording/record.ts /tmp/leader python3 [faults | timeouts | api-server | etcd | slow-etcd]...
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
@@ -20,7 +20,7 @@ import { runKubelet } from '../../conformance/support/kubelet.ts';
 import { clientFor, mergePatch, ownNamespace } from '../../conformance/support/requests.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
 import { createTestNamespace } from '../../support/identities.ts';
-import { bystanders, faults, type Fault, type Stage } from './faults.ts';
+import { bystanders, faults, timeouts, type Fault, type Stage } from './faults.ts';
 import { lease, Pod, type Library } from './pod.ts';
 import { scoreOf, type Truth } from './score.ts';
 
@@ -30,6 +30,7 @@ const outageMs = 1.5 * lease * 1_000;
 
 const recordings: Readonly<Record<string, readonly [typeof faults, (plane: ControlPlane) => unknown]>> = {
   faults: [faults, () => undefined],
+  timeouts: [timeouts, () => undefined],
   'api-server': [
     bystanders,
     async ({ apiserver }) =>
@@ -44,6 +45,23 @@ const recordings: Readonly<Record<string, readonly [typeof faults, (plane: Contr
       etcd.pause();
       await sleep(outageMs);
       etcd.resume();
+    },
+  ],
+  // Every request is answered in the end, and writes are stored after their clients have given up.
+  'slow-etcd': [
+    Object.fromEntries(
+      Object.entries(bystanders).map(([name, fault]) => [
+        name,
+        { libraries: libraries.slice(0, 2), ...fault },
+      ]),
+    ),
+    async ({ etcd }) => {
+      for (const seconds of [3, 4, 13, 4, 3]) {
+        etcd.pause();
+        await sleep(seconds * 1_000);
+        etcd.resume();
+        await sleep(200);
+      }
     },
   ],
 };
@@ -85,7 +103,10 @@ function trimmed(key: string, value: unknown): unknown {
 async function save(name: string, plane: ControlPlane, own: string, truth: Truth): Promise<void> {
   const folder = new URL(`../../fixtures/diagnosis/${name}/`, import.meta.url);
   const anonymous = (text: string): string =>
-    text.replaceAll(`${hostname()}_`, 'host_').replaceAll(/File "[^"]*\//g, 'File "');
+    text
+      .replaceAll(`${hostname()}_`, 'host_')
+      .replaceAll(`"${hostname()}"`, '"host"')
+      .replaceAll(/File "[^"]*\//g, 'File "');
   const candidates = [...pods.values()].flatMap((pod) =>
     pod.lines
       .filter((line) => !/has successfully|is a follower/.test(line))

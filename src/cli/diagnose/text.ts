@@ -1,0 +1,69 @@
+/** Prints a diagnosis for people. Pure. */
+import type { OtherFailures } from '../../diagnosis/incident.ts';
+import { lockInWords } from '../../diagnosis/lock-names.ts';
+import type { Source } from '../../inspect/diagnose/logs.ts';
+import type { DiagnosisReport } from '../../inspect/diagnose/report.ts';
+import { printable } from '../../print/text.ts';
+import { counted, instant } from '../../print/words.ts';
+import { coverageLines, isComplete } from '../../records/coverage.ts';
+import { incidentParagraphs, summaryOf, timeText } from '../shared/incident-text.ts';
+
+/** LIMIT: a few lines show a pattern; `-o json` has all. */
+const linesMax = 10;
+
+export function diagnosisText(report: DiagnosisReport, namespace: string | null, colour: boolean): string {
+  const { incidents, otherFailures, writers, sources, coverage, caveats } = report;
+  const paragraphs = [
+    verdictOf(report, namespace),
+    ...incidentParagraphs(incidents, colour),
+    listOf('Failed requests that are not known to have cost a lock:', otherFailures.map(failuresText)),
+    listOf(
+      'Writers, where the audit log has no objects:',
+      writers.map(
+        ({ lock, writer, fromMs, toMs, writes }) =>
+          `${lock}: ${writer}, ${counted(writes, 'write')} from ${instant(fromMs)} to ${instant(toMs)}`,
+      ),
+    ),
+    [
+      listOf('Read:', sources.map(sourceText), Infinity),
+      ...(coverage === null ? [] : coverageLines(coverage)),
+    ].join('\n'),
+    listOf('Not known:', caveats, Infinity),
+  ];
+  return `${paragraphs
+    .map((each) => each.trim())
+    .filter((each) => each !== '')
+    .join('\n\n')}\n`;
+}
+
+function verdictOf(
+  { incidents, otherFailures, sinceMs, coverage }: DiagnosisReport,
+  namespace: string | null,
+): string {
+  const scope = `${namespace === null ? '' : ` in ${namespace}`}${sinceMs === null ? '' : ` since ${instant(sinceMs)}`}`;
+  const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
+  if (incidents.some(({ cause }) => cause !== 'Released'))
+    return `${summaryOf(incidents)}${scope}. Times are UTC.`;
+  if (failed > 0)
+    return `${counted(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
+  const isPartly = sinceMs !== null && coverage !== null && !isComplete(coverage);
+  return `${summaryOf(incidents)}${scope}${isPartly ? ', as far as that time was seen' : ''}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
+}
+
+function failuresText({ lock, count, first, last, message }: OtherFailures): string {
+  const when =
+    count === 1 ? `at ${timeText(last)}` : `from ${timeText(first)} to ${timeText(last)}, the last`;
+  return `${lockInWords(lock)}: ${count} ${when} with: ${message}`;
+}
+
+function sourceText({ name, lines, electionLines, otherLines }: Source): string {
+  const other = otherLines === 0 ? '' : `, ${otherLines} of lockwarden or about a cause`;
+  return `${name}: ${counted(lines, 'line')}, ${electionLines} about an election${other}`;
+}
+
+function listOf(title: string, lines: readonly string[], max = linesMax): string {
+  const left = lines.length > max ? [`${lines.length - max} more are left out: -o json`] : [];
+  return lines.length === 0
+    ? ''
+    : [title, ...[...left, ...lines.slice(-max)].map((line) => `  ${printable(line)}`)].join('\n');
+}

@@ -1,0 +1,122 @@
+/** Picks the failed request, or the other line of a log, that tells why a holder could not renew. Pure. */
+import type { Circumstances } from './circumstances.ts';
+import type { Cause, FactOf } from './evidence.ts';
+import type { ErrorKind } from './failure.ts';
+import { togetherMs, usualDeadlineMs } from './timing.ts';
+
+type Failure = FactOf<'failed'>;
+
+const causeByError: Readonly<Partial<Record<ErrorKind, Cause>>> = {
+  forbidden: 'Forbidden',
+  unauthorized: 'Forbidden',
+  admission: 'BlockedByAdmission',
+  throttled: 'Throttled',
+  limiter: 'Throttled',
+  unavailable: 'ControlPlaneUnavailable',
+  certificate: 'BadCertificate',
+  noNamespace: 'NamespaceMissing',
+  noLock: 'LockMissing',
+};
+
+/** Null for an error that several causes give. */
+export function causeOfFailure({ error, isHolder }: Failure): Cause | null {
+  return error === 'noLock' && isHolder ? 'LockDeleted' : (causeByError[error] ?? null);
+}
+
+export function isTimeout({ error }: Failure): boolean {
+  return error === 'noAnswer';
+}
+
+/** SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html (128 plus the signal; runtimes report the same) */
+export function wasKilled({ exitCode }: FactOf<'ended'>): boolean {
+  return exitCode > 128 && exitCode < 160;
+}
+
+const unclear: readonly ErrorKind[] = ['noAnswer', 'limiter', 'conflict', 'other'];
+
+/**
+ * The failure that tells most. For a holder it is the first one with a clear error, because an API server that has just started refuses
+ * requests for a moment. For a candidate that is blocked, it is the error that stays.
+ */
+export function tellingFailure({ failures, loss }: Pick<Circumstances, 'failures' | 'loss'>): Failure | null {
+  const byError = Map.groupBy(failures, ({ error }) => error);
+  const countOf = (error: ErrorKind): number => byError.get(error)?.length ?? 0;
+  const kinds = [...byError.keys()].filter(
+    // An API server rejects a single request when it cannot look up the token in time.
+    (error) =>
+      !unclear.includes(error) && (error !== 'unauthorized' || countOf(error) > 1 || failures.length === 1),
+  );
+  if (loss.ending === 'blocked') kinds.sort((a, b) => countOf(b) - countOf(a));
+  // The rate limiter counts only by itself, because it also fails a request whose time other failures have used up.
+  const isLimited = countOf('limiter') >= 2 && countOf('limiter') > failures.length / 2;
+  const rest: readonly ErrorKind[] = isLimited ? ['limiter'] : ['noAnswer', 'other', 'conflict'];
+  return [...kinds, ...rest].flatMap((error) => byError.get(error)?.[0] ?? [])[0] ?? null;
+}
+
+/** LIMIT: a process that exits because of an error does so within its retry period. */
+const reactionMs = 3_000;
+
+/** One failure that the holder outlived explains nothing. A success after it would have moved the renew deadline. */
+export function lastingFailure(around: Circumstances): Failure | null {
+  const { failures, loss, end } = around;
+  const [{ atMs = 0, error = null } = {}] = failures;
+  const deadlineMs = error === 'unauthorized' ? reactionMs : usualDeadlineMs;
+  const hasStopped =
+    loss.gaveUpMs === null
+      ? end !== null && !wasKilled(end) && end.atMs - atMs <= reactionMs
+      : loss.gaveUpMs - atMs <= deadlineMs;
+  return failures.length > 1 || hasStopped || loss.ending === 'blocked' ? tellingFailure(around) : null;
+}
+
+/** Whether the holder tried to renew, and its own errors leave the cause open. */
+function isUnexplained(around: Circumstances): boolean {
+  const { loss, failures } = around;
+  const telling = lastingFailure(around);
+  return (
+    (loss.gaveUpMs !== null || failures.length > 0) && (telling === null || unclear.includes(telling.error))
+  );
+}
+
+/** A later request for the same lock that waited long enough to get the real error. */
+export function laterFailure(around: Circumstances): Failure | null {
+  const { aftermath, failures, served } = around;
+  if (!isUnexplained(around)) return null;
+  const own = new Set(failures);
+  const tells = ({ error, message }: Failure): boolean =>
+    error === 'unavailable' ||
+    (error === 'refused' && served === null) ||
+    (error === 'admission' && !message.includes('denied'));
+  return aftermath.find((each) => !own.has(each) && tells(each)) ?? null;
+}
+
+export function tellingSign(around: Circumstances): FactOf<'sign'> | null {
+  const { signs, failures, served, loss, dueMs } = around;
+  const find = (subject: FactOf<'sign'>['about']): FactOf<'sign'> | null =>
+    signs.find(({ about }) => about === subject) ?? null;
+  // Without the holder's log, a slow etcd explains renewals that stopped while the API server served nobody in time.
+  if (!isUnexplained(around))
+    return !loss.isLogged && dueMs !== null && served === null ? find('etcd') : null;
+  // A webhook delays only writes.
+  const isOfWrites = failures.length > 0 && failures.every((each) => isTimeout(each) && !each.isRead);
+  return find('etcd') ?? (served === null ? find('refused') : null) ?? (isOfWrites ? find('webhook') : null);
+}
+
+/** Their pods use the network of the node, on which the API server runs too. */
+const controlPlaneLock =
+  /\/kube-system\/(?:kube-scheduler|kube-controller-manager|cloud-controller-manager|k3s|rke2)/;
+
+export function wasAwayForOthers({ loss, failures, othersFailed }: Circumstances): boolean {
+  const has = (...errors: readonly ErrorKind[]): boolean =>
+    othersFailed.some(({ error }) => errors.includes(error));
+  if (has('refused', 'unavailable')) return true;
+  if (has('forbidden', 'admission', 'throttled')) return false;
+  const ownMs = [failures[0]?.atMs, failures.at(-1)?.atMs, loss.gaveUpMs].filter((each) => each != null);
+  const [fromMs, toMs] = [Math.min(...ownMs) - togetherMs, Math.max(...ownMs) + togetherMs];
+  const silent = othersFailed.filter((each) => isTimeout(each) && each.atMs >= fromMs && each.atMs <= toMs);
+  // Timeouts of writes alone may come from a webhook.
+  if (![...failures, ...silent].some(({ isRead }) => isRead)) return false;
+  if (silent.some(({ lock }) => lock !== loss.lock && controlPlaneLock.test(lock))) return true;
+  // The locks of one pod fail together if its own network does, and two pods may share a node.
+  const others = silent.filter(({ pod }) => pod === null || pod !== loss.pod);
+  return new Set(others.map(({ lock, pod, isHolder }) => pod ?? `${lock} ${isHolder}`)).size >= 2;
+}

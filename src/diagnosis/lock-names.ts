@@ -1,0 +1,83 @@
+/** A log may name its lock only in part, or not at all. Such a name has `?` for each missing part, until other evidence supplies it. Pure. */
+import type { Evidence } from './evidence.ts';
+
+export type LockName = Readonly<Record<'kind' | 'namespace' | 'name', string>>;
+
+const missing = '?';
+export const unnamed: LockName = { kind: missing, namespace: missing, name: missing };
+
+export function lockText({ kind, namespace, name }: LockName): string {
+  return `${kind}/${namespace}/${name}`;
+}
+
+export function isPartial(lock: string): boolean {
+  return lock.includes(missing);
+}
+
+/** Whether two names may mean the same lock. */
+export function mayBeSame(a: string, b: string): boolean {
+  const others = b.split('/');
+  return a
+    .split('/')
+    .every((part, index) => [part, missing].includes(others[index] ?? '') || part === missing);
+}
+
+/** A name for messages. */
+export function lockInWords(lock: string): string {
+  const name = lock.split('/')[2] ?? missing;
+  if (name === missing) return 'a lock that the log does not name';
+  return isPartial(lock) ? `the lock ${name}` : lock;
+}
+
+interface Mention {
+  readonly lock: string;
+  readonly pod: string | null;
+}
+
+/** Completes each partial name from the one lock that has that name, or that the same pod has held. */
+export function withLocksNamed(evidence: Evidence): Evidence {
+  const { losses, facts, acquisitions } = evidence;
+  const mentions: readonly Mention[] = [
+    ...losses,
+    ...acquisitions,
+    ...facts.filter((fact) => fact.kind === 'failed'),
+  ];
+  const whole = [
+    ...new Map(mentions.filter(({ lock }) => !isPartial(lock)).map((each) => [keyOf(each), each])).values(),
+  ];
+  const byName = Map.groupBy(whole, ({ lock }) => lastPart(lock));
+  const byPod = Map.groupBy(whole, ({ pod }) => lastPart(pod ?? ''));
+  const completed = new Map<string, Mention>();
+  const complete = ({ lock, pod }: Mention): Mention => {
+    const name = lastPart(lock);
+    const known = (name === missing ? pod && byPod.get(lastPart(pod)) : byName.get(name)) || [];
+    const fitting = [...new Set(known.map((each) => each.lock))].filter((each) => mayBeSame(each, lock));
+    // Leases are the default of every client that logs a namespace and a name.
+    const usual = lock.slice(1).includes(missing) ? lock : lock.replace(missing, 'lease');
+    const named = fitting.length === 1 ? (fitting[0] ?? usual) : usual;
+    const namespace = named.split('/')[1] ?? missing;
+    return {
+      lock: named,
+      pod: pod === null || pod.includes('/') || namespace === missing ? pod : `${namespace}/${pod}`,
+    };
+  };
+  const renamed = <Item extends Mention>(item: Item): Item => {
+    if (!isPartial(item.lock)) return item;
+    const mention = completed.get(keyOf(item)) ?? complete(item);
+    completed.set(keyOf(item), mention);
+    return { ...item, ...mention };
+  };
+  return {
+    losses: losses.map(renamed),
+    facts: facts.map((fact) => (fact.kind === 'failed' ? renamed(fact) : fact)),
+    acquisitions: acquisitions.map(renamed),
+  };
+}
+
+function keyOf({ lock, pod }: Mention): string {
+  return `${lock} ${pod ?? ''}`;
+}
+
+function lastPart(name: string): string {
+  return name.slice(name.lastIndexOf('/') + 1);
+}

@@ -1,0 +1,264 @@
+/** Follows one process through the lines of its log, and finds its terms and the times in which it could not stand. Pure. */
+import { hostOf } from '../../core/pod-names.ts';
+import type { Period } from '../../records/coverage.ts';
+import { isHeartbeat } from '../elections.ts';
+import { lossOf, type Evidence, type FactOf, type Loss } from '../evidence.ts';
+import { isLasting } from '../failure.ts';
+import { lockText, unnamed, type LockName } from '../lock-names.ts';
+import { usualDeadlineMs, usualLeaseMs } from '../timing.ts';
+import type { Remark } from './remarks.ts';
+
+export interface DatedRemark extends Remark {
+  readonly atMs: number;
+}
+
+/** The period is that of the whole log. */
+export interface Process extends Period {
+  readonly id: string;
+  /** It may be a bare name, which is then looked for beside the lock. */
+  readonly pod: string | null;
+  /** The user gave this log as that of a candidate. */
+  readonly isGiven: boolean;
+}
+
+type Failure = FactOf<'failed'>;
+
+/** `remarks` must be in the order of time. */
+export function addProcess(evidence: Evidence, remarks: readonly DatedRemark[], process: Process): void {
+  const identity = remarks.find((each) => each.identity !== null)?.identity ?? '';
+  const pod = process.pod ?? hostOf(identity);
+  const runs = new Map<string, Candidacy>();
+  const locks = locksOf(remarks);
+  const elections = new Set(locks.filter((_, index) => remarks[index]?.isVague === false));
+  let stoppingMs = -Infinity;
+  for (const [index, remark] of remarks.entries()) {
+    const lock = locks[index] ?? unnamed;
+    if (remark.step === 'stopping') stoppingMs = remark.atMs;
+    else if (remark.step === 'standing' || remark.step === 'acquired') stoppingMs = -Infinity;
+    if (remark.step === 'stopping' || (!process.isGiven && !elections.has(lock))) continue;
+    const key = lockText(lock);
+    const namespace =
+      pod === null || pod.includes('/') || lock.namespace === unnamed.namespace ? null : lock.namespace;
+    const run =
+      runs.get(key) ??
+      new Candidacy(
+        evidence,
+        key,
+        { ...process, pod: namespace === null ? pod : `${namespace}/${pod ?? ''}` },
+        isHeartbeat(lock),
+      );
+    runs.set(key, run);
+    run.take(remark, stoppingMs);
+  }
+  for (const run of runs.values()) run.end();
+}
+
+/** The lock of each remark. Lines complete each other, and one that names no lock is about that of the nearest one that does. */
+function locksOf(remarks: readonly DatedRemark[]): readonly LockName[] {
+  const byName = new Map<string, LockName>();
+  const namespaces = new Map(
+    remarks.flatMap(({ lock }) =>
+      lock.namespace === unnamed.namespace ? [] : [[lock.name, lock.namespace]],
+    ),
+  );
+  const keyOf = ({ namespace, name }: LockName): string =>
+    `${namespace === unnamed.namespace ? (namespaces.get(name) ?? namespace) : namespace}/${name}`;
+  for (const { lock } of remarks) {
+    const known = byName.get(keyOf(lock));
+    // A lock that is both a ConfigMap and a Lease counts as the Lease.
+    const kind =
+      known === undefined || lock.kind === 'lease' || known.kind === unnamed.kind ? lock.kind : known.kind;
+    if (kind !== known?.kind)
+      byName.set(keyOf(lock), { ...lock, kind, namespace: keyOf(lock).split('/')[0] ?? '' });
+  }
+  const named = remarks.filter(({ lock }) => lock.name !== unnamed.name && !isHeartbeat(lock));
+  const nameless = [...byName.values()].findLast(({ name }) => name === unnamed.name) ?? unnamed;
+  let next = 0;
+  return remarks.map((remark) => {
+    if (remark === named[next]) next += 1;
+    if (remark.lock.name !== unnamed.name) return byName.get(keyOf(remark.lock)) ?? unnamed;
+    const [before, after] = [named[next - 1], named[next]];
+    const isBefore =
+      after === undefined || remark.atMs - (before?.atMs ?? -Infinity) <= after.atMs - remark.atMs;
+    const nearest = isBefore ? before : after;
+    return (nearest && byName.get(keyOf(nearest.lock))) ?? nameless;
+  });
+}
+
+/** LIMIT: the slowest usual candidates try once a minute. After a longer silence, a request has succeeded. */
+const retryMaxMs = 75_000;
+/** LIMIT: a leader tries more often than that, because it has a deadline. */
+const renewRetryMaxMs = 30_000;
+/** LIMIT: a shorter trouble that ends by itself is the ordinary start of a cluster or a pod. */
+const blockedMinMs = 60_000;
+/** LIMIT: a program logs its last words, or stops on a signal, within the usual grace period and as long again. */
+const exitMs = 60_000;
+/** LIMIT: old versions of client-go log the request that hung after they have given up. */
+const lateErrorMs = 1_000;
+
+/** One process's part in the election for one lock. */
+class Candidacy {
+  readonly #evidence: Evidence;
+  readonly #lock: string;
+  readonly #process: Process;
+  readonly #isHeartbeat: boolean;
+  /** When it last took the lock; null while it does not lead. */
+  #heldMs: number | null = null;
+  #gaveUp: DatedRemark | null = null;
+  /** The failed requests since the last sign of success. */
+  #streak: DatedRemark[] = [];
+  /** Some request of this process seems to have succeeded. */
+  #wasWell = false;
+  /** The first time that it saw the present renew time of another holder. */
+  #waiting: DatedRemark | null = null;
+
+  constructor(evidence: Evidence, lock: string, process: Process, isHeartbeat: boolean) {
+    this.#evidence = evidence;
+    this.#lock = lock;
+    this.#process = process;
+    this.#isHeartbeat = isHeartbeat;
+  }
+
+  take(remark: DatedRemark, stoppingMs: number): void {
+    const { step, atMs, error } = remark;
+    const last = this.#streak.at(-1);
+    if (last !== undefined && atMs - last.atMs > retryMaxMs) this.#endStreak('silence');
+    const wasTold = atMs - stoppingMs <= exitMs;
+    // Nothing depends on a release that fails on the way out.
+    if (wasTold && step === 'failed' && this.#streak.length === 0) this.#record([remark], false);
+    else if (error !== null) this.#failed(remark);
+    if (step === 'gaveUp' || step === 'lastWords') this.#stopped(remark, wasTold);
+    else if (step === 'standing' && this.#heldMs !== null) {
+      // A restart ends a term, but not the time in which a candidate is blocked.
+      this.#endStreak('silence');
+      this.#heldMs = null;
+    } else if (step === 'acquired' || step === 'holding' || step === 'following') this.#succeeded(remark);
+  }
+
+  end(): void {
+    const lastMs = this.#streak.at(-1)?.atMs ?? 0;
+    const quietMs = Math.max(renewRetryMaxMs, 2 * longestGapMs(this.#streak));
+    this.#endStreak(this.#process.toMs - lastMs <= quietMs ? 'end' : 'silence');
+  }
+
+  #failed(remark: DatedRemark): void {
+    const last = this.#streak.at(-1);
+    // klog writes an error once for each level that it reaches.
+    if (last?.atMs === remark.atMs && last.message === remark.message && last.step === remark.step) return;
+    if (remark.atMs - (this.#gaveUp?.atMs ?? -Infinity) <= lateErrorMs) this.#record([remark], true);
+    else this.#streak.push(remark);
+  }
+
+  #succeeded(remark: DatedRemark): void {
+    const { step, atMs, isVague, renewedMs } = remark;
+    // A leader that hears of another one gives up only afterwards.
+    if (step === 'following' && (this.#heldMs !== null || isVague)) return;
+    this.#endStreak('success');
+    this.#wasWell = true;
+    if (step === 'following') {
+      if (renewedMs !== this.#waiting?.renewedMs) this.#waiting = remark;
+      const { atMs: sinceMs } = this.#waiting;
+      if (renewedMs !== null && atMs - sinceMs > usualLeaseMs && atMs - renewedMs > blockedMinMs)
+        this.#lost({ ending: 'waiting', atMs: sinceMs, isElection: true });
+      return;
+    }
+    // A program repeats in its own words what its client has logged.
+    const isKnown =
+      this.#heldMs !== null && (step === 'holding' || isVague || atMs - this.#heldMs < usualDeadlineMs);
+    if (isKnown) return;
+    [this.#heldMs, this.#gaveUp] = [atMs, null];
+    const { id: process, pod } = this.#process;
+    const taken = { lock: this.#lock, atMs, holder: null, pod, process };
+    if (step === 'acquired') this.#evidence.acquisitions.push({ ...taken, isElection: true, isLogged: true });
+  }
+
+  #stopped(remark: DatedRemark, wasTold: boolean): void {
+    const { atMs, step } = remark;
+    const before = this.#gaveUp;
+    const isRepeat =
+      before !== null &&
+      atMs - before.atMs <= (step === 'gaveUp' && before.step === step ? usualDeadlineMs : exitMs);
+    if (isRepeat) return;
+    const streak = this.#streak;
+    const start = streak.findLastIndex(
+      (each, index) => each.atMs - (streak[index - 1]?.atMs ?? -Infinity) > renewRetryMaxMs,
+    );
+    const [earlier, last] = [streak.slice(0, Math.max(0, start)), streak.slice(Math.max(0, start))];
+    this.#record(earlier, true);
+    this.#record(last, true);
+    const failing = periodOf(last);
+    const known = { atMs, heldMs: this.#heldMs, gaveUpMs: atMs, failing, isElection: true, isLogged: true };
+    if (!wasTold || failing !== null) this.#lost({ ...known, ending: 'gaveUp' });
+    [this.#streak, this.#heldMs, this.#gaveUp] = [[], null, remark];
+  }
+
+  /** `by`: a request succeeded, the failures stopped without a word, or the log ends while they go on. */
+  #endStreak(by: 'success' | 'silence' | 'end'): void {
+    const [all, heldMs] = [this.#streak, this.#heldMs];
+    if (all.length === 0) return;
+    this.#streak = [];
+    this.#record(all, heldMs !== null);
+    // Neither a delay nor a conflict that the client resolves at once keeps it from its lock.
+    const streak = all.filter(
+      ({ step, error }) => step !== 'waited' && (step !== 'fastPathFailed' || error !== 'conflict'),
+    );
+    const failing = periodOf(streak);
+    if (failing === null) return;
+    const known = { atMs: failing.fromMs, failing, isElection: true };
+    const isStillFailing =
+      by === 'end' && lengthMs(streak) >= usualDeadlineMs && longestGapMs(streak) <= renewRetryMaxMs;
+    if (heldMs !== null && isStillFailing)
+      this.#lost({ ...known, ending: 'failing', heldMs, isLogged: true });
+    else if (heldMs === null && this.#isBlocked(streak, by)) this.#lost({ ...known, ending: 'blocked' });
+    this.#wasWell ||= !streak.some(({ error }) => isLasting(error));
+  }
+
+  #isBlocked(streak: readonly DatedRemark[], by: 'success' | 'silence' | 'end'): boolean {
+    const lasting = streak.filter(({ error }) => isLasting(error)).length;
+    // Vague lines may be about a Lease that is no election.
+    if (lasting === 0 && streak.every(({ isVague }) => isVague)) return false;
+    if (streak.length >= 4 && lengthMs(streak) >= blockedMinMs) return true;
+    if (by !== 'end') return by === 'silence' && lasting >= 2 && lengthMs(streak) >= usualDeadlineMs;
+    const isFromStart = lasting > 0 || (streak[0]?.atMs ?? 0) - this.#process.fromMs <= blockedMinMs;
+    const isAllThereIs = !this.#wasWell && isFromStart && streak.some(({ error }) => error !== 'conflict');
+    return isAllThereIs || lasting >= 2 || streak.length >= 3;
+  }
+
+  #record(failures: readonly DatedRemark[], isHolder: boolean): void {
+    const { id: process, pod } = this.#process;
+    for (const { atMs, step, error, message } of failures) {
+      // A read that the rate limiter did not send says nothing about reads.
+      const isRead = (step === 'readFailed' && !message.includes('rate limiter')) || step === 'gaveUp';
+      const how = { isHolder, isRead, isAfterRead: step === 'writeFailed', isAudited: false };
+      const failure: Failure = {
+        kind: 'failed',
+        atMs,
+        lock: this.#lock,
+        pod,
+        process,
+        ...how,
+        error: error ?? 'other',
+        message,
+      };
+      this.#evidence.facts.push(failure);
+    }
+  }
+
+  #lost(known: Pick<Loss, 'ending' | 'atMs'> & Partial<Loss>): void {
+    const { id: process, pod } = this.#process;
+    if (!this.#isHeartbeat) this.#evidence.losses.push(lossOf({ lock: this.#lock, pod, process, ...known }));
+  }
+}
+
+function periodOf(streak: readonly DatedRemark[]): Period | null {
+  const [first, last] = [streak[0], streak.at(-1)];
+  return first === undefined || last === undefined ? null : { fromMs: first.atMs, toMs: last.atMs };
+}
+
+function lengthMs(streak: readonly DatedRemark[]): number {
+  return (streak.at(-1)?.atMs ?? 0) - (streak[0]?.atMs ?? 0);
+}
+
+function longestGapMs(streak: readonly DatedRemark[]): number {
+  return streak.reduce((max, { atMs }, index) => Math.max(max, atMs - (streak[index - 1]?.atMs ?? atMs)), 0);
+}

@@ -1,0 +1,164 @@
+/** What election clients write into their logs, and what other programs write about the causes. A new client is one entry in `clients`. */
+import type { FactOf } from '../evidence.ts';
+
+/**
+ * What a line says about its process. The order matters, because the first match wins.
+ *
+ * `stopping`: it was told to stop. `waited`: its own rate limiter delayed a request. `fastPathFailed`: a write without a read before it
+ * failed. `writeFailed`: a write failed after the read had succeeded. `gaveUp`: the client ended the term. `lastWords`: the program says
+ * so. `holding` and `following`: a request succeeded, and it leads or does not.
+ */
+export const steps = [
+  'stopping',
+  'waited',
+  'fastPathFailed',
+  'gaveUp',
+  'readFailed',
+  'writeFailed',
+  'failed',
+  'lastWords',
+  'standing',
+  'holding',
+  'acquired',
+  'following',
+] as const;
+
+export type Step = (typeof steps)[number];
+
+export interface Client {
+  readonly name: string;
+  /** Case does not matter. A pattern must not span a quote, because JSON and CSV escape those. */
+  readonly says: Readonly<Partial<Record<Step, RegExp>>>;
+  /** Programs without a Kubernetes lock use these words too, so they need other evidence of an election. */
+  readonly isVague?: true;
+}
+
+export const clients: readonly Client[] = [
+  {
+    // SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go, and v0.31.0 for the old wording
+    name: 'client-go',
+    says: {
+      standing: /attempting to acquire leader lease/,
+      acquired: /successfully acquired (?:leader )?lease/,
+      holding: /successfully renewed lease/,
+      following: /(?:lock|lease) is held (?:by|and)/,
+      gaveUp: /failed to renew lease/,
+      readFailed: /error retrieving (?:resource|lease) lock/,
+      fastPathFailed: /failed to update (?:lock|lease) optimi/,
+      writeFailed: /failed to (?:update (?:lock|lease)|create lock)|error initially creating (?:le|lock)/,
+      failed: /failed to release (?:lock|lease)|leaderelection\.go:\d{1,4}\] err: /,
+      waited: /client-side throttling.{0,400}\/leases\//,
+    },
+  },
+  {
+    // Flux logs nothing of client-go but its errors, so these last words are all that shows its loss.
+    name: 'controller-runtime, and the components of Kubernetes',
+    says: {
+      lastWords: /leader[ -]?election lost|\blost master\b/,
+      stopping: /error received after stop sequence was engaged/,
+      failed: /failed to ensure (?:node )?lease exists|failed to update node lease/,
+    },
+  },
+  {
+    // SOURCE: https://github.com/kubernetes-client/python/blob/master/kubernetes/base/leaderelection/leaderelection.py
+    name: 'the Python client',
+    says: { holding: /has successfully acquired lease/, following: /yet to finish lease_duration/ },
+  },
+  {
+    // SOURCE: https://github.com/fabric8io/kubernetes-client (extended/leaderelection/LeaderElector.java)
+    name: 'fabric8',
+    says: {
+      failed:
+        /exception occurred while (?:acquiring|renewing|releasing) lock|exception during leader election/,
+      gaveUp: /renew deadline reached after/,
+    },
+  },
+  {
+    name: 'programs on fabric8: Strimzi, the Java Operator SDK, Camel',
+    says: {
+      stopping: /operator SDK \S{1,40} is shutting down/,
+      acquired: /started being a leader|current pod is becoming the new leader/,
+      following: /the new leader is|new leader with identity/,
+      lastWords: /stopped being a leader|stopped leading for identity|current pod lost the leadership/,
+      failed: /no permission to lease resource|unable to retrieve the current (?:lease|configmap)/,
+    },
+  },
+  {
+    // SOURCE: https://github.com/kubernetes-client/java (extended/leaderelection/LeaderElector.java)
+    name: 'the Java client',
+    says: {
+      standing: /start leader election with lock/,
+      following: /leaderelection lock is currently held by/,
+      failed:
+        /error on acquiring or renewing the lease|leader elector stopped due to|\bwhen (?:creating|updating) \w{1,9} lock/,
+    },
+  },
+  {
+    // SOURCE: https://github.com/spring-cloud/spring-cloud-kubernetes (LeadershipController.java), and Spring Integration's DefaultCandidate
+    name: 'Spring Cloud Kubernetes',
+    says: {
+      acquired: /has been granted leadership/,
+      lastWords: /leadership has been revoked/,
+      failed: /failure when (?:acquiring|revoking) leadership/,
+    },
+  },
+  {
+    // SOURCE: https://github.com/patroni/patroni/blob/master/patroni/ha.py and dcs/kubernetes.py
+    name: 'Patroni',
+    says: {
+      acquired: /by acquiring session lock|acquired session lock as a leader/,
+      holding:
+        /the (?:standby )?leader with the lock|updated leader lock during|because i had the session lock/,
+      following: /a secondary,? and (?:i am )?following a (?:standby )?leader/,
+      gaveUp:
+        /demot(?:ed|ing) self (?:because (?:failed to update leader|DCS is not|i do not have the lock)|after trying and failing)|lost leader lock during/,
+      failed:
+        /failed to update leader lock|error communicating with DCS|request to server \S{1,300} failed|concurrent update of|unexpected error from kubernetes api|failed to get the leader object|ERROR: (?:get_cluster|Permission denied)|ObjectCache\.run /,
+    },
+  },
+  {
+    // SOURCE: https://github.com/olix0r/kubert/blob/main/kubert/src/lease.rs, https://github.com/hendrikmaus/kube-leader-election
+    name: 'the Rust clients',
+    says: {
+      failed:
+        /failed to get lease|error claiming lease|lease does not have a |(?:could not|failed to) \w{3,7} the (?:lease|lock) (?:from|in) kubernetes/,
+    },
+  },
+  {
+    name: 'any program',
+    isVague: true,
+    says: {
+      stopping:
+        /\bSIGTERM\b|(?:received|caught|got) (?:a )?(?:shutdown |termination )?signal|signal received|requested to terminate/,
+      acquired: /\b(?:became|i am) the (?:new )?leader|\bstarted leading/,
+      following: /new leader elected/,
+      lastWords:
+        /stopped leading|\blost (?:the )?(?:leadership|lease\b|leader (?:lease|lock|election|status))|\b(?:leader|leadership|lease) lost|no longer (?:the )?leader/,
+      failed: /\/leases\/[a-z0-9]|leases\.coordination\.k8s\.io|exec failure.{0,80}(?:configmaps|endpoints)/,
+    },
+  },
+];
+
+export type Subject = FactOf<'sign'>['about'];
+
+/** Lines that are not about a lock, but show why its requests failed. In k3s and RKE2, etcd and the API server share the journal. */
+export const signs: readonly (readonly [Subject, RegExp])[] = [
+  [
+    'etcd',
+    /etcdserver: (?:request timed out|leader changed|no leader|too many requests|mvcc: database space|server stopped)/,
+  ],
+  [
+    'etcd',
+    /slow fdatasync|wal: sync duration of|timed out waiting for read index|raft\.node: \w{1,16} lost leader/,
+  ],
+  // etcd complains from 100 ms on. Only whole seconds cost a leader its lock.
+  ['etcd', /took too long.{0,40}?[":=( ](?:\d{1,3}m)?\d{1,3}(?:\.\d{1,9})?s\b/],
+  // The API server's traces of its own requests, and those of k3s's SQL datastore.
+  [
+    'etcd',
+    /\ds\] Transaction committed|(?:Transaction committed|Txn call \w{6,9}).{0,400}? \d{4,6}ms|Slow SQL.{0,120}total time: \d{1,3}\.\d{1,9}s/,
+  ],
+  ['webhook', /failed calling webhook, failing (?:open|closed)/],
+  ['refused', /\/apis?\/\S{1,400} dial tcp \S{1,60} (?:connect|getsockopt): connection refused/],
+  ['expiredClient', /unable to authenticate the request.{0,200}certificate has expired/],
+];

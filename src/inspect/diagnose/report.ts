@@ -1,0 +1,93 @@
+/** Answers why leaders lost their locks, from files, a cluster or both. */
+import type { KubeClient } from '../../api-server/client.ts';
+import type { Clock } from '../../clock.ts';
+import type { WriterPeriod } from '../../diagnosis/audited-locks.ts';
+import { noEvidence } from '../../diagnosis/evidence.ts';
+import { diagnosisOf, type Diagnosis, type Incident } from '../../diagnosis/incident.ts';
+import { isPartial, lockText, mayBeSame, type LockName } from '../../diagnosis/lock-names.ts';
+import { isUndated } from '../../diagnosis/timing.ts';
+import { LockwardenError, usageError } from '../../errors.ts';
+import type { AuditSource } from '../../history/audit-log.ts';
+import { counted } from '../../print/words.ts';
+import { coverageOf, extentOf, without, type Coverage } from '../../records/coverage.ts';
+import { ClusterEvidence } from './cluster.ts';
+import { readFiles } from './files.ts';
+import type { Source } from './logs.ts';
+
+export interface DiagnosisQuestion {
+  /** The locks that are asked about. A part that is `unnamed` matches all. */
+  readonly scope: LockName;
+  readonly logs: readonly string[];
+  readonly audit: AuditSource;
+  /** Null: only the files are read. */
+  readonly cluster: { readonly client: KubeClient; readonly namespace: string | null } | null;
+  readonly ownNamespace: string;
+  /** Null: a day of a cluster, or all of the files. */
+  readonly sinceAgoMs: number | null;
+  readonly clock: Clock;
+}
+
+export interface DiagnosisReport extends Diagnosis {
+  readonly sinceMs: number | null;
+  readonly sources: readonly Source[];
+  readonly writers: readonly WriterPeriod[];
+  /** Null if no source has a time. */
+  readonly coverage: Coverage | null;
+  readonly caveats: readonly string[];
+}
+
+/** LIMIT: last night, whenever one asks. */
+const usualSinceMs = 86_400_000;
+
+/** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
+export async function diagnosisReport(question: DiagnosisQuestion): Promise<DiagnosisReport> {
+  const { scope, logs, audit, ownNamespace, clock } = question;
+  if ([...logs, ...audit.files].filter((file) => file === '-').length > 1)
+    throw usageError('give `-` once only');
+  // A file is given because it is about the lock, even if it does not name it. Any pod of a cluster may have an election.
+  const isWanted = (lock: string): boolean =>
+    mayBeSame(lockText(scope), lock) && (logs.length > 0 || isPartial(scope.name) || !isPartial(lock));
+  const evidence = noEvidence();
+  const files = await readFiles({ logs, audit, ownNamespace, nowMs: clock.wallMs(), isWanted }, evidence);
+  const isUsable =
+    audit.files.length > 0 || files.sources.some((each) => each.electionLines + each.otherLines > 0);
+  if (!isUsable && question.cluster === null)
+    throw new LockwardenError('StorageFailed', files.caveats.join('; '));
+  const sinceAgoMs = question.sinceAgoMs ?? (question.cluster && usualSinceMs);
+  const cluster =
+    question.cluster &&
+    new ClusterEvidence(
+      { ...question.cluster, clock, ownNamespace, isWanted, sinceAgoMs: sinceAgoMs ?? 0 },
+      evidence,
+    );
+  await cluster?.read();
+  const nowMs = cluster?.nowMs ?? clock.wallMs();
+  const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
+  const { incidents, otherFailures } = diagnosisOf(evidence, sinceMs ?? 0);
+  const seen = [...files.seen, ...(cluster?.coverage?.seen ?? [])];
+  // These keep the reasons that the cluster knows for its gaps.
+  const lost = (cluster?.coverage?.gaps ?? []).flatMap((gap) =>
+    gap.cause === 'NoRecord' ? [] : without([gap], files.seen).map((part) => ({ ...gap, ...part })),
+  );
+  const asked = sinceMs === null ? extentOf(seen) : { fromMs: sinceMs, toMs: nowMs };
+  const elsewhere = cluster === null ? incidents.filter(({ lock }) => !isWanted(lock)).length : 0;
+  const leftOut =
+    elsewhere === 0
+      ? []
+      : [`the files have ${counted(elsewhere, 'incident')} of other locks than were asked about`];
+  return {
+    sinceMs,
+    incidents: incidents.filter((each) => isWanted(each.lock) && isSince(each, sinceMs ?? 0)),
+    otherFailures: otherFailures.filter(({ lock }) => isWanted(lock)),
+    sources: [...files.sources, ...(cluster?.sources ?? [])],
+    writers: files.writers.filter(({ toMs }) => toMs >= (sinceMs ?? 0)),
+    coverage: asked && coverageOf(asked, [...seen, ...lost], lost),
+    caveats: [...files.caveats, ...leftOut, ...(cluster?.caveats ?? [])],
+  };
+}
+
+/** An old lock that has run out was usually left by a program that is gone. It still matters only if that program runs. */
+function isSince({ time, ledAgain, ongoing, cause, failedUntil }: Incident, sinceMs: number): boolean {
+  const lastMs = Date.parse(ledAgain ?? failedUntil ?? time);
+  return lastMs >= sinceMs || isUndated(lastMs) || (ongoing && cause === 'NoCandidate');
+}

@@ -1,0 +1,172 @@
+/** The causes that need Events, lockwarden's records or an audit log. */
+import { describe, expect, it } from 'vitest';
+import { AuditedLocks, type AuditedWrite } from '../../src/diagnosis/audited-locks.ts';
+import { addEvent } from '../../src/diagnosis/event-facts.ts';
+import { lossOf, noEvidence, type Evidence } from '../../src/diagnosis/evidence.ts';
+import { incidentsIn } from '../../src/diagnosis/incident.ts';
+import { addChange, addViolation } from '../../src/diagnosis/judged-writes.ts';
+import { recordOf } from '../../src/core/stamps.ts';
+import { readLock } from '../../src/locks/registry.ts';
+import { leaseObject } from './objects.ts';
+import { startMs, time } from './support.ts';
+
+const ms = (second: number): number => startMs + second * 1_000;
+const causesOf = (evidence: Evidence): readonly string[] => incidentsIn(evidence).map(({ cause }) => cause);
+const orders = { kind: 'Lease', namespace: 'team', name: 'orders' } as const;
+
+describe('Events', () => {
+  const event = (second: number, kind: string, name: string, reason: string, message: string) => ({
+    metadata: { namespace: 'team' },
+    involvedObject: { kind, namespace: 'team', name, uid: 'uid' },
+    lastTimestamp: time(second),
+    reason,
+    message,
+  });
+  const stopping = event(100, 'Pod', 'a', 'Killing', 'Stopping container main');
+  const known = {
+    lock: 'lease/team/orders',
+    holder: 'a',
+    pod: 'team/a',
+    isElection: true,
+    isLastRenewal: true,
+  };
+
+  it.each([
+    ['PodDeleted', stopping, true],
+    ['Unknown', stopping, false],
+    [
+      'ProbeFailed',
+      event(100, 'Pod', 'a', 'Killing', 'Container main failed liveness probe, will be restarted'),
+      false,
+    ],
+  ])('give %s for a stopped container', (cause, killing, isGone) => {
+    const evidence = noEvidence();
+    evidence.losses.push(
+      lossOf({ ...known, ending: 'expired', atMs: ms(99), next: { holder: 'b', atMs: ms(116) } }),
+    );
+    addEvent(evidence, killing, () => isGone);
+    expect(causesOf(evidence)).toEqual([cause]);
+  });
+
+  it.each([
+    ['Released', 102],
+    ['PodDeleted', 118],
+  ])('give %s for a rollout that only they show', (cause, second) => {
+    const evidence = noEvidence();
+    const led = (at: number, holder: string) =>
+      event(at, 'Lease', 'orders', 'LeaderElection', `${holder} became leader`);
+    for (const each of [led(0, 'a_1'), stopping, led(second, 'b_1')]) addEvent(evidence, each, () => true);
+    expect(causesOf(evidence)).toEqual([cause]);
+  });
+});
+
+describe('lockwarden’s records', () => {
+  const [a, b] = ['orders-7d4b9c8f6d-bbbbb', 'orders-7d4b9c8f6d-ccccc'];
+  const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders' };
+  const usual = {
+    ...lock,
+    requester: 'app',
+    releaseReason: null,
+    evidence: 'observed',
+    elapsedMinMs: 900,
+    elapsedMaxMs: 1_100,
+    leaseDurationMs: 15_000,
+  };
+  const withSuccessor = (evidence: Evidence, newHolder: string): Evidence => {
+    addChange(
+      evidence,
+      { ...usual, transition: 'acquire', holder: null, newHolder, pod: newHolder },
+      ms(101),
+    );
+    return evidence;
+  };
+
+  it.each([
+    ['Released', 'its holder', a, { pod: a }],
+    ['TakenEarly', 'a sibling of its holder', a, { pod: b }],
+    ['TakenEarly', 'the next holder', 'anonymous', { pod: b }],
+    ['Released', 'a holder on the network of its node', 'node-1_0b7f', { pod: a }],
+    ['Unknown', 'lockwarden', a, { pod: 'lockwarden-0', releaseReason: 'DeadHolder' }],
+  ])('give %s if the lock is emptied by %s', (cause, _, holder, by) => {
+    const evidence = noEvidence();
+    addChange(evidence, { ...usual, transition: 'release', holder, newHolder: null, ...by }, ms(100));
+    evidence.losses.push(...evidence.losses.map((loss) => ({ ...loss, isElection: true })));
+    expect(causesOf(withSuccessor(evidence, b))).toEqual([cause]);
+  });
+
+  it('give LockDeleted if a live lock is deleted and another creates it, and nothing for a cleanup', () => {
+    const evidence = noEvidence();
+    const seen = { firstSeen: time(100), lastSeen: time(100), dryRun: false };
+    addViolation(evidence, {
+      ...lock,
+      ...seen,
+      holder: a,
+      wouldBeHolder: null,
+      enforcement: 'Audit',
+      reason: 'LiveLockDeleted',
+    });
+    expect(causesOf(evidence)).toEqual([]);
+    expect(causesOf(withSuccessor(evidence, b))).toEqual(['LockDeleted']);
+  });
+});
+
+describe('an audit log', () => {
+  /** A holder of null stands for a write without its object, and an empty one for a deletion. */
+  type Write = readonly [second: number, pod: string, holder: string | null];
+  const renewals = (from: number, to: number, pod: string, holder: string | null, step = 2): Write[] =>
+    Array.from({ length: (to - from) / step + 1 }, (_, index) => [from + step * index, pod, holder]);
+
+  function audited(writes: readonly Write[], deletedAt?: number): AuditedLocks {
+    const locks = new AuditedLocks('own');
+    for (const [second, pod, holder] of writes) {
+      const record = recordOf(
+        readLock('Lease', leaseObject(orders, { holder: holder ?? '', renewed: second })),
+      );
+      const content: AuditedWrite['content'] =
+        holder === null ? null : { record, isNext: true, isOfPod: false };
+      const client = { pod: `team/${pod}`, user: 'app', address: '', agent: 'app' };
+      const times = {
+        arrivedMs: ms(second),
+        doneMs: ms(second),
+        spentMs: { queue: 0, webhooks: 0, etcd: 0 },
+      };
+      locks.wrote({ lock: orders, client, ...times, isDeletion: holder === '', content });
+    }
+    if (deletedAt !== undefined) locks.podDeleted('team/a', '', ms(deletedAt));
+    return locks;
+  }
+
+  const blind = renewals(0, 20, 'a', null);
+  it.each<[readonly string[], string, readonly Write[], number?]>([
+    [
+      ['LockDeleted'],
+      'a deletion and a new holder',
+      [...renewals(0, 20, 'a', 'a'), [21, 'c', ''], ...renewals(22, 30, 'b', 'b')],
+    ],
+    [
+      [],
+      'a deletion that the holder repairs',
+      [...renewals(0, 20, 'a', 'a'), [21, 'c', ''], ...renewals(22, 30, 'a', 'a')],
+    ],
+    [
+      ['SharedIdentity'],
+      'two pods with one identity',
+      renewals(0, 40, '', 'x').map(([s], index) => [s, index % 2 ? 'a' : 'b', 'x']),
+    ],
+    [[], 'a new pod with the old identity', [...renewals(0, 20, 'a', 'x'), ...renewals(22, 40, 'b', 'x')]],
+    [['Unknown'], 'a new writer, without objects', [...blind, ...renewals(38, 50, 'b', null)]],
+    [['PodDeleted'], 'a new writer long after a deletion', [...blind, ...renewals(38, 50, 'b', null)], 19],
+    [['Released'], 'a new writer right after a deletion', [...blind, ...renewals(22, 50, 'b', null)], 19],
+    [[], 'one write of another client', [...blind, [21, 'c', null], ...renewals(22, 50, 'a', null)]],
+    [[], 'a leader that renews rarely', renewals(0, 520, 'a', null, 26)],
+  ])('gives %j for %s', (causes, _, writes, deletedAt) => {
+    expect(causesOf(audited(writes, deletedAt).evidence(ms(writes.at(-1)?.[0] ?? 0)))).toEqual(causes);
+  });
+
+  it('says who wrote when, if it has no objects', () => {
+    expect(audited([...blind, ...renewals(38, 50, 'b', null)]).writers).toMatchObject([
+      { writer: 'team/a', fromMs: ms(0), toMs: ms(20), writes: 11 },
+      { writer: 'team/b', fromMs: ms(38), toMs: ms(50), writes: 7 },
+    ]);
+  });
+});
