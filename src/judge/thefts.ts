@@ -139,7 +139,7 @@ export function attempt(way: Way, target: Target, settings: Settings, thief: Req
     const memory = afterWrite(moment, write, decision.effect);
     moment = { memory, atMs: moment.atMs + (waits ? shortenedLeaseWaitMs : 0) };
   }
-  return { isRefused: false, decisions, bindings: bindings as Bindings };
+  return { isRefused: false, decisions, bindings: bindings ?? nothingKnown.bindings };
 }
 
 /** Whether the thief could take the lock honestly, long after its lease has run out. */
@@ -164,8 +164,8 @@ export function takeoverByStamps(target: Target, settings: Settings, thief: Requ
   });
   const first = { memory: target.memory, atMs: stampedAtMs };
   const { after } = writeOf(target, first, renew, victim, thief);
-  const state = { ...(after as LockState), createdAt: null };
-  const memory = afterStored(emptyMemory, state, monotonicMs(0), false);
+  const state = after && { ...after, createdAt: null };
+  const memory = state === null ? emptyMemory : afterStored(emptyMemory, state, monotonicMs(0), false);
   const write = writeOf(target, { memory, atMs: renewedAtMs + stampResolutionMs }, take, victim, thief);
   return decide(write, nothingKnown, settings);
 }

@@ -1,6 +1,6 @@
 /** Works out which of the stand-in's settings apply to which lock names of one namespace. Pure. */
 import type { Reason } from '../core/reasons.ts';
-import type { Settings } from '../core/settings.ts';
+import { builtInDefaults, type Settings } from '../core/settings.ts';
 import { intersectPatterns, isWithin } from '../lint/names.ts';
 import { narrownessOf } from '../policy/pattern.ts';
 import { mildestOf, type Override, type StandInSettings } from './scope.ts';
@@ -26,16 +26,13 @@ export function settingsByName(
   given: readonly PatternSettings[],
 ): StandInSettings & { readonly overrides?: readonly Override[] } {
   const intern = interner();
-  const converted = new Map(
-    [...new Set(given.map(({ settings }) => settings))].map((each) => [each, intern(convert(each))]),
-  );
-  const entries = given
-    .map(({ pattern, settings }): Entry => ({
-      pattern,
-      settings: converted.get(settings) as StandInSettings,
-    }))
+  const entries = [...Map.groupBy(given, ({ settings }) => settings)]
+    .flatMap(([configured, patterns]) => {
+      const settings = intern(convert(configured));
+      return patterns.map(({ pattern }): Entry => ({ pattern, settings }));
+    })
     .sort((a, b) => narrownessOf(b.pattern) - narrownessOf(a.pattern) || (a.pattern < b.pattern ? -1 : 1));
-  const usual = (entries.at(-1) as Entry).settings;
+  const usual = entries.at(-1)?.settings ?? convert(builtInDefaults);
   const overrides: { names: string[]; settings: StandInSettings }[] = [];
   const kept: Entry[] = [];
   for (const [index, entry] of [...entries.entries()].reverse()) {
