@@ -18,7 +18,8 @@ export async function* jsonLines(
   for await (const chunk of chunks) {
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {
-      const line = Buffer.concat([...pending, chunk.subarray(start, end)]);
+      const part = chunk.subarray(start, end);
+      const line = pendingBytes === 0 ? part : Buffer.concat([...pending, part]);
       pending = [];
       pendingBytes = 0;
       start = end + 1;

@@ -43,7 +43,7 @@ export async function listPages(
   signal: AbortSignal,
 ): Promise<void> {
   let next = '';
-  let limit = pageObjects;
+  let limit = resource.pageObjects ?? pageObjects;
   for (let pages = 0; pages < pagesMax; pages += 1) {
     const request = getPage(client, resource, { limit, next }, signal);
     const page = await (limit > 1 ? request.catch(nullIf('too-large')) : request);

@@ -15,6 +15,8 @@ export interface WatchedResource {
   readonly fieldSelector?: string;
   /** `key=value`; an object that loses its label is reported as deleted. */
   readonly labelSelector?: string;
+  /** The objects in one page of a list, if they are large. Nothing else runs while a page is taken in. */
+  readonly pageObjects?: number;
   /** A client-side filter, applied right after parsing. Default: all objects pass. */
   readonly passes?: (object: JsonObject) => boolean;
 }

@@ -107,6 +107,8 @@ const quietShare = 0.8;
 const stableMs = 10_000;
 /** LIMIT: the API server starts a watch's timeout shortly before its response arrives here. */
 const timeoutSlackMs = 1_000;
+/** LIMIT: a pause takes up to a millisecond, so shorter slices would cost much of the highest rate. */
+const sliceMs = 10;
 
 export class Watch {
   readonly #client: KubeClient;
@@ -283,12 +285,25 @@ export class Watch {
     return livedMs() >= timeoutSeconds * 1000 - timeoutSlackMs;
   }
 
+  /** A socket delivers thousands of events at once to a process that is behind. The pauses let it answer reviews meanwhile. */
+  async #takeAll({ chunks }: KubeStream, over: AbortSignal): Promise<void> {
+    let busyMs = 0;
+    for await (const value of jsonLines(chunks, answerBytesMax)) {
+      const startedAt = this.#clock.monotonicMs();
+      this.#take(value);
+      busyMs += this.#clock.monotonicMs() - startedAt;
+      if (busyMs < sliceMs) continue;
+      busyMs = 0;
+      await this.#sleep(0, over);
+    }
+  }
+
   async #readEvents(stream: KubeStream): Promise<void> {
     const over = new AbortController();
     const silent = this.#closeWhenSilent(stream, over.signal);
     const quiet = this.#closeWhenQuiet(stream, over.signal);
     try {
-      for await (const value of jsonLines(stream.chunks, answerBytesMax)) this.#take(value);
+      await this.#takeAll(stream, over.signal);
     } catch (error) {
       over.abort();
       if (await quiet) return;

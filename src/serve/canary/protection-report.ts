@@ -141,16 +141,17 @@ export class ProtectionReport implements LeaderTask {
     if (inputs !== null && inputs === this.#counted) return intervalMs;
     this.#counted = inputs;
     const counts = noLocks();
-    const locks = [...memories.locks()];
+    let seen = 0;
     let sliceEndsAt = clock.monotonicMs() + sliceMs;
-    for (const [index, lock] of locks.entries()) {
+    for (const lock of memories.locks()) {
+      seen += 1;
       counts[protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
-      if ((index + 1) % batchSize !== 0 && clock.monotonicMs() < sliceEndsAt) continue;
+      if (seen % batchSize !== 0 && clock.monotonicMs() < sliceEndsAt) continue;
       await sleep(0, signal);
       sliceEndsAt = clock.monotonicMs() + sliceMs;
     }
     this.#counts = counts;
-    const restMs = Math.min(restMsPerBatch * Math.floor(locks.length / batchSize), intervalMs);
+    const restMs = Math.min(restMsPerBatch * Math.floor(seen / batchSize), intervalMs);
     if (restMs > 0) await sleep(restMs, signal);
     return intervalMs - restMs;
   }

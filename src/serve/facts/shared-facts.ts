@@ -42,6 +42,8 @@ const unavailableRetryMs = 60_000;
 const flushMs = 1_500;
 /** LIMIT: some twenty times what a write takes. */
 const timeoutMs = 5_000;
+/** LIMIT: a full ConfigMap takes 30 ms to read. All 64 in one page would stop the replica for longer than a review may take. */
+const pageObjects = 4;
 
 const cannotWrite =
   'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
@@ -94,7 +96,7 @@ export class SharedFacts {
     this.#path = `/api/v1/namespaces/${config.namespace}/configmaps`;
     this.#watch = new Watch(
       client,
-      { path: this.#path, labelSelector: factsSelector },
+      { path: this.#path, labelSelector: factsSelector, pageObjects },
       this.#sink(),
       context,
     );

@@ -126,8 +126,7 @@ export class PolicyStatusWriter {
     const coverages = new Map<string, Coverage>();
     const { guard } = this.#sources.protection;
     const reelectionOf = this.#sources.checks?.beginPass() ?? ((): null => null);
-    // Iterates over a copy: a lock that is renewed between two slices moves to the end, and would be counted twice.
-    for (const lock of [...memories.locks()]) {
+    for (const lock of memories.locks()) {
       this.#countLock(lock, guard, coverages, reelectionOf);
       if (this.#isSliceOver) await this.#waitFor(sleep(0, this.#stopping.signal));
     }
