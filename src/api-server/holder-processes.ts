@@ -4,7 +4,13 @@
  * more than one write.
  */
 import type { ProcessQuestion } from '../core/facts.ts';
-import { isHolderPod, processState, type PodReport, type ProcessState } from '../core/process.ts';
+import {
+  hasLeftLockHeld,
+  isHolderPod,
+  processState,
+  type PodReport,
+  type ProcessState,
+} from '../core/process.ts';
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
 import { podReportOf, podReports } from './pod-reports.ts';
@@ -41,7 +47,7 @@ export class HolderProcesses {
   }
 
   lookUp(question: ProcessQuestion): ProcessAnswer {
-    const late = this.report(question).then((report) => processState(report, question.tenancy));
+    const late = this.report(question).then((report) => answerTo(question, report));
     const answered = new AbortController();
     const overdue = this.#sleep(this.#deadlineMs, answered.signal).then(() =>
       this.#stateWhenOverdue(question),
@@ -96,4 +102,10 @@ export class HolderProcesses {
       if (report.isDeleted) return report;
     return null;
   }
+}
+
+function answerTo({ tenancy, asksForDeath }: ProcessQuestion, report: PodReport | null): ProcessState {
+  const isLeftHeld = asksForDeath === true && report !== null && hasLeftLockHeld(report, tenancy);
+  const state = processState(report, tenancy);
+  return isLeftHeld && state === 'ended' ? 'unknown' : state;
 }

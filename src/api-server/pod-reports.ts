@@ -77,6 +77,10 @@ export function podReportOf(body: unknown, isDeleted: boolean): PodReport | null
     reportedAt: reportedAt(metadata),
     isDeleted,
     isLast: isDeleted || isBeingDeleted || finalPhases.includes(textAt(status, 'phase')),
+    // A pod that would be restarted can only succeed when it is told to stop.
+    hasCompleted:
+      textAt(status, 'phase') === 'Succeeded' &&
+      (!(isDeleted || isBeingDeleted) || ['Never', 'OnFailure'].includes(textAt(spec, 'restartPolicy'))),
     isScheduled: textAt(spec, 'nodeName') !== '',
     containers: statusesOf(spec, status).map(containerReport),
     uuids: uuidsIn(JSON.stringify([metadata, spec])),

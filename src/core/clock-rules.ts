@@ -18,9 +18,11 @@ const skewWorthAWarningMs = 60_000;
 
 /** S1 and S2: the new lease has already expired, or its renew time is replayed. */
 export const staleRenewTime: Rule = (context) => {
-  const { after, now, facts, settings } = context;
+  const { before, after, now, facts, settings } = context;
   const renewedAt = after?.renewTime?.at ?? null;
   if (after?.renewTime == null || renewedAt === null || now === null) return null;
+  // A time that the write leaves as it was says nothing about the writer's clock.
+  if (after.renewTime.raw === before?.renewTime?.raw) return null;
   const behindMs = now.min - settings.toleranceMs - renewedAt;
   const behind = `the new renew time is ${offBy(now.min - renewedAt)} behind the API server's clock`;
   const stale = { reason: 'StaleRenewTime', ...atMostOf(context) } as const;

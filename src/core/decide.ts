@@ -27,8 +27,8 @@ import { tenancyOf } from './process.ts';
 import { milder, severity } from './reasons.ts';
 import { findings } from './rules.ts';
 import type { Settings } from './settings.ts';
-import { endsWithRenewal } from './stamps.ts';
-import { passesOnceEnded } from './succession.ts';
+import { endsWithRenewal, isSetBack } from './stamps.ts';
+import { mayHaveSucceededKeeper, passesOnceEnded } from './succession.ts';
 
 /** Judges a write to a lock. */
 export function decide(write: LockWrite, facts: Facts, settings: Settings): Decision {
@@ -75,7 +75,7 @@ function effectOf(context: Context): Effect | null {
     return { kind: 'ended', state: write.before, attribution: attributionOf(context) };
   }
   if (isSuspected(context) && write.before !== null)
-    return { kind: 'ended', state: write.before, attribution: 'suspected' };
+    return { kind: 'ended', state: write.before, attribution: 'suspected', isEmptying: true };
   if (after?.holder == null || !asserts(context)) return null;
   const renewTime = after.renewTime?.raw ?? null;
   const pod = podOf(write.requester);
@@ -103,8 +103,9 @@ function namesAnotherReplica(holder: string, pod: PodRef): boolean {
 }
 
 /** A write asserts its holder if it takes or renews the lock. Shortening does not count: some clients release the lock that way. */
-function asserts({ transition, before, after }: Context): boolean {
+function asserts({ transition, write, before, after }: Context): boolean {
   if (transition === 'create-held' || transition === 'acquire' || transition === 'takeover') return true;
+  if (write.before !== null && write.after !== null && isSetBack(write.before, write.after)) return false;
   return transition === 'renew' && before?.renewTime?.raw !== after?.renewTime?.raw;
 }
 
@@ -167,7 +168,7 @@ function questionOf(context: Context): ProcessQuestion | null {
 }
 
 /**
- * The lookup that could turn an early takeover (U15) into the takeover of a dead holder (U21). Unlike `Decision.question` it is optional:
+ * The lookup that could turn an early takeover (U15) into a handing on (U20) or the takeover of a dead holder (U21). Unlike `Decision.question` it is optional:
  * the decision stands without it.
  */
 export function questionAfterTakeover(
@@ -175,9 +176,12 @@ export function questionAfterTakeover(
   facts: Facts,
   settings: Settings,
 ): ProcessQuestion | null {
-  const isOpen =
-    facts.bindings.holderProcess === 'unasked' && passesOnceEnded(contextOf(write, facts, settings));
-  return isOpen ? questionAbout(facts.bindings.holderPod, write.before) : null;
+  const { holderProcess, holderPod, takenBy } = facts.bindings;
+  if (holderProcess !== 'unasked') return null;
+  const context = contextOf(write, facts, settings);
+  if (mayHaveSucceededKeeper(context)) return questionAbout(takenBy, write.before);
+  const question = passesOnceEnded(context) ? questionAbout(holderPod, write.before) : null;
+  return question && { ...question, asksForDeath: true };
 }
 
 /** Builds the lookup for the holder's process in `pod`. Null if the lock is free or the pod is unknown. */

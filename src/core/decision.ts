@@ -43,7 +43,12 @@ export type Effect =
       readonly renews?: true;
     }
   /** The holder's term ends: the lock is deleted, or a `suspected` requester releases it or shortens its lease. */
-  | { readonly kind: 'ended'; readonly state: LockState; readonly attribution: Suspicion };
+  | {
+      readonly kind: 'ended';
+      readonly state: LockState;
+      readonly attribution: Suspicion;
+      readonly isEmptying?: true;
+    };
 
 export interface Decision {
   readonly outcome: 'Allow' | 'Deny';

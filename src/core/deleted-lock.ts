@@ -6,7 +6,8 @@ import type { Suspicion } from './decision.ts';
 import type { PodRef, Tombstone } from './facts.ts';
 import type { LockRecord } from './lock.ts';
 import { deletedState, leastSuspicious, type Assertion, type Deletion } from './shared-facts.ts';
-import { authorsOf, lastPod, observationOf, samePair, type Stored } from './stored.ts';
+import { startOfLease } from './stamps.ts';
+import { authorsOf, lastPod, observationOf, type Stored } from './stored.ts';
 import type { Interval, MonotonicMs, ServerMs } from './time.ts';
 
 export interface DeletedLock {
@@ -19,6 +20,8 @@ export interface DeletedLock {
   readonly spentBy: ServerMs | null;
   /** This replica saw the lock disappear, or judged its deletion. */
   readonly seen: boolean;
+  /** The object stays: the write that was allowed releases it or shortens its lease. */
+  readonly isEmptying?: true;
 }
 
 /** The facts that may end the protection of a deleted lock. */
@@ -33,8 +36,8 @@ interface TombstoneContext {
 export function attributed(deletedLock: DeletedLock, fact: Deletion | null): DeletedLock {
   if (fact?.uid !== deletedLock.stored.state.uid) return deletedLock;
   // A delete request explains the disappearance only if the lock was not renewed in between.
-  if (!samePair(deletedLock.stored, { holder: fact.holder, renewTime: fact.renewTime.raw }))
-    return deletedLock;
+  const { holder, state } = deletedLock.stored;
+  if (holder !== fact.holder || startOfLease(state).time?.raw !== fact.renewTime.raw) return deletedLock;
   return {
     ...deletedLock,
     attribution: deletedLock.judged

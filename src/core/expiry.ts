@@ -18,19 +18,19 @@
  */
 import type { Observation } from './facts.ts';
 import { guardedMsMax, type LockState } from './lock.ts';
-import { promisedAt, recordOf } from './stamps.ts';
+import { recordOf, startOfLease } from './stamps.ts';
 import { hull, intersect, secondOf, stampResolutionMs, type Interval, type ServerMs } from './time.ts';
 
 /** The kind of evidence for the age of a promise. */
 export type EvidenceSource = 'observed' | 'stamped' | 'recorded';
 
 /**
- * The state of a lock's lease. `untimed`: held, but without duration or renew time, so there is no promise.
+ * The state of a lock's lease. `untimed`: held, but without a duration or a time to count it from, so there is no promise.
  * `free`: nobody holds it. Ages and durations in milliseconds.
  */
 export type Expiry = { readonly verdict: 'free' | 'untimed' } | PromiseExpiry;
 
-/** The verdict on a held lock that has a duration and a renew time. */
+/** The verdict on a held lock that has a duration, and a renew time or a stamped acquire time. */
 export interface PromiseExpiry {
   readonly verdict: 'live' | 'expired' | 'doubt';
   readonly holder: string;
@@ -69,19 +69,21 @@ export function expiryOf(
   const record = recordOf(state);
   if (state === null || record?.holder == null) return { verdict: 'free' };
   const { holder, renewTime } = record;
-  if (record.leaseDurationMs === null || renewTime === null) return { verdict: 'untimed' };
+  const { time, stamp } = startOfLease(state);
+  if (record.leaseDurationMs === null || time === null) return { verdict: 'untimed' };
   const leaseDurationMs = Math.min(record.leaseDurationMs, guardedMsMax);
 
-  const stamp = promisedAt(state);
   const bounds: Interval[] = [];
-  if (observation !== null) bounds.push(...observedBounds(observation, now));
+  // An observation cannot tell a new holder without a renew time from an old one whose renew time was removed.
+  if (observation !== null && renewTime !== null) bounds.push(...observedBounds(observation, now));
   const source: EvidenceSource =
     bounds.length > 0 ? 'observed' : stamp !== null && now !== null ? 'stamped' : 'recorded';
-  if (stamp !== null && now !== null) bounds.push(stampedBounds(stamp, renewTime.at, now, toleranceMs));
+  if (stamp !== null && now !== null) bounds.push(stampedBounds(stamp, time.at, now, toleranceMs));
 
   const ageMs = narrow(bounds, toleranceMs);
   const dueMs = leaseDurationMs - toleranceMs;
   const verdict = ageMs.max <= dueMs ? 'live' : ageMs.min >= dueMs ? 'expired' : 'doubt';
+  if (verdict === 'doubt' && renewTime === null) return { verdict: 'untimed' };
   return { verdict, holder, leaseDurationMs, ageMs, source };
 }
 

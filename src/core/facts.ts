@@ -45,6 +45,8 @@ export interface ProcessQuestion {
   readonly version: ResourceVersion | null;
   /** The identity may be the UID of a resource, and `version` is that of a renewal. If the pod was gone by then, another pod has renewed. */
   readonly mayBeCarriedOn?: true;
+  /** Only a death counts as an end, not the completion of a pod that has left the lock held on purpose. */
+  readonly asksForDeath?: true;
 }
 
 /** Which pods have asserted which identities on this lock. */

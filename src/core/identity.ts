@@ -6,6 +6,7 @@
  * usually do not reach lockwarden.
  */
 import type { Bindings, PodRef } from './facts.ts';
+import { podNamesIn } from './holder-pod.ts';
 import type { Requester } from './lock.ts';
 import { hasPodName, hostNameOf, hostOf, uuidsIn } from './pod-names.ts';
 
@@ -19,8 +20,9 @@ export type HolderRelation = 'own' | 'foreign' | 'ask' | 'unknown';
 /** How `requester` relates to the identity `holder` (null: nobody), from what its pod and the holder's have asserted before. */
 export function relationTo(holder: string | null, requester: Requester, bindings: Bindings): HolderRelation {
   const { holderPod, holderProcess, requesterSuperseded } = bindings;
-  if (holder === null || holderPod === null) return 'unknown';
+  if (holder === null) return 'unknown';
   const pod = podOf(requester);
+  if (holderPod === null) return pod !== null && podNamesIn(holder)[0] === pod.name ? 'own' : 'unknown';
   if (pod !== null && (pod.uid === holderPod.uid || hasAppointed(holder, pod, bindings))) return 'own';
   // If two pods had the same name, the superseded one is the older.
   if (pod !== null && isNamedBy(holder, pod, holderPod) && !requesterSuperseded) return 'own';

@@ -14,10 +14,10 @@ import type { Bindings, Facts, Observation, PodRef } from './facts.ts';
 import { attributed, neverHeld, restored, tombstoneOf, type DeletedLock } from './deleted-lock.ts';
 import { podOf } from './identity.ts';
 import { keepsAcquireTime, type LockState, type LockWrite } from './lock.ts';
+import { isCutShort, predecessorOf } from './predecessor.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
 import {
   assertionsMax,
-  deletedState,
   deletionOf,
   asHarmless,
   mergeFacts,
@@ -32,7 +32,7 @@ import {
   type LockFacts,
   type TenureMarks,
 } from './shared-facts.ts';
-import { recordOf, writtenEntry } from './stamps.ts';
+import { isSetBack, promisedAt, recordOf, writtenEntry } from './stamps.ts';
 import {
   authorsOf,
   isMeasurable,
@@ -60,6 +60,8 @@ interface Pending extends Pair {
   readonly at: MonotonicMs;
 }
 
+type Ending = Extract<Effect, { kind: 'ended' }>;
+
 interface Promised {
   readonly holder: string;
   readonly renewTime: string;
@@ -71,6 +73,8 @@ export interface LockMemory {
   readonly promised: readonly Promised[];
   /** A deletion that was allowed. The watch, or a free name, shows whether it took place. */
   readonly allowedDeletion: DeletedLock | null;
+  /** Allowed deletions of objects that the watch has yet to show. Anyone who can reach the port can fake them, so they count only then. */
+  readonly earlyDeletions: readonly Ending[];
   /** A deletion that took place. */
   readonly deletedLock: DeletedLock | null;
   /** The latest version at which somebody was seen to hold the lock; 0: never. */
@@ -89,6 +93,7 @@ export const emptyMemory: LockMemory = {
   pending: [],
   promised: [],
   allowedDeletion: null,
+  earlyDeletions: [],
   deletedLock: null,
   heldAt: 0,
   own: noFacts,
@@ -99,8 +104,8 @@ export const emptyMemory: LockMemory = {
 /** Records the effect of an allowed write. It is pending until the write is seen stored. */
 export function afterAdmission(memory: LockMemory, effect: Effect, at: MonotonicMs): LockMemory {
   if (effect.kind === 'ended') {
-    // Anyone who can reach the port can fake a deletion review, so accept it only for an object that the watch has shown.
-    if (memory.stored?.state.uid !== effect.state.uid) return memory;
+    if (memory.stored?.state.uid !== effect.state.uid)
+      return { ...memory, earlyDeletions: [...memory.earlyDeletions, effect].slice(-pendingMax) };
     return { ...memory, allowedDeletion: attempted(memory, effect, at) };
   }
   const { holder, renewTime, pod } = effect;
@@ -123,8 +128,21 @@ export function afterStored(
     !live && hasGoneBack(state, before.stored?.state) ? afterRestore(before, state.version) : before;
   const stored = storedAs(memory, state, at, live);
   if (memory.stored !== null && samePair(memory.stored, stored)) return { ...memory, stored };
-  const stampedAt = live ? (writtenEntry(memory.stored?.state ?? null, state)?.at ?? null) : null;
-  return confirmed(memory, { ...stored, stampedAt }, live);
+  const stampedAt =
+    stored.stampedAt ?? (live ? (writtenEntry(memory.stored?.state ?? null, state)?.at ?? null) : null);
+  return withEarlyDeletions(confirmed(memory, { ...stored, stampedAt }, live), state.uid, at);
+}
+
+/** Admits the deletions that came before the watch showed the object `uid`. */
+function withEarlyDeletions(memory: LockMemory, uid: string, at: MonotonicMs): LockMemory {
+  const due = memory.earlyDeletions.filter(({ state }) => state.uid === uid);
+  if (due.length === 0) return memory;
+  let next: LockMemory = {
+    ...memory,
+    earlyDeletions: memory.earlyDeletions.filter((each) => !due.includes(each)),
+  };
+  for (const effect of due) next = afterAdmission(next, effect, at);
+  return next;
 }
 
 /**
@@ -174,8 +192,11 @@ export function afterAttribution(
     isOf(deletedLock) ? { ...deletedLock, attribution, judged: true } : deletedLock;
   const deletedLock = [memory.deletedLock, memory.allowedDeletion].find(isOf);
   const last = deletedLock?.stored.state ?? state;
+  // Another webhook may still refuse a deletion. It is shared once the watch shows it.
+  const isPending = deletedLock === memory.allowedDeletion && deletedLock.isEmptying !== true;
+  const fact = isPending ? null : deletionOf(last, attribution, deletedLock?.holderPod ?? null, serverNow);
   return settled({
-    ...withOwnDeletion(memory, deletionOf(last, attribution, deletedLock?.holderPod ?? null, serverNow)),
+    ...withOwnDeletion(memory, fact),
     allowedDeletion: settledFor(memory.allowedDeletion),
     deletedLock: settledFor(memory.deletedLock),
   });
@@ -233,7 +254,7 @@ export function factsFor(
 ): Facts {
   const holder = recordOf(write.after)?.holder ?? null;
   const pair = pairOf(write.before);
-  const deletedLock = deletedLockFor(memory, write, at);
+  const deletedLock = predecessorOf(memory, write, at);
   const { asserted } = memory.known;
   const tombstone =
     deletedLock === null ? null : tombstoneOf(deletedLock, { asserted, at, serverNow, voidBefore });
@@ -320,11 +341,7 @@ function promisedWith(promised: readonly Promised[], { holder, renewTime }: Stor
 }
 
 /** Records a deletion that was just allowed, merged with any earlier attempt on the same object. */
-function attempted(
-  memory: LockMemory,
-  effect: Extract<Effect, { kind: 'ended' }>,
-  at: MonotonicMs,
-): DeletedLock {
+function attempted(memory: LockMemory, effect: Ending, at: MonotonicMs): DeletedLock {
   const { allowedDeletion } = memory;
   const stored = storedAs(memory, effect.state, at, false);
   const isSame =
@@ -337,6 +354,7 @@ function attempted(
     holderPod: lastPod(authorsFor(memory, effect.state, stored)),
     spentBy: null,
     seen: true,
+    ...(effect.isEmptying === true && { isEmptying: true }),
   };
 }
 
@@ -350,41 +368,6 @@ function deletedLockOf(memory: LockMemory, stored: Stored): DeletedLock {
   if (explained) return allowedDeletion;
   const holderPod = lastPod(authorsFor(memory, stored.state, stored));
   return { stored, attribution: 'unknown', judged: false, holderPod, spentBy: null, seen: true };
-}
-
-/** The deleted lock that a write would replace. */
-function deletedLockFor(memory: LockMemory, write: LockWrite, at: MonotonicMs): DeletedLock | null {
-  const { allowedDeletion, deletedLock, stored, known } = memory;
-  // The name is free, or belongs to another object: the deletion took place, though the watch has not shown it yet. A request
-  // to create the name proves nothing: it arrives here before the API server reports that the object exists.
-  const isReplaced = (uid: string): boolean => write.operation === 'CREATE' || write.before?.uid !== uid;
-  if (allowedDeletion !== null && isReplaced(allowedDeletion.stored.state.uid))
-    return attributed(allowedDeletion, known.deleted);
-  if (
-    allowedDeletion !== null &&
-    memory.heldAt <= allowedDeletion.stored.version &&
-    isEmptied(write.before, allowedDeletion.stored.state)
-  )
-    return attributed(allowedDeletion, known.deleted);
-  const fact = known.deleted;
-  if (fact !== null && isEmptied(write.before, deletedState(fact)))
-    return { ...restored(fact, at), seen: true };
-  if (fact === null || stored?.state.uid !== fact.uid || !isReplaced(fact.uid)) return deletedLock;
-  const replaced = { ...restored(fact, at), seen: true };
-  return samePair(stored, replaced.stored) ? { ...replaced, stored } : replaced;
-}
-
-/** Whether `now` is a later version of the same object, in which the lock is released or its lease is shortened. */
-function isEmptied(now: LockState | null, then: LockState): boolean {
-  if (now?.uid !== then.uid || (now.version ?? 0) <= (then.version ?? 0)) return false;
-  return recordOf(now)?.holder == null || isCutShort(then, now);
-}
-
-/** Whether `after` shortens the lease of the same holder. That does not count as a renewal. */
-function isCutShort(before: LockState | undefined, after: LockState): boolean {
-  const [then, now] = [recordOf(before ?? null), recordOf(after)];
-  if (then === null || now === null || before?.uid !== after.uid || then.holder !== now.holder) return false;
-  return (now.leaseDurationMs ?? Infinity) < (then.leaseDurationMs ?? 0);
 }
 
 function bindingsFor(
@@ -472,6 +455,10 @@ function storedAs(memory: LockMemory, state: LockState, at: MonotonicMs, live: b
   const known = before?.version ?? 0;
   const version = laterVersion(known, state.version ?? versionPlus(known, same ? 0 : 1));
   if (same) return { ...before, state, version };
+  if (before !== null && isSetBack(before.state, state)) {
+    const since = { min: -Infinity, max: before.since.max };
+    return { ...before, ...pair, state, version, since, stampedAt: promisedAt(before.state) };
+  }
   return {
     state,
     ...pair,

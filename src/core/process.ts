@@ -32,6 +32,8 @@ export interface PodReport {
   /** No container will be restarted: the pod is being deleted, or is in a final phase. */
   readonly isLast: boolean;
   readonly isScheduled: boolean;
+  /** The pod has succeeded by itself, and not because it was told to stop. */
+  readonly hasCompleted?: boolean;
   /** The containers that may run an elector. Excludes those that end by design, such as finished init and debug containers. */
   readonly containers: readonly ContainerReport[];
   /** UUIDs in the pod's metadata and spec. An identity built from them stays the same after a container restart. */
@@ -119,6 +121,19 @@ export function outlastsPod(holder: string, podName: string): boolean {
 /** Whether the process of `pod` that holds the lock is proven to have ended. */
 export function processEnd(pod: PodReport, tenancy: Tenancy): ProcessEnd {
   return mayBeShared(pod, tenancy) ? unproven(sharedName) : endInPod(pod, tenancy);
+}
+
+/**
+ * Whether the pod took the lock, never renewed it, and completed as planned. It may be the step of a pipeline that locks for the later steps.
+ * They may release the lock, but its holder has not died.
+ */
+export function hasLeftLockHeld(
+  { hasCompleted = false }: PodReport,
+  { acquiredAt, renewedAt }: Tenancy,
+): boolean {
+  return (
+    hasCompleted && (acquiredAt === null || renewedAt === null || renewedAt <= acquiredAt + resolutionMs)
+  );
 }
 
 /** Whether the holder has ended, given that it ran in this pod. */

@@ -7,13 +7,13 @@ import { awaitsProcess, isPermitted, lengthens, reusesDeletedHolder, type Contex
 import type { Clause } from './decision.ts';
 import { expiryOf, mayBeLive } from './expiry.ts';
 import type { Finding, Rule } from './finding.ts';
-import { isSystemDeleter, hasAnotherIdentity, isShared } from './identity.ts';
+import { isSystemDeleter, hasAnotherIdentity, isOfOnePod, isShared } from './identity.ts';
 import { describeLock, keepsAcquireTime } from './lock.ts';
 import { quote, seconds } from './message.ts';
 import { hasPodName } from './pod-names.ts';
 import { conditionsNotMet, forbiddenCandidate, holderMismatch, outOfBounds } from './policy-rules.ts';
 import { reasons } from './reasons.ts';
-import { handsOn, isLonghornShare, passesOnceEnded } from './succession.ts';
+import { handsOn, isKeptForNode, passesOnceEnded } from './succession.ts';
 import { findFalsifiedStamps, findPlantedEntries, restoresEntries } from './tampering.ts';
 import type { Transition } from './transition.ts';
 
@@ -100,7 +100,7 @@ const strippedTiming: Rule = (context) => {
       clause: 'U7',
       reason: 'StrippedTiming',
       detail: '',
-      atMost: isLonghornShare(context) ? 'Warn' : 'Deny',
+      atMost: isKeptForNode(context) ? 'Warn' : 'Deny',
     };
   if (verdict === 'doubt')
     return { clause: 'U7', reason: 'UncertainExpiry', detail: 'its timing is removed' };
@@ -138,6 +138,12 @@ const foreignRelease: Rule = (context) => {
   const isPerson = pod === null && (holderPod !== null || !username.startsWith('system:'));
   if (isPermitted(context) && isPerson && holderProcess !== 'ended')
     return { clause, reason: 'ForeignRelease', detail: '' };
+  if (isLateRelease(context))
+    return {
+      clause,
+      reason: 'ForeignRelease',
+      detail: 'the requester held this lock before, and has lost it',
+    };
   if (wentByItsNode(context)) {
     const detail = 'the requester held this lock before, under the name of its own node';
     return { clause, reason: 'ForeignRelease', detail, atMost: 'Warn' };
@@ -150,6 +156,20 @@ const foreignRelease: Rule = (context) => {
     atMost: 'Warn',
   };
 };
+
+/**
+ * Whether a former holder frees the lock of its successor as client-go does, which sets the duration to one second. That needs no pod
+ * behind the successor's identity. Operators that free a lock which another replica took for some resource leave the duration alone.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release)
+ */
+function isLateRelease({ transition, write, before, after, facts: { bindings } }: Context): boolean {
+  const holder = before?.holder ?? '';
+  if (transition !== 'release' || after?.leaseDurationMs !== 1_000) return false;
+  if (bindings.holderPod !== null && isOfOnePod(holder, bindings.holderPod)) return false;
+  // Somebody has appointed the requester since.
+  if (hasPodName(holder, write.requester.pod?.name ?? '')) return false;
+  return hasAnotherIdentity(holder, write.requester, bindings);
+}
 
 /** Whether a former holder that went by its node's name meets another holder. Pods of one node share that name, so this proves nothing. */
 function wentByItsNode({ write, before, facts: { bindings } }: Context): boolean {

@@ -17,7 +17,7 @@ import {
   type RecordedTime,
 } from './lock.ts';
 import { compareVersions, type ResourceVersion } from './resource-version.ts';
-import { promisedAt, recordOf } from './stamps.ts';
+import { recordOf, startOfLease } from './stamps.ts';
 import { serverMs, type Interval, type ServerMs } from './time.ts';
 
 /** LIMIT: the pods of one election (rarely over five) and their recent predecessors. */
@@ -143,7 +143,8 @@ export function deletionOf(
 ): Deletion | null {
   const record = recordOf(state);
   if (record?.holder == null || state.version === null || serverNow === null) return null;
-  const { holder, renewTime } = record;
+  const { holder } = record;
+  const { time: renewTime, stamp: stampedAt } = startOfLease(state);
   if (record.leaseDurationMs === null || renewTime === null) return null;
   const leaseDurationMs = Math.min(record.leaseDurationMs, guardedMsMax);
   return {
@@ -154,7 +155,7 @@ export function deletionOf(
     holder,
     leaseDurationMs,
     renewTime,
-    stampedAt: promisedAt(state),
+    stampedAt,
     spentBy: serverMs(Math.ceil(serverNow.max + leaseDurationMs)),
   };
 }

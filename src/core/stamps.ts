@@ -6,7 +6,7 @@
  * every other manager. So the only owner of a changed field is the entry that the API server has just written.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/managedfieldsupdater.go
  */
-import type { LockRecord, LockState, StampEntry, Stamps } from './lock.ts';
+import type { LockRecord, LockState, RecordedTime, StampEntry, Stamps } from './lock.ts';
 import { stampResolutionMs, type ServerMs } from './time.ts';
 
 /**
@@ -15,9 +15,13 @@ import { stampResolutionMs, type ServerMs } from './time.ts';
  * apply of identical values leaves one.
  */
 export function renewStamp(stamps: Stamps): ServerMs | null {
+  return earliestStamp(stamps, 'ownsRenewTime');
+}
+
+function earliestStamp(stamps: Stamps, field: 'ownsRenewTime' | 'ownsHolder'): ServerMs | null {
   let earliest: ServerMs | null = null;
   for (const entry of stamps.entries) {
-    if (!entry.ownsRenewTime || entry.at === null) continue;
+    if (!entry[field] || entry.at === null) continue;
     if (earliest === null || entry.at < earliest) earliest = entry.at;
   }
   return earliest;
@@ -28,7 +32,33 @@ export function renewStamp(stamps: Stamps): ServerMs | null {
  * earlier than its creation.
  */
 export function promisedAt({ stamps, createdAt }: LockState): ServerMs | null {
-  const stamp = renewStamp(stamps);
+  return notBeforeCreation(renewStamp(stamps), createdAt);
+}
+
+/** The time that a lease counts from, and its stamp: the renew time, or the acquire time of a record that has none. */
+export function startOfLease(state: LockState): {
+  readonly time: RecordedTime | null;
+  readonly stamp: ServerMs | null;
+} {
+  const { renewTime = null, acquireTime = null } = recordOf(state) ?? {};
+  if (renewTime !== null) return { time: renewTime, stamp: promisedAt(state) };
+  const stamp = notBeforeCreation(earliestStamp(state.stamps, 'ownsHolder'), state.createdAt);
+  return { time: acquireTime, stamp };
+}
+
+/**
+ * Whether somebody else than the holder has set back the renew time of a lease that had run out, as people do after a wrong clock. That is
+ * no renewal.
+ */
+export function isSetBack(before: LockState, after: LockState): boolean {
+  const [then, now] = [recordOf(before), recordOf(after)];
+  if (then?.leaseDurationMs == null || then.holder !== now?.holder || before.uid !== after.uid) return false;
+  if ((now.renewTime?.at ?? Infinity) >= (then.renewTime?.at ?? -Infinity)) return false;
+  const silentMs = (promisedAt(after) ?? -Infinity) - (promisedAt(before) ?? Infinity);
+  return silentMs > then.leaseDurationMs && isByAnotherManager(before, after);
+}
+
+function notBeforeCreation(stamp: ServerMs | null, createdAt: ServerMs | null): ServerMs | null {
   // On a normal create, the stamp may be one second earlier than the creation timestamp.
   const isRestored = stamp !== null && createdAt !== null && stamp < createdAt - stampResolutionMs;
   return isRestored ? createdAt : stamp;

@@ -5,33 +5,53 @@
 import type { Context } from './context.ts';
 import type { PodRef } from './facts.ts';
 import { isOfOnePod, podOf } from './identity.ts';
-import { hasPodName, hostOf, uuidsIn } from './pod-names.ts';
+import { isAmong, knownPrograms, programsThat } from './known-programs.ts';
+import { areReplicas, hasNodeName, hasPodName, hostOf, uuidsIn, workloadOf } from './pod-names.ts';
 
-/**
- * Longhorn keeps a Lease for each shared volume, in the name of a node. Its servers overwrite the holder, and its managers remove the times.
- * SOURCE: https://github.com/longhorn/longhorn-share-manager/blob/master/pkg/server/share_manager.go (takeLease)
- * SOURCE: https://github.com/longhorn/longhorn-manager/blob/master/controller/share_manager_controller.go
- */
-export const longhornAccount = 'longhorn-service-account';
+export const longhornAccount = knownPrograms.Longhorn.account;
 
-/** Whether Longhorn writes such a Lease. Anybody can create its ServiceAccount elsewhere, so it counts only in the Lease's namespace. */
-export function isLonghornShare({ write, before, facts, settings }: Context): boolean {
+const keepersForNodes = programsThat('KeepsForNodes');
+
+/** Whether a known program writes a Lease that it keeps for a node. Anybody can create its ServiceAccount elsewhere, so it counts only in the Lease's namespace. */
+export function isKeptForNode({ write, before, facts, settings }: Context): boolean {
   const { lock, requester } = write;
   if (settings.enforcement.HandedOn === 'Deny' || lock.kind !== 'Lease') return false;
-  if (requester.username !== `system:serviceaccount:${lock.namespace}:${longhornAccount}`) return false;
-  const holder = before?.holder ?? '';
-  // Its own elections are guarded like any other.
-  return hostOf(holder) === null && !hasPodName(holder, facts.bindings.holderPod?.name ?? '');
+  const program = keepersForNodes.find(
+    ({ account }) => requester.username === `system:serviceaccount:${lock.namespace}:${account}`,
+  );
+  if (program === undefined || isAmong(program.elections, lock.name)) return false;
+  // An election that the table does not list shows in its holder, or in its candidates, which are replicas.
+  const [holder, pod, { holderPod }] = [before?.holder ?? '', podOf(requester), facts.bindings];
+  if (hostOf(holder) !== null || hasPodName(holder, holderPod?.name ?? '')) return false;
+  return pod === null || holderPod === null || pod.uid === holderPod.uid || !areReplicas(pod, holderPod);
 }
 
 /** Whether the requester's pod keeps the lock for others, and replaces the holder that it stored itself. */
 export function handsOn(context: Context): boolean {
   const { write, before, after, facts, settings } = context;
   if (settings.enforcement.HandedOn === 'Deny') return false;
-  if (isLonghornShare(context)) return true;
+  if (isKeptForNode(context)) return true;
+  if (facts.bindings.holderProcess === 'outlived' && mayHaveSucceededKeeper(context)) return true;
   const pod = podOf(write.requester);
   if (pod === null || pod.uid !== facts.bindings.takenBy?.uid) return false;
   return !mayBeItself(before?.holder ?? '', after?.holder ?? '', pod, write.requester.pod?.node ?? '');
+}
+
+/** Four numbers, as in an IP address or in a host name that is made of one. */
+const address = /\d[-.]\d{1,3}[-.]\d{1,3}[-.]\d|:[0-9a-f]{0,4}:/;
+
+/**
+ * Whether the requester keeps the lock for others, if the pod that stored the holder has ended and somebody has renewed since. The replicas of
+ * a Deployment all have one configuration. So as candidates, they could pass an identity on to their next pod only if it names a machine.
+ */
+export function mayHaveSucceededKeeper({ write, before, after, facts, settings }: Context): boolean {
+  const [pod, { takenBy, holderPod }] = [podOf(write.requester), facts.bindings];
+  if (settings.enforcement.HandedOn === 'Deny' || facts.tombstone !== null) return false;
+  if (pod === null || takenBy === null || pod.uid === takenBy.uid) return false;
+  if (workloadOf(pod.name)?.kind !== 'Deployment' || !areReplicas(pod, takenBy)) return false;
+  const [holder, next, node] = [before?.holder ?? '', after?.holder ?? '', write.requester.pod?.node ?? ''];
+  if (isOfOnePod(holder, takenBy) || isOfOnePod(holder, holderPod ?? takenBy)) return false;
+  return !hasNodeName(next, node) && !address.test(next) && !mayBeItself(holder, next, pod, node);
 }
 
 /** Whether a pod that replaces `holder` by `next` may be a candidate itself, which returns under a new identity. */

@@ -9,6 +9,7 @@ import type { Finding } from './finding.ts';
 import { stampEntriesMax, type LockState, type LockWrite, type StampEntry } from './lock.ts';
 import { recordOf, renewStamp, writtenEntry } from './stamps.ts';
 import { stampResolutionMs } from './time.ts';
+import { transitionOf } from './transition.ts';
 
 /**
  * Managers under which the API server itself adds entries: old updaters are merged into one, and the first
@@ -96,7 +97,7 @@ export function findFalsifiedStamps(write: LockWrite, toleranceMs: number): Find
   if (stampAfter < stampBefore - toleranceMs - stampResolutionMs) {
     return tampered('U18', 'the stamp of the renew time is moved back');
   }
-  if (!keepsAnOwner(before, after))
+  if (!keepsAnOwner(before, after) && !rewritesAnnotation(write))
     return tampered('U18', 'the stamp of the renew time is moved to another entry');
   return null;
 }
@@ -123,6 +124,11 @@ function surplusEntries(before: LockState | null, after: LockState): readonly St
 function entryOf(state: LockState | null, key: string): StampEntry | undefined {
   // If several entries have the same key, the API server keeps the last.
   return state?.stamps.entries.findLast((entry) => entry.key === key);
+}
+
+/** An annotation is one field. So whoever ends a holder's tenure there owns the renew time too, even if that stays within its second. */
+function rewritesAnnotation(write: LockWrite): boolean {
+  return write.lock.kind !== 'Lease' && ['release', 'shorten', 'takeover'].includes(transitionOf(write));
 }
 
 /** An unchanged value keeps its owner, unless the API server merges old entries. */

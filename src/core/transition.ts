@@ -46,8 +46,13 @@ function losesRecord(write: LockWrite): boolean {
 function stripsTiming(before: LockRecord, after: LockRecord): boolean {
   return (
     (before.renewTime !== null && after.renewTime === null) ||
-    (before.leaseDurationMs !== null && after.leaseDurationMs === null)
+    (before.leaseDurationMs !== null && after.leaseDurationMs === null) ||
+    (before.leaseDurationMs !== null && hasTime(before) && !hasTime(after))
   );
+}
+
+function hasTime({ renewTime, acquireTime }: LockRecord): boolean {
+  return renewTime !== null || acquireTime !== null;
 }
 
 function shortens(before: LockRecord, after: LockRecord): boolean {

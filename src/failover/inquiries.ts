@@ -10,7 +10,7 @@ import type { ResourceVersion } from '../core/resource-version.ts';
 import { pairOf, samePair } from '../core/stored.ts';
 import { readLock } from '../locks/registry.ts';
 import type { Fences } from './fences.ts';
-import { afterRead, readEveryMs } from './hearing.ts';
+import { afterRead, readEveryMs } from './read-chain.ts';
 import type { Holding } from './holding.ts';
 import type { Evidence, Inquiry } from './plan.ts';
 import { leasePath } from './release.ts';
@@ -50,7 +50,7 @@ export class Inquiries {
   /** Starts the inquiries that are wanted, as far as the limits allow, and stops the others. */
   keep(holding: Holding, pod: PodRef | null, wanted: readonly Inquiry[]): void {
     const limits = {
-      pod: podWatchesMax / (isRare(holding.rhythm) ? 2 : 1),
+      pod: podWatchesMax / (isRare(holding.rhythm, holding.leaseMs) ? 2 : 1),
       fence: fenceChecksMax,
       lock: Infinity,
     };
@@ -115,11 +115,11 @@ export class Inquiries {
         const isRenewed = !samePair(pairOf(readLock('Lease', body)), holding.renewed);
         if (isRenewed) return;
         const read = { sentAt, answeredAt: clock.monotonicMs(), otherWriteAt: lastWriteAt() };
-        onEvidence(holding, { hearing: afterRead(holding.evidence.hearing, read) });
+        onEvidence(holding, { reads: afterRead(holding.evidence.reads, read) });
         await sleep(readEveryMs, signal);
       }
     } finally {
-      onEvidence(holding, { hearing: null });
+      onEvidence(holding, { reads: null });
     }
   }
 }

@@ -1,9 +1,16 @@
 /** Decides whether a held lock is released now, and what must be found out first. Pure. */
 import type { PodRef } from '../core/facts.ts';
 import { hasPodName, workloadOf } from '../core/pod-names.ts';
-import { isHolderPod, processEnd, type EndProof, type PodReport, type Tenancy } from '../core/process.ts';
+import {
+  hasLeftLockHeld,
+  isHolderPod,
+  processEnd,
+  type EndProof,
+  type PodReport,
+  type Tenancy,
+} from '../core/process.ts';
 import type { DeadHolder } from '../policy/policy.ts';
-import { heardMs, type Hearing } from './hearing.ts';
+import { provenSilenceMs, type ReadChain } from './read-chain.ts';
 import { deadlinesOf, lookAt, type Deadlines, type Rhythm } from './rhythm.ts';
 
 /** Whether a fence refuses the late writes of the holder's pod; if not, why. */
@@ -13,12 +20,12 @@ export type Fencing = { readonly refuses: true } | { readonly refuses: false; re
 export interface Evidence {
   readonly report: PodReport | null;
   readonly fencing: Fencing | null;
-  readonly hearing: Hearing | null;
+  readonly reads: ReadChain | null;
   /** Other fenced locks were late at the same time. */
   readonly isInCrowd: boolean;
 }
 
-export const noEvidence: Evidence = { report: null, fencing: null, hearing: null, isInCrowd: false };
+export const noEvidence: Evidence = { report: null, fencing: null, reads: null, isInCrowd: false };
 
 export interface Situation extends Evidence {
   readonly deadHolder: DeadHolder;
@@ -99,6 +106,8 @@ function byProof(situation: Situation, deadlines: Deadlines | null, now: number)
     return wait(Infinity, ['pod'], 'nobody has reported that its process has ended');
   const end = processEnd(report, { ...tenancy, container: deadHolder.container });
   if (end.proof === null) return wait(Infinity, ['pod'], end.why);
+  if (hasLeftLockHeld(report, tenancy))
+    return wait(Infinity, [], 'its pod has completed without renewing, and may have locked for later steps');
   // A policy may name the wrong container, a UUID may be shared, and a pod may be a namesake. Such a proof counts only together with a missing renewal.
   const isBeyondDoubt = isOnlyPodOf(tenancy.holder, pod) && processEnd(report, tenancy).proof !== null;
   if (isBeyondDoubt || (deadlines !== null && now >= deadlines.lateAt))
@@ -113,7 +122,7 @@ function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
 }
 
 function bySilence(
-  { fencing, hearing, isInCrowd }: Situation,
+  { fencing, reads, isInCrowd }: Situation,
   deadlines: Deadlines | null,
   now: number,
 ): Verdict {
@@ -126,7 +135,7 @@ function bySilence(
   // Reading starts one period, and a little more, before the silence can be long enough.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);
-  if (heardMs(hearing, now) < periodMs)
+  if (provenSilenceMs(reads, now) < periodMs)
     return wait(Infinity, ['lock'], 'lockwarden may not have heard a renewal');
   return now < silentAt ? wait(silentAt, ['lock']) : { kind: 'release', ground: 'Silent' };
 }

@@ -71,7 +71,7 @@ export class Releaser {
       } else if (isUnanswered(error) || isKind(error, 'throttled')) {
         holding.why = error.message;
         // The holder's renewals may have failed in the same way.
-        holding.evidence = { ...holding.evidence, hearing: null };
+        holding.evidence = { ...holding.evidence, reads: null };
         await sleep(Math.max(retryMs, holding.leaseMs / attemptsMax, error.retryAfterMs), signal);
       } else if (!signal.aborted) this.notReleased(holding, 'prevented', messageOf(error));
     }

@@ -74,15 +74,19 @@ function recentMs({ gapsMs }: Rhythm): number | null {
   return longestMs > atOnceMs ? longestMs : null;
 }
 
-/** Whether the holder renews so rarely that its pod is watched all the time. */
-export function isRare(rhythm: Rhythm): boolean {
-  return (recentMs(rhythm) ?? 0) > rareMs;
+/** Whether the holder renews so rarely that its pod is watched all the time. Until it has renewed, a long lease suggests that. */
+export function isRare(rhythm: Rhythm, leaseMs: number): boolean {
+  return expectedGapMs(rhythm, leaseMs) > rareMs;
+}
+
+function expectedGapMs(rhythm: Rhythm, leaseMs: number): number {
+  return recentMs(rhythm) ?? leaseMs / renewalsInLease;
 }
 
 /** When to start watching the holder's pod. This is a guess, since looking too early does no harm. */
 export function lookAt(rhythm: Rhythm, leaseMs: number): number {
   const { shownAt } = rhythm.last;
-  return isRare(rhythm) ? shownAt : shownAt + overdueMs(recentMs(rhythm) ?? leaseMs / renewalsInLease);
+  return isRare(rhythm, leaseMs) ? shownAt : shownAt + overdueMs(expectedGapMs(rhythm, leaseMs));
 }
 
 function overdueMs(gapMs: number): number {

@@ -87,7 +87,7 @@ export class Judge {
     });
   }
 
-  /** Decides again on an early takeover if its holder is proven dead. Null if there is no lookup. Without a proof the decision stands. */
+  /** Decides again on an early takeover if the pod that stored its holder has ended. Null if there is no lookup. Without a proof the decision stands. */
   #forDeadHolder(
     decision: Decision,
     { write, facts, settings }: Case,
@@ -99,7 +99,7 @@ export class Judge {
     const key = `${describeLock(write.lock)} ${question.pod.uid}`;
     if (!this.#lookups.spend(key, at)) return null;
     return this.#ports.processOf(question).soon.then((state) => {
-      if (state !== 'ended') return decision;
+      if (state !== 'ended' && state !== 'outlived') return decision;
       // The API server asks again after a conflict, and must get the same answer.
       const final = decide(write, withProcess(facts, state), settings);
       if (final.outcome === 'Allow' && !write.dryRun) this.#lookups.refill(key);

@@ -2,11 +2,11 @@
  * The defaults that apply without a policy: which objects are not election locks, and which clients take live locks on purpose.
  * They depend only on names, never on content that a writer can put into an object.
  */
+import { isAmong, knownPrograms, programsThat } from '../core/known-programs.ts';
 import type { LockRef } from '../core/lock.ts';
 import { isNeighbour } from '../core/neighbours.ts';
 import { severity, type Enforcement } from '../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../core/settings.ts';
-import { matchesPattern } from './pattern.ts';
 import type { Labels } from './selector.ts';
 
 /**
@@ -32,16 +32,12 @@ export function isNodeLease({ kind, namespace }: LockRef): boolean {
   return kind === 'Lease' && namespace === nodeNamespace;
 }
 
-/**
- * Namespaces that are not guarded by default. A wrong refusal there could take down the control plane or the nodes, and
- * Longhorn's share managers overwrite each other's leases by design.
- * SOURCE: https://github.com/longhorn/longhorn-share-manager/blob/master/pkg/server/share_manager.go (takeLease)
- */
+/** Namespaces that are not guarded by default. A wrong refusal there could take down the control plane, the nodes or their volumes. */
 export const unguardedNamespaces: readonly string[] = [
   'kube-system',
   'kube-public',
   nodeNamespace,
-  'longhorn-system',
+  ...programsThat('KeepsForNodes').map(({ namespace }) => namespace),
 ];
 
 /**
@@ -55,43 +51,26 @@ export function isUnguardedNamespace(namespace: string): boolean {
   return unguardedNamespaces.includes(namespace) || namespace.startsWith(openShiftPrefix);
 }
 
-/**
- * Leases that elect nobody, in any namespace. `namespace` is where they usually are.
- * SOURCE: https://github.com/kyverno/kyverno (pkg/webhooks/handlers/verify.go; cmd/kyverno-init)
- */
-export const notLocks: readonly { readonly namespace: string; readonly name: string }[] = [
-  { namespace: 'kyverno', name: 'kyverno-health' },
-  { namespace: 'kyverno', name: 'kyvernopre-lock' },
-];
+/** Leases that elect nobody, in any namespace. `namespace` is where they usually are. */
+export const notLocks: readonly { readonly namespace: string; readonly name: string }[] = programsThat(
+  'ElectsNobody',
+).flatMap(({ namespace, locks }) => locks.map((name) => ({ namespace, name })));
 
-/**
- * Istio's control planes take live locks from each other by revision.
- * SOURCE: https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go
- */
-export const takesByPriority = { namespace: 'istio-system', pattern: 'istio-*' };
+/** The locks that are taken by priority only in this namespace. */
+export const takesByPriority = {
+  namespace: knownPrograms.Istio.namespace,
+  pattern: knownPrograms.Istio.locksAtHome,
+};
 
-/** Elsewhere only the names of its elections count, because other programs begin with `istio-` too. Some end with the revision. */
-const istioLocks: readonly string[] = [
-  'istio-analyze-leader',
-  'istio-clustertrustbundle-controller-election',
-  'istio-gateway-deployment*',
-  'istio-gateway-inferencepool*',
-  'istio-gateway-leader',
-  'istio-gateway-status-leader*',
-  'istio-ip-autoallocate',
-  'istio-leader',
-  'istio-namespace-controller-election',
-  'istio-node-untaint',
-  'istio-serviceexport-controller-election',
-  'istio-status-leader',
-];
+/** The locks that are taken by priority in any namespace. */
+const priorityLocks = programsThat('TakesByPriority').flatMap(({ locks }) => locks);
 
 /** Patterns of the lock names whose takeovers are not refused in any namespace, unless a policy names them. */
-export const knownLockNames: readonly string[] = [...istioLocks, ...notLocks.map(({ name }) => name)];
+export const knownLockNames: readonly string[] = [...priorityLocks, ...notLocks.map(({ name }) => name)];
 
 export function isIstioLock({ namespace, name }: LockRef): boolean {
-  if (!matchesPattern(takesByPriority.pattern, name)) return false;
-  return namespace === takesByPriority.namespace || istioLocks.some((each) => matchesPattern(each, name));
+  const isAtHome = namespace === takesByPriority.namespace && isAmong([takesByPriority.pattern], name);
+  return isAtHome || isAmong(priorityLocks, name);
 }
 
 const warnOnly: Settings = {

@@ -36,6 +36,7 @@ describe('a write that passes before the lookup has finished', () => {
       kind: 'ended',
       state: untracked,
       attribution: 'suspected',
+      ...(write.operation === 'UPDATE' && { isEmptying: true }),
     });
     expect(belatedAttribution(write, known('running'), builtInDefaults)).toBe('other');
     expect(belatedAttribution(write, known('ended'), builtInDefaults)).toBe('system');

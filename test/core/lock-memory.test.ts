@@ -64,6 +64,7 @@ describe('a lock that was never seen', () => {
   it('has an empty memory', () => {
     const nothing = { asserted: [], deleted: null };
     expect(emptyMemory).toEqual({
+      earlyDeletions: [],
       stored: null,
       pending: [],
       promised: [],
@@ -393,7 +394,7 @@ describe('the tombstone of a deleted lock', () => {
     const invented = { ...heldByA, uid: 'invented' };
     for (const memory of [emptyMemory, live]) {
       const admitted = afterAdmission(memory, deleted(invented, 'other'), ms(1000));
-      expect(admitted).toEqual(memory);
+      expect({ ...admitted, earlyDeletions: [] }).toEqual(memory);
       expect(known(admitted, again, 2000).tombstone).toBeNull();
     }
   });

@@ -28,7 +28,8 @@ const renewedAt = t0 + 2000;
 const behindMs = 3_600_000;
 
 function carry(carried: Carried, holder: string, renewed: number): LockState | null {
-  const renew = { holder, renewed, acquired: t0, transitions: null };
+  // The acquire time disagrees with the stamp too, so that a record without a renew time promises nothing.
+  const renew = { holder, renewed, acquired: t0 - 5000, transitions: null };
   switch (carried) {
     case 'absent':
       return null;

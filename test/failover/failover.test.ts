@@ -57,6 +57,43 @@ describe('a leader that dies', () => {
     ]);
   });
 
+  it('has a long lease released at once, also if its pod is removed before it has ever renewed', async () => {
+    await bench.lead([0], { leaseDurationSeconds: 137 });
+    await bench.until(3_000);
+    bench.report({ main: { state: killed(2_500) } }, { type: 'DELETED' });
+    await bench.until(4_000);
+    expect(bench.outcomes).toEqual(['released']);
+  });
+
+  it.each([
+    ['keeps a lock that it took for later steps', [0], []],
+    ['loses one that it has renewed', [0, 2_000], ['released']],
+  ])('by completing as planned %s', async (_, renewals, outcomes) => {
+    await bench.lead(renewals);
+    await bench.until(3_000);
+    bench.report({ main: { state: killed(2_500, { exitCode: 0 }) } }, { phase: 'Succeeded' });
+    await bench.until(12_000);
+    expect(bench.outcomes).toEqual(outcomes);
+  });
+
+  it('keeps its lock while it is renewed, if the pod that was found for it may be a namesake', async () => {
+    bench.holderPod = { ...pod, isFound: true };
+    await bench.lead(every(12_000, 4), { leaseDurationSeconds: 60 });
+    await bench.until(38_000);
+    bench.report({ main: { state: killed(37_000) } }, { type: 'DELETED' });
+    await bench.until(50_000);
+    expect(bench.outcomes).toEqual([]);
+    await bench.until(52_000);
+    expect(bench.outcomes).toEqual(['released']);
+  });
+
+  it('is logged with a short identity, however long that is', async () => {
+    await crash(restarted, { holderIdentity: `${holder}${'-x'.repeat(30_000)}` });
+    await bench.until(30_000);
+    expect(bench.logged).toHaveLength(1);
+    expect(JSON.stringify([bench.logged, bench.events]).length).toBeLessThan(2_000);
+  });
+
   it('is only recorded if the policy says so', async () => {
     bench.deadHolder = { action: 'Record', container: null };
     await crash();

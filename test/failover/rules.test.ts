@@ -83,7 +83,7 @@ describe('a rhythm', () => {
 
   it('is rare if renewals are more than ten seconds apart', () => {
     const histories = [after(0), after(0, 2_000), after(0, 10_000), after(0, 10_001)];
-    expect(histories.map(isRare)).toEqual([false, false, false, true]);
+    expect(histories.map((each) => isRare(each, 15_000))).toEqual([false, false, false, true]);
   });
 });
 

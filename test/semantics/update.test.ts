@@ -342,7 +342,7 @@ describe('U9 to U11: release', () => {
       requesterAsserted: 'b',
     };
     const decision = judge(
-      update(heldByA, released),
+      update(heldByA, stored(record({ holder: null }), t0 + 2000, 'b', heldByA)),
       facts({ observation: observedFor(2000), bindings: shared }),
     );
     expect(decision).toMatchObject({ outcome: 'Allow', violations: [], question: null });

@@ -105,6 +105,11 @@ export class World {
     return { decision, allowed: decision.outcome === 'Allow' };
   }
 
+  /** Judges a deletion that another webhook then refuses. */
+  async deleteInVain(requester: Requester): Promise<void> {
+    await this.#replica.judge({ before: this.state, after: null, requester });
+  }
+
   /** Writes an arbitrary change, for example of the stamps. */
   async patch(requester: Requester, change: (state: LockState) => LockState): Promise<Outcome> {
     if (this.state === null) throw new Error('there is no lock to patch');

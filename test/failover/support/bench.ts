@@ -150,13 +150,13 @@ export class Bench {
   /** The kubelet reports the containers of the pod. */
   report(
     containers: Record<string, object>,
-    { type = 'MODIFIED', uid = pod.uid, createdMs = -60_000 } = {},
+    { type = 'MODIFIED', uid = pod.uid, createdMs = -60_000, phase = 'Running' } = {},
   ): void {
     const containerStatuses = Object.entries(containers).map(([name, status]) => ({ name, ...status }));
     const object = {
       metadata: { name: pod.name, uid, creationTimestamp: timeAt(createdMs) },
       spec: { nodeName: 'node-1', serviceAccountName: 'op' },
-      status: { containerStatuses },
+      status: { phase, containerStatuses },
     };
     this.#podEvents.push({ version: (this.#version += 1), type, object });
     for (const watch of this.#podWatches) watch.write(`${JSON.stringify({ type, object })}\n`);

@@ -7,7 +7,7 @@
  */
 
 /** A chain of reads. Times are on the monotonic clock. */
-export interface Hearing {
+export interface ReadChain {
   /** When the first read was answered. */
   readonly from: number;
   /** When a write to another Lease was shown after that. Null: not yet. */
@@ -29,7 +29,7 @@ export const readEveryMs = 400;
 /** LIMIT: a pause or stall of more than about a second breaks the chain. A shorter one cannot hide a whole missed renewal. */
 const breakMs = 1_500;
 
-export function afterRead(before: Hearing | null, { sentAt, answeredAt, otherWriteAt }: Read): Hearing {
+export function afterRead(before: ReadChain | null, { sentAt, answeredAt, otherWriteAt }: Read): ReadChain {
   if (before === null || isBroken(before, answeredAt))
     return { from: answeredAt, countsFrom: null, until: sentAt };
   const countsFrom = before.countsFrom ?? (otherWriteAt >= before.from ? otherWriteAt : null);
@@ -37,11 +37,11 @@ export function afterRead(before: Hearing | null, { sentAt, answeredAt, otherWri
 }
 
 /** The length of the silence that is certain at `now`. */
-export function heardMs(hearing: Hearing | null, now: number): number {
-  if (hearing?.countsFrom == null || isBroken(hearing, now)) return 0;
-  return Math.max(0, hearing.until - hearing.countsFrom);
+export function provenSilenceMs(reads: ReadChain | null, now: number): number {
+  if (reads?.countsFrom == null || isBroken(reads, now)) return 0;
+  return Math.max(0, reads.until - reads.countsFrom);
 }
 
-function isBroken({ until }: Hearing, now: number): boolean {
+function isBroken({ until }: ReadChain, now: number): boolean {
   return now - until > breakMs;
 }

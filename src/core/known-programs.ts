@@ -1,0 +1,93 @@
+/**
+ * The programs that break the rules of leases by design. Each is recognised by names alone, never by anything that a writer can put into a
+ * lock. A `*` at the end of a name stands for any text. test/bypass/known-programs.test.ts checks each entry.
+ */
+
+interface Program {
+  /** Where it is usually installed. */
+  readonly namespace: string;
+  /** Names of its locks that are ordinary elections, and stay protected. */
+  readonly elections: readonly string[];
+  /** The code that shows the behaviour. */
+  readonly sources: readonly string[];
+}
+
+/** Its candidates take live locks from each other, so that only causes warnings. */
+interface TakingByPriority extends Program {
+  readonly habit: 'TakesByPriority';
+  readonly locks: readonly string[];
+  /** A wider name that counts in its usual namespace. */
+  readonly locksAtHome?: string;
+}
+
+/** These Leases elect nobody, and are not judged. */
+interface ElectingNobody extends Program {
+  readonly habit: 'ElectsNobody';
+  readonly locks: readonly string[];
+}
+
+/** Its ServiceAccount keeps Leases for nodes, overwrites their holders and removes their times. That only causes warnings. */
+interface KeepingForNodes extends Program {
+  readonly habit: 'KeepsForNodes';
+  readonly account: string;
+}
+
+export type KnownProgram = TakingByPriority | ElectingNobody | KeepingForNodes;
+
+export const knownPrograms = {
+  Istio: {
+    habit: 'TakesByPriority',
+    namespace: 'istio-system',
+    // Other programs begin with `istio-` too. Some of these names end with the revision.
+    locks: [
+      'istio-analyze-leader',
+      'istio-clustertrustbundle-controller-election',
+      'istio-gateway-deployment*',
+      'istio-gateway-inferencepool*',
+      'istio-gateway-leader',
+      'istio-gateway-status-leader*',
+      'istio-ip-autoallocate',
+      'istio-leader',
+      'istio-namespace-controller-election',
+      'istio-node-untaint',
+      'istio-serviceexport-controller-election',
+      'istio-status-leader',
+    ],
+    locksAtHome: 'istio-*',
+    elections: ['istio-operator-lock', 'istio-csr'],
+    sources: ['https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go'],
+  },
+  Kyverno: {
+    habit: 'ElectsNobody',
+    namespace: 'kyverno',
+    locks: ['kyverno-health', 'kyvernopre-lock'],
+    elections: ['kyverno', 'kyverno-background-controller'],
+    sources: [
+      'https://github.com/kyverno/kyverno/blob/main/pkg/webhooks/handlers/verify.go',
+      'https://github.com/kyverno/kyverno/tree/main/cmd/kyverno-init',
+    ],
+  },
+  Longhorn: {
+    habit: 'KeepsForNodes',
+    namespace: 'longhorn-system',
+    account: 'longhorn-service-account',
+    // Those of its managers and of its CSI sidecars. The Lease of a shared volume has the volume's name.
+    elections: ['longhorn-manager-*', 'driver-longhorn-io', 'external-*'],
+    sources: [
+      'https://github.com/longhorn/longhorn-share-manager/blob/master/pkg/server/share_manager.go',
+      'https://github.com/longhorn/longhorn-manager/blob/master/controller/share_manager_controller.go',
+    ],
+  },
+} as const satisfies Readonly<Record<string, KnownProgram>>;
+
+export function programsThat<Habit extends KnownProgram['habit']>(
+  habit: Habit,
+): readonly Extract<KnownProgram, { habit: Habit }>[] {
+  const all: readonly KnownProgram[] = Object.values(knownPrograms);
+  return all.filter((each): each is Extract<KnownProgram, { habit: Habit }> => each.habit === habit);
+}
+
+/** Whether a name is one of these names of the table. */
+export function isAmong(names: readonly string[], name: string): boolean {
+  return names.some((each) => (each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : each === name));
+}
