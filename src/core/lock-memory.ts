@@ -13,7 +13,7 @@ import type { Attribution, Effect } from './decision.ts';
 import type { Bindings, Facts, Observation, PodRef } from './facts.ts';
 import { attributed, neverHeld, restored, tombstoneOf, type DeletedLock } from './deleted-lock.ts';
 import { podOf } from './identity.ts';
-import { keepsAcquireTime, type LockState, type LockWrite } from './lock.ts';
+import type { LockState, LockWrite } from './lock.ts';
 import { isCutShort, predecessorOf } from './predecessor.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
 import {
@@ -30,7 +30,6 @@ import {
   type Assertion,
   type Deletion,
   type LockFacts,
-  type TenureMarks,
 } from './shared-facts.ts';
 import { isSetBack, promisedAt, recordOf, writtenEntry } from './stamps.ts';
 import {
@@ -42,9 +41,9 @@ import {
   samePair,
   seenPod,
   takerOf,
+  tenureFrom,
   type Pair,
   type Stored,
-  type Tenure,
 } from './stored.ts';
 import type { Interval, MonotonicMs } from './time.ts';
 
@@ -467,29 +466,6 @@ function storedAs(memory: LockMemory, state: LockState, at: MonotonicMs, live: b
     stampedAt: null,
     tenure: tenureFrom(before, state, version, live),
   };
-}
-
-function tenureFrom(
-  before: Stored | null,
-  state: LockState,
-  version: ResourceVersion,
-  live: boolean,
-): Tenure {
-  const record = recordOf(state);
-  const marks = marksOf(record);
-  const isSame = before !== null && before.state.uid === state.uid;
-  if (isSame && before.holder === (record?.holder ?? null)) {
-    return live ? before.tenure : relisted(before.tenure, version, marks);
-  }
-  const after = live ? versionPlus(version, -1) : isSame ? before.version : 0;
-  return { after, heldFrom: version, seenFrom: version, ...marks };
-}
-
-/** A list shows the same holder. If its marks differ, it may have lost the lock and got it again. */
-function relisted(tenure: Tenure, version: ResourceVersion, marks: TenureMarks): Tenure {
-  const isSame =
-    keepsAcquireTime(tenure.acquireTime, marks.acquireTime) && tenure.transitions === marks.transitions;
-  return { after: tenure.after, heldFrom: isSame ? tenure.heldFrom : version, seenFrom: version, ...marks };
 }
 
 /** A pair in a write's `oldObject` has been stored, even if the watch has not shown it yet. */

@@ -2,9 +2,9 @@
  * A stored lock state, with a replica's knowledge of when its promise was stored and when its holder's tenure began.
  */
 import type { Observation, PodRef } from './facts.ts';
-import type { LockState } from './lock.ts';
-import type { ResourceVersion } from './resource-version.ts';
-import { tenureOf, type Assertion, type TenureMarks } from './shared-facts.ts';
+import { keepsAcquireTime, type LockState } from './lock.ts';
+import { versionPlus, type ResourceVersion } from './resource-version.ts';
+import { marksOf, tenureOf, type Assertion, type TenureMarks } from './shared-facts.ts';
 import { recordOf } from './stamps.ts';
 import type { Interval, MonotonicMs, ServerMs } from './time.ts';
 
@@ -32,6 +32,30 @@ export interface Stored extends Pair {
   readonly since: Interval;
   readonly stampedAt: ServerMs | null;
   readonly tenure: Tenure;
+}
+
+/** The tenure in a new state. `live` is true for a watch event, and false for a state from a list. */
+export function tenureFrom(
+  before: Stored | null,
+  state: LockState,
+  version: ResourceVersion,
+  live: boolean,
+): Tenure {
+  const record = recordOf(state);
+  const marks = marksOf(record);
+  const isSame = before !== null && before.state.uid === state.uid;
+  if (isSame && before.holder === (record?.holder ?? null)) {
+    return live ? before.tenure : relisted(before.tenure, version, marks);
+  }
+  const after = live ? versionPlus(version, -1) : isSame ? before.version : 0;
+  return { after, heldFrom: version, seenFrom: version, ...marks };
+}
+
+/** A list shows the same holder. If its marks differ, it may have lost the lock and got it again. */
+function relisted(tenure: Tenure, version: ResourceVersion, marks: TenureMarks): Tenure {
+  const isSame =
+    keepsAcquireTime(tenure.acquireTime, marks.acquireTime) && tenure.transitions === marks.transitions;
+  return { after: tenure.after, heldFrom: isSame ? tenure.heldFrom : version, seenFrom: version, ...marks };
 }
 
 export function pairOf(state: LockState | null): Pair {

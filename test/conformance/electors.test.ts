@@ -7,12 +7,13 @@ import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } fr
 import type { KubeError } from '../../src/api-server/errors.ts';
 import { changeMessage } from '../../src/records/record.ts';
 import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
-import type { Elector, ElectorOptions } from '../../src/sandbox/demo/elector.ts';
+import { Elector, type ElectorOptions } from '../../src/sandbox/demo/elector.ts';
 import { failureOf } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
+import { candidate, identityForms } from '../support/identity-forms.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { ElectorGroup } from './support/pod-elector.ts';
-import { clientFor } from './support/requests.ts';
+import { clientFor, mergePatch } from './support/requests.ts';
 import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
 
 /** The default of `Elector`. */
@@ -256,6 +257,39 @@ test('a leader that hung past its lease steps down, and cannot release its succe
     );
   }
 });
+
+test.for([...identityForms.entries()].map(([index, [form, identityOf]]) => ({ index, form, identityOf })))(
+  'a leader that has not noticed its successor cannot release the lock, with identities of the form $form',
+  async ({ index, identityOf }) => {
+    const lock = `late-${index}`;
+    const untilStored = (count: number) =>
+      expect.poll(async () => (await writesTo(lock)).filter(stored).length, { timeout: 20_000 }).toBe(count);
+    const [first, second] = [candidate(1, `${lock}-first`), candidate(2, `${lock}-second`)];
+    // Neither writes again during the test. So the first still believes that it leads, as after a timeout.
+    const slow = { leaseDurationMs: 600_000, renewDeadlineMs: 500_000, retryPeriodMs: 400_000 };
+    const { kubeconfig } = await namespace.pod(first.pod.name, 'candidate');
+    const options = { ...slow, binary: inject('elector'), kubeconfig, namespace: namespace.name, name: lock };
+    const old = new Elector({ ...options, identity: identityOf(first), releaseOnCancel: true });
+    electors.all.push(old);
+    await old.until('started-leading');
+    await untilStored(2);
+    // Its own pod frees the lock, which saves waiting for the lease.
+    const own = clientFor(kubeconfig);
+    const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace.name}/leases/${lock}`;
+    await mergePatch(own, path, { spec: { holderIdentity: '' } });
+    own.close();
+    const successor = await electors.start(lock, second.pod.name, { ...slow, identity: identityOf(second) });
+    await successor.until('started-leading');
+    await untilStored(5);
+
+    await old.stop();
+    await vi.waitFor(
+      async () =>
+        expect((await writesTo(lock)).at(-1)).toMatchObject({ pod: first.pod.name, holder: '', code: 403 }),
+      { timeout: 10_000, interval: 250 },
+    );
+  },
+);
 
 test('renewals log nothing, and do not even reach lockwarden', async () => {
   const { leader } = await elect('renewals', 2, { retryPeriodMs: 100 });
