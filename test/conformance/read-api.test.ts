@@ -192,7 +192,9 @@ test('`review --live` reads the API as a ServiceAccount, and shows the same as f
     await runLockwarden(['review', log, '-n', team.name, '-o', 'json']),
   ];
   expect(fromApi).toMatchObject({ code: 0, stderr: '' });
-  expect(JSON.parse(fromApi.stdout)).toEqual(JSON.parse(fromLog.stdout));
+  // Each source covers its own period.
+  const withoutCoverage = (text: string): object => ({ ...(JSON.parse(text) as object), coverage: null });
+  expect(withoutCoverage(fromApi.stdout)).toEqual(withoutCoverage(fromLog.stdout));
   const [record] = listAt(JSON.parse(fromApi.stdout), 'rejections');
   const story = await runLockwarden(['review', 'show', textAt(record, 'reviewUid').slice(0, 13), ...live]);
   expect(story).toMatchObject({ code: 0, stderr: '' });

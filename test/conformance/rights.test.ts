@@ -236,7 +236,11 @@ test('replicas read a shard of facts again after a conflict', { timeout: 120_000
   };
   const touching = touchShards();
   try {
-    await untilUsed('a shard read', ({ verb, resource }) => verb === 'get' && resource === 'configmaps');
+    await untilUsed(
+      'a shard read',
+      ({ verb, resource, name }) =>
+        verb === 'get' && resource === 'configmaps' && name !== 'lockwarden-summary',
+    );
   } finally {
     stopping.abort();
     await touching;

@@ -21,7 +21,7 @@ async function setUp() {
   });
   model.objects.set('/api/v1/namespaces/own', {});
   const start = (replicaName: string): SummaryWriter => {
-    const writer = new SummaryWriter(testContext(client, { replicaName, leaderElect: true }));
+    const writer = new SummaryWriter(testContext(client, { replicaName }));
     writer.start({ canary: { isProven: true }, roster: { living: () => [] } });
     return writer;
   };

@@ -72,17 +72,19 @@ export async function review(options: ReviewOptions, io: ReviewIo = processRevie
 async function list(options: ListOptions, isMatch: Filter, limit: number, io: ReviewIo): Promise<number> {
   const failOn = choicesOf('--fail-on', options.failOn, [...enforcements, 'any'], enforcements);
   const newest = new NewestEntries();
+  // A flood may push a finding out of the newest entries.
   const found = new Set<string>();
-  const accept = (rejection: Rejection): boolean =>
-    isMatch(rejection) && Boolean(found.add(rejection.record.enforcement));
   // A gate must see as much as it can.
   const sources = { ...sourcesOf(options), previous: options.previous || failOn.length > 0 };
   const reading = await readPeriod(sources, sourceIoOf(io), {
     onEntry(entry) {
-      if (entry.kind === 'rejection' && accept(entry)) newest.add(entry);
+      if (entry.kind !== 'rejection' || !isMatch(entry)) return;
+      newest.add(entry);
+      found.add(entry.record.enforcement);
     },
   });
-  const matches = groupRejections([...newest.entries(), ...reading.summarised.filter(accept)]);
+  const matches = groupRejections([...newest.entries(), ...reading.summarised.filter(isMatch)]);
+  for (const { record } of matches) found.add(record.enforcement);
   const shown = matches.slice(-limit);
   const leftOut = matches.length - shown.length + newest.leftOut;
   const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;

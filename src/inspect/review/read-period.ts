@@ -54,8 +54,10 @@ async function readFrom(
   const changes = { logged: 0, unsaved: 0 };
   const collector = new Collector((entry) => {
     onEntry(entry);
-    if (entry.kind === 'rejection') return beyond.addLogged(entry);
-    if (entry.atMs < (fromMs ?? 0) || (namespace !== null && entry.record.namespace !== namespace)) return;
+    if (entry.kind === 'rejection') beyond.addLogged(entry);
+    const isAsked =
+      entry.atMs >= (fromMs ?? 0) && (namespace === null || entry.record.namespace === namespace);
+    if (entry.kind !== 'change' || !isAsked) return;
     changes.logged += 1;
     if (!beyond.hasChange(entry)) changes.unsaved += 1;
   }, onIncident);

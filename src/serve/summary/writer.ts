@@ -38,8 +38,8 @@ const stalledMs = 10_000;
 const earlySaves: RateLimit = { burst: 5, perSecond: 1 / 60 };
 /** LIMIT: an API server that struggles should not get large writes in quick succession. */
 const retryMs = 15_000;
-/** LIMIT: a pod has ten seconds after its drain, and a person who stops a standalone process waits for it. */
-const lastSaveMs = { replica: 5_000, standalone: 1_000 };
+/** LIMIT: a pod has ten seconds after its drain, and a save takes two requests. */
+const lastSaveMs = 3_000;
 
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
 
@@ -81,11 +81,10 @@ export class SummaryWriter {
 
   /** Call this after the last review. Never rejects. */
   async stop(): Promise<void> {
-    const { isStandalone, sleep } = this.#context;
     this.#stopping.abort();
     await this.#loop.stop();
     if (this.#sources === null) return;
-    const signal = abortAfter(lastSaveMs[isStandalone ? 'standalone' : 'replica'], sleep);
+    const signal = abortAfter(lastSaveMs, this.#context.sleep);
     await this.#save(true, signal).catch((error: unknown) => this.#failed(error));
   }
 
