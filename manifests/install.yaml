@@ -1233,6 +1233,11 @@ rules:
   verbs:
   - get
   - watch
+- nonResourceURLs:
+  - /debug/api_priority_and_fairness/dump_priority_levels
+  - /debug/api_priority_and_fairness/dump_requests
+  verbs:
+  - get
 - apiGroups:
   - ""
   resources:
@@ -1424,7 +1429,12 @@ spec:
   priorityLevelConfiguration:
     name: lockwarden
   rules:
-  - resourceRules:
+  - nonResourceRules:
+    - nonResourceURLs:
+      - /debug/api_priority_and_fairness/*
+      verbs:
+      - get
+    resourceRules:
     - apiGroups:
       - ""
       namespaces:

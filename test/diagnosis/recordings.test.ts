@@ -23,25 +23,28 @@ async function diagnosisOf(recording: string, files: readonly string[]) {
   };
 }
 
-describe.each(['faults', 'api-server', 'etcd', 'slow-etcd'])('the recording `%s`', (recording) => {
-  it('gives the right cause for at least nine locks in ten, and no wrong one', async () => {
-    const { right, unknown, wrong } = await diagnosisOf(recording, [own, candidates, audit]);
-    expect(wrong).toEqual([]);
-    expect(unknown.length, unknown.join('; ')).toBeLessThanOrEqual(right.length / 9);
-  });
-
-  it.each([[own], [candidates], [audit], [own, candidates], [candidates, audit]])(
-    'gives no wrong cause from only a part of the evidence, beginning with %s',
-    async (...files) => {
-      const { right, wrong } = await diagnosisOf(recording, files);
+describe.each(['faults', 'api-server', 'etcd', 'timeouts', 'slow-etcd'])(
+  'the recording `%s`',
+  (recording) => {
+    it('gives the right cause for at least nine locks in ten, and no wrong one', async () => {
+      const { right, unknown, wrong } = await diagnosisOf(recording, [own, candidates, audit]);
       expect(wrong).toEqual([]);
-      // Mere timeouts tell nothing by themselves.
-      if (recording !== 'timeouts' || files.join() !== candidates) expect(right).not.toEqual([]);
-    },
-  );
-});
+      expect(unknown.length, unknown.join('; ')).toBeLessThanOrEqual(right.length / 9);
+    });
 
-it.each(['slow-etcd'])(
+    it.each([[own], [candidates], [audit], [own, candidates], [candidates, audit]])(
+      'gives no wrong cause from only a part of the evidence, beginning with %s',
+      async (...files) => {
+        const { right, wrong } = await diagnosisOf(recording, files);
+        expect(wrong).toEqual([]);
+        // Mere timeouts tell nothing by themselves.
+        if (recording !== 'timeouts' || files.join() !== candidates) expect(right).not.toEqual([]);
+      },
+    );
+  },
+);
+
+it.each(['timeouts', 'slow-etcd'])(
   'explains all of `%s` without the audit log, and no worse with it',
   async (recording) => {
     for (const files of [

@@ -53,7 +53,12 @@ spec:
   priorityLevelConfiguration:
     name: lockwarden
   rules:
-    - resourceRules:
+    - nonResourceRules:
+        - nonResourceURLs:
+            - /debug/api_priority_and_fairness/*
+          verbs:
+            - get
+      resourceRules:
         - apiGroups:
             - ""
           namespaces:
