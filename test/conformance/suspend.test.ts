@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
+import { configurationPath } from '../../src/cel/webhook-configuration.ts';
 import type { ClusterStatus } from '../../src/inspect/status/report.ts';
 import { listAt, textAt } from '../../src/locks/json.ts';
 import { failureOf, microTime, Namespace } from '../api-server/support/cluster.ts';
@@ -88,6 +89,11 @@ async function expectAllToPass(): Promise<void> {
 }
 
 test('while takeovers are refused, every report says so', async () => {
+  // Each theft has a new identity. After sixteen, the log would no longer report later ones by themselves.
+  await vi.waitFor(async () => {
+    const configuration = await getObject(installation.cluster.client, configurationPath);
+    expect(JSON.stringify(configuration)).toContain('"fail.leases.lockwarden.dev"');
+  }, patience);
   await installation.untilRefused('closed', closed, '"fail.leases.lockwarden.dev" denied');
   // The administrator holds these locks, and has no pod. claims.test.ts has locks that are fully protected.
   expect(await status('--enforcing')).toMatchObject({

@@ -11,7 +11,7 @@ import {
   type Requester,
 } from '../../core/lock.ts';
 import { releaseCommand } from '../../core/message.ts';
-import type { ProcessState } from '../../core/process.ts';
+import { hasLeftLockHeld, tenancyOf, type ProcessState } from '../../core/process.ts';
 import { compatible, type Enforcement, type Reason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
@@ -222,7 +222,8 @@ function idleValuesOf(effective: Effective, { kind, namespace }: LockRef): reado
 
 /** Judges a takeover like a replica that has observed no renewals, and knows only the object, tombstone and holder process. */
 function takeoverOf(subject: Subject, configured: Settings): ExplainedTakeover {
-  const { now, tombstone, holderProcess, holderPod, protection } = subject;
+  const { now, tombstone, holderPod, protection } = subject;
+  const holderProcess = processForTakeover(subject);
   if (protection?.state === 'FailingClosed')
     return {
       outcome: 'Deny',
@@ -244,6 +245,13 @@ function takeoverOf(subject: Subject, configured: Settings): ExplainedTakeover {
     messages: violations.filter(({ enforcement }) => enforcement !== 'Audit').map(({ message }) => message),
     onlyIf: requirementsOf(settings),
   };
+}
+
+/** A pod that completed and left its lock held on purpose has not died, so its lock cannot be taken early. */
+function processForTakeover({ state, holderProcess, holderReport = null }: Subject): ProcessState {
+  const tenancy = state && tenancyOf(state);
+  const isLeftHeld = tenancy !== null && holderReport !== null && hasLeftLockHeld(holderReport, tenancy);
+  return isLeftHeld && holderProcess === 'ended' ? 'unknown' : holderProcess;
 }
 
 /** The next candidate is unknown, so the policy's requirements for it are listed instead of evaluated. */
