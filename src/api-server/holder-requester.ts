@@ -5,16 +5,6 @@ import { textAt } from '../locks/json.ts';
 import type { KubeClient } from './client.ts';
 import { readPodNamed } from './pod-reports.ts';
 
-/** The start of an identity, if it looks like the name of a pod of a Deployment, a DaemonSet or a StatefulSet. */
-const podName =
-  /^[a-z0-9][-a-z0-9]{0,61}?-(?:[4-9bcdf]{6,10}-[a-z0-9]{5}(?![a-z0-9])|(?:[a-z0-9]{5,15}|\d{1,4})(?![-a-z0-9]))/;
-
-/** The pod that an identity is named after, for a lock that lockwarden did not see taken. Its uid is not known. */
-export function podNamedBy(identity: string, namespace: string): PodRef | null {
-  const name = podName.exec(identity)?.[0];
-  return name === undefined ? null : { namespace, name, uid: '' };
-}
-
 /** Null if the pod does not exist. @throws KubeError */
 export async function requesterOf(
   client: KubeClient,

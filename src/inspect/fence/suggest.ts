@@ -1,6 +1,6 @@
 /** Derives a fence for a lock from its holder's pod, and from that pod's writes in an audit log. */
 import type { KubeClient } from '../../api-server/client.ts';
-import { podNamedBy } from '../../api-server/holder-requester.ts';
+import { resolvePod } from '../../core/holder-pod.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { usageError } from '../../errors.ts';
 import { lockFence } from '../../fence/api.ts';
@@ -117,7 +117,8 @@ function whyNoPod(identity: string, namespace: string, pods: readonly unknown[])
   const node = nodes.find((name) => isIdentityOf(name.split('.')[0] ?? name, identity));
   if (node !== undefined)
     return `${holder} is named after the node \`${node}\`, and a fence recognises only the names of pods`;
-  if (podNamedBy(identity, namespace) === null) return `${holder} is not named after a pod`;
+  if (resolvePod({ namespace, name: '' }, identity)?.certainty !== 'likely')
+    return `${holder} is not named after a pod`;
   return `${holder} is not named after a pod in the namespace \`${namespace}\`: the pod is gone, or runs in another namespace, and a fence covers only pods in the namespace of their lock`;
 }
 
