@@ -4,7 +4,7 @@ kind: ClusterLockPolicy
 metadata:
   name: default-cluster-guard
 spec:
-  # `enforcement` is not set, so it is Deny by default, and Audit while audit-only is applied.
+  # `enforcement` is not set, so it is Deny once neither the policy audit-only nor the namespace's label asks for Audit.
   profile: Compatible
   tolerance: 1s
   deletion: Tombstone
