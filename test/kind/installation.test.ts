@@ -302,30 +302,42 @@ describe('under load', () => {
     });
   });
 
-  test('draining a node fails no write', { timeout: 1_200_000 }, async () => {
-    const [name = ''] = await cluster.replicas();
-    const pod = await cluster.get(`/api/v1/namespaces/${ownNamespace}/pods/${name}`);
-    const node = textAt(objectAt(pod, 'spec'), 'nodeName');
-    await kept.attempt(4);
-    try {
-      await underLoad(50, async () => {
-        await cluster.kubectl(
-          'drain',
-          node,
-          '--ignore-daemonsets',
-          '--delete-emptydir-data',
-          '--force',
-          '--timeout=10m',
-        );
-        await cluster.untilRolledOut();
-      });
-    } finally {
-      await cluster.kubectl('uncordon', node);
-    }
-    expect(await cluster.replicas()).not.toContain(name);
-  });
+  test.for(['worker', 'worker2'])(
+    'draining the node %s fails no write',
+    { timeout: 1_200_000 },
+    async (worker) => {
+      const node = `${cluster.state.cluster}-${worker}`;
+      const onNode = [
+        'get',
+        'pods',
+        '-l',
+        replicaSelector,
+        `--field-selector=spec.nodeName=${node}`,
+        '-o=name',
+      ];
+      const evicted = await cluster.kubectl('-n', ownNamespace, ...onNode);
+      await kept.attempt(4);
+      try {
+        await underLoad(50, async () => {
+          await cluster.kubectl(
+            'drain',
+            node,
+            '--ignore-daemonsets',
+            '--delete-emptydir-data',
+            '--force',
+            '--timeout=10m',
+          );
+          await cluster.untilRolledOut();
+        });
+      } finally {
+        await cluster.kubectl('uncordon', node);
+      }
+      expect(evicted).toContain('pod/');
+      expect(await cluster.kubectl('-n', ownNamespace, ...onNode)).not.toContain(evicted);
+    },
+  );
 
-  test('the refusals from before the upgrade and the drain are still counted, each once', () =>
+  test('the refusals from before the upgrade and the drains are still counted, each once', () =>
     vi.waitFor(() => kept.expectCounted(), polling));
 
   test('rotating certificates fails no write', async () => {
