@@ -1,5 +1,5 @@
 /**
- * Measures the webhook without an API server: `node bench/direct.ts [--seconds 6] [--runs 2] [--pepr]`. Reviews go at full speed over
+ * Measures the webhook without an API server: `node bench/direct.ts [--seconds 5] [--runs 2] [--pepr]`. Reviews go at full speed over
  * persistent HTTPS connections to lockwarden, to a controller-runtime webhook that decodes both objects and allows them, and to a floor.
  * `--pepr` adds a webhook built with Pepr, which is installed first.
  *
@@ -16,7 +16,7 @@ import { measureLoad, warmUpMs } from './support/webhook-load.ts';
 
 const { values: flags } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '6' },
+    seconds: { type: 'string', default: '5' },
     runs: { type: 'string', default: '2' },
     pepr: { type: 'boolean', default: false },
   },

@@ -1,7 +1,7 @@
 /**
  * Measures reading an audit log: `node bench/replay.ts [--mebibytes 256] [--shares 0.05,0.5] [--runs 2]`. It compares the bundled `replay`
  * and `diagnose` with jq, which only prints the holders, and with a floor. `--shares` are the parts of the events that are writes to locks.
- * Needs jq.
+ * `--only` selects one reader, and `--label` names the results file. Needs jq.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
 /**
- * Measures what each stage of a review adds to the floor: `node bench/stages.ts [--seconds 6] [--runs 2]`. Each row is a webhook that stops
+ * Measures what each stage of a review adds to the floor: `node bench/stages.ts [--seconds 4] [--runs 2]`. Each row is a webhook that stops
  * after its stage, and gets takeovers on 16 connections at full speed.
  */
 import { parseArgs } from 'node:util';
@@ -10,7 +10,7 @@ import { printRow, writeResult } from './support/result.ts';
 import { measureLoad, warmUpMs } from './support/webhook-load.ts';
 
 const { values: flags } = parseArgs({
-  options: { seconds: { type: 'string', default: '6' }, runs: { type: 'string', default: '2' } },
+  options: { seconds: { type: 'string', default: '4' }, runs: { type: 'string', default: '2' } },
 });
 const seconds = Number(flags.seconds);
 

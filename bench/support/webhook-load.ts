@@ -7,7 +7,7 @@ import type { Peer } from './peer.ts';
 import { afterWarmUp, runVegeta, type Answer, type Load } from './vegeta.ts';
 
 /** LIMIT: V8 compiles the path of a review during the first 15,000 or so. A shorter warm-up measures the compiler. */
-export const warmUpMs = 4_000;
+export const warmUpMs = 5_000;
 
 export interface WebhookLoad {
   readonly body: string | readonly string[];
