@@ -75,11 +75,16 @@ export class Leadership {
   #createElector(election: ElectionConfig, identity: string): Elector {
     const { config, metrics, readiness, clock, sleep, logger } = this.#context;
     const lease = { namespace: config.namespace, name: electionName };
+    const forgetLeader = (): void => readiness.setDetail('election', false, 'the leader is not known');
     return new Elector({
       ...election,
       lock: leaseLock({ ...lease, api: this.#client, identity }),
-      onStartedLeading: (term) => this.#lead(term),
-      onStoppedLeading: () => readiness.setDetail('election', false, 'the leader is not known'),
+      onStartedLeading: (term) => {
+        // `onStoppedLeading` waits for the tasks, whose requests may hang for longer than the lease.
+        term.signal.addEventListener('abort', forgetLeader);
+        return this.#lead(term);
+      },
+      onStoppedLeading: forgetLeader,
       onNewLeader: (leader) => {
         const why = leader === identity ? 'this replica leads' : `${leader ?? 'nobody'} leads`;
         readiness.setDetail('election', leader !== null, why);
