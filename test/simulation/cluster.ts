@@ -1,12 +1,16 @@
 /** A simulated cluster: an API server, the replicas of lockwarden, and workloads that elect leaders. */
+import type { KubeRequest } from '../../src/api-server/client.ts';
 import { configurationName } from '../../src/cel/webhook-configuration.ts';
 import type { ServeOptions } from '../../src/config.ts';
 import { inertObjects } from '../../src/stand-in/policies.ts';
+import { Aims } from './aims.ts';
 import { admit, configurationIn, type Configuration } from './api-server/admission.ts';
 import { ApiServer, type Admitted, type Attempt } from './api-server/api-server.ts';
+import { failure } from './api-server/status.ts';
 import { Incidents } from './incidents.ts';
 import { Invariants } from './invariants.ts';
 import { Network, type Peer } from './network.ts';
+import type { Pod } from './pod.ts';
 import { epochMs, type Machine } from './process.ts';
 import { Protection } from './protection.ts';
 import { Random } from './random.ts';
@@ -20,12 +24,16 @@ import { Workload, type WorkloadSpec } from './workload.ts';
 export interface Actor extends Peer {
   readonly role: 'candidate' | 'thief' | 'lockwarden' | 'administrator';
   readonly identity: string;
+  readonly pod?: Pod;
 }
 
 /** LIMIT: an API server keeps the history of a watch for 75 seconds. */
 const historyMs = 75_000;
 
+const otherRefusal = failure(403, 'Forbidden', 'admission webhook "rules.example.com" denied the request');
+
 export class Cluster {
+  readonly seed: number;
   readonly scheduler = new Scheduler();
   readonly trace = new Trace(this.scheduler);
   readonly random: Random;
@@ -37,6 +45,7 @@ export class Cluster {
   readonly protection: Protection;
   readonly invariants: Invariants;
   readonly incidents: Incidents = new Incidents(this);
+  readonly aims: Aims = new Aims(this);
   readonly workloads: Workload[] = [];
   /** One for each pod of lockwarden. Its process may have ended. */
   readonly replicas: Replica[] = [];
@@ -49,6 +58,7 @@ export class Cluster {
 
   constructor(seed: number) {
     const { scheduler } = this;
+    this.seed = seed;
     this.random = new Random(seed);
     this.api = new ApiServer({
       nowMs: () => epochMs + scheduler.now + this.machine.aheadMs,
@@ -63,6 +73,10 @@ export class Cluster {
     this.service = new Service(this);
     this.protection = new Protection(this);
     this.invariants = new Invariants(this);
+    this.network.onSend = (peer, request) => {
+      this.invariants.sent(peer as Actor, request);
+      return this.aims.sent(peer as Actor, request);
+    };
     const { etcd } = this.api;
     etcd.listen(({ kind }) => {
       if (kind.startsWith('Validating')) this.reloadConfiguration();
@@ -103,6 +117,12 @@ export class Cluster {
     if (index !== -1) this.replicas[index] = new Replica(this, old.name, this.flags);
   }
 
+  /** The workload whose lock a request of lockwarden releases. */
+  releasedBy({ role }: Actor, { method, path }: KubeRequest): Workload | undefined {
+    if (role !== 'lockwarden' || method === 'GET') return undefined;
+    return this.workloads.find(({ lock }) => path.endsWith(`/${lock.namespace}/leases/${lock.name}`));
+  }
+
   reloadConfiguration(): void {
     const { scheduler } = this;
     const configuration = configurationIn(this.api.etcd);
@@ -116,6 +136,22 @@ export class Cluster {
       etcd: this.api.etcd,
       call: this.service.call,
     });
-    return check === null ? verdict : { ...verdict, onStore: check(verdict) };
+    const onStore = check(verdict);
+    const isRefused = verdict.refusal === null && verdict.calls.length > 0 && this.#isRefusedByOther(attempt);
+    return isRefused ? { refusal: otherRefusal, warnings: [] } : { ...verdict, onStore };
+  }
+
+  /** lockwarden has admitted the write, and never learns of this refusal. */
+  #isRefusedByOther({ namespace, caller }: Attempt): boolean {
+    const { now } = this.scheduler;
+    const workload = this.workloads.find(({ lock }) => lock.namespace === namespace);
+    if (workload === undefined || now >= workload.otherWebhookUntil || this.random.chance(0.5)) return false;
+    const { process } = caller as Actor;
+    if ((caller as Actor).role === 'candidate') process.troubledAt = now;
+    this.trace.note(process.name, 'is refused by another webhook');
+    this.trace.count('writes refused by another webhook');
+    this.incidents.happened(['BlockedByAdmission', 'HolderStalled', 'NoCandidate'], workload.lock.name);
+    this.aims.reached('another webhook refuses a write', { workload });
+    return true;
   }
 }

@@ -3,22 +3,31 @@ import type { KubeRequest } from '../../src/api-server/client.ts';
 import { suspensionName } from '../../src/cel/suspension.ts';
 import { configurationName } from '../../src/cel/webhook-configuration.ts';
 import { authoritySecretName, rotateAnnotation } from '../../src/certificates/secret-store.ts';
+import { stopNameOf } from '../../src/failover/stop.ts';
 import { suspensionObject } from '../../src/judge/suspension.ts';
 import { listAt, objectAt } from '../../src/locks/json.ts';
 import { secondTime } from '../../src/locks/recorded-time.ts';
 import { electionName } from '../../src/stored/names.ts';
+import type { Moment } from './aims.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { failure } from './api-server/status.ts';
 import type { Cluster } from './cluster.ts';
 import type { Mishap } from './network.ts';
 import type { Pod } from './pod.ts';
+import { randomPolicy } from './policies.ts';
 import { Process } from './process.ts';
 import { ownNamespace, type Replica } from './replica.ts';
 import type { WatchConnection } from './watch-connection.ts';
-import { randomPolicy } from './workload.ts';
+import type { Workload } from './workload.ts';
+
+/** The victim of an aimed fault. By default, each fault picks one. */
+export interface Target {
+  readonly replica?: Replica | undefined;
+  readonly workload?: Workload | undefined;
+}
 
 /** Returns what it has hit, for the trace. */
-type Fault = (cluster: Cluster, ms: number) => string | undefined;
+type Fault = (cluster: Cluster, ms: number, target: Target) => string | undefined;
 
 export function pause({ scheduler, random }: Cluster, process: Process, ms: number): void {
   process.pause();
@@ -50,9 +59,9 @@ export function kubectl({ scheduler, network }: Cluster, request: KubeRequest): 
 
 /** The leader is hit more often than the others, because it has more to lose. */
 function onReplica(hit: (cluster: Cluster, replica: Replica, ms: number) => void): Fault {
-  return (cluster, ms) => {
+  return (cluster, ms, target) => {
     const { replicas, random } = cluster;
-    const replica = random.pick([...replicas, ...replicas.filter(({ leads }) => leads)]);
+    const replica = target.replica ?? random.pick([...replicas, ...replicas.filter(({ leads }) => leads)]);
     hit(cluster, replica, ms);
     return replica.name;
   };
@@ -96,6 +105,7 @@ function restoreEtcd(cluster: Cluster, ms: number): string {
     trace.note('fault', 'etcd is restored');
     // A suspension in the backup would have nobody to end it.
     api.etcd.restore({ ...backup, objects: backup.objects.filter(({ kind }) => kind !== 'RoleBinding') });
+    cluster.applyManifests();
     cluster.protection.noteSuspension();
     cluster.reloadConfiguration();
     invariants.restored();
@@ -103,6 +113,7 @@ function restoreEtcd(cluster: Cluster, ms: number): string {
     for (const pod of api.etcd.list('Pod')) api.etcd.delete(pod);
     for (const workload of workloads) {
       workload.policyChangedAt = scheduler.now;
+      workload.applyFence();
       for (const pod of workload.pods) api.etcd.put(pod.object());
     }
   };
@@ -116,12 +127,34 @@ export const disturbances = {
   'a replica is paused': onReplica((cluster, { process }, ms) => pause(cluster, process, ms)),
   'a replica is cut off': onReplica((cluster, { process }, ms) => cutOff(cluster, process, ms)),
   'a replica crashes': onReplica(crash),
+  'the leading replica is paused': (cluster, ms) => {
+    const leader = cluster.replicas.find(({ leads }) => leads);
+    // For less than its lease, so that it goes on as the leader.
+    if (leader !== undefined) pause(cluster, leader.process, Math.min(ms, 8_500));
+    return leader?.name;
+  },
+  'another replica is cut off': (cluster, ms) => {
+    const follower = cluster.replicas.find(({ leads }) => !leads);
+    cluster.protection.disturb(ms + 20_000);
+    // For so long that the leader stops waiting for it.
+    if (follower !== undefined) cutOff(cluster, follower.process, ms + 20_000);
+    return follower?.name;
+  },
+  'all replicas are stopped': (cluster, ms) => {
+    cluster.protection.disturb(ms + 10_000);
+    for (const replica of cluster.replicas.filter(({ isStopping }) => !isStopping)) {
+      replica.stop();
+      cluster.scheduler.after(ms, () => cluster.replicas.includes(replica) && cluster.addReplica(replica));
+    }
+    return undefined;
+  },
   'all replicas crash': (cluster, ms) => {
     cluster.protection.disturb(ms + 15_000);
     for (const replica of cluster.replicas) crash(cluster, replica, ms + cluster.random.between(0, 15_000));
     return undefined;
   },
   'a replica is replaced': onReplica((cluster, replica) => {
+    if (!cluster.replicas.includes(replica)) return;
     cluster.addReplica(replica);
     cluster.protection.disturb(10_000);
     replica.stop();
@@ -170,12 +203,13 @@ export const disturbances = {
     return `by ${Math.round(invariants.clockJump.ms)} ms`;
   },
   'the CA bundle is emptied': ({ api, invariants, scheduler }) => {
-    const stored = objectAt(api.etcd.get('ValidatingWebhookConfiguration', '', configurationName));
+    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', configurationName);
+    if (stored === null) return 'there is none';
     const webhooks = listAt(stored, 'webhooks').map((entry) => ({
       ...objectAt(entry),
       clientConfig: { ...objectAt(entry, 'clientConfig'), caBundle: '' },
     }));
-    invariants.trustEditedAt = scheduler.now;
+    invariants.certificates.trustEditedAt = scheduler.now;
     api.store({ ...stored, webhooks });
     return undefined;
   },
@@ -184,40 +218,79 @@ export const disturbances = {
       `${collectionPath('Lease', ownNamespace)}/${electionName}`,
       `${collectionPath('Lease', ownNamespace)}/lockwarden-canary`,
       `${collectionPath('ConfigMap', ownNamespace)}/lockwarden-replicas`,
-      `${collectionPath('Secret', ownNamespace)}/${authoritySecretName}`,
     ]);
     void kubectl(cluster, { method: 'DELETE', path });
     return path.split('/').slice(-2).join('/');
   },
+  'the Secret is lost': (cluster) => {
+    void kubectl(cluster, {
+      method: 'DELETE',
+      path: `${collectionPath('Secret', ownNamespace)}/${authoritySecretName}`,
+    });
+    cluster.aims.reached('the Secret is lost');
+    return undefined;
+  },
+  'lockwarden is turned off': (cluster, ms) => {
+    const { api, scheduler, protection, invariants } = cluster;
+    const stored = api.etcd.get('ValidatingWebhookConfiguration', '', configurationName);
+    if (stored === null) return 'it is off already';
+    api.etcd.delete(stored);
+    protection.turnedOff = { from: scheduler.now, until: scheduler.now + ms };
+    invariants.certificates.trustEditedAt = scheduler.now + ms;
+    scheduler.after(ms, () => cluster.applyManifests());
+    return undefined;
+  },
 } satisfies Record<string, Fault>;
 
 /** Mostly hits a leader. */
-function onPod(hit: (cluster: Cluster, pod: Pod, ms: number) => void): Fault {
-  return (cluster, ms) => {
+function onPod(hit: (cluster: Cluster, pod: Pod, ms: number) => void, moment?: Moment): Fault {
+  return (cluster, ms, target) => {
     const { random, workloads } = cluster;
-    const { pods, leaders } = random.pick(workloads);
+    const workload = target.workload ?? random.pick(workloads);
+    const { pods, leaders } = workload;
     if (pods.length === 0) return undefined;
-    const pod = random.pick([...pods, ...leaders, ...leaders, ...leaders]);
+    const pod = random.pick(
+      leaders.length > 0 && (target.workload !== undefined || random.chance(0.85)) ? leaders : pods,
+    );
     hit(cluster, pod, ms);
+    if (moment !== undefined && leaders.includes(pod)) cluster.aims.reached(moment, { workload });
     return pod.name;
+  };
+}
+
+function onWorkload(hit: (cluster: Cluster, workload: Workload, ms: number) => unknown): Fault {
+  return (cluster, ms, { workload = cluster.random.pick(cluster.workloads) }) => {
+    hit(cluster, workload, ms);
+    return workload.lock.name;
   };
 }
 
 /** The daily life of a cluster. lockwarden keeps all its guarantees meanwhile. */
 export const incidents = {
-  'a candidate crashes': onPod((_, pod) => pod.kill()),
+  'a candidate crashes': onPod((_, pod) => pod.kill(), 'a leader dies'),
   'a candidate is paused': onPod(
     (cluster, { candidate }, ms) => candidate && pause(cluster, candidate.process, ms),
+    'a leader falls silent',
   ),
   'a candidate is cut off': onPod(
     (cluster, { candidate }, ms) => candidate && cutOff(cluster, candidate.process, ms),
+    'a leader falls silent',
   ),
+  'a silent leader goes on': onWorkload(({ scheduler }, { leaders }) => {
+    for (const { process } of leaders.flatMap(({ candidate }) => candidate ?? [])) {
+      if (process.isCutOff) Object.assign(process, { isCutOff: false, troubledAt: scheduler.now });
+      process.resume('timers');
+    }
+  }),
+  'a sidecar crashes': onPod((_, pod, ms) => pod.crashSidecar(ms)),
   'a pod is deleted': onPod((_, pod) => pod.delete(30_000)),
   'a pod is deleted and killed': onPod((_, pod) => pod.delete(10)),
   // Two processes with one identity are a limit of every election, so pods of StatefulSets are spared.
   'a pod is deleted by force': onPod((_, pod) => (/-\d$/.test(pod.name) ? undefined : pod.deleteByForce())),
   'the runtime guesses that a container has ended': onPod((_, pod, ms) => pod.misreport(ms)),
-  'the clock of a node jumps': onPod(({ random, scheduler }, { machine }, ms) => {
+  'the clock of a node jumps': onPod(({ random, scheduler }, pod, ms) => {
+    const { machine } = pod;
+    pod.isOrdinary = false;
     const jumpMs = random.pick([-1, 1]) * random.spread(500, 120_000);
     machine.aheadMs += jumpMs;
     scheduler.after(ms, () => (machine.aheadMs -= jumpMs));
@@ -228,14 +301,34 @@ export const incidents = {
     void kubectl(cluster, { method: 'PATCH', path: `${collectionPath(kind, namespace)}/${name}`, body });
     return name;
   },
-  'a policy is changed': ({ random, workloads }) => {
-    const workload = random.pick(workloads);
-    workload.applyPolicy(randomPolicy(random));
+  'another webhook refuses writes': onWorkload(({ scheduler }, workload, ms) => {
+    workload.otherWebhookUntil = Math.max(workload.otherWebhookUntil, scheduler.now + ms);
+    workload.obstructedUntil = Math.max(workload.obstructedUntil, scheduler.now + ms);
+  }),
+  'a fence is removed': onWorkload(({ scheduler }, workload, ms) => {
+    workload.applyFence({ isBound: false });
+    scheduler.after(ms, () => workload.applyFence());
+  }),
+  'early releases are stopped': onWorkload(({ api, scheduler }, workload, ms) => {
+    const metadata = { namespace: ownNamespace, name: stopNameOf(workload.lock.namespace) };
+    const stored = api.store({ kind: 'ConfigMap', metadata, data: { reason: 'a test' } });
+    workload.obstructedUntil = Math.max(workload.obstructedUntil, scheduler.now + ms);
+    scheduler.after(
+      ms + 10_000,
+      () => api.etcd.get('ConfigMap', ownNamespace, metadata.name) && api.etcd.delete(stored),
+    );
+  }),
+  'a policy forbids releases': onWorkload(({ random, scheduler }, workload, ms) => {
+    workload.applyPolicy({ ...workload.policy, deadHolder: { action: random.pick(['Wait', 'Record']) } });
+    scheduler.after(ms, () => workload.applyPolicy(workload.spec.policy));
+  }),
+  'a policy is changed': ({ random, workloads }, _, { workload = random.pick(workloads) }) => {
+    workload.applyPolicy(randomPolicy(random, workload.lock.name));
     return `${workload.lock.name} ${JSON.stringify(workload.policy)}`;
   },
   'lockwarden is suspended': ({ api, scheduler, random }, ms) => {
     // Either a replica ends the suspension when its time is over, or somebody resumes.
-    const until = random.chance(0.5) ? secondTime(api.nowMs() + 2 * ms) : null;
+    const until = random.chance(0.7) ? secondTime(api.nowMs() + 2 * ms) : null;
     const stored = api.store(suspensionObject(ownNamespace, { by: 'admin', reason: 'a test', until }));
     const resume = (): void => {
       const found = api.etcd.get('RoleBinding', ownNamespace, suspensionName);
@@ -258,10 +351,12 @@ export const incidents = {
 
 export type FaultName = keyof typeof disturbances | keyof typeof incidents;
 
-export function inject(cluster: Cluster, name: FaultName, ms: number): void {
-  if (name in disturbances) cluster.protection.disturb(ms);
+const ofCalls: readonly FaultName[] = ['calls of the webhook are dropped', 'lockwarden is turned off'];
+
+export function inject(cluster: Cluster, name: FaultName, ms: number, aimedAt: Target = {}): void {
+  if (name in disturbances) cluster.protection.disturb(ms, { hitsOnlyCalls: ofCalls.includes(name) });
   const fault: Fault = { ...disturbances, ...incidents }[name];
-  const target = fault(cluster, ms);
+  const target = fault(cluster, ms, aimedAt);
   cluster.incidents.injected(name, name in incidents ? (target ?? '') : null, ms);
   cluster.trace.note(
     'fault',

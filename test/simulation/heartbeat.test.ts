@@ -69,7 +69,7 @@ test('the stand-in refuses a theft eleven seconds after all replicas were killed
     const { renewedMs } = heartbeatOf(scenario);
     await scenario.wait(10_950);
     expect(await steal(cluster, workload, 'takes the lock')).toBe(false);
-    expect(cluster.trace.counts.get('thefts refused while the stand-in is awake')).toBe(1);
+    expect(cluster.trace.counts.get('checked: a takeover is refused while the stand-in is awake')).toBe(1);
     const { holder } = readingOf(workload.stored);
     workload.leaders[0]!.kill();
     await scenario.within(

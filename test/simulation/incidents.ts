@@ -2,12 +2,15 @@
 import type { Cause } from '../../src/diagnosis/evidence.ts';
 import { textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { Cluster } from './cluster.ts';
+import type { Replica } from './replica.ts';
 
 interface Happening {
   readonly causes: readonly Cause[];
   /** The pod or the workload that was hit. Null: the whole cluster. */
   readonly target: string | null;
   readonly until: number;
+  /** A replica that knows better. */
+  readonly notFor?: Replica | undefined;
 }
 
 const outage: readonly Cause[] = ['ControlPlaneUnavailable'];
@@ -17,6 +20,8 @@ const lostRequests: readonly Cause[] = ['ControlPlaneUnavailable', 'HolderStalle
 /** The causes that a fault makes right. */
 const causesOfFaults: Readonly<Record<string, readonly Cause[]>> = {
   'a candidate crashes': ['Crashed'],
+  // lockwarden cannot know which container runs the election. Its message names the one that has ended.
+  'a sidecar crashes': ['Crashed'],
   'a candidate is paused': ['HolderStalled', 'NoCandidate'],
   'a candidate is cut off': ['HolderStalled', 'NoCandidate'],
   'a pod is deleted': ['Released', 'PodDeleted'],
@@ -27,6 +32,7 @@ const causesOfFaults: Readonly<Record<string, readonly Cause[]>> = {
   'requests time out': lostRequests,
   'writes are stored although they fail': lostRequests,
   'etcd stalls': outage,
+  'etcd will be restored': outage,
   'the API server restarts': outage,
 };
 
@@ -46,8 +52,18 @@ export class Incidents {
     this.#happenings.push({ causes, target, until: this.#cluster.scheduler.now + ms });
   }
 
+  /** A thief has freed a lock without leaving a stamp of its own. Only a replica that has judged the write can tell that from a release. */
+  releaseWasForged(lock: string, witness: Replica | undefined): void {
+    this.#happenings.push({
+      causes: ['Released'],
+      target: lock,
+      until: this.#cluster.scheduler.now,
+      notFor: witness,
+    });
+  }
+
   /** Called with the fields of each incident that a replica logs. */
-  check(fields: JsonObject): void {
+  check(replica: Replica, fields: JsonObject): void {
     const { trace, workloads, api, scheduler } = this.#cluster;
     const [lock, cause, holder] = [textAt(fields, 'lock'), textAt(fields, 'cause'), textAt(fields, 'holder')];
     const workload = workloads.find((each) => lock.endsWith(`/${each.lock.name}`));
@@ -56,18 +72,20 @@ export class Incidents {
     const lostAt = scheduler.now - (api.nowMs() - Date.parse(textAt(fields, 'since')));
     const isHolder = (pod: string): boolean =>
       identity === 'shared name' ? pod.startsWith(workload.lock.name) : holder.split('_')[0] === pod;
-    const isRight = this.#happenings.some(
-      ({ causes, target, until }) =>
-        causes.includes(cause as Cause) &&
-        until > lostAt - timing.leaseMs &&
-        (target === null || target === workload.lock.name || isHolder(target)),
-    );
+    // A replica whose watch is behind may date a loss too late.
+    const lagMs = this.#cluster.protection.wasDisturbedAfter(lostAt - timing.leaseMs) ? 60_000 : 0;
+    const isRight =
+      (cause === 'SharedIdentity' && identity === 'shared name') ||
+      this.#happenings.some(
+        ({ causes, target, until, notFor }) =>
+          notFor !== replica &&
+          causes.includes(cause as Cause) &&
+          until > lostAt - timing.leaseMs - lagMs &&
+          (target === null || target === workload.lock.name || isHolder(target)),
+      );
     const verdict = cause === 'Unknown' ? 'unknown' : isRight ? 'right' : 'wrong';
     trace.count(`incidents whose cause is ${verdict}`);
-    if (verdict === 'wrong')
-      trace.note(
-        'WRONG',
-        `${holder} lost ${lock} at ${Math.round(lostAt)} ms, by ${cause}: ${textAt(fields, 'detail')}`,
-      );
+    const what = `${replica.name} says that ${holder} lost ${lock} at ${Math.round(lostAt)} ms, by ${cause}: ${textAt(fields, 'detail')}`;
+    if (verdict !== 'unknown') trace.check('no incident gets a wrong cause', isRight, what);
   }
 }

@@ -1,8 +1,10 @@
 /** The true history of one lock, as far as the invariants need it. */
+import type { Actor } from './cluster.ts';
 
 /** A stored promise to renew within `leaseMs`. */
 export interface Commitment {
   readonly holder: string;
+  readonly actor: Actor;
   readonly leaseMs: number;
   /** When it was stored. */
   readonly at: number;
@@ -10,18 +12,31 @@ export interface Commitment {
   readonly clockErrorMs: number;
 }
 
+/** The time for which one candidate has the lock. */
+interface Tenure {
+  readonly since: number;
+  /** Whether all replicas can know which pod took the lock. */
+  isWitnessed: boolean;
+  /** Whether each renewal was on time, and no thief has written. */
+  isRegular: boolean;
+}
+
 export class Ledger {
+  tenure: Tenure = { since: 0, isWitnessed: false, isRegular: false };
+  /** The author of each stored write. */
+  readonly writers: Actor[] = [];
+  /** When a late renewal was last stored. */
+  lateAt = -Infinity;
   /** The commitment of the candidate that holds the lock by right. */
   latest: Commitment | null = null;
   /** Whether a thief or a restore has changed the lock unseen, since a candidate took it. */
   isTampered = false;
   /** The last commitment of each holder that has not released the lock. After a theft, several may be live. */
   readonly #commitments = new Map<string, Commitment>();
-  #tenure = { isWitnessed: false };
+  readonly #waiting: (() => void)[] = [];
 
-  /** Whether all replicas can know which pod took the lock. */
-  get isWitnessed(): boolean {
-    return this.#tenure.isWitnessed;
+  nextRenewal(): Promise<void> {
+    return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   isPromisedByOtherThan(identity: string, time: number): boolean {
@@ -30,13 +45,14 @@ export class Ledger {
     );
   }
 
-  taken(): { isWitnessed: boolean } {
+  taken(since: number): Tenure {
     this.isTampered = false;
-    this.#tenure = { isWitnessed: false };
-    return this.#tenure;
+    this.tenure = { since, isWitnessed: false, isRegular: true };
+    return this.tenure;
   }
 
   renewed(commitment: Commitment): void {
+    this.#waiting.shift()?.();
     this.latest = commitment;
     this.#commitments.set(commitment.holder, commitment);
   }

@@ -50,6 +50,10 @@ export class LockClient {
     return this.#send({ method, path: this.#path, body: withRecord(this.#lock.kind, base, record) });
   }
 
+  replace(body: JsonObject): Promise<JsonObject | null> {
+    return this.#send({ method: 'PUT', path: this.#path, body });
+  }
+
   delete(): Promise<JsonObject | null> {
     return this.#send({ method: 'DELETE', path: this.#path });
   }

@@ -36,6 +36,8 @@ export class Network {
   stalledUntil = 0;
   isDown = false;
   requests = 0;
+  /** Called for each request as it is sent. Returns how long it is held up on its way. */
+  onSend: (peer: Peer, request: KubeRequest) => number = () => 0;
   readonly #scheduler: Scheduler;
   readonly #random: Random;
   readonly #api: ApiServer;
@@ -104,7 +106,9 @@ export class Network {
             else if (result instanceof WatchConnection) result.close();
           });
         };
-        this.#scheduler.after(this.latencyMs(), () => this.#arrive(peer, request, serve, reply));
+        this.#scheduler.after(this.latencyMs() + this.onSend(peer, request), () =>
+          this.#arrive(peer, request, serve, reply),
+        );
       }
     });
   }
@@ -120,6 +124,7 @@ export class Network {
     const mishap =
       mishaps !== null && this.#random.chance(mishaps.probability) ? this.#random.pick(mishaps.kinds) : null;
     if (mishap !== null || process.isCutOff || isRevoked === true) process.troubledAt = now;
+    if (this.isDown || now < this.stalledUntil) process.unansweredAt = Math.max(now, this.stalledUntil);
     if (process.isCutOff || mishap === 'lost') return;
     const proceed = (): void => {
       if (this.isDown) reply(unreachable());

@@ -1,8 +1,9 @@
 /** A pod with one container that runs a candidate, and its kubelet, which reports with some delay what the container does. */
-import { withRetryAfter } from '../../src/api-server/client.ts';
+import { withRetryAfter, type KubeClient } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/locks/json.ts';
 import { secondTime } from '../../src/locks/recorded-time.ts';
 import { withMetadata } from '../../src/policy-tests/model/json.ts';
+import { collectionPath } from './api-server/resources.ts';
 import { Candidate } from './candidate.ts';
 import type { Actor, Cluster } from './cluster.ts';
 import type { Dialect } from './dialects.ts';
@@ -12,6 +13,7 @@ import { epochMs, Process, type Machine } from './process.ts';
 import type { Workload } from './workload.ts';
 
 export const containerName = 'manager';
+export const sidecarName = 'proxy';
 
 /** The user of a token that is bound to a pod. */
 export function podUser(
@@ -38,6 +40,9 @@ export class Pod {
   isTerminating = false;
   /** When its object was deleted. */
   removedAt = Infinity;
+  /** Whether its kubelet and its clock have always told the truth, and its sidecar has not crashed. */
+  isOrdinary = true;
+  hasLostSidecar = false;
   readonly #cluster: Cluster;
   readonly #workload: Workload;
   readonly #createdAt: string;
@@ -46,6 +51,7 @@ export class Pod {
   #startedAt = '';
   #state: JsonObject = { waiting: { reason: 'ContainerCreating' } };
   #lastState: JsonObject = {};
+  #sidecar: JsonObject = { state: this.#state, lastState: {}, restartCount: 0 };
   /** The kubelet's reports arrive in order. */
   #reportsAt = 0;
 
@@ -81,6 +87,7 @@ export class Pod {
     if (this.isTerminating) return;
     const { scheduler, random } = this.#cluster;
     this.isTerminating = true;
+    this.isOrdinary = false;
     this.#remove(0);
     scheduler.after(10_000, () => Object.assign(this.#actor ?? {}, { isRevoked: true }));
     scheduler.after(random.between(2_000, 30_000), () => this.kill());
@@ -90,6 +97,7 @@ export class Pod {
   misreport(ms: number): void {
     const { candidate } = this;
     if (candidate === null || this.isTerminating) return;
+    this.isOrdinary = false;
     const running = { running: { startedAt: this.#startedAt } };
     this.#state = this.#terminated(255, 'Unknown');
     this.#report(0);
@@ -100,11 +108,30 @@ export class Pod {
     });
   }
 
+  /** The sidecar ends, and runs again after `ms`. The candidate goes on. */
+  crashSidecar(ms: number): void {
+    if (this.#workload.spec.hasSidecar !== true || this.hasLostSidecar || this.#runs === 0) return;
+    const ended = this.#terminated(1, 'Error');
+    Object.assign(this, { hasLostSidecar: true, isOrdinary: false });
+    this.#sidecar = { ...this.#sidecar, state: ended };
+    this.#report(300);
+    this.#cluster.scheduler.after(ms, () => {
+      if (this.isTerminating) return;
+      this.#sidecar = {
+        state: { running: { startedAt: this.#nodeTime } },
+        lastState: ended,
+        restartCount: 1,
+      };
+      this.#report(300);
+    });
+  }
+
   object(): JsonObject {
     const { name, uid, isTerminating } = this;
     const { namespace, name: account } = this.#workload.lock;
     const deletion = isTerminating && { deletionTimestamp: secondTime(this.#cluster.api.nowMs()) };
     const container = { name: containerName, state: this.#state, lastState: this.#lastState };
+    const sidecars = this.#workload.spec.hasSidecar === true ? [{ name: sidecarName }] : [];
     return {
       kind: 'Pod',
       apiVersion: 'v1',
@@ -113,12 +140,13 @@ export class Pod {
         nodeName: 'node',
         serviceAccountName: account,
         restartPolicy: 'Always',
-        containers: [{ name: containerName, image: 'controller' }],
+        containers: [{ name: containerName, image: 'controller' }, ...sidecars],
       },
       status: {
         phase: isTerminating && 'terminated' in this.#state ? 'Failed' : 'Running',
         containerStatuses: [
           { ...container, restartCount: Math.max(0, this.#runs - 1), containerID: this.#containerId },
+          ...sidecars.map((each) => ({ ...each, ...this.#sidecar })),
         ],
       },
     };
@@ -141,12 +169,13 @@ export class Pod {
     this.#startedAt = this.#nodeTime;
     if ('terminated' in this.#state) this.#lastState = this.#state;
     this.#state = { running: { startedAt: this.#startedAt } };
+    if (this.#runs === 1) this.#sidecar = { ...this.#sidecar, state: this.#state };
     this.#report(random.between(200, 1_200));
 
     const process = new Process(scheduler, this.name, this.machine);
     const identity = workload.identityIn(this);
     const userInfo = podUser(lock.namespace, lock.name, this);
-    this.#actor = { role: 'candidate', identity, process, userInfo, manager: 'controller' };
+    this.#actor = { role: 'candidate', identity, pod: this, process, userInfo, manager: 'controller' };
     const client = withRetryAfter(network.clientFor(this.#actor), process);
     const clientOf = ({ kind }: Dialect): LockClient =>
       new LockClient(client, { ...lock, kind }, timing.deadlineMs / 2);
@@ -156,11 +185,26 @@ export class Pod {
         : new DualLock(clientOf(dialect.older), clientOf(dialect), dialect.older, identity);
     const candidate = new Candidate({ identity, dialect, timing, zoneMs, process, random, lock: lockClient });
     this.candidate = candidate;
+    if (workload.spec.isFenced || workload.spec.uselessFence !== undefined) this.#work(candidate, client);
     process.timer(random.between(50, 1_000), () => {
       void candidate.run().then((end) => {
         if (end === 'lost') this.#cluster.trace.note(this.name, 'exits: leader election lost');
         this.#exit(end === 'lost' ? 1 : 0);
       });
+    });
+  }
+
+  /** Writes what the fence protects. A leader does so for as long as it believes that it leads, and a standby now and then. */
+  #work(candidate: Candidate, client: KubeClient): void {
+    const { random } = this.#cluster;
+    const { namespace, name } = this.#workload.lock;
+    candidate.process.timer(random.between(2_000, 20_000), () => {
+      this.#work(candidate, client);
+      if (!candidate.leads && random.chance(0.5)) return;
+      const body = { metadata: { labels: { work: random.uuid() } } };
+      client
+        .request({ method: 'PATCH', path: `${collectionPath('Secret', namespace)}/${name}`, body })
+        .catch(() => undefined);
     });
   }
 
@@ -170,6 +214,7 @@ export class Pod {
     this.candidate.process.end();
     this.candidate = null;
     this.#state = this.#terminated(exitCode, exitCode === 0 ? 'Completed' : 'Error');
+    if (this.isTerminating) this.#sidecar = { ...this.#sidecar, state: this.#terminated(0, 'Completed') };
     this.#report(random.between(300, 2_000));
     if (this.isTerminating) this.#remove(random.between(100, 1_000));
     else scheduler.after(random.pick([1_000, 2_500, 12_000]), () => this.#start());

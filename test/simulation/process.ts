@@ -23,10 +23,15 @@ export class Process {
   isCutOff = false;
   /** When it was last paused or cut off, or a request of its own failed. */
   troubledAt = -Infinity;
+  /** When the API server was last too slow for one of its requests, or down. */
+  unansweredAt = -Infinity;
+  /** When it started, or last changed its state. */
+  changedAt: number;
 
   constructor(scheduler: Scheduler, name: string, machine: Machine) {
     const startedAt = scheduler.now;
     this.name = name;
+    this.changedAt = startedAt;
     this.#scheduler = scheduler;
     this.clock = {
       monotonicMs: () => monotonicMs(scheduler.now - startedAt),
@@ -36,6 +41,12 @@ export class Process {
 
   get state(): 'running' | 'paused' | 'ended' {
     return this.#state;
+  }
+
+  /** Whether it has been running for `ms`, and got an answer to every request. */
+  isInReachFor(ms: number): boolean {
+    const since = Math.max(this.changedAt, this.troubledAt, this.unansweredAt);
+    return this.#state === 'running' && !this.isCutOff && this.#scheduler.now - since > ms;
   }
 
   /** As in Node, a timer takes at least a millisecond. */
@@ -75,13 +86,13 @@ export class Process {
   }
 
   pause(): void {
-    if (this.#state === 'running') this.#state = 'paused';
+    if (this.#state === 'running') this.#become('paused');
   }
 
   /** Whether Node first sees its timers or its input depends on where it was stopped. */
   resume(first: 'timers' | 'input'): void {
     if (this.#state !== 'paused') return;
-    this.#state = 'running';
+    this.#become('running');
     this.troubledAt = this.#scheduler.now;
     const rank = (isTimer: boolean): number => Number(isTimer !== (first === 'timers'));
     for (const { isTimer, run } of this.#backlog.splice(0).sort((a, b) => rank(a.isTimer) - rank(b.isTimer)))
@@ -89,7 +100,12 @@ export class Process {
   }
 
   end(): void {
-    this.#state = 'ended';
+    this.#become('ended');
+  }
+
+  #become(state: Process['state']): void {
+    this.#state = state;
+    this.changedAt = this.#scheduler.now;
   }
 
   #enter(run: () => void, isTimer: boolean): void {

@@ -12,7 +12,7 @@ import type { Log } from '../../src/records/logger.ts';
 import type { Platform, WebhookListener } from '../../src/serve/platform.ts';
 import { Server } from '../../src/serve/server.ts';
 import type { AppOptions } from '../../src/webhook/app.ts';
-import type { Readiness } from '../../src/webhook/readiness.ts';
+import type { Readiness, ReadinessDetail } from '../../src/webhook/readiness.ts';
 import type { Cluster } from './cluster.ts';
 import { podUser } from './pod.ts';
 import { Process, type Machine } from './process.ts';
@@ -94,10 +94,26 @@ export class Replica {
     return this.server.readiness.details().some(({ why }) => why === 'this replica leads');
   }
 
+  /** Whether it has started, and is not stopping. */
+  get isAtWork(): boolean {
+    return this.process.state === 'running' && !this.isStopping && this.server.readiness.ready;
+  }
+
+  /** Whether `/readyz?verbose` calls this detail fine. Undefined if it is not listed. */
+  says(detail: ReadinessDetail): boolean | undefined {
+    return this.server.readiness.details().find(({ name }) => name === detail)?.fine;
+  }
+
   /** SIGTERM. */
   stop(): void {
+    const { scheduler, invariants } = this.#cluster;
+    const startedAt = scheduler.now;
+    const end = (): void => {
+      invariants.election.stopped(this, scheduler.now - startedAt);
+      this.process.end();
+    };
+    if (!this.isStopping) this.process.receive(1, () => void this.server.stop().then(end));
     this.isStopping = true;
-    this.process.receive(1, () => void this.server.stop().then(() => this.process.end()));
   }
 
   async review(request: JsonObject): Promise<AdmissionReviewResponse['response']> {
@@ -154,7 +170,7 @@ export class Replica {
         typeof fields[key] === 'string' ? `${key}: ${fields[key]}` : [],
       );
       trace.note(this.name, [message, ...shown].join('; '));
-      if (message === incidentMessage) this.#cluster.incidents.check(fields);
+      if (message === incidentMessage) this.#cluster.incidents.check(this, fields);
       const error = at(fields, 'err');
       const isDefect = error instanceof Error && !(error instanceof KubeError);
       if (isDefect) trace.fail('no replica meets an unhandled error', `${message}: ${error.stack ?? ''}`);

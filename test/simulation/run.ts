@@ -1,11 +1,13 @@
 /** One run of the simulation. A seed determines the cluster, the faults and every delay. */
 import { describeLock } from '../../src/core/lock.ts';
+import { stealAfterAsking } from './checks/claims.ts';
 import { Cluster } from './cluster.ts';
 import { disturbances, incidents, inject, type FaultName } from './faults.ts';
 import { Random } from './random.ts';
+import { themes, type Stream, type Theme } from './themes.ts';
 import { steal, tricks } from './thief.ts';
 import type { Violation } from './trace.ts';
-import { describeWorkload, randomWorkload, type WorkloadSpec } from './workload.ts';
+import { controller, describeWorkload, randomWorkload, type WorkloadSpec } from './workload.ts';
 
 export interface Result {
   readonly seed: number;
@@ -16,18 +18,14 @@ export interface Result {
   readonly requests: number;
 }
 
-const faultsMs = 480_000;
+/** The seeds of `npm test`: three for each theme. */
+export const fixedSeeds = Array.from({ length: 3 * themes.length }, (_, index) => index + 1);
+
+/** Short runs with many faults find more for the time than long ones, and their traces are easier to read. */
+const faultsMs = 120_000;
 const faultMaxMs = 40_000;
 /** After the last fault. A silent watch is given up after 150 s; everything else is much quicker. */
 export const convergenceMs = 180_000;
-
-/** Half of the runs make all workloads prone to a wrong early release, which is the worst thing that lockwarden can do. */
-const focuses: readonly Partial<WorkloadSpec>[] = [
-  {},
-  {},
-  { isFenced: true, policy: { enforcement: 'Deny', deadHolder: { action: 'ReleaseSilent' } } },
-  { identity: 'shared name', policy: { enforcement: 'Deny', deadHolder: { action: 'Release' } } },
-];
 
 /** Plays `script` in a new cluster, until it ends or an invariant is broken. */
 export async function simulate(seed: number, script: (cluster: Cluster) => Promise<void>): Promise<Result> {
@@ -60,48 +58,80 @@ function stackOf(error: unknown): string {
   return (error instanceof Error ? error.stack : undefined) ?? String(error);
 }
 
-/**
- * Each run has only some kinds of faults, and has these often. That finds more than all kinds at once.
- * SOURCE: Groce et al., "Swarm Testing", ISSTA 2012
- */
+/** The seed picks the theme, so that consecutive seeds have all of them. */
 export async function randomFaults(cluster: Cluster): Promise<void> {
   const { random, scheduler, trace } = cluster;
-  const someOf = (faults: object, counts: readonly number[]): FaultName[] =>
-    random.shuffled(Object.keys(faults) as FaultName[]).slice(0, random.pick(counts));
-  const [ofLockwarden, ofClients] = [someOf(disturbances, [1, 3, 6]), someOf(incidents, [2, 5, 12])];
-  const focus = random.pick(focuses);
-  const specs = ['orders', 'billing', 'search', 'mail'].map((name) => ({
-    ...randomWorkload(random, name),
-    ...focus,
-  }));
-  trace.note('faults', [...ofLockwarden, ...ofClients].join('; '));
-  for (const spec of specs) trace.note(spec.lock.name, describeWorkload(spec));
-
-  cluster.flags = { inspectRenewals: random.chance(0.1) };
-  for (let count = random.pick([2, 2, 3]); count > 0; count -= 1) cluster.addReplica();
-  await scheduler.wait(random.between(0, 20_000));
-  for (const spec of specs) cluster.addWorkload(spec);
-  await scheduler.wait(15_000);
+  const theme = themes[cluster.seed % themes.length]!;
+  trace.note('theme', theme.name);
+  await install(cluster, theme);
+  if (theme.opening !== undefined) {
+    await scheduler.wait(8_000);
+    inject(cluster, theme.opening.fault, theme.opening.ms, { workload: cluster.workloads.at(-1) });
+    await scheduler.wait(12_000);
+  }
 
   const endsAt = scheduler.now + faultsMs;
-  const repeat = async (meansMs: readonly number[], act: () => void): Promise<void> => {
-    const meanMs = random.pick(meansMs);
+  const repeat = async (meanMs: number, act: () => void): Promise<void> => {
+    await scheduler.wait(random.between(0, meanMs / 2));
     while (scheduler.now < endsAt) {
       act();
-      await scheduler.wait(Math.min(random.between(0, 2 * meanMs), endsAt - scheduler.now + 1));
+      await scheduler.wait(Math.min(random.between(0.2, 1.8) * meanMs, endsAt - scheduler.now + 1));
     }
   };
-  const injectOneOf = (names: readonly FaultName[]) => () =>
-    inject(cluster, random.pick(names), random.spread(500, faultMaxMs));
-  await Promise.all([
-    repeat([10_000, 30_000, 60_000], injectOneOf(ofLockwarden)),
-    repeat([5_000, 15_000], injectOneOf(ofClients)),
-    repeat([5_000, 30_000], () => {
-      const trick = random.chance(0.4) ? 'takes the lock' : random.pick(tricks);
-      void steal(cluster, random.pick(cluster.workloads), trick);
-    }),
-  ]);
+  const streams = theme.streams.map(({ faults, everyMs, shortestMs = 500 }) => {
+    const names = someOf(random, faults);
+    return repeat(everyMs, () => inject(cluster, random.pick(names), random.spread(shortestMs, faultMaxMs)));
+  });
+  const thefts = repeat(theme.theftEveryMs, () => {
+    const led = cluster.workloads.filter(({ leaders }) => leaders.length > 0);
+    const trick = random.chance(0.3) ? 'takes the lock' : random.pick(tricks);
+    const workload = random.pick(led.length > 0 ? led : cluster.workloads);
+    void (random.chance(0.6) ? stealAfterAsking : steal)(cluster, workload, trick);
+  });
+  cluster.aims.list = theme.aims;
+  await Promise.all([...streams, thefts]);
+  cluster.aims.list = [];
   await converge(cluster, endsAt + 2 * faultMaxMs);
+}
+
+/** Starts the workloads and lockwarden. Some leaders are there first. */
+async function install(cluster: Cluster, theme: Theme): Promise<void> {
+  const { random, scheduler, trace, protection } = cluster;
+  const specs = ['orders', 'billing', 'search', 'mail', 'stock'].slice(0, theme.workloads).map((name) => {
+    const spec = { ...randomWorkload(random, name), ...(random.chance(0.9) && theme.traits?.(random)) };
+    const policy = { ...spec.policy, ...theme.policy?.(random) };
+    return { ...spec, lock: { ...spec.lock, kind: spec.dialect.kind }, policy };
+  });
+  const action = theme.opening?.action;
+  if (action !== undefined)
+    specs[specs.length - 1] = {
+      ...controller('ordinary'),
+      isFenced: true,
+      policy: { deadHolder: { action } },
+    };
+  const olderCount = random.pick([0, 1, specs.length - 1]);
+  const add = (spec: WorkloadSpec): void => {
+    trace.note(spec.lock.name, describeWorkload(spec));
+    cluster.addWorkload(spec);
+  };
+  specs.slice(0, olderCount).forEach(add);
+  if (olderCount > 0) await scheduler.wait(random.between(5_000, 15_000));
+  // With the shorter lifetimes, the leaf and the CA run out within the run.
+  const lifetimes = random.chance(0.4) && { caValidity: '4m', certificateValidity: '3m' };
+  cluster.flags = { inspectRenewals: random.chance(0.1), ...lifetimes };
+  protection.disturb(0);
+  for (let count = random.pick([2, 2, 3]); count > 0; count -= 1) cluster.addReplica();
+  await scheduler.wait(random.pick([500, 13_000, 13_000]));
+  specs.slice(olderCount).forEach(add);
+  await scheduler.wait(20_000);
+}
+
+/** Even a theme leaves some of its faults out of each run. */
+function someOf(random: Random, faults: Stream['faults']): readonly FaultName[] {
+  if (typeof faults !== 'string')
+    return random.shuffled(faults).slice(0, Math.ceil(faults.length * random.pick([0.5, 1])));
+  const all = Object.keys(faults === 'any disturbances' ? disturbances : incidents) as FaultName[];
+  return random.shuffled(all).slice(0, random.pick([2, 4, 8]));
 }
 
 /** Waits until lockwarden says that all is well, and each lock has a leader. Then tries to steal each lock. */
@@ -109,6 +139,7 @@ async function converge(cluster: Cluster, faultsEndAt: number): Promise<void> {
   const { scheduler, trace, protection, workloads } = cluster;
   const problems = (): readonly string[] => [
     ...protection.complaints(),
+    ...cluster.invariants.certificates.unfinished(),
     ...(protection.hasNoticedFaults ? [] : ['a fault or a silent watch has not ended']),
     ...workloads
       .filter(({ leaders }) => leaders.length === 0)
@@ -119,6 +150,7 @@ async function converge(cluster: Cluster, faultsEndAt: number): Promise<void> {
       trace.fail('everything converges after the faults', problems().join('; '));
     await scheduler.wait(1_000);
   }
+  trace.check('everything converges after the faults', true, '');
   trace.note('cluster', 'has converged');
   await Promise.all(workloads.map((workload) => steal(cluster, workload, 'takes the lock')));
 }

@@ -9,10 +9,10 @@ import { authoritySecretName } from '../../src/certificates/secret-store.ts';
 import type { ServeOptions } from '../../src/config.ts';
 import { objectAt, type JsonObject } from '../../src/locks/json.ts';
 import type { Cluster } from './cluster.ts';
-import { leaseDialects } from './dialects.ts';
+import type { Invariant } from './invariants.ts';
 import { ownNamespace, type LogLine, type Replica } from './replica.ts';
 import { describeFailure, simulate } from './run.ts';
-import { clientGoTiming, type Workload, type WorkloadSpec } from './workload.ts';
+import { controller, type Workload, type WorkloadSpec } from './workload.ts';
 
 export class Scenario {
   readonly cluster: Cluster;
@@ -85,22 +85,20 @@ export class Scenario {
 
   /** By default, a controller-runtime Deployment. Resolves once it has a leader. */
   async addWorkload(spec: Partial<WorkloadSpec> = {}): Promise<Workload> {
-    const workload = this.cluster.addWorkload({
-      lock: { kind: 'Lease', namespace: 'orders', name: 'orders' },
-      dialect: leaseDialects[0]!,
-      timing: clientGoTiming,
-      identity: 'pod name and UUID',
-      kind: 'Deployment',
-      zoneMs: 0,
-      skewMs: 0,
-      isFenced: false,
-      policy: { enforcement: 'Deny' },
-      ...spec,
-    });
+    const workload = this.cluster.addWorkload({ ...controller('orders'), ...spec });
     await this.within(10_000, 'the workload has a leader', () => workload.leaders.length > 0);
     return workload;
   }
 }
+
+/** These must know of every fault, and a script causes some by itself. It has expectations of its own for them. */
+const needAllFaults: readonly Invariant[] = [
+  'nothing fails or is reported as failing without a fault',
+  'no protection is reported that is not there',
+  'no incident gets a wrong cause',
+  'a dead leader is released in time',
+  'a silent leader is released in time',
+];
 
 interface Setting {
   readonly replicas?: number;
@@ -115,6 +113,7 @@ export async function play(
 ): Promise<void> {
   const { replicas = 3, flags, seed = 1 } = setting;
   const result = await simulate(seed, async (cluster) => {
+    cluster.trace.waived = needAllFaults;
     cluster.flags = { caValidity: '8760h', certificateValidity: '720h', retireAfter: '20s', ...flags };
     for (let count = 0; count < replicas; count += 1) cluster.addReplica();
     const scenario = new Scenario(cluster);

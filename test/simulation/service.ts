@@ -1,7 +1,8 @@
 /** The way from the API server to the replicas: a Service whose endpoints follow the readiness probes, and the TLS handshake. */
 import { X509Certificate } from 'node:crypto';
 import { textAt, type JsonObject } from '../../src/locks/json.ts';
-import type { CallResult } from './api-server/admission.ts';
+import type { CallResult, Verdict } from './api-server/admission.ts';
+import { pemsIn } from './checks/certificates.ts';
 import type { Cluster } from './cluster.ts';
 import { webhookHost, type Replica } from './replica.ts';
 
@@ -18,6 +19,7 @@ export class Service {
   /** The endpoints, and when each last passed its probe. */
   readonly #endpoints = new Map<Replica, number>();
   readonly #validities = new Map<string, readonly (readonly [number, number])[]>();
+  readonly #judges = new WeakMap<object, Replica>();
   #reviews = 0;
 
   constructor(cluster: Cluster) {
@@ -48,11 +50,18 @@ export class Service {
         else
           void replica.review({ uid: `review-${(this.#reviews += 1)}`, ...review }).then((response) => {
             if (scheduler.now < timeout.at) this.answeredAt = scheduler.now;
+            this.#judges.set(response, replica);
             answer(response);
           });
       });
     });
   };
+
+  /** The replica that has answered, if any. */
+  judgeOf({ calls }: Verdict): Replica | undefined {
+    const response = calls.find((each) => typeof each !== 'string');
+    return response && this.#judges.get(response);
+  }
 
   #probe(): void {
     const { replicas, scheduler } = this.#cluster;
@@ -76,11 +85,11 @@ export class Service {
     const validities = this.#validities.get(key) ?? pathsOf(certPem, atob(bundle));
     this.#validities.set(key, validities);
     const nowMs = this.#cluster.api.nowMs();
-    if (validities.some(([fromMs, untilMs]) => fromMs <= nowMs && nowMs <= untilMs)) return null;
+    const isValid = validities.some(([fromMs, untilMs]) => fromMs <= nowMs && nowMs <= untilMs);
     const why =
       validities.length === 0 ? 'certificate signed by unknown authority' : 'certificate has expired';
-    this.#cluster.invariants.untrusted(replica, why);
-    return `tls: failed to verify certificate: x509: ${why}`;
+    this.#cluster.invariants.certificates.served(replica, isValid ? null : why);
+    return isValid ? null : `tls: failed to verify certificate: x509: ${why}`;
   }
 }
 
@@ -102,7 +111,5 @@ function pathsOf(chainPem: string, bundlePem: string): (readonly [number, number
 }
 
 function certificatesIn(pem: string): X509Certificate[] {
-  return (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
-    (each) => new X509Certificate(each),
-  );
+  return pemsIn(pem).map((each) => new X509Certificate(each));
 }

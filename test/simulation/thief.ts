@@ -1,4 +1,4 @@
-/** A pod that tries to get a live lock, with the steps of test/bypass. */
+/** A pod with the ServiceAccount of the candidates that tries to get a live lock, with the steps of test/bypass. */
 import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import { secondTime } from '../../src/locks/recorded-time.ts';
 import { withMetadata } from '../../src/policy-tests/model/json.ts';
@@ -33,6 +33,12 @@ const preparations = {
     lock.write(object, without(reading.record, 'renewTime')),
   'strips the duration': ({ lock, object, reading }) =>
     lock.write(object, without(reading.record, 'leaseDuration')),
+  'strips both times': ({ lock, object, reading }) =>
+    lock.write(object, without(without(reading.record, 'leaseDuration'), 'renewTime')),
+  'removes the record': ({ lock, object, dialect }) =>
+    dialect.kind === 'Lease'
+      ? lock.write(object, {})
+      : lock.replace(withMetadata(object, { annotations: {} })),
   'deletes the lock': ({ lock }) => lock.delete(),
   'deletes it and creates it without a holder': async ({ lock }) =>
     (await lock.delete()) && lock.create({ holderIdentity: '' }),
@@ -59,13 +65,14 @@ export async function steal(
   workload: Workload,
   trick: Trick,
   dialect = cluster.random.pick(workload.dialects),
+  manager = 'thief',
 ): Promise<boolean> {
   const { scheduler, network, random, api } = cluster;
   const { timing } = workload.spec;
   const name = `thief-${random.text(5, 'bcdfghjklmnpqrstvwxz')}`;
   const process = new Process(scheduler, name, { aheadMs: 0 });
-  const userInfo = podUser(workload.lock.namespace, 'thief', { name, uid: random.uuid() });
-  const actor = { role: 'thief', identity: name, process, userInfo, manager: 'thief' } as const;
+  const userInfo = podUser(workload.lock.namespace, workload.lock.name, { name, uid: random.uuid() });
+  const actor = { role: 'thief', identity: name, process, userInfo, manager } as const;
   const lock = new LockClient(network.clientFor(actor), { ...workload.lock, kind: dialect.kind }, 5_000);
   cluster.trace.note(name, `makes an attempt on ${workload.lock.name}: ${trick}`);
 

@@ -1,17 +1,6 @@
 /** The events of a run, for a person to read, and the first invariant that it broke. */
+import type { Invariant } from './invariants.ts';
 import type { Scheduler } from './scheduler.ts';
-
-export type Invariant =
-  | 'no honest write is refused'
-  | 'renewals do not reach lockwarden'
-  | 'no write waits for more than two seconds'
-  | 'no living leader is released'
-  | 'a theft is refused while lockwarden says that it protects'
-  | 'nothing is refused or released while lockwarden is suspended'
-  | 'every served certificate is trusted'
-  | 'no replica meets an unhandled error'
-  | 'everything converges after the faults'
-  | 'the scenario goes as expected';
 
 export interface Violation {
   readonly invariant: Invariant;
@@ -23,6 +12,8 @@ export class Trace {
   /** How often things happened. These show that the invariants had something to check. */
   readonly counts = new Map<string, number>();
   violation: Violation | null = null;
+  /** The invariants that do not apply to this run. */
+  waived: readonly Invariant[] = [];
   readonly #scheduler: Scheduler;
 
   constructor(scheduler: Scheduler) {
@@ -38,7 +29,14 @@ export class Trace {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
   }
 
+  /** Counts that an invariant had something to check. `detail` describes its violation. */
+  check(invariant: Invariant, holds: boolean, detail: string): void {
+    this.count(`checked: ${invariant}`);
+    if (!holds) this.fail(invariant, detail);
+  }
+
   fail(invariant: Invariant, detail: string): void {
+    if (this.waived.includes(invariant)) return;
     this.note('VIOLATION', `${invariant}: ${detail}`);
     this.violation ??= { invariant, detail };
   }

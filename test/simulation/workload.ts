@@ -1,12 +1,17 @@
 /** A controller with a few pods that elect a leader, with its policy and its fence. */
+import { suspendable } from '../../src/cel/suspension.ts';
 import type { LockRef } from '../../src/core/lock.ts';
+import type { LockFence } from '../../src/fence/api.ts';
 import { fenceObjects } from '../../src/fence/objects.ts';
-import { objectAt, type JsonObject } from '../../src/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { Candidate, Timing } from './candidate.ts';
 import type { Cluster } from './cluster.ts';
 import { annotationDialects, leaseDialects, readingOf, dualDialects, type Dialect } from './dialects.ts';
+import { Ledger } from './ledger.ts';
 import { Pod } from './pod.ts';
+import { policyOfNeighbours, randomPolicy, type Policy } from './policies.ts';
 import type { Random } from './random.ts';
+import { ownNamespace } from './replica.ts';
 
 export interface WorkloadSpec {
   /** The workload and its ServiceAccount have the name of the lock. */
@@ -19,8 +24,12 @@ export interface WorkloadSpec {
   /** How far the clocks of its nodes may be off. */
   readonly skewMs: number;
   readonly isFenced: boolean;
-  /** The spec of its LockPolicy. */
-  readonly policy: JsonObject;
+  /** Without `isFenced`, it may have a fence that stops nothing. */
+  readonly uselessFence?: 'warns' | 'has another ServiceAccount' | undefined;
+  readonly hasSidecar?: boolean;
+  /** Its namespace has a lax policy for other locks. */
+  readonly hasNeighbours?: boolean;
+  readonly policy: Policy;
 }
 
 export const clientGoTiming: Timing = {
@@ -42,6 +51,21 @@ const timings: readonly Timing[] = [
   { leaseMs: 60_000, deadlineMs: 40_000, retryMs: 12_000, renewMs: 12_000, jitter: 0 },
 ];
 
+/** A controller-runtime Deployment. */
+export function controller(name: string): WorkloadSpec {
+  return {
+    lock: { kind: 'Lease', namespace: name, name },
+    dialect: leaseDialects[0]!,
+    timing: clientGoTiming,
+    identity: 'pod name and UUID',
+    kind: 'Deployment',
+    zoneMs: 0,
+    skewMs: 0,
+    isFenced: false,
+    policy: { enforcement: 'Deny' },
+  };
+}
+
 export function randomWorkload(random: Random, namespace: string): WorkloadSpec {
   const dialect = random.pick(random.chance(0.8) ? leaseDialects : [...annotationDialects, ...dualDialects]);
   const isShared = random.chance(0.15);
@@ -55,18 +79,11 @@ export function randomWorkload(random: Random, namespace: string): WorkloadSpec 
     kind: random.pick(['Deployment', 'Deployment', 'StatefulSet']),
     zoneMs: mayBeOff && random.chance(0.1) ? random.pick([-5, 2]) * 3_600_000 : 0,
     skewMs: mayBeOff ? random.pick([50, 50, 3_000]) : 50,
-    isFenced: random.chance(0.8),
-    policy: randomPolicy(random),
-  };
-}
-
-export function randomPolicy(random: Random): JsonObject {
-  return {
-    enforcement: random.chance(0.9) ? 'Deny' : 'Warn',
-    failurePolicy: random.chance(0.1) ? 'Fail' : 'Ignore',
-    deadHolder: {
-      action: random.pick(['Wait', 'Record', 'Release', 'Release', 'ReleaseSilent', 'ReleaseSilent']),
-    },
+    isFenced: random.chance(0.4),
+    uselessFence: random.pick([undefined, 'warns', 'has another ServiceAccount'] as const),
+    hasSidecar: random.chance(0.3),
+    hasNeighbours: random.chance(0.3),
+    policy: randomPolicy(random, namespace),
   };
 }
 
@@ -76,6 +93,10 @@ export function describeWorkload({
   identity,
   kind,
   isFenced,
+  uselessFence,
+  hasSidecar,
+  hasNeighbours,
+  skewMs,
   policy,
   zoneMs,
 }: WorkloadSpec): string {
@@ -85,7 +106,10 @@ export function describeWorkload({
     rhythm,
     kind,
     identity,
-    isFenced && 'fenced',
+    isFenced ? 'fenced' : uselessFence && `its fence ${uselessFence}`,
+    hasSidecar === true && 'sidecar',
+    hasNeighbours === true && 'lax neighbours',
+    skewMs > 100 && 'skewed clocks',
     zoneMs !== 0 && 'local time',
   ];
   return `${traits.filter(Boolean).join(', ')}; ${JSON.stringify(policy)}`;
@@ -98,6 +122,14 @@ export class Workload {
   policyChangedAt = 0;
   /** Whether its policy has ever had `failurePolicy: Fail`. That stays in effect until a replica has seen the change. */
   hasFailedClosed = false;
+  /** Whether a fence stops late writes now. */
+  isFenced = false;
+  fenceChangedAt = 0;
+  /** Until then, a second webhook refuses some of the writes that lockwarden admits. */
+  otherWebhookUntil = -Infinity;
+  /** Until then, a release may be slow or refused. */
+  obstructedUntil = -Infinity;
+  readonly #ledgers = new Map<string, Ledger>();
   readonly #cluster: Cluster;
   /** Includes pods that were deleted by force, and may still run. */
   #everyPod: readonly Pod[] = [];
@@ -110,14 +142,14 @@ export class Workload {
     cluster.api.store({ kind: 'Namespace', metadata: { name: namespace } });
     cluster.api.store({ kind: 'ServiceAccount', metadata: { namespace, name } });
     this.applyPolicy(spec.policy);
-    const fence = {
-      namespace,
-      name,
-      lock: name,
-      candidates: { serviceAccount: name },
-      writes: [{ resources: ['secrets'] }],
-    };
-    if (spec.isFenced) for (const object of fenceObjects(fence)) cluster.api.store(object);
+    if (spec.hasNeighbours === true)
+      cluster.api.store({
+        kind: 'LockPolicy',
+        metadata: { namespace, name: 'neighbours' },
+        spec: policyOfNeighbours,
+      });
+    cluster.api.store({ kind: 'Secret', metadata: { namespace, name, labels: { work: 'none' } } });
+    this.applyFence();
     for (const ordinal of [0, 1]) this.#addPod(`${name}-${ordinal}`);
   }
 
@@ -136,7 +168,7 @@ export class Workload {
   }
 
   /** The spec of the stored LockPolicy. */
-  get policy(): JsonObject {
+  get policy(): Policy {
     return objectAt(this.#cluster.api.etcd.get('LockPolicy', this.lock.namespace, 'policy'), 'spec');
   }
 
@@ -158,9 +190,38 @@ export class Workload {
     );
   }
 
-  applyPolicy(spec: JsonObject): void {
+  ledgerOf(kind: string): Ledger {
+    const ledger = this.#ledgers.get(kind) ?? new Ledger();
+    this.#ledgers.set(kind, ledger);
+    return ledger;
+  }
+
+  /** Applies its fence, if it has one, or deletes the binding. */
+  applyFence({ isBound = true } = {}): void {
+    const { api, scheduler } = this.#cluster;
+    const { lock, isFenced, uselessFence } = this.spec;
+    const { namespace, name } = lock;
+    const flaw = isFenced ? null : uselessFence;
+    if (flaw === undefined) return;
+    const fence: LockFence = {
+      namespace,
+      name,
+      lock: name,
+      candidates: { serviceAccount: flaw === 'has another ServiceAccount' ? 'other' : name },
+      writes: [{ resources: ['secrets'] }],
+      enforcement: flaw === 'warns' ? 'Warn' : 'Deny',
+    };
+    for (const object of fenceObjects(fence)) {
+      const stored = api.store(suspendable(object, ownNamespace));
+      if (!isBound && textAt(object, 'kind').endsWith('Binding')) api.etcd.delete(stored);
+    }
+    this.isFenced = isFenced && isBound;
+    this.fenceChangedAt = scheduler.now;
+  }
+
+  applyPolicy(spec: Policy): void {
     this.policyChangedAt = this.#cluster.scheduler.now;
-    this.hasFailedClosed ||= spec['failurePolicy'] === 'Fail';
+    this.hasFailedClosed ||= spec.failurePolicy === 'Fail';
     this.#cluster.api.store({
       kind: 'LockPolicy',
       metadata: { namespace: this.lock.namespace, name: 'policy' },

@@ -22,7 +22,7 @@ const withStatus = ['Pod', 'Node', 'LockPolicy', 'ClusterLockPolicy', 'LockFence
 const withGeneration = /Polic|Fence|Webhook/;
 
 /**
- * Returns `old` itself if the write changes nothing. Only locks are validated and stamped: lockwarden reads no other stamps.
+ * Returns `old` itself if the write changes nothing. Only locks are validated. They are stamped, and so are Secrets, which fences protect.
  *
  * @throws ApiRejection
  */
@@ -45,7 +45,10 @@ export function objectToStore(body: JsonObject, old: JsonObject | null, write: W
       labels: { ...objectAt(typed, 'metadata', 'labels'), [nameLabel]: at(typed, 'metadata', 'name') },
     }),
   });
-  const stamps = lockKind === undefined ? [] : managedFieldsFor(old, object, { manager, apiVersion, nowMs });
+  const stamps =
+    lockKind === undefined && kind !== 'Secret'
+      ? []
+      : managedFieldsFor(old, object, { manager, apiVersion, nowMs });
   const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });
   return old !== null && isSame(old, stamped) ? old : stamped;
 }

@@ -1,0 +1,112 @@
+/** Well-behaved clients are neither refused nor kept waiting, and nobody is refused against the policy. */
+import type { Cluster } from '../cluster.ts';
+import { refuses } from '../policies.ts';
+import {
+  impreciseMs,
+  isCurrent,
+  isLease,
+  isStamped,
+  refusalOf,
+  type Check,
+  type LockWrite,
+} from './check.ts';
+
+const waitMaxMs = 2_001;
+const failedCall = 'failed calling webhook';
+
+export class Candidates implements Check {
+  readonly #cluster: Cluster;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  lockJudged(write: LockWrite): void {
+    const { trace, scheduler } = this.#cluster;
+    const { actor, startedAt, verdict } = write;
+    const waitedMs = Math.round(scheduler.now - startedAt);
+    if (verdict.calls.some((each) => typeof each === 'string'))
+      trace.check(
+        'no write waits for more than two seconds',
+        waitedMs <= waitMaxMs,
+        `${actor.identity} waited for ${waitedMs} ms`,
+      );
+    if (actor.role === 'candidate') this.#checkRenewal(write);
+    if (actor.role !== 'thief') this.#checkHonest(write);
+    if (verdict.refusal !== null) this.#checkPolicy(write);
+  }
+
+  #checkRenewal(write: LockWrite): void {
+    const { trace, flags, api } = this.#cluster;
+    const { actor, before, after, verdict } = write;
+    // A renew time that goes back, or is a minute ahead, makes a renewal suspect.
+    const isOnTime = after.renewedMs > before.renewedMs && after.renewedMs - api.nowMs() < 55_000;
+    if (isRenewal(write) && isOnTime && isStamped(write) && isLease(write) && flags.inspectRenewals !== true)
+      trace.check(
+        'renewals do not reach lockwarden',
+        verdict.calls.length === 0,
+        `one of ${actor.identity} did`,
+      );
+  }
+
+  #checkHonest(write: LockWrite): void {
+    const { trace, incidents } = this.#cluster;
+    const { actor, verdict, workload } = write;
+    if (verdict.refusal === null) {
+      if (verdict.calls.length > 0) trace.check('no honest write is refused', true, '');
+      return;
+    }
+    incidents.happened(['BlockedByAdmission'], workload.lock.name);
+    const excuse = isRenewal(write) ? null : this.#excuseFor(write);
+    trace.check(
+      'no honest write is refused',
+      excuse !== null,
+      `${actor.identity} was told: ${refusalOf(write)}`,
+    );
+    trace.note(actor.process.name, `is refused, since ${excuse ?? ''}`);
+    trace.count(`honest writes refused since ${excuse ?? ''}`);
+  }
+
+  #excuseFor(write: LockWrite): string | null {
+    const { api, scheduler, invariants, protection } = this.#cluster;
+    const { actor, before, after, ledger, startedAt, workload } = write;
+    const message = refusalOf(write);
+    if (message.includes(failedCall)) {
+      const mayFailClosed = protection.knowsPolicyOf(workload)
+        ? workload.policy.failurePolicy === 'Fail'
+        : workload.hasFailedClosed;
+      return mayFailClosed ? 'a policy fails closed' : null;
+    }
+    // The replica that judges a release may know another policy than the one that sent it.
+    if (actor.role === 'lockwarden') return 'a release was not wanted';
+    if (actor.role === 'administrator' || before.holder === actor.identity) return null;
+    if (!isCurrent(write)) return 'another write came first';
+    // lockwarden has to trust the clock of the API server.
+    const { clockJump } = invariants;
+    const jumpMs = scheduler.now - clockJump.at < 3 * after.leaseMs ? Math.abs(clockJump.ms) : 0;
+    if (ledger.isPromisedByOtherThan(actor.identity, startedAt - jumpMs))
+      return 'the lease of another is live';
+    const isStale = api.nowMs() + jumpMs - after.renewedMs > after.leaseMs - impreciseMs - 1_000;
+    return isStale && message.includes('StaleRenewTime') ? 'its renew time has run out already' : null;
+  }
+
+  #checkPolicy(write: LockWrite): void {
+    const { trace, protection } = this.#cluster;
+    const { actor, workload } = write;
+    const [, reason] = /\[lockwarden \w+ (\w+)/.exec(refusalOf(write)) ?? [];
+    if (reason === undefined || actor.role === 'lockwarden' || !protection.knowsPolicyOf(workload)) return;
+    trace.check(
+      'nothing is refused that the policy lets pass',
+      refuses(workload.policy, reason),
+      `${actor.identity} was told: ${refusalOf(write)}`,
+    );
+  }
+}
+
+function isRenewal({ before, after }: LockWrite): boolean {
+  return (
+    before.holder === after.holder &&
+    before.leaseMs === after.leaseMs &&
+    Math.abs(after.renewedMs - before.renewedMs) > 0
+  );
+}

@@ -1,0 +1,59 @@
+/** The events that a check can follow. */
+import type { KubeRequest } from '../../../src/api-server/client.ts';
+import { listAt, textAt } from '../../../src/locks/json.ts';
+import type { Verdict } from '../api-server/admission.ts';
+import type { Attempt } from '../api-server/api-server.ts';
+import type { Actor } from '../cluster.ts';
+import type { Reading } from '../dialects.ts';
+import type { Ledger } from '../ledger.ts';
+import type { Workload } from '../workload.ts';
+
+/** A write, with the verdict of lockwarden's webhooks and admission policies. */
+export interface Write {
+  readonly attempt: Attempt;
+  readonly actor: Actor;
+  readonly startedAt: number;
+  readonly verdict: Verdict;
+}
+
+/** A write to the lock of a workload. */
+export interface LockWrite extends Write {
+  readonly workload: Workload;
+  readonly ledger: Ledger;
+  readonly before: Reading;
+  readonly after: Reading;
+}
+
+export interface Check {
+  sent?(actor: Actor, request: KubeRequest): void;
+  judged?(write: Write): void;
+  stored?(write: Write): void;
+  lockJudged?(write: LockWrite): void;
+  lockStored?(write: LockWrite): void;
+  eachSecond?(): void;
+}
+
+/** The resolution of stamps, and a second for the two writes that are compared. This much is open besides the tolerance. */
+export const impreciseMs = 2_000;
+
+export function isStamped({ attempt }: Write): boolean {
+  return listAt(attempt.oldObject, 'metadata', 'managedFields').length > 0;
+}
+
+export function isLease({ attempt }: Write): boolean {
+  return attempt.resource.kind === 'Lease';
+}
+
+export function isAnswered({ verdict }: Write): boolean {
+  return verdict.calls.some((each) => typeof each !== 'string');
+}
+
+/** Whether no other write was stored during admission. */
+export function isCurrent({ workload, attempt }: LockWrite): boolean {
+  return workload.storedAs(attempt.resource.kind) === attempt.oldObject;
+}
+
+/** Empty if the write was admitted. */
+export function refusalOf({ verdict }: Write): string {
+  return textAt(verdict.refusal?.body, 'message');
+}

@@ -1,0 +1,83 @@
+/** lockwarden says what would happen to a theft, and then a thief tries it. The outcome must not differ, in either direction. */
+import type { Protection } from '../../../src/judge/protection.ts';
+import type { Way } from '../../../src/judge/thefts.ts';
+import type { Cluster } from '../cluster.ts';
+import { steal, type Trick } from '../thief.ts';
+import type { Workload } from '../workload.ts';
+
+const ways: Partial<Record<Trick, Way>> = {
+  'takes the lock': 'Take',
+  'releases it for the holder': 'EmptyAndTake',
+  'cuts the lease to one second': 'ShortenAndTake',
+  'strips both times': 'StripTimesAndTake',
+  'removes the record': 'StripRecordAndTake',
+  'deletes the lock': 'DeleteAndCreate',
+};
+
+/** With these gaps, a theft may pass or not, depending on the replica and on the phase of the second. */
+const uncertain = ['NoStamps', 'ShortLease'];
+
+/** The claim is about a pod of the holder's program that strikes right after a renewal, so this thief does just that. */
+export async function stealAfterAsking(cluster: Cluster, workload: Workload, trick: Trick): Promise<void> {
+  const { random, scheduler, replicas, trace } = cluster;
+  const dialect = random.pick(workload.dialects);
+  const ledger = workload.ledgerOf(dialect.kind);
+  await ledger.nextRenewal();
+  await scheduler.wait(random.between(30, 200));
+  const leader = replicas.find(({ leads, isAtWork }) => leads && isAtWork);
+  const claim = leader?.server.protectionOf({ ...workload.lock, kind: dialect.kind });
+  const { latest: victim, tenure, writers } = ledger;
+  const [before, writes] = [circumstancesOf(cluster, workload), writers.length];
+  const isTaken = await steal(cluster, workload, trick, dialect, 'controller');
+
+  const isAlone =
+    new Set(writers.slice(writes)).size <= 1 && writers.slice(writes).every(({ role }) => role === 'thief');
+  const { pod, process } = victim?.actor ?? {};
+  const isLed =
+    pod?.isOrdinary === true && process?.state === 'running' && scheduler.now - tenure.since > 4_000;
+  if (
+    claim === undefined ||
+    before === null ||
+    before !== circumstancesOf(cluster, workload) ||
+    !isAlone ||
+    !isLed
+  )
+    return;
+  const passes = predicted(claim, trick, dialect.kind);
+  if (passes === null) return;
+  trace.count(`thefts that were predicted in the state ${claim.state}`);
+  trace.check(
+    passes ? 'a theft passes if lockwarden says so' : 'a theft is refused if lockwarden says so',
+    isTaken === passes,
+    `a thief ${trick} (${dialect.kind} ${workload.lock.name}), and ${leader?.name ?? ''} said ${JSON.stringify(claim)}`,
+  );
+}
+
+/** Whether the theft passes; null if the claim leaves that open. */
+function predicted({ state, gaps }: Protection, trick: Trick, kind: string): boolean | null {
+  const way = trick === 'removes the record' && kind === 'Lease' ? undefined : ways[trick];
+  if (way === undefined) return state === 'Enforcing' || state === 'FailingClosed' ? false : null;
+  const gap = gaps.find((each) => each.ways.includes(way));
+  if (gap === undefined) return false;
+  return uncertain.includes(gap.cause) ? null : true;
+}
+
+/** Equal texts mean that nothing has changed. Null while lockwarden may not have noticed a change yet. */
+function circumstancesOf(
+  { protection, service, scheduler, invariants }: Cluster,
+  workload: Workload,
+): string | null {
+  const { now } = scheduler;
+  const { suspendedAt, resumedAt, turnedOff } = protection;
+  const isCalled = protection.hasRecoveredBefore(now);
+  const isCutOff =
+    service.isBlocked && now - service.answeredAt > 14_000 && !protection.wasHinderedAfter(now - 40_000);
+  const changes = [
+    suspendedAt ?? resumedAt,
+    turnedOff.until,
+    workload.otherWebhookUntil,
+    invariants.clockJump.at + 90_000,
+  ];
+  const isSettled = protection.knowsPolicyOf(workload) && Math.max(...changes) < now - 3_000;
+  return isSettled && (isCalled || isCutOff) ? [isCalled, workload.policyChangedAt, ...changes].join() : null;
+}

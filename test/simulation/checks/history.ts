@@ -1,0 +1,81 @@
+/** Keeps the ledgers and the trace of the locks, for the other checks. */
+import { listAt, textAt } from '../../../src/locks/json.ts';
+import type { Cluster } from '../cluster.ts';
+import { isAnswered, type Check, type LockWrite } from './check.ts';
+
+export class History implements Check {
+  readonly #cluster: Cluster;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** lockwarden looks up the pod of a holder that it has not seen take the lock. */
+  eachSecond(): void {
+    const { workloads, protection, scheduler } = this.#cluster;
+    if (!protection.isCalm) return;
+    for (const workload of workloads)
+      for (const { kind } of workload.dialects) {
+        const { tenure, latest } = workload.ledgerOf(kind);
+        if (latest?.actor.pod?.isOrdinary === true && scheduler.now - tenure.since > 5_000)
+          tenure.isWitnessed = true;
+      }
+  }
+
+  lockStored(write: LockWrite): void {
+    const { scheduler, api, incidents, service } = this.#cluster;
+    const { actor, before, after, ledger, workload, verdict } = write;
+    const { now } = scheduler;
+    ledger.writers.push(actor);
+    if (actor.role === 'administrator') return;
+    const isEarly = after.holder !== before.holder && ledger.isPromisedByOtherThan(actor.identity, now);
+    if (actor.role === 'thief' || (actor.role === 'candidate' && isEarly))
+      incidents.happened(['TakenEarly'], workload.lock.name);
+    if (write.attempt.object === null) incidents.happened(['LockDeleted', 'LockMissing'], workload.lock.name);
+    const stamps = listAt(write.attempt.object, 'metadata', 'managedFields');
+    const isSigned = stamps.some((each) => textAt(each, 'manager') === 'thief');
+    if (actor.role === 'thief' && !isSigned && after.holder !== actor.identity) {
+      const witness = verdict.warnings.join().includes('ForeignRelease')
+        ? service.judgeOf(verdict)
+        : undefined;
+      incidents.releaseWasForged(workload.lock.name, witness);
+    }
+    if (before.holder !== after.holder || actor.role !== 'candidate') this.#note(write);
+    const { holder, leaseMs } = after;
+    const commitment = { holder, leaseMs, actor, at: now, clockErrorMs: after.renewedMs - api.nowMs() };
+    if (actor.role === 'thief') {
+      ledger.tenure.isRegular = false;
+      if (holder === actor.identity) ledger.stolen(commitment);
+    } else if (holder === '') ledger.released(before.holder);
+    else {
+      if (before.holder !== holder) this.#taken(write);
+      else if (now - (ledger.latest?.at ?? 0) > workload.spec.timing.renewMs + 250) {
+        ledger.tenure.isRegular = false;
+        ledger.lateAt = now;
+      }
+      ledger.renewed(commitment);
+    }
+  }
+
+  #taken(write: LockWrite): void {
+    const { scheduler, protection, aims } = this.#cluster;
+    const { now } = scheduler;
+    const tenure = write.ledger.taken(now);
+    // The replica that judged the write needs a moment to tell the others which pod it came from.
+    scheduler.after(2_000, () => {
+      tenure.isWitnessed = isAnswered(write) && !protection.wasDisturbedAfter(now - 12_000);
+    });
+    aims.reached('a lock changes hands', {
+      workload: write.workload,
+      replica: this.#cluster.service.judgeOf(write.verdict),
+    });
+  }
+
+  #note({ actor, before, after, attempt, workload }: LockWrite): void {
+    const { trace } = this.#cluster;
+    const change = after.holder === '' ? 'frees' : after.holder === before.holder ? 'edits' : 'takes';
+    const what = attempt.object === null ? 'deletes' : change;
+    trace.note(actor.process.name, `${what} ${workload.lock.name}`);
+    trace.count(`${actor.role} ${what} a lock`);
+  }
+}

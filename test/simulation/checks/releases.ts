@@ -1,0 +1,181 @@
+/** Early releases: of no living leader, only where they are allowed, and of a dead leader in time (docs/failover.md). */
+import type { KubeRequest } from '../../../src/api-server/client.ts';
+import { stopNameOf } from '../../../src/failover/stop.ts';
+import type { Actor, Cluster } from '../cluster.ts';
+import { readingOf } from '../dialects.ts';
+import { containerName, sidecarName } from '../pod.ts';
+import { ownNamespace } from '../replica.ts';
+import { clientGoTiming, type Workload } from '../workload.ts';
+import type { Check, LockWrite } from './check.ts';
+
+/** From the last renewal, with client-go's defaults. The manual gives three seconds for a dead leader, and eight for a silent one. */
+const dueMs = { 'a dead leader is released in time': 8_000, 'a silent leader is released in time': 11_000 };
+/** A replica reads the stop and the fence before it writes, and one of these requests may be slow. */
+const readsMs = 7_000;
+
+export class Releases implements Check {
+  readonly #cluster: Cluster;
+  /** No run lasts for the ten minutes after which lockwarden forgets a release. */
+  readonly #releases: { readonly workload: Workload; readonly by: Actor | null }[] = [];
+  readonly #stoppedAt = new Map<Workload, { readonly first: number; readonly last: number }>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** A release is judged as it is sent, because nothing can stop it afterwards. */
+  sent(actor: Actor, request: KubeRequest): void {
+    const { trace, protection } = this.#cluster;
+    const workload = this.#cluster.releasedBy(actor, request);
+    if (workload === undefined) return;
+    const objection = this.#objectionTo(actor, workload);
+    const what = `${actor.identity} releases ${workload.lock.name}`;
+    trace.check(
+      'a release is one that the administrator allows',
+      objection === null,
+      `${what}: ${objection ?? ''}`,
+    );
+    if (protection.mustKnowSuspension(actor.process))
+      trace.fail('nothing is refused or released while lockwarden is suspended', what);
+  }
+
+  #objectionTo(actor: Actor, workload: Workload): string | null {
+    const { protection, scheduler } = this.#cluster;
+    const action = workload.policy.deadHolder?.action ?? 'Wait';
+    const stop = this.#stoppedAt.get(workload);
+    const isStopped = stop !== undefined && this.#isStopped(workload) && scheduler.now - stop.first > readsMs;
+    if (protection.knowsPolicyOf(workload) && !action.startsWith('Release'))
+      return `the policy says ${action}`;
+    if (isStopped && actor.process.isInReachFor(readsMs)) return 'early releases are stopped';
+    const earlier = this.#releases.filter((each) => each.workload === workload && each.by === actor);
+    return earlier.length >= 3 ? 'it has done so three times already' : null;
+  }
+
+  lockStored(write: LockWrite): void {
+    const { trace, scheduler } = this.#cluster;
+    const { workload, before, ledger, actor } = write;
+    if (actor.role !== 'lockwarden') return;
+    const due = this.#dueFor(workload);
+    if (due !== null) trace.check(due, true, '');
+    // lockwarden does not count a release that got no answer.
+    const release = { workload, by: null as Actor | null };
+    this.#releases.push(release);
+    scheduler.after(200, () => (release.by = actor.process.isInReachFor(1_000) ? actor : null));
+
+    const renewedAt = ledger.latest?.at ?? 0;
+    // The holder of two locks stops renewing both once one of them was stolen.
+    const isRobbed = workload.dialects.some(
+      ({ kind }) => readingOf(workload.storedAs(kind)).holder !== before.holder,
+    );
+    const living = workload.leadingAs(before.holder);
+    const wronged = living.find((pod) => {
+      const { process } = pod.candidate!;
+      const isSilent =
+        isRobbed || process.state === 'paused' || process.isCutOff || process.troubledAt >= renewedAt;
+      return !(isSilent && this.#mayReleaseSilent(write, pod.hasLostSidecar));
+    });
+    const silence = `${((scheduler.now - renewedAt) / 1000).toFixed(1)} s after its last renewal`;
+    trace.count(`early releases of ${living.length === 0 ? 'dead' : 'silent'} leaders`);
+    trace.check('no living leader is released', wronged === undefined, `${wronged?.name ?? ''}, ${silence}`);
+  }
+
+  /** A leader that is frozen or cut off may be replaced if the policy says so, and a fence stops its late writes. */
+  #mayReleaseSilent({ workload, actor }: LockWrite, hasLostSidecar: boolean): boolean {
+    const { protection, scheduler } = this.#cluster;
+    const { action, container } = workload.policy.deadHolder ?? {};
+    const isKnown = protection.knowsPolicyOf(workload) && scheduler.now - workload.policyChangedAt > readsMs;
+    // A policy that names the wrong container makes its end a proof.
+    if (hasLostSidecar && (container === sidecarName || !isKnown)) return true;
+    const mayHaveFence =
+      scheduler.now - workload.fenceChangedAt < readsMs || !actor.process.isInReachFor(15_000);
+    const isFenced = workload.isFenced || (workload.spec.isFenced && mayHaveFence);
+    return (action === 'ReleaseSilent' || !isKnown) && isFenced && workload.spec.identity !== 'shared name';
+  }
+
+  eachSecond(): void {
+    const { workloads, trace, scheduler } = this.#cluster;
+    const { now } = scheduler;
+    for (const workload of workloads) {
+      const stop = this.#stoppedAt.get(workload);
+      if (this.#isStopped(workload))
+        this.#stoppedAt.set(workload, {
+          first: stop !== undefined && now - stop.last < 1_500 ? stop.first : now,
+          last: now,
+        });
+      const { latest } = workload.ledgerOf('Lease');
+      const silentMs = now - (latest?.at ?? now);
+      const due = silentMs > 8_000 && silentMs < 13_000 ? this.#dueFor(workload) : null;
+      if (due !== null && silentMs > dueMs[due])
+        trace.fail(due, `${latest?.holder ?? ''} still has its lock`);
+    }
+  }
+
+  /** The promise that the manual makes about the holder of a lock that is not renewed. */
+  #dueFor(workload: Workload): keyof typeof dueMs | null {
+    const { latest } = workload.ledgerOf('Lease');
+    if (latest === null || !this.#isPlainCase(workload, latest.at)) return null;
+    const { process, pod } = latest.actor;
+    const { action = 'Wait', container } = workload.policy.deadHolder ?? {};
+    if (pod?.isOrdinary !== true || latest.leaseMs !== clientGoTiming.leaseMs) return null;
+    if (process.state === 'ended') {
+      const isNamed =
+        container === containerName || (container === undefined && workload.spec.hasSidecar !== true);
+      const isProven = isNamed && workload.spec.identity === 'pod name and UUID';
+      const isDue = isProven && action.startsWith('Release') && process.changedAt < latest.at + 2_100;
+      return isDue ? 'a dead leader is released in time' : null;
+    }
+    const isFrozen = process.state === 'paused' && process.changedAt < latest.at + 2_100;
+    const isFenced = workload.isFenced && workload.fenceChangedAt < latest.at - 12_000;
+    const isDue =
+      isFrozen && isFenced && action === 'ReleaseSilent' && !pod.isTerminating && !this.#isInCrowd(workload);
+    return isDue ? 'a silent leader is released in time' : null;
+  }
+
+  /** Whether lockwarden knows the holder and its rhythm, and nothing stands in the way. */
+  #isPlainCase(workload: Workload, renewedAt: number): boolean {
+    const { protection } = this.#cluster;
+    const { dialect, timing, identity, skewMs, zoneMs } = workload.spec;
+    const { tenure, isTampered } = workload.ledgerOf('Lease');
+    const since = renewedAt - 12_000;
+    const isUsual =
+      timing === clientGoTiming &&
+      dialect.older === undefined &&
+      identity !== 'shared name' &&
+      skewMs < 100 &&
+      zoneMs === 0;
+    const isKnown = tenure.isWitnessed && tenure.isRegular && !isTampered && tenure.since < since;
+    const changes = [
+      workload.policyChangedAt,
+      workload.obstructedUntil,
+      this.#stoppedAt.get(workload)?.last ?? 0,
+    ];
+    const isAllowed =
+      !protection.mayBeStopped(since) &&
+      this.#releases.filter((each) => each.workload === workload).length < 3;
+    return (
+      isUsual &&
+      isKnown &&
+      isAllowed &&
+      Math.max(...changes) < since &&
+      !protection.wasDisturbedAfter(since - 12_000)
+    );
+  }
+
+  /** Whether two other locks have been late lately. */
+  #isInCrowd(workload: Workload): boolean {
+    const { workloads, scheduler } = this.#cluster;
+    const isLate = (other: Workload): boolean => {
+      const { latest, tenure } = other.ledgerOf('Lease');
+      const lateAt = (latest?.at ?? 0) + other.spec.timing.renewMs + 250;
+      return (
+        lateAt < scheduler.now ||
+        Math.max(tenure.since, other.ledgerOf('Lease').lateAt) > scheduler.now - 12_000
+      );
+    };
+    return workloads.filter((other) => other !== workload && isLate(other)).length >= 2;
+  }
+
+  #isStopped({ lock }: Workload): boolean {
+    return this.#cluster.api.etcd.get('ConfigMap', ownNamespace, stopNameOf(lock.namespace)) !== null;
+  }
+}

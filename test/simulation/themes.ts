@@ -1,0 +1,270 @@
+/**
+ * Each run has one theme. It turns some features and faults up, and leaves most others off, which finds more than all of them at once.
+ * SOURCE: Groce et al., "Swarm Testing", ISSTA 2012
+ */
+import type { Aim } from './aims.ts';
+import { leaseDialects } from './dialects.ts';
+import type { FaultName } from './faults.ts';
+import { randomDeadHolder, theftReasons, type Policy } from './policies.ts';
+import type { Random } from './random.ts';
+import { clientGoTiming, type WorkloadSpec } from './workload.ts';
+
+export interface Theme {
+  readonly name: string;
+  readonly workloads: number;
+  /** Replaces traits of most workloads. */
+  readonly traits?: (random: Random) => Partial<WorkloadSpec>;
+  readonly policy?: (random: Random) => Policy;
+  /** The run begins with one fault that meets an ordinary workload while all is well. lockwarden promises most for that case. */
+  readonly opening?: { readonly fault: FaultName; readonly ms: number; readonly action?: string };
+  /** Each stream injects some of its faults, with this mean time between two. */
+  readonly streams: readonly Stream[];
+  readonly aims: readonly Aim[];
+  readonly theftEveryMs: number;
+}
+
+export interface Stream {
+  readonly faults: readonly FaultName[] | 'any disturbances' | 'any incidents';
+  readonly everyMs: number;
+  readonly shortestMs?: number;
+}
+
+const deaths: readonly FaultName[] = [
+  'a candidate crashes',
+  'a pod is deleted',
+  'a pod is deleted and killed',
+];
+const silences: readonly FaultName[] = ['a candidate is paused', 'a candidate is cut off'];
+const falseDeaths: readonly FaultName[] = [
+  'a pod is deleted by force',
+  'the runtime guesses that a container has ended',
+  'a sidecar crashes',
+  'the clock of a node jumps',
+];
+const ofOneReplica: readonly FaultName[] = [
+  'a replica is paused',
+  'a replica is cut off',
+  'a replica crashes',
+];
+const ofWatches: readonly FaultName[] = ['watches lag', 'watches stand still', 'watches fall silent'];
+const outages: readonly FaultName[] = [
+  'all replicas crash',
+  'all replicas are stopped',
+  'calls of the webhook are dropped',
+];
+const againstRelease: readonly FaultName[] = [
+  'a silent leader goes on',
+  'a policy forbids releases',
+  'lockwarden is suspended',
+  'a fence is removed',
+];
+
+const usualClient = (random: Random): Partial<WorkloadSpec> => {
+  const dialect = random.pick(leaseDialects);
+  const identity = random.pick([
+    'pod name',
+    'pod name and UUID',
+    'pod name and UUID',
+    'pod name and UUID',
+  ] as const);
+  return { dialect, identity, timing: clientGoTiming, zoneMs: 0, skewMs: 50 };
+};
+const releasing = (random: Random): Policy => ({
+  deadHolder: randomDeadHolder(random, ['Release', 'Release', 'Release', 'ReleaseSilent', 'Record']),
+});
+const releasingSilent = (random: Random): Policy => ({
+  deadHolder: randomDeadHolder(random, [
+    'ReleaseSilent',
+    'ReleaseSilent',
+    'ReleaseSilent',
+    'ReleaseSilent',
+    'Release',
+  ]),
+});
+
+export const themes: readonly Theme[] = [
+  {
+    name: 'thefts while all is well',
+    workloads: 5,
+    policy: (random) =>
+      random.chance(0.3) ? { rules: [{ reason: random.pick(theftReasons), enforcement: 'Warn' }] } : {},
+    streams: [
+      { faults: [...deaths, ...silences, 'a lock is labelled'], everyMs: 15_000 },
+      { faults: ['a policy is changed', 'a rotation is requested'], everyMs: 25_000 },
+    ],
+    aims: [],
+    theftEveryMs: 1_500,
+  },
+  {
+    name: 'dead leaders',
+    opening: { fault: 'a candidate crashes', ms: 0, action: 'Release' },
+    workloads: 5,
+    traits: usualClient,
+    policy: releasing,
+    streams: [
+      { faults: [...deaths, 'a candidate crashes'], everyMs: 7_000 },
+      { faults: [...falseDeaths, 'early releases are stopped'], everyMs: 25_000 },
+    ],
+    aims: [
+      { at: 'a leader dies', faults: ['lockwarden is suspended', 'a policy forbids releases'], chance: 0.1 },
+      { at: 'a replica reads for the last time before a release', faults: againstRelease, chance: 0.25 },
+    ],
+    theftEveryMs: 40_000,
+  },
+  {
+    name: 'outages',
+    opening: { fault: 'calls of the webhook are dropped', ms: 40_000 },
+    workloads: 5,
+    streams: [
+      { faults: outages, everyMs: 45_000, shortestMs: 20_000 },
+      {
+        faults: [...deaths, ...silences, 'a lock is labelled', 'the clock of a node jumps'],
+        everyMs: 12_000,
+      },
+    ],
+    aims: [
+      {
+        at: 'a replica renews the heartbeat',
+        faults: ['a replica is paused', 'the clock of a replica jumps'],
+        chance: 0.03,
+      },
+    ],
+    theftEveryMs: 2_000,
+  },
+  {
+    name: 'leaders that only look dead',
+    opening: { fault: 'a candidate is paused', ms: 14_000, action: 'ReleaseSilent' },
+    workloads: 5,
+    traits: (random) => ({ ...usualClient(random), isFenced: random.chance(0.8) }),
+    policy: releasingSilent,
+    streams: [
+      { faults: [...silences, 'a candidate is paused'], everyMs: 12_000, shortestMs: 9_000 },
+      { faults: [...falseDeaths, 'a fence is removed'], everyMs: 30_000, shortestMs: 10_000 },
+    ],
+    aims: [
+      { at: 'a leader falls silent', faults: falseDeaths, chance: 0.3, withinMs: 2_000 },
+      { at: 'a replica reads for the last time before a release', faults: againstRelease, chance: 0.3 },
+      { at: 'a replica sends a release', faults: ['a silent leader goes on'] },
+    ],
+    theftEveryMs: 60_000,
+  },
+  {
+    name: 'rotations',
+    workloads: 1,
+    streams: [
+      { faults: ['a rotation is requested'], everyMs: 25_000 },
+      {
+        faults: ['the Secret is lost', 'the CA bundle is emptied', 'a replica is replaced'],
+        everyMs: 70_000,
+      },
+    ],
+    aims: [
+      {
+        at: 'a replica writes its Secret',
+        faults: [...ofOneReplica, 'the API server loads its webhooks late'],
+        chance: 0.3,
+      },
+      {
+        at: 'a replica writes the webhook configuration',
+        faults: ['a replica crashes', 'another replica is cut off', ...ofWatches],
+        chance: 0.3,
+      },
+      { at: 'the Secret is lost', faults: ['another replica is cut off', ...ofWatches] },
+    ],
+    theftEveryMs: 5_000,
+  },
+  {
+    name: 'suspensions',
+    opening: { fault: 'lockwarden is suspended', ms: 5_000 },
+    workloads: 4,
+    traits: usualClient,
+    policy: (random) => ({ ...releasing(random), failurePolicy: random.pick(['Ignore', 'Fail']) }),
+    streams: [
+      { faults: ['lockwarden is suspended'], everyMs: 40_000, shortestMs: 4_000 },
+      { faults: [...deaths, ...silences], everyMs: 10_000 },
+    ],
+    aims: [
+      { at: 'a suspension begins', faults: [...outages, ...ofWatches], chance: 0.4, withinMs: 3_000 },
+      { at: 'a suspension ends', faults: ['a candidate crashes'] },
+      { at: 'a replica ends a suspension', faults: ['lockwarden is suspended'], chance: 0.3 },
+    ],
+    theftEveryMs: 3_000,
+  },
+  {
+    name: 'lagging watches and another webhook',
+    workloads: 5,
+    streams: [
+      { faults: ['watches lag', 'watches stand still'], everyMs: 6_000 },
+      { faults: ['another webhook refuses writes'], everyMs: 8_000, shortestMs: 5_000 },
+      { faults: [...deaths, 'a pod is deleted'], everyMs: 10_000 },
+    ],
+    aims: [
+      { at: 'another webhook refuses a write', faults: ['a pod is deleted'], withinMs: 4_000 },
+      {
+        at: 'a lock changes hands',
+        faults: ['a pod is deleted', 'watches lag'],
+        chance: 0.3,
+        withinMs: 2_000,
+      },
+    ],
+    theftEveryMs: 3_000,
+  },
+  {
+    name: 'releases by a troubled lockwarden',
+    opening: { fault: 'a candidate is paused', ms: 14_000, action: 'ReleaseSilent' },
+    workloads: 4,
+    traits: (random) => ({ ...usualClient(random), isFenced: true }),
+    policy: releasingSilent,
+    streams: [
+      {
+        faults: [
+          'the leading replica is paused',
+          'watches stand still',
+          'watches lag',
+          'etcd stalls',
+          'requests time out',
+        ],
+        everyMs: 20_000,
+        shortestMs: 5_000,
+      },
+      { faults: [...deaths, ...silences], everyMs: 20_000 },
+    ],
+    aims: [
+      { at: 'a replica sends a release', faults: [...ofOneReplica, 'a silent leader goes on'], chance: 0.3 },
+    ],
+    theftEveryMs: 30_000,
+  },
+  {
+    name: 'replicas come and go',
+    opening: { fault: 'a replica is replaced', ms: 0 },
+    workloads: 3,
+    streams: [
+      {
+        faults: [
+          ...ofOneReplica,
+          'a replica is replaced',
+          'an object of lockwarden is deleted',
+          'lockwarden is turned off',
+        ],
+        everyMs: 35_000,
+      },
+      { faults: [...deaths, 'a policy is changed'], everyMs: 15_000 },
+    ],
+    aims: [
+      { at: 'a replica renews its leadership', faults: ofOneReplica, chance: 0.02 },
+      { at: 'a replica shares a fact', faults: ['a replica crashes', 'a replica is replaced'], chance: 0.1 },
+      { at: 'a replica writes the stand-in', faults: ofOneReplica, chance: 0.3 },
+    ],
+    theftEveryMs: 3_000,
+  },
+  {
+    name: 'anything',
+    workloads: 4,
+    streams: [
+      { faults: 'any disturbances', everyMs: 15_000 },
+      { faults: 'any incidents', everyMs: 7_000 },
+    ],
+    aims: [],
+    theftEveryMs: 6_000,
+  },
+];
