@@ -3,6 +3,7 @@ import { EventRecorder } from '../api-server/event-recorder.ts';
 import { repeat, untilAborted } from '../api-server/ports.ts';
 import type { Clock } from '../clock.ts';
 import type { ServeConfig } from '../config.ts';
+import type { LockRef } from '../core/lock.ts';
 import { olderKindOf } from '../failover/dual-lock.ts';
 import { Failover } from '../failover/failover.ts';
 import { FenceKeeper, type FenceStop } from '../fence/keeper.ts';
@@ -10,6 +11,7 @@ import type { Report } from '../judge/handler.ts';
 import { unlimitedLabel } from '../fence/limits.ts';
 import { lockViewOf } from '../judge/lock-view.ts';
 import { pulseMs } from '../judge/pauses.ts';
+import type { Protection } from '../judge/protection.ts';
 import { Metrics } from '../metrics/metrics.ts';
 import { waiting } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
@@ -238,6 +240,11 @@ export class Server {
     context.logger.info({}, 'lockwarden registered');
     canary.start();
     void context.sync.done.then(() => standInKeeper.enable());
+  }
+
+  /** What a theft of a lock would meet now, as this replica sees it. */
+  protectionOf(lock: LockRef): Protection {
+    return this.#components.protection.of(lock).now;
   }
 
   /** Resigns, unregisters a standalone process, and drains the connections. A second call cuts the shutdown short. */

@@ -130,6 +130,8 @@ export class WebhookWriter implements LeaderTask {
     this.#running = this.#loop.run(term.signal);
     await this.#running;
     this.#loop = null;
+    // A follower reports what is stored, not the last error of its time as the leader.
+    if (!this.#context.isStandalone && this.#observed.known) this.#setRegistered(this.#hasEntries);
   }
 
   /**

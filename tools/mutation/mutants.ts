@@ -1,0 +1,116 @@
+/** Draws small bugs with Stryker's instrumenter, and builds them into the modules of this process, each behind a switch. */
+import { globSync, readFileSync } from 'node:fs';
+import { registerHooks } from 'node:module';
+import { relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Random } from '../../test/simulation/random.ts';
+
+/** Lines count from zero. */
+interface Range {
+  readonly start: { readonly line: number; readonly column: number };
+  readonly end: { readonly line: number; readonly column: number };
+}
+
+export interface Mutant {
+  readonly id: string;
+  readonly fileName: string;
+  readonly location: Range;
+  readonly replacement: string;
+  readonly mutatorName: string;
+}
+
+interface SourceFile {
+  readonly name: string;
+  readonly content: string;
+  readonly mutate: true | readonly Range[];
+}
+
+interface Instrumenter {
+  instrument(
+    files: readonly SourceFile[],
+    options: object,
+  ): Promise<{ files: SourceFile[]; mutants: Mutant[] }>;
+}
+
+/** Nearly all texts and object literals are messages and the fields of log lines. */
+const leftOut = ['StringLiteral', 'ObjectLiteral'];
+/** The package is installed only for this tool, so the type check must not look for it. */
+const instrumenterPackage = '@stryker-mutator/instrumenter';
+
+async function instrument(files: readonly SourceFile[]) {
+  const { Instrumenter } = (await import(instrumenterPackage)) as {
+    Instrumenter: new (log: object) => Instrumenter;
+  };
+  const ignore = (): void => undefined;
+  const instrumenter = new Instrumenter({
+    debug: ignore,
+    info: ignore,
+    warn: ignore,
+    isDebugEnabled: ignore,
+  });
+  return instrumenter.instrument(files, {
+    plugins: null,
+    excludedMutations: leftOut,
+    ignorers: [],
+    noHeader: true,
+  });
+}
+
+/**
+ * Draws `count` lines of code, and one mutant that begins in each. From now on, importing their files gives the instrumented code. It asks
+ * `isActive` whenever it reaches a mutant.
+ */
+export async function plantMutants(
+  folders: readonly string[],
+  count: number,
+  random: Random,
+  isActive: (id: string) => boolean,
+): Promise<readonly Mutant[]> {
+  const names = folders.flatMap((folder) => globSync(`src/${folder}/**/*.ts`)).sort();
+  const contents = new Map(names.map((name) => [name, readFileSync(name, 'utf8')]));
+  const lines = [...contents].flatMap(([name, content]) =>
+    content.split('\n').map((text, line) => ({ name, line, length: text.length })),
+  );
+  // Most lines have no mutant. Instrumenting all of them would take longer than the runs.
+  const drawn = random.shuffled(lines).slice(0, 5 * count);
+  const { files, mutants } = await instrument(
+    [...Map.groupBy(drawn, ({ name }) => name)].map(([name, ofFile]) => ({
+      name,
+      content: contents.get(name) ?? '',
+      mutate: ofFile.map(({ line, length }) => ({
+        start: { line, column: 0 },
+        end: { line, column: length },
+      })),
+    })),
+  );
+  Object.assign(globalThis, { __stryker__: { isActive } });
+  loadInstead(files);
+  const chosen = drawn.flatMap(({ name, line }) => {
+    const here = mutants.filter(
+      ({ fileName, location, mutatorName }) =>
+        fileName === name && location.start.line === line && !leftOut.includes(mutatorName),
+    );
+    return here.length === 0 ? [] : [random.pick(here)];
+  });
+  return chosen.slice(0, count);
+}
+
+function loadInstead(files: readonly SourceFile[]): void {
+  // Stryker's own switch allows only one mutant at a time.
+  const switches = `const stryMutAct_9fa48 = (id) => globalThis.__stryker__.isActive(id), stryCov_9fa48 = () => {};\n`;
+  const sources = new Map(files.map(({ name, content }) => [name, switches + content]));
+  registerHooks({
+    load(url, context, nextLoad) {
+      const source = url.startsWith('file:') ? sources.get(relative('.', fileURLToPath(url))) : undefined;
+      return source === undefined
+        ? nextLoad(url, context)
+        : { format: 'module-typescript', source, shortCircuit: true };
+    },
+  });
+}
+
+export function describeMutant({ fileName, location: { start, end }, replacement }: Mutant): string {
+  const original =
+    readFileSync(fileName, 'utf8').split('\n')[start.line]?.slice(start.column, end.column) ?? '';
+  return `${fileName}:${start.line + 1}: \`${original}\` becomes \`${replacement.replaceAll('\n', ' ')}\``;
+}
