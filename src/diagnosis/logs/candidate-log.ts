@@ -78,9 +78,10 @@ export class CandidateLog {
     if (this.#recent.push(line) > nearLines) this.#recent.shift();
   }
 
-  /** Ends the log, and adds its evidence. */
-  end(): LogSummary {
+  /** Ends the log, and adds its evidence. `isOwn`: it is lockwarden's, which says much about Leases in words that others use too. */
+  end(isOwn = false): LogSummary {
     const { file, pod, nowMs, isLive = false } = this.#origin;
+    const isGiven = file !== null && !isOwn;
     const { times, period } = this.#times();
     const dated = this.#kept.map((kept, index) => ({ ...kept, atMs: times[index] ?? 0 }));
     // Lines of the same second keep their order, so a log that has the newest line first is turned round before.
@@ -93,11 +94,13 @@ export class CandidateLog {
       const remarks = lines.flatMap(({ remark, atMs }): DatedRemark[] =>
         remark ? [{ ...remark, atMs }] : [],
       );
-      addProcess(this.#evidence, remarks, { ...process, fromMs, toMs, isGiven: file !== null });
+      addProcess(this.#evidence, remarks, { ...process, fromMs, toMs, isGiven });
       for (const { sign, atMs } of lines)
         if (sign !== null) this.#evidence.facts.push({ kind: 'sign', atMs, pod, ...sign });
     }
-    const election = this.#kept.filter(({ remark }) => remark !== null && remark.step !== 'stopping').length;
+    const election = this.#kept.filter(
+      ({ remark }) => remark !== null && remark.step !== 'stopping' && (isGiven || !remark.isVague),
+    ).length;
     const signs = this.#kept.filter(({ sign }) => sign !== null).length;
     return { election, signs, dropped: this.#dropped, period };
   }

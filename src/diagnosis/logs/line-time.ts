@@ -36,8 +36,11 @@ export function timeIn(text: string, nowMs: number): LineTime | null {
 
 /** The time of a line whose wording is not known. The header of klog or journald comes before one that its message quotes. */
 export function timeOfLine(line: string, nowMs: number): LineTime | null {
-  const start = /^[A-Z]/.test(line) ? timeIn(line.slice(0, startMax), nowMs) : null;
-  return start ?? timeIn(line.slice(0, lineMax), nowMs);
+  const start = /^(?:[A-Z]|\d\d:)/.test(line) ? timeIn(line.slice(0, startMax), nowMs) : null;
+  const any = timeIn(line.slice(0, lineMax), nowMs);
+  // The quoted time may still give the date.
+  const hasDate = start?.lacks === 'date' && any?.lacks === 'nothing';
+  return hasDate ? { ms: nearest(start, any.ms), lacks: 'zone' } : (start ?? any);
 }
 
 /** LIMIT: room for the longest time, and for the fields of a JSON line before its time. */

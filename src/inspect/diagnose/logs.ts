@@ -35,7 +35,7 @@ export async function readLogInto(
   const log = new CandidateLog(evidence, origin);
   const periods = new FilePeriods();
   const onOwn = periods.add.bind(periods);
-  let [lines, own] = [0, 0];
+  let [lines, own, isOwn] = [0, 0, false];
   for await (const pieces of piecesByChunk(chunks))
     for (const piece of pieces) {
       if ('tooLong' in piece || piece.bytes.length === 0) continue;
@@ -45,10 +45,11 @@ export async function readLogInto(
         line.includes('msg') && (line.includes('lock') || looksOwn.test(line)) ? parseLine(line, onOwn) : [];
       const added = records.filter((record) => addOwnRecord(evidence, record)).length;
       own += added || Number(records.includes('other') && looksOwn.test(line));
+      isOwn ||= added > 0 || (records.includes('other') && line.includes('lockwarden'));
       if (added > 0) log.skip(line);
       else log.read(line);
     }
-  const summary = log.end();
+  const summary = log.end(isOwn);
   // lockwarden's log proves nothing about the time between two of its processes.
   const seen =
     summary.election === 0 && own > 0 ? periods.periods : summary.period === null ? [] : [summary.period];

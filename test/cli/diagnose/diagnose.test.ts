@@ -204,6 +204,18 @@ describe('a file', () => {
     expect(text).not.toContain('No incident');
   });
 
+  it('of lockwarden does not pass for a candidate’s', async () => {
+    const led = (second: number) =>
+      JSON.stringify({
+        level: 'info',
+        time: timeAt(second),
+        lock: 'lockwarden-system/lockwarden',
+        msg: 'became leader',
+      });
+    const text = [led(0), led(600).replace('became leader', 'leadership lost')].join('\n');
+    expect(await incidentsOf({ log: [fileOf(text)] })).toEqual([]);
+  });
+
   it('says that it has incidents of another lock than the one that is asked about', async () => {
     expect((await run({ log: [fileOf(line)], lock: 'ordrs' })).text).toContain('1 incident of other locks');
   });
