@@ -137,8 +137,9 @@ export class Deduplicator {
 /** Who wrote to which lock, and what they tried. The time, the review and what was left of the lease differ with every attempt. */
 function keysOf(record: RejectionRecord): Record<'writer' | 'attempt', string> {
   const { lockKind, namespace, name, requester, podUid } = record;
-  const writer = JSON.stringify([lockKind, namespace, name, requester, podUid]);
+  // An overflow group has one outcome, or a write that passed would be reported as refused.
+  const writer = JSON.stringify([lockKind, namespace, name, requester, podUid, record.enforcement]);
   const write = [record.lockUid, record.operation, record.holder, record.wouldBeHolder, record.dryRun];
-  const verdict = [record.transition, record.enforcement, record.rule, record.reason, record.policy];
+  const verdict = [record.transition, record.rule, record.reason, record.policy];
   return { writer, attempt: writer + JSON.stringify([write, verdict]) };
 }

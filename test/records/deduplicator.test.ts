@@ -96,6 +96,13 @@ describe('a storm', () => {
     expect(deduplicator.due(monotonicMs(60_000))).toEqual([{ group: 21, record: seen(60_000, thief(99)) }]);
   });
 
+  it('does not hide a write that passed among the refused ones', () => {
+    for (let each = 0; each < 20; each += 1) add(each, thief(each));
+    expect(add(20, { ...thief(20), enforcement: 'Audit' })).toMatchObject([
+      { enforcement: 'Audit', count: 1 },
+    ]);
+  });
+
   it('over many locks is reported in a burst, then no faster than ten a second, in bounded memory', () => {
     let reported = 0;
     let dropped = 0;
