@@ -505,7 +505,7 @@ data:
               "refId": "D",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
               "expr": "max by (state) (lockwarden_locks_by_protection{job=~\"$job\", instance=~\"$instance\"}) > 0",
-              "legendFormat": "a theft meets: {{ "{{" }}state}}"
+              "legendFormat": "protection: {{ "{{" }}state}}"
             }
           ]
         },

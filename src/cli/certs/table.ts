@@ -56,7 +56,7 @@ function verdictOf({ state, ok, namespace, findings }: CertsStatus): readonly [s
     case 'NotInstalled':
       return [
         'There are no certificates: lockwarden is not installed.',
-        'To install it: kubectl apply -f manifests/install.yaml',
+        'To install it, follow the quick start in docs/install.md.',
       ];
     case 'NotStarted':
       return ['There are no certificates yet: lockwarden has not started.', pods];

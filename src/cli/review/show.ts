@@ -11,6 +11,7 @@ import {
   type ReviewIo,
   type ReviewSourceOptions,
 } from '../shared/review-io.ts';
+import { wrapped } from '../shared/wrap.ts';
 
 export interface ShowOptions extends ReviewSourceOptions {
   readonly uid: string;
@@ -54,20 +55,8 @@ function renderStory({ headline, chapters }: Story, { stdout, env }: ReviewIo): 
   const paint = painter(takesColour(stdout, env));
   const width = Math.max(lineMin, Math.min(lineMax, (stdout.columns ?? 100) - margin));
   const blocks = chapters.map(({ title, sentences, lines = [] }) => {
-    const body = [...wrap(sentences.join(' '), width), ...lines.map((line) => `  ${line}`)];
+    const body = [...wrapped(sentences.join(' '), width), ...lines.map((line) => `  ${line}`)];
     return paint('bold', title.padEnd(margin)) + body.join(`\n${' '.repeat(margin)}`);
   });
   return `${paint('bold', headline)}\n\n${blocks.join('\n')}\n`;
-}
-
-function wrap(text: string, width: number): readonly string[] {
-  const lines: string[] = [];
-  let line = '';
-  for (const word of text.split(' ')) {
-    if (line !== '' && line.length + 1 + word.length > width) {
-      lines.push(line);
-      line = word;
-    } else line = line === '' ? word : `${line} ${word}`;
-  }
-  return [...lines, line];
 }

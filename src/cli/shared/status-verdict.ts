@@ -28,7 +28,7 @@ function whileNotRunning({ state, namespace, protection }: ClusterStatus): Statu
     case 'NotInstalled':
       return red(
         'Not protected: lockwarden is not installed.',
-        'To install it: kubectl apply -f manifests/install.yaml',
+        'To install it, follow the quick start in docs/install.md.',
       );
     case 'TurnedOff':
       return red(
