@@ -101,8 +101,8 @@ const watchSecondsMin = 300;
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/storage/cacher/cacher.go (defaultBookmarkFrequency)
  */
 const idleMsDefault = 150_000;
-/** LIMIT: where bookmarks arrive, this part of the idle time never passes. The rest, 30 s by default, is enough for a long list. */
-const quietShare = 0.8;
+/** LIMIT: where bookmarks arrive, this part of the idle time never passes. The rest, 15 s by default, is enough for a list of many pages. */
+const quietShare = 0.9;
 /** LIMIT: a watch that lived for ten seconds was healthy; one that ends sooner without an event is a failing server. */
 const stableMs = 10_000;
 /** LIMIT: the API server starts a watch's timeout shortly before its response arrives here. */

@@ -503,11 +503,11 @@ describe('stop', () =>
 describe('a watch without bookmarks', () => {
   const known = [object('a', 1), object('b', 2)];
 
-  /** Lets two minutes pass without an event, and takes the list that follows. */
+  /** Lets most of the idle time pass without an event, and takes the list that follows. */
   async function checked() {
-    await time.asleep(120_000, 120_000);
+    await time.asleep(135_000, 135_000);
     sink.take();
-    time.advance(120_000);
+    time.advance(135_000);
     return server.next();
   }
 
@@ -540,8 +540,8 @@ describe('a watch without bookmarks', () => {
     await listed(10, known);
     const asked = await checked();
     asked.reply(status, body);
-    await time.asleep(120_000, 120_000);
-    time.advance(30_000);
+    await time.asleep(135_000, 135_000);
+    time.advance(15_000);
     await sink.until('disconnected timeout');
   });
 
