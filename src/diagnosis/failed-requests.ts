@@ -59,7 +59,7 @@ const reactionMs = 3_000;
 /** One failure that the holder outlived explains nothing. A success after it would have moved the renew deadline. */
 export function lastingFailure(around: Circumstances): Failure | null {
   const { failures, loss, end } = around;
-  const [{ atMs = 0, error = null } = {}] = failures;
+  const { atMs, error } = failures[0] ?? { atMs: 0, error: null };
   const deadlineMs = error === 'unauthorized' ? reactionMs : usualDeadlineMs;
   const hasStopped =
     loss.gaveUpMs === null

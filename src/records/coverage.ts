@@ -84,8 +84,17 @@ export function isComplete({ seen, gaps }: Coverage): boolean {
   return gaps.length === 0 && seen.length > 0;
 }
 
+type Times = Readonly<Record<'from' | 'to', string>>;
+
 /** The key `coverage` of JSON reports. Times are RFC 3339. */
-export function coverageData(coverage: Coverage) {
+export interface CoverageData extends Times {
+  readonly complete: boolean;
+  readonly seenMs: number;
+  readonly seen: readonly Times[];
+  readonly gaps: readonly (Times & Pick<Coverage['gaps'][number], 'cause'>)[];
+}
+
+export function coverageData(coverage: Coverage): CoverageData {
   const times = ({ fromMs, toMs }: Period) => ({
     from: new Date(fromMs).toISOString(),
     to: new Date(toMs).toISOString(),

@@ -97,7 +97,7 @@ function originOf(prefix: string, json: string): Pick<Entry, 'source' | 'pod'> {
   if (unit !== undefined) return { source: unit, pod: null };
   const leading = /^\[?[a-z]/.test(prefix) ? (ofNames.exec(prefix)?.[0].match(/[-.a-z0-9]+/g) ?? []) : [];
   if (leading.some((each) => each.includes('-')))
-    return { source: leading.join(' '), pod: leading.at(-2) ?? leading[0] ?? null };
+    return { source: leading.join(' '), pod: leading.at(-2) ?? leading.at(0) ?? null };
   // A pod that is named after the level is part of the message.
   const [header = ''] = prefix.split(level);
   const pod = header.split(/[\s,|[\]]/).find(isOfDeployment) ?? null;

@@ -86,7 +86,19 @@ export function afterRollout(summary: Partial<Summary> = {}, log: readonly objec
   };
 }
 
-export async function install(installation: Installation) {
+interface Result {
+  readonly out: string;
+  readonly err: string;
+  readonly code: number;
+}
+
+interface Commands {
+  readonly kubeconfig: string;
+  readonly review: (options?: Partial<ReviewOptions>) => Promise<Result>;
+  readonly show: (uid: string, options?: Partial<ShowOptions>) => Promise<Result>;
+}
+
+export async function install(installation: Installation): Promise<Commands> {
   const { pods = {}, summary, forbidden = [] } = installation;
   const cluster = await Cluster.start();
   onTestFinished(() => cluster.server.close());
@@ -100,16 +112,16 @@ export async function install(installation: Installation) {
   const common = { ...sources, cluster: true, kubeconfig: tempFile(kubeconfigText(cluster.server.url)) };
   return {
     kubeconfig: common.kubeconfig,
-    review: (options: Partial<ReviewOptions> = {}) =>
+    review: (options = {}) =>
       resultOf((io) =>
         review({ ...common, output: 'table', follow: false, limit: '200', since: '7d', ...options }, io),
       ),
-    show: (uid: string, options: Partial<ShowOptions> = {}) =>
+    show: (uid, options = {}) =>
       resultOf((io) => reviewShow({ ...common, uid, output: 'text', ...options }, io)),
   };
 }
 
-export const clockAtT0 = { ...systemClock(), wallMs: () => t0 };
+export const clockAtT0 = { ...systemClock(), wallMs: (): number => t0 };
 
 /** A failure is printed and ends with 1, as in the program. */
 async function resultOf(command: (io: ReviewIo) => Promise<number>) {
