@@ -50,7 +50,8 @@ export function withLocksNamed(evidence: Evidence): Evidence {
   const completed = new Map<string, Mention>();
   const complete = ({ lock, pod }: Mention): Mention => {
     const name = lastPart(lock);
-    const known = (name === missing ? byPod.get(lastPart(pod ?? '')) : byName.get(name)) ?? [];
+    const ofPod = pod === null || pod === '' ? [] : byPod.get(lastPart(pod));
+    const known = (name === missing ? ofPod : byName.get(name)) ?? [];
     const fitting = [...new Set(known.map((each) => each.lock))].filter((each) => mayBeSame(each, lock));
     // Leases are the default of every client that logs a namespace and a name.
     const usual = lock.slice(1).includes(missing) ? lock : lock.replace(missing, 'lease');
