@@ -11,11 +11,8 @@ export function isObject(value: unknown): value is JsonObject {
 export function at(value: unknown, ...path: readonly string[]): unknown {
   let current = value;
   for (const key of path) {
-    if (!isObject(current)) return undefined;
-    const next = current[key];
-    // Apart from `__proto__`, an object inherits only functions. Checking every key would double the cost.
-    if ((typeof next === 'function' || key === '__proto__') && !Object.hasOwn(current, key)) return undefined;
-    current = next;
+    if (!isObject(current) || !Object.hasOwn(current, key)) return undefined;
+    current = current[key];
   }
   return current;
 }
