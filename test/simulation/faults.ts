@@ -135,10 +135,13 @@ export const disturbances = {
   },
   'another replica is cut off': (cluster, ms) => {
     const follower = cluster.replicas.find(({ leads }) => !leads);
-    cluster.protection.disturb(ms + 20_000);
-    // For so long that the leader stops waiting for it.
-    if (follower !== undefined) cutOff(cluster, follower.process, ms + 20_000);
-    return follower?.name;
+    if (follower === undefined) return undefined;
+    // For so long that the leader stops waiting for it. Calls reach it again before its watches recover.
+    cluster.protection.disturb(ms + 30_000);
+    cutOff(cluster, follower.process, ms + 20_000);
+    for (const watch of cluster.network.watches)
+      if (watch.process === follower.process) watch.hold(ms + 30_000);
+    return follower.name;
   },
   'all replicas are stopped': (cluster, ms) => {
     cluster.protection.disturb(ms + 10_000);

@@ -67,7 +67,7 @@ export class Protection {
   get isKnownToBeOff(): boolean {
     const { from, until } = this.turnedOff;
     const { now } = this.#cluster.scheduler;
-    return from + 100 < now && now < until && !this.wasHinderedAfter(from - recoversMs);
+    return from + 6_000 < now && now < until && !this.wasHinderedAfter(from - recoversMs);
   }
 
   /** Whether all replicas and the API server act on the present policy. */

@@ -66,6 +66,7 @@ export async function randomFaults(cluster: Cluster): Promise<void> {
   await install(cluster, theme);
   if (theme.opening !== undefined) {
     await scheduler.wait(8_000);
+    cluster.aims.list = theme.aims.filter(({ at }) => at === theme.opening?.fault);
     inject(cluster, theme.opening.fault, theme.opening.ms, { workload: cluster.workloads.at(-1) });
     await scheduler.wait(12_000);
   }

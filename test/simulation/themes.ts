@@ -150,6 +150,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'rotations',
+    opening: { fault: 'the Secret is lost', ms: 0 },
     workloads: 1,
     streams: [
       { faults: ['a rotation is requested'], everyMs: 25_000 },
@@ -169,7 +170,7 @@ export const themes: readonly Theme[] = [
         faults: ['a replica crashes', 'another replica is cut off', ...ofWatches],
         chance: 0.3,
       },
-      { at: 'the Secret is lost', faults: ['another replica is cut off', ...ofWatches] },
+      { at: 'the Secret is lost', faults: ['another replica is cut off'], chance: 0.7 },
     ],
     theftEveryMs: 5_000,
   },

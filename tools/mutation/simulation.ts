@@ -1,5 +1,6 @@
 /**
- * Measures the seeds of `npm test` by the bugs that they find: `node tools/mutation/simulation.ts SAMPLE COUNT`.
+ * Measures the seeds of `npm test` by the bugs that they find: `node tools/mutation/simulation.ts SAMPLE COUNT [FILE:LINE...]`.
+ * With places, only those mutants of the sample are tried.
  *
  * A mutant that survives costs all seeds. So many are switched on at once, and a run that fails is repeated with fewer, until one mutant
  * breaks an invariant alone. One may hide another, so the share is a lower bound.
@@ -12,7 +13,8 @@ const groupSize = 40;
 /** LIMIT: a whole run reaches no line this often, unless it is in an endless loop. */
 const hitsMax = 5_000_000;
 
-const [sample = NaN, count = 100] = process.argv.slice(2).map(Number);
+const [sample = NaN, count = 100] = process.argv.slice(2, 4).map(Number);
+const places = process.argv.slice(4);
 if (!Number.isInteger(sample) || !Number.isInteger(count) || count < 1)
   throw new Error('Give the number of the sample, and how many mutants to draw: 1 100');
 
@@ -25,7 +27,12 @@ const planted = await plantMutants(folders, count, new Random(sample), (id) => {
 });
 const { fixedSeeds, randomFaults, simulate } = await import('../../test/simulation/run.ts');
 // The switch of a mutant in a constant is read only once, at the import.
-const mutants = planted.filter(({ id }) => !hits.has(id));
+const mutants = planted
+  .filter(({ id }) => !hits.has(id))
+  .filter(
+    ({ fileName, location }) =>
+      places.length === 0 || places.includes(`${fileName}:${location.start.line + 1}`),
+  );
 const reached = new Set<string>();
 
 /** Resolves to the invariant that is broken, or null. */
