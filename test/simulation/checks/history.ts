@@ -32,9 +32,10 @@ export class History implements Check {
     if (actor.role === 'thief' || (actor.role === 'candidate' && isEarly))
       incidents.happened(['TakenEarly'], workload.lock.name);
     if (write.attempt.object === null) incidents.happened(['LockDeleted', 'LockMissing'], workload.lock.name);
-    const stamps = listAt(write.attempt.object, 'metadata', 'managedFields');
-    const isSigned = stamps.some((each) => textAt(each, 'manager') === 'thief');
-    if (actor.role === 'thief' && !isSigned && after.holder !== actor.identity) {
+    // A thief's field manager gives it away only if the lock did not have that manager before.
+    const isSigned = hasStampOfThief(write.attempt.object) && !hasStampOfThief(write.attempt.oldObject);
+    const isUntimed = Number.isNaN(before.renewedMs);
+    if (actor.role === 'thief' && (!isSigned || isUntimed) && after.holder !== actor.identity) {
       const witness = verdict.warnings.join().includes('ForeignRelease')
         ? service.judgeOf(verdict)
         : undefined;
@@ -78,4 +79,8 @@ export class History implements Check {
     trace.note(actor.process.name, `${what} ${workload.lock.name}`);
     trace.count(`${actor.role} ${what} a lock`);
   }
+}
+
+function hasStampOfThief(object: unknown): boolean {
+  return listAt(object, 'metadata', 'managedFields').some((each) => textAt(each, 'manager') === 'thief');
 }
