@@ -35,15 +35,23 @@ export function promisedAt({ stamps, createdAt }: LockState): ServerMs | null {
   return notBeforeCreation(renewStamp(stamps), createdAt);
 }
 
-/** The time that a lease counts from, and its stamp: the renew time, or the acquire time of a record that has none. */
+/**
+ * The time that a lease counts from, and its stamp. That is the renew time, unless the record has none, or a takeover has left the
+ * predecessor's in place. Then it is the acquire time.
+ */
 export function startOfLease(state: LockState): {
   readonly time: RecordedTime | null;
   readonly stamp: ServerMs | null;
 } {
   const { renewTime = null, acquireTime = null } = recordOf(state) ?? {};
-  if (renewTime !== null) return { time: renewTime, stamp: promisedAt(state) };
+  const renewed = { time: renewTime, stamp: promisedAt(state) };
+  if (renewTime !== null && (acquireTime?.at ?? -Infinity) <= (renewTime.at ?? Infinity)) return renewed;
   const stamp = notBeforeCreation(earliestStamp(state.stamps, 'ownsHolder'), state.createdAt);
-  return { time: acquireTime, stamp };
+  const isTakenSince =
+    stamp !== null &&
+    stamp > (renewed.stamp ?? Infinity) &&
+    Math.abs((acquireTime?.at ?? Infinity) - stamp) <= 2 * stampResolutionMs;
+  return renewTime === null || isTakenSince ? { time: acquireTime, stamp } : renewed;
 }
 
 /**

@@ -61,6 +61,17 @@ describe.each(identityForms)('with identities of the form "%s"', (_, identityOf)
     expect(await tried(world, b, { holder: second, renewed: t0 })).toBe('passes');
   });
 
+  it('a successor that leaves the old renew time is protected from its acquire time on', async () => {
+    const world = await heldByA({ holder: first });
+    world.advance(60_000);
+    const applied = { holder: second, renewed: t0, acquired: t0 + world.nowMs };
+    expect(await tried(world, b, applied, 'successor')).toBe('passes');
+    world.advance(3000);
+    expect(await tried(world, a, { holder: first })).toBe('U15');
+    world.advance(12_000);
+    expect(await tried(world, a, { holder: first })).toBe('passes');
+  });
+
   it.each([
     ['a person, after the lease has run out', 60_000, 'kubectl', 'passes'],
     ['a person, while it is live', 0, 'kubectl', 'U15'],
