@@ -11,32 +11,12 @@ import type { Incident } from '../diagnosis/incident.ts';
 import { instant } from '../print/words.ts';
 import { printable } from '../print/text.ts';
 import { nearMissRemedy } from '../records/near-miss.ts';
+import { findingCodes, type FindingCode } from './finding-codes.ts';
 import type { HolderPod } from './pods.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { Sighting } from './lock-renewals.ts';
 import type { LockView } from '../judge/lock-view.ts';
 import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
-
-/** In the order in which findings are reported: the most severe first. */
-export const findingCodes = [
-  'expired',
-  'no-candidate',
-  'shared-identity',
-  'pod-gone',
-  'stuck-rollout',
-  'restarts',
-  'flapping',
-  'near-miss',
-  'webhook',
-  'clock-off',
-  'durations',
-  'untimed',
-  'unreadable',
-  'own-namespace',
-  'unguarded',
-] as const;
-
-export type FindingCode = (typeof findingCodes)[number];
 
 export interface LockFinding {
   readonly code: FindingCode;

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 import { CliCommand } from '../../src/cli/command.ts';
 import { buildProgram } from '../../src/cli/program.ts';
-import { findingCodes } from '../../src/history/lock-findings.ts';
+import { findingCodes } from '../../src/history/finding-codes.ts';
 import { main } from '../../src/main.ts';
 
 /** `given` is what the command's action would receive, or null if none would run. */

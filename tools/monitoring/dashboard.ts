@@ -190,7 +190,7 @@ const rows: readonly Row[] = [
         query(`max by (kind) (lockwarden_tracked_locks{${selector}})`, '{{kind}}: seen'),
         query(`max by (kind) (lockwarden_held_locks{${selector}})`, '{{kind}}: held'),
         query(`max by (kind) (lockwarden_lock_holders{${selector}})`, '{{kind}}: holders'),
-        query(`max by (state) (lockwarden_locks_by_protection{${selector}}) > 0`, 'a theft meets: {{state}}'),
+        query(`max by (state) (lockwarden_locks_by_protection{${selector}}) > 0`, 'protection: {{state}}'),
       ),
       graph(
         'Watch lag',

@@ -1,6 +1,6 @@
 /** The flags and help of `lockwarden locks`. */
 import { Option } from 'commander';
-import { findingCodes } from '../../history/lock-findings.ts';
+import { findingCodes } from '../../history/finding-codes.ts';
 import { failOn, type CliCommand } from '../command.ts';
 
 const locksHelp = `

@@ -2,7 +2,7 @@
 import { createKubeClient } from '../../api-server/client.ts';
 import { contextNamespace, loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
-import { findingCodes, type FindingCode } from '../../history/lock-findings.ts';
+import { findingCodes, type FindingCode } from '../../history/finding-codes.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
 import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';

@@ -1,5 +1,6 @@
 /** Prints the findings of locks for people. Locks with the same evidence share a line, and each remedy is given once. Pure. */
-import { findingCodes, type FindingCode, type LockFinding } from '../../history/lock-findings.ts';
+import { findingCodes, type FindingCode } from '../../history/finding-codes.ts';
+import type { LockFinding } from '../../history/lock-findings.ts';
 import type { Paint, Style } from '../../print/terminal.ts';
 import { counted } from '../../print/words.ts';
 

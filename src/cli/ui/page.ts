@@ -4,7 +4,7 @@
  * INVARIANT: every text goes through `escape`: names and identities are untrusted.
  */
 import { span } from '../../core/span.ts';
-import { findingCodes } from '../../history/lock-findings.ts';
+import { findingCodes } from '../../history/finding-codes.ts';
 import { problemsOf as seriousFindings } from '../../history/lock-rows.ts';
 import { counted, instant } from '../../print/words.ts';
 import {

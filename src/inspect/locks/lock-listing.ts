@@ -1,6 +1,6 @@
 /** The rows of `locks`, each with what would happen to a theft of that lock now. */
 import { KubeError } from '../../api-server/errors.ts';
-import type { FindingCode } from '../../history/lock-findings.ts';
+import type { FindingCode } from '../../history/finding-codes.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
 import type { Gap } from '../../judge/gaps.ts';
 import type { ProtectionState } from '../../judge/protection.ts';

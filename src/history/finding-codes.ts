@@ -1,0 +1,22 @@
+/** The codes of findings. The help lists them, so this file imports nothing. */
+
+/** In the order in which findings are reported: the most severe first. */
+export const findingCodes = [
+  'expired',
+  'no-candidate',
+  'shared-identity',
+  'pod-gone',
+  'stuck-rollout',
+  'restarts',
+  'flapping',
+  'near-miss',
+  'webhook',
+  'clock-off',
+  'durations',
+  'untimed',
+  'unreadable',
+  'own-namespace',
+  'unguarded',
+] as const;
+
+export type FindingCode = (typeof findingCodes)[number];
