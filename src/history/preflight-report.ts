@@ -56,7 +56,7 @@ export interface PreflightReport {
 }
 
 const requesterUnknown =
-  'policies ask who writes (`candidates`, `conditions`, `deletion: Deny`), which a watch does not show, so those fields were not tried: an audit log shows it';
+  'policies ask who writes (`candidates`, `conditions`, `exempt`, `deletion: Deny`), which a watch does not show, so those fields were not tried: an audit log shows it';
 
 const auditOnly = 'the audit-only component (manifests/components/audit-only)';
 
@@ -86,10 +86,11 @@ export function preflightReport(
 
 function dependsOnRequester(settings: Settings | undefined): boolean {
   if (settings === undefined) return false;
-  const { candidates, conditions, deletion } = settings;
+  const { candidates, conditions, deletion, exempt } = settings;
   const { usernames, holder, holderCondition } = candidates;
   const limitsCandidates = usernames !== null || holder !== 'Any' || holderCondition !== null;
-  return limitsCandidates || conditions.length > 0 || deletion === 'Deny';
+  const exempts = exempt.usernames.length + exempt.groups.length > 0;
+  return limitsCandidates || exempts || conditions.length > 0 || deletion === 'Deny';
 }
 
 function deniedFirst(a: LockReport, b: LockReport): number {

@@ -64,6 +64,11 @@ export interface Gap {
   readonly subjects: readonly string[];
 }
 
+/** Locks whose gaps have the same key can be reported in one sentence. */
+export function keyOfGap({ cause, subjects }: Gap): string {
+  return JSON.stringify([cause, subjects]);
+}
+
 /** The causes that no setting has brought about. */
 export const causesInLock: readonly Cause[] = [
   'ShortLease',

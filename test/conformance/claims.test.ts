@@ -241,6 +241,14 @@ describe('while a replica runs', () => {
     compare(name, each, { protection: each.state, whileDown: each.whileDown ?? 'Switch' }),
   );
 
+  test('explain names the exempt, although no candidate is among them', async () => {
+    const { ref } = await new Lock('exempt-outsider', cases['exempt-outsider']!).hold();
+    await vi.waitFor(async () => {
+      const { protection, exception } = await readExplanation(scope(), ref);
+      expect([protection, exception]).toEqual(['Enforcing', expect.stringContaining('outsider')]);
+    }, patience);
+  });
+
   test('status and the conditions name the same causes', async () => {
     const { protection } = await readStatus(scope());
     expect(protection.answer).toBe('partly');

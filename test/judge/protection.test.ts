@@ -291,6 +291,20 @@ describe('a cluster', () => {
       exposed: [{ cause: 'HolderUnknown', locks: ['lease/other/orders', 'lease/team/orders'] }],
     }));
 
+  it('does not report two locks under the rule that is mild for only one of them', () => {
+    const mild = (reason: 'ForeignRelease' | 'StrippedTiming') => ({
+      rules: [{ reason, enforcement: 'Audit' as const }],
+    });
+    const store = storeWith(
+      team(mild('ForeignRelease')),
+      cluster({ match: { namespaces: ['other'] }, ...mild('StrippedTiming') }),
+    );
+    expect(verdict(store, [lock, other]).exposed).toMatchObject([
+      { locks: ['lease/other/orders'], why: expect.stringContaining('StrippedTiming') as string },
+      { locks: ['lease/team/orders'], why: expect.stringContaining('ForeignRelease') as string },
+    ]);
+  });
+
   it('is only partly protected if a policy lets one theft pass, and not at all if that is every lock', () => {
     const store = storeWith(team({ enforcement: 'Audit' }));
     expect(answer(store, [lock, other])).toMatch(/^partly: 1 lock can be stolen; .*lease\/team\/orders/);

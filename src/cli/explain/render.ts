@@ -50,7 +50,7 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
   return [
     verdictSentence(explanation),
     ...explanation.gaps.map(({ thief, why }) => `${capitalised(thief)}, because ${why}.`),
-    ...(explanation.exception === null ? [] : [`One exception: ${explanation.exception}.`]),
+    ...(explanation.exception === null ? [] : [`But ${printable(explanation.exception)}.`]),
     '',
     holderSentence(explanation),
     takeoverSentence(explanation),

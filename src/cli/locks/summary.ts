@@ -2,7 +2,7 @@
 import { describeLock } from '../../core/lock.ts';
 import { problemsOf } from '../../history/lock-rows.ts';
 import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
-import { describeGap } from '../../judge/gaps.ts';
+import { describeGap, keyOfGap } from '../../judge/gaps.ts';
 import { describeCounts, noLocks } from '../../judge/protection.ts';
 import { counted } from '../../print/words.ts';
 
@@ -52,9 +52,9 @@ export function gapLines(
       .slice(0, 1)
       // These two are reported as unguarded, and as a finding.
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
-      .map((gap) => ({ row, cause: gap.cause, ...describeGap(gap) })),
+      .map((gap) => ({ row, key: keyOfGap(gap), ...describeGap(gap) })),
   );
-  return [...Map.groupBy(gaps, ({ cause }) => cause).values()].flatMap(([first, ...others]) => {
+  return [...Map.groupBy(gaps, ({ key }) => key).values()].flatMap(([first, ...others]) => {
     if (first === undefined) return [];
     const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other')}`;
     return [`${nameOf(first.row)}${more} can be stolen: ${first.why}`];

@@ -3,7 +3,7 @@ import { describeLock } from '../../core/lock.ts';
 import { emptyMemory } from '../../core/lock-memory.ts';
 import { builtInDefaults } from '../../core/settings.ts';
 import { span } from '../../core/span.ts';
-import { causesInLock, describeGap, type Cause, type GapText } from '../../judge/gaps.ts';
+import { causesInLock, describeGap, keyOfGap, type Cause, type GapText } from '../../judge/gaps.ts';
 import {
   noLocks,
   protectionOf,
@@ -65,7 +65,7 @@ const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
 function surveyOf(reading: GuardReading, view: View): Survey {
   const { guard } = reading;
   const [locks, leftOut] = [noLocks(), noLocks()];
-  const exposed = new Map<Cause, Exposure & { readonly locks: string[] }>();
+  const exposed = new Map<string, Exposure & { readonly locks: string[] }>();
   const existing = [...view.locks.all()].filter(
     ({ lock, last }) => last !== null && mayBeLock(lock.kind, last.object),
   );
@@ -78,8 +78,8 @@ function surveyOf(reading: GuardReading, view: View): Survey {
     if (isMeant || gaps[0]?.cause === 'Untimed') leftOut[state] += 1;
     else if (guard.webhook === 'called' && !guard.isSuspended)
       for (const gap of gaps) {
-        const exposure = exposed.get(gap.cause) ?? { cause: gap.cause, ...describeGap(gap), locks: [] };
-        exposed.set(gap.cause, exposure);
+        const exposure = exposed.get(keyOfGap(gap)) ?? { cause: gap.cause, ...describeGap(gap), locks: [] };
+        exposed.set(keyOfGap(gap), exposure);
         exposure.locks.push(describeLock(lock));
       }
   }

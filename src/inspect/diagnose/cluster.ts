@@ -86,7 +86,9 @@ export class ClusterEvidence {
     await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
     addRestarts(this.#evidence, this.holders, this.#pods);
     if (this.holders.size === 0)
-      this.caveats.unshift('there is no such lock in the cluster now: check the name, and -n or -A');
+      this.caveats.unshift(
+        'the cluster has no such lock now; check its name and namespace if you expected one',
+      );
     const [first] = this.#unread;
     if (first !== undefined)
       this.caveats.push(`${counted(this.#unread.length, 'log')} could not be read, such as that of ${first}`);

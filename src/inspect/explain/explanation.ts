@@ -74,7 +74,7 @@ export interface Explanation {
   readonly protection: ProtectionState | 'Unknown';
   /** The thefts that pass now, by their cause. */
   readonly gaps: readonly ExplainedGap[];
-  /** Who is let through although `gaps` has no such theft; null: nobody but the exempt. */
+  /** Who is let through although `gaps` has no such theft; null: nobody. */
   readonly exception: string | null;
   /** The state of the holder's process, according to the cluster. */
   readonly holderProcess: ProcessState;
@@ -154,8 +154,18 @@ export function explanationOf(subject: Subject): Explanation {
     takeover: effective && takeoverOf(subject, effective.settings),
     protection,
     gaps: gaps.map(explainGap),
-    exception: protection === 'Enforcing' && holder !== null && pod?.isFound === true ? ofFoundPod : null,
+    exception: protection === 'Enforcing' ? exceptionOf(effective, holder === null ? null : pod) : null,
   };
+}
+
+function exceptionOf(effective: Effective | null, pod: Subject['holderPod']): string | null {
+  const { usernames = [], groups = [] } = effective?.settings.exempt ?? {};
+  const exempt = [...usernames, ...groups];
+  const exceptions = [
+    ...(exempt.length === 0 ? [] : [`a policy exempts ${listOf(exempt)}`]),
+    ...(pod?.isFound === true ? [ofFoundPod] : []),
+  ];
+  return exceptions.length === 0 ? null : exceptions.join('; and ');
 }
 
 function explainGap(gap: Gap): ExplainedGap {

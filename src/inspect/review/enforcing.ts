@@ -39,13 +39,13 @@ export const byRecords: Enforcing = {
     const writers = writersOf(records, (record) => byRecords.refusalsOf(record));
     if (lock === null || writers === null) return null;
     const settings = exceptionSettings(writers);
-    if (!policy.includes('/')) return exceptionOf('LockPolicy', lock, settings);
     // A floor may void the exemptions of a LockPolicy. Any LockPolicy may override the rules of a ClusterLockPolicy.
     const isLocal =
+      !policy.includes('/') ||
       policy === describePolicy(exceptionRef('LockPolicy', lock)) ||
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
     const exception = exceptionOf(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
-    const doubt = 'Other policies were not read. If they exempt somebody from this lock, add those here.';
+    const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
     return { ...exception, comments: [...exception.comments, doubt] };
   },
 };

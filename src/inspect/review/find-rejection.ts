@@ -57,6 +57,7 @@ function singleMatch(uid: string, matches: readonly Rejection[]): Rejection {
   if (uids.length > 1)
     throw usageError(`several uids start with \`${uid}\`: give more of one (${uids.join(', ')})`);
   if (matches[0] !== undefined) return matches[0];
-  const advice = 'list the uids with `lockwarden review -o wide`, or try --previous or older logs';
+  const advice =
+    'list the uids with `lockwarden review -o wide`, or try --previous or older logs; a repeated write is logged up to five minutes late';
   throw new LockwardenError('StorageFailed', `the logs have no rejection \`${uid}\`: ${advice}`);
 }
