@@ -59,7 +59,7 @@ export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> 
       ? 'A certificate has expired, or the clock of this node is wrong. Check the clock, and renew the certificates of the control plane.'
       : 'The client does not trust the API server. Check the CA that it uses, and that the certificate covers the address that it calls.',
   NamespaceMissing: () =>
-    'Create the namespace of the lock, or configure the program to keep its lock in its own namespace.',
+    'The namespace of the lock is missing or being deleted. Create it, or configure the program to keep its lock in its own namespace.',
   LockMissing: () =>
     'This client does not create its lock. Create it, and check that your deployment tool does not leave it out or prune it.',
   LockDeleted: () =>
@@ -81,6 +81,8 @@ function grant(around: Circumstances): string {
     return 'The client certificate has expired, or a clock is wrong. Renew it, and restart the program.';
   if (error === 'unauthorized')
     return 'The credentials were not accepted. Check that the token or the client certificate has not expired, that the ServiceAccount exists, and that the program reads the token file again.';
+  if (message.includes('managed-namespaces-limitation'))
+    return 'GKE Autopilot manages this namespace, and no role helps. Configure the program to keep its lock in its own namespace.';
   const { lock } = around.loss;
   // A client may keep one election in two objects, and lack the rights for only one.
   const [, verb = '', resource] =
@@ -102,6 +104,8 @@ const outlastMaxMs = 120_000;
 
 function outlast(around: Circumstances): string {
   const { outage, loss, meanwhile } = around;
+  if (tellingFailure(around)?.message.includes('database space exceeded') === true)
+    return 'etcd is full. Compact and defragment it, and then disarm its alarm.';
   if (loss.ending === 'blocked')
     return 'Check the API server and etcd at that time, and the address that the candidate calls.';
   const isEtcd =

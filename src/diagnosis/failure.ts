@@ -40,6 +40,7 @@ const patterns: readonly (readonly [ErrorKind | null, RegExp])[] = [
     /PKIX path|CERTIFICATE_VERIFY_FAILED|certificate verify failed|invalid peer certificate|SSLPeerUnverified/,
   ],
   ['noNamespace', /namespaces \\{0,7}"{1,2}[^"\\]{1,63}\\{0,7}"{1,2} not found/],
+  ['noNamespace', /because it is being terminated/],
   ['other', /is forbidden: (?!User)|exceeded quota/],
   ['unauthorized', /\bUnauthorized\b|provide credentials/],
   ['forbidden', /is forbidden: User|\bForbidden\b|no permission to lease|ERROR: Permission denied/i],
@@ -48,6 +49,8 @@ const patterns: readonly (readonly [ErrorKind | null, RegExp])[] = [
     /(?:leases\.coordination\.k8s\.io|configmaps|endpoints) \S{1,270} not found|UID in precondition/,
   ],
   ['conflict', /object has been modified|already exists|\bConflict\b|Concurrent update/],
+  // A name server or a proxy has refused, so the API server was not even asked.
+  ['noAnswer', /\blookup \S{1,253} on |proxyconnect/],
   ['refused', /connection refused|ECONNREFUSED|actively refused/i],
   [
     'noAnswer',
@@ -73,7 +76,9 @@ export function errorKindOf(message: string, status = statusIn(message)): ErrorK
 }
 
 function statusIn(message: string): number {
-  return Number(/\b(?:code|status|HTTP|received)[=: ]{1,2}([45]\d\d)\b/i.exec(message)?.[1] ?? 0);
+  return Number(
+    /(?:\b(?:code|status|HTTP|received)[=: ]{1,2}|Exception: \()([45]\d\d)\b/i.exec(message)?.[1] ?? 0,
+  );
 }
 
 /** Whether a request that fails like this goes on failing until somebody repairs it. */

@@ -206,3 +206,56 @@ it('reads a flapping leader in linear time, and prints a summary', { timeout: 12
   expect(large.micros).toBeLessThan(25 * small.micros);
   expect(incidentParagraphs(large.incidents, false).join('\n').split('\n').length).toBeLessThan(30);
 });
+
+describe('the lock of an incident', () => {
+  const locksIn = (lines: readonly string[]) => diagnosed([lines]).incidents.map(({ lock }) => lock);
+
+  it('does not take the exception on the next line into its name', () => {
+    const lines = [
+      `${time(1)} ERROR Error retrieving resource lock team/orders`,
+      'io.k8s.ApiException: Forbidden',
+    ];
+    expect(locksIn(lines)).toEqual(['lease/team/orders']);
+  });
+
+  it.each([
+    'error initially creating leader election record: configmaps is forbidden: User "a" cannot create resource "configmaps"',
+    'error retrieving resource lock team/orders: the server was unable to return a response in the time allotted (get configmaps orders)',
+  ])('has the kind that an error names: %s', (error) =>
+    expect(locksIn(asKlog([standing, ...every(3, 30, (second) => [second, error])]))).toEqual([
+      'configmap/team/orders',
+    ]),
+  );
+});
+
+describe('a candidate that keeps failing', () => {
+  const incidentOf = (error: string) =>
+    diagnosed([asKlog(every(3, 30, (second) => read(second, error)))]).incidents;
+
+  it.each([
+    [`Get ${url()}: dial tcp: lookup api on 10.96.0.10:53: read: connection refused`, 'Unknown', 'DNS'],
+    [
+      `Get ${url()}: proxyconnect tcp: dial tcp 10.2.2.2:3128: connect: connection refused`,
+      'Unknown',
+      'network',
+    ],
+    [`${denied}: GKE Warden authz [denied by managed-namespaces-limitation]`, 'Forbidden', 'no role helps'],
+    [
+      'unable to create new content in namespace team because it is being terminated',
+      'NamespaceMissing',
+      'being deleted',
+    ],
+    ['etcdserver: mvcc: database space exceeded', 'ControlPlaneUnavailable', 'etcd is full'],
+  ])('with %s is %s', (error, cause, advice) =>
+    expect(incidentOf(error)).toMatchObject([{ cause, advice: expect.stringContaining(advice) as string }]),
+  );
+
+  it('is dated by the year that a console has written', () => {
+    const lines = [10, 20, 30].map(
+      (second) => `Mar 1, 2021 @ 10:00:${second}.000 ${read(second, denied)[1]}`,
+    );
+    expect(diagnosed([lines]).incidents).toMatchObject([
+      { time: expect.stringMatching(/^2021-03-01/) as string },
+    ]);
+  });
+});

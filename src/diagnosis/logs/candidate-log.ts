@@ -126,7 +126,12 @@ export class CandidateLog {
   #completes(line: string): boolean {
     const kept = this.#kept.at(-1);
     if (kept?.remark?.error == null || kept.line !== this.#lines - 1 || !/^[a-z ]/.test(line)) return false;
-    if (level.test(line) || relevant.test(line) || timeOfLine(line, this.#origin.nowMs) !== null)
+    if (
+      stackTrace.test(line) ||
+      level.test(line) ||
+      relevant.test(line) ||
+      timeOfLine(line, this.#origin.nowMs) !== null
+    )
       return false;
     const whole = remarkIn(`${this.#recent.at(-1) ?? ''}${line}`.slice(0, lineMax));
     if (whole?.error == null || whole.error === kept.remark.error) return false;
@@ -176,6 +181,9 @@ export class CandidateLog {
     return { times: all.slice(1, -1), period };
   }
 }
+
+/** The lines of a Java or Python exception begin in lower case too, but continue no line. */
+const stackTrace = /^(?:[\w.$]{1,200}(?:Exception|Error)\b| +at )/;
 
 /** Null unless the line is the header of a table that has a column for messages. */
 function columnsOf(header: string): { names: readonly string[]; separator: string } | null {

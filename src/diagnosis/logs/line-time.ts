@@ -14,7 +14,9 @@ const full = new RegExp(
 const unix = /(?:^|"ts": ?|\bts=)(1\.\d{1,18}e\+0?9|1\d{9,18}(?:\.\d{1,9})?)\b/;
 const klog = new RegExp(String.raw`\b[IWEF](\d\d)(\d\d) (${clock})`);
 const months = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
-const syslog = new RegExp(String.raw`\b(${months.join('|')}) {1,2}(\d\d?),? (?:\d{4} )?(?:@ )?(${clock})`);
+const syslog = new RegExp(
+  String.raw`\b(${months.join('|')}) {1,2}(\d\d?),? (?:(?<year>\d{4}) )?(?:@ )?(${clock})`,
+);
 const clockOnly = new RegExp(String.raw`(?<![\d:T])${clock}`);
 const dayMs = 86_400_000;
 
@@ -22,10 +24,13 @@ const dayMs = 86_400_000;
 export function timeIn(text: string, nowMs: number): LineTime | null {
   const time = timeAs(full.exec(text)?.[0]) ?? timeAs(unix.exec(text)?.[1]);
   if (time !== null) return time;
-  const [, month = '', day = '', ofDay] = klog.exec(text) ?? syslog.exec(text) ?? [];
+  const match = klog.exec(text) ?? syslog.exec(text);
+  const [, month = '', day = ''] = match ?? [];
+  const [ofDay, givenYear] = [match?.at(-1), match?.groups?.['year']];
   if (ofDay !== undefined) {
     const monthIndex = months.includes(month) ? months.indexOf(month) : Number(month) - 1;
     const inYear = (year: number): number => Date.UTC(year, monthIndex, Number(day)) + msOfDay(ofDay);
+    if (givenYear !== undefined) return { ms: inYear(Number(givenYear)), lacks: 'zone' };
     const year = new Date(nowMs).getUTCFullYear();
     return { ms: inYear(inYear(year) <= nowMs + dayMs ? year : year - 1), lacks: 'year' };
   }

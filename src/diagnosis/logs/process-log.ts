@@ -74,7 +74,7 @@ function locksOf(remarks: readonly DatedRemark[]): readonly LockName[] {
   const named = remarks.filter(({ lock }) => lock.name !== unnamed.name && !isHeartbeat(lock));
   const nameless = [...byName.values()].findLast(({ name }) => name === unnamed.name) ?? unnamed;
   let next = 0;
-  return remarks.map((remark) => {
+  const locks = remarks.map((remark) => {
     if (remark === named[next]) next += 1;
     if (remark.lock.name !== unnamed.name) return byName.get(keyOf(remark.lock)) ?? unnamed;
     const [before, after] = [named[next - 1], named[next]];
@@ -83,6 +83,17 @@ function locksOf(remarks: readonly DatedRemark[]): readonly LockName[] {
     const nearest = isBefore ? before : after;
     return (nearest && byName.get(keyOf(nearest.lock))) ?? nameless;
   });
+  // A refusal to create a lock has its kind, but not its name.
+  const kinds = new Map(
+    remarks.flatMap(({ lock: { kind } }, index) => (kind === unnamed.kind ? [] : [[locks[index], kind]])),
+  );
+  const typed = new Map(
+    [...new Set(locks)].map((lock) => [
+      lock,
+      lock.kind === unnamed.kind ? { ...lock, kind: kinds.get(lock) ?? lock.kind } : lock,
+    ]),
+  );
+  return locks.map((lock) => typed.get(lock) ?? lock);
 }
 
 /** LIMIT: the slowest usual candidates try once a minute. After a longer silence, a request has succeeded. */

@@ -106,7 +106,7 @@ const lockPatterns = [
 ].map((source) => new RegExp(source));
 const inNamespace = new RegExp(`in the namespace ${quote}${namespace}`);
 const kindPattern =
-  /\/(lease|configmap|endpoint)s\/|\b(lease|configmap|endpoint)s(?:\.coordination| \\{0,3}"| is forbidden)|\b(Lease|ConfigMap|Endpoint)s?Lock\b/;
+  /\/(lease|configmap|endpoint)s\/|\b(lease|configmap|endpoint)s(?:\.coordination| \\{0,3}"| is forbidden)|\(\w{3,6} (configmap|endpoint)s |\b(Lease|ConfigMap|Endpoint)s?Lock\b/;
 
 function lockIn(text: string): LockName {
   let found: Partial<Record<string, string>> | undefined;

@@ -99,7 +99,8 @@ export const clients: readonly Client[] = [
     says: {
       acquired: /has been granted leadership/,
       lastWords: /leadership has been revoked/,
-      failed: /failure when (?:acquiring|revoking) leadership/,
+      failed:
+        /failure when (?:acquiring|revoking) leadership|failed to (?:acquire|revoke) leadership with role/,
     },
   },
   {

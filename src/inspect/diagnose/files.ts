@@ -56,7 +56,11 @@ async function readOneLog(
   sources.push({ name: nameOf(file), lines, electionLines: election, otherLines: own + signs });
   const name = `\`${nameOf(file)}\``;
   if (own + election + signs === 0)
-    caveats.push(`${name} has no line of lockwarden or about an election; for an audit log, use --audit-log`);
+    caveats.push(
+      lines === 0
+        ? `${name} is empty`
+        : `${name} has no line of lockwarden or about an election; for an audit log, use --audit-log`,
+    );
   else if (periods.length > 0) seen.push(...periods);
   else if (election > 0)
     caveats.push(

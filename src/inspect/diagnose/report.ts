@@ -70,11 +70,13 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     gap.cause === 'NoRecord' ? [] : without([gap], files.seen).map((part) => ({ ...gap, ...part })),
   );
   const asked = sinceMs === null ? extentOf(seen) : { fromMs: sinceMs, toMs: nowMs };
-  const elsewhere = cluster === null ? incidents.filter(({ lock }) => !isWanted(lock)).length : 0;
-  const leftOut =
-    elsewhere === 0
-      ? []
-      : [`the files have ${counted(elsewhere, 'incident')} of other locks than were asked about`];
+  const elsewhere = cluster === null ? incidents.filter(({ lock }) => !isWanted(lock)) : [];
+  const leftOut = elsewhere
+    .slice(0, 1)
+    .map(
+      ({ lock }) =>
+        `the files have ${counted(elsewhere.length, 'incident')} of other locks than were asked about, such as ${lock}`,
+    );
   return {
     sinceMs,
     incidents: incidents.filter((each) => isWanted(each.lock) && isSince(each, sinceMs ?? 0)),
