@@ -297,7 +297,7 @@ describe('a cluster', () => {
     });
     const store = storeWith(
       team(mild('ForeignRelease')),
-      cluster({ match: { namespaces: ['other'] }, ...mild('StrippedTiming') }),
+      cluster('other', { match: { namespaces: ['other'] }, ...mild('StrippedTiming') }),
     );
     expect(verdict(store, [lock, other]).exposed).toMatchObject([
       { locks: ['lease/other/orders'], why: expect.stringContaining('StrippedTiming') as string },

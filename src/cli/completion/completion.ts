@@ -28,7 +28,7 @@ export function complete(program: Command, words: readonly string[]): string {
 
 /**
  * Parses an unfinished command line the way commander will, but skips the words that commander would reject.
- * LIMIT: it knows no aliases and no variadic or hidden flags. A test checks that lockwarden has none.
+ * LIMIT: it knows no aliases and no hidden flags. A test checks that lockwarden has none.
  */
 class CommandLine {
   #command: Command;
@@ -46,7 +46,7 @@ class CommandLine {
   add(word: string): void {
     const isFlag = word.length > 1 && word.startsWith('-') && !this.#isAfterDoubleDash;
     const isValue = this.#pending !== null && (this.#pending.required || !isFlag);
-    this.#pending = null;
+    this.#pending = isValue && this.#pending?.variadic === true ? moreValuesOf(this.#pending) : null;
     if (isValue) return;
     if (!isFlag) this.#addOperand(word);
     else if (word === '--') this.#isAfterDoubleDash = true;
@@ -112,6 +112,11 @@ class CommandLine {
     const values = valuesFor(argument?.argChoices, argument?.name());
     return { ...values, candidates: [...candidates, ...values.candidates] };
   }
+}
+
+/** After its first value, a variadic flag takes further words until the next flag. */
+function moreValuesOf({ flags }: Option): Option {
+  return new Option(flags.replace('<', '[').replace('>', ']'));
 }
 
 /** A flag that belongs to a command that has not been typed yet. */

@@ -24,7 +24,7 @@ export function addRelease(program: CliCommand): void {
     .option('--dry-run', 'have the API server and lockwarden check the write, and store nothing', false)
     // An optional value would take the lock in `--dry-run lease/NAME` for itself, so kubectl's forms are flags of their own.
     .addOption(new Option('--dry-run=server', 'the same, as kubectl spells it').implies({ dryRun: true }))
-    .addOption(new Option('--dry-run=none').hideHelp())
+    .addOption(new Option('--dry-run=none', 'no dry run, as kubectl spells it'))
     .outputFlag('text', 'json', 'yaml')
     .lockwardenNamespaceFlag()
     .addHelpText('after', releaseHelp)

@@ -122,10 +122,15 @@ describe('completion', () => {
     fc.assert(fc.property(lines, (words) => format.test(complete(program, words))));
   });
 
-  it('need not know aliases, variadic flags or hidden flags', () => {
+  it('offer files for each value of a flag that takes several, and then flags again', () => {
+    expect(complete(program, ['diagnose', '--log', 'a.log', 'b.log', ''])).toBe(':0\n');
+    expect(complete(program, ['diagnose', '--log', 'a.log', '--sin'])).toMatch(/^--since\t/);
+  });
+
+  it('need not know aliases or hidden flags', () => {
     const check = (command: Command): void => {
       expect(command.aliases()).toEqual([]);
-      expect(command.options.filter(({ variadic, hidden }) => variadic || hidden)).toEqual([]);
+      expect(command.options.filter(({ hidden }) => hidden)).toEqual([]);
       command.commands.forEach(check);
     };
     check(program);
