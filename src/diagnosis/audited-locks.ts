@@ -19,7 +19,7 @@ import {
   strangerKindOf,
   usualGapMs,
   vacancyOf,
-  type Tenure,
+  type WatchedTenure,
   type TenureWrite,
 } from './tenure.ts';
 import { usualDeadlineMs, usualLeaseMs } from './timing.ts';
@@ -71,7 +71,7 @@ export interface WriterPeriod {
 }
 
 interface Followed {
-  tenure: Tenure | null;
+  tenure: WatchedTenure | null;
   /** The requester of the last write for the holder. */
   writer: Client | null;
   /** The log has no objects, so the writer stands for the holder. */
@@ -241,7 +241,7 @@ export class AuditedLocks {
   #countTurn(
     key: string,
     { turns, writer, tenure: before }: Followed,
-    tenure: Tenure,
+    tenure: WatchedTenure,
     { client, content }: AuditedWrite,
   ): void {
     const renewedMs = content?.record?.renewTime?.at ?? null;

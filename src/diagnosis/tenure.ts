@@ -19,7 +19,7 @@ export interface TenureWrite {
 }
 
 /** The term of the last holder. It is kept after a release, until the next holder comes. */
-export interface Tenure {
+export interface WatchedTenure {
   readonly holder: string;
   readonly pod: string | null;
   readonly leaseMs: number;
@@ -31,7 +31,7 @@ export interface Tenure {
 }
 
 export interface Step {
-  readonly tenure: Tenure | null;
+  readonly tenure: WatchedTenure | null;
   readonly loss: Loss | null;
 }
 
@@ -40,7 +40,7 @@ export const toleranceMs = 1_500;
 /** LIMIT: some clients release a lock by shortening its lease to one second. */
 const releasedLeaseMs = 1_000;
 
-export function afterWrite(lock: string, tenure: Tenure | null, write: TenureWrite): Step {
+export function afterWrite(lock: string, tenure: WatchedTenure | null, write: TenureWrite): Step {
   const { holder, leaseDurationMs: leaseMs } = write.record;
   const isSame = holder === tenure?.holder;
   if (holder === null || (isSame && leaseMs === releasedLeaseMs && tenure.leaseMs > leaseMs))
@@ -67,13 +67,13 @@ export function afterWrite(lock: string, tenure: Tenure | null, write: TenureWri
 }
 
 /** The loss of a lock that nobody has taken by `nowMs`; null while it is live. */
-export function vacancyOf(lock: string, tenure: Tenure, nowMs: number): Loss | null {
+export function vacancyOf(lock: string, tenure: WatchedTenure, nowMs: number): Loss | null {
   if (tenure.release === null && nowMs - tenure.renewedMs <= tenure.leaseMs + toleranceMs) return null;
   return { ...endedAs(lock, tenure, releaseOf(tenure) ?? 'expired'), vacantMs: nowMs };
 }
 
 /** How long a holder must be silent for its renewal to be late. */
-export function lateAfterMs(tenure: Tenure): number {
+export function lateAfterMs(tenure: WatchedTenure): number {
   const [gapMs, thirdMs] = [usualGapMs(tenure) ?? Infinity, tenure.leaseMs / 3];
   return Math.min(tenure.leaseMs, gapMs + thirdMs, Math.max(thirdMs, 3 * gapMs));
 }
@@ -86,7 +86,7 @@ const releasers = {
   deleter: 'deleter',
 } as const;
 
-export function endedAs(lock: string, tenure: Tenure, ending: Loss['ending']): Loss {
+export function endedAs(lock: string, tenure: WatchedTenure, ending: Loss['ending']): Loss {
   const { holder, pod, leaseMs, renewedMs, isClockOff, release } = tenure;
   const isLastRenewal = ending !== 'replaced' && release?.isNext !== false;
   const known = { lock, ending, holder, pod, leaseMs, isClockOff, isLastRenewal };
@@ -101,14 +101,14 @@ export function endedAs(lock: string, tenure: Tenure, ending: Loss['ending']): L
   });
 }
 
-function endOfPause(tenure: Tenure, { atMs, isNext }: TenureWrite): Loss['ending'] | null {
+function endOfPause(tenure: WatchedTenure, { atMs, isNext }: TenureWrite): Loss['ending'] | null {
   const gapMs = atMs - tenure.renewedMs;
   // The first comparison spares nearly all renewals the second.
   if (gapMs <= tenure.leaseMs / 3 || gapMs <= lateAfterMs(tenure)) return null;
   return isNext && gapMs > tenure.leaseMs + toleranceMs ? 'expired' : 'paused';
 }
 
-function endOfTenure(tenure: Tenure, { atMs, isNext, record }: TenureWrite): Loss['ending'] | null {
+function endOfTenure(tenure: WatchedTenure, { atMs, isNext, record }: TenureWrite): Loss['ending'] | null {
   if (tenure.release === null && !isNext) return 'replaced';
   const isEarly = atMs - tenure.renewedMs < tenure.leaseMs - toleranceMs;
   const by = tenure.release?.by;
@@ -118,12 +118,12 @@ function endOfTenure(tenure: Tenure, { atMs, isNext, record }: TenureWrite): Los
   return releaseOf(tenure) ?? (isEarly ? 'taken' : 'expired');
 }
 
-function releaseOf({ release }: Tenure): 'released' | 'freed' | null {
+function releaseOf({ release }: WatchedTenure): 'released' | 'freed' | null {
   return release && (release.by === 'holder' ? 'released' : 'freed');
 }
 
 /** The median, because client-go renews at once after it has taken a lock, and one renewal may be slow. */
-export function usualGapMs({ gapsMs }: Tenure): number | null {
+export function usualGapMs({ gapsMs }: WatchedTenure): number | null {
   if (gapsMs.length < 2) return null;
   return gapsMs.toSorted((a, b) => a - b)[1] ?? null;
 }

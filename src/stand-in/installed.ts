@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { isPolicy } from '../cel/admission-paths.ts';
 import { listAt, objectAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
 import { inertObjects, standInNames } from './policies.ts';
-import type { Coverage, StandInScope, StandInSettings } from './scope.ts';
+import type { NamespaceSettings, StandInScope, StandInSettings } from './scope.ts';
 
 /** The policy and the binding that refuse thefts, as they are in the manifests. */
 export const refusingObjects = inertObjects.filter(
@@ -32,7 +32,7 @@ export function installedScope(objects: readonly (JsonObject | null)[]): StandIn
   const overrides = tableOf(variables, 'overrides', z.array(texts));
   const settings = tableOf(variables, 'settings', z.array(texts));
 
-  const coverageOf = (number: number): Coverage | null => {
+  const coverageOf = (number: number): NamespaceSettings | null => {
     const [index = '', included = '', excluded = ''] = names.get(String(number)) ?? [];
     if (!settings.has(index)) return null;
     return {

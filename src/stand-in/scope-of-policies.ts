@@ -13,7 +13,7 @@ import { typicalName } from '../policy/pattern.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
 import { settingsByName } from './overrides.ts';
-import { union, type Coverage, type StandInScope } from './scope.ts';
+import { union, type NamespaceSettings, type StandInScope } from './scope.ts';
 import { fitToSizeLimit } from './tables.ts';
 
 /** Namespaces with built-in rules. They are included even if they have not been seen yet. */
@@ -23,7 +23,7 @@ const builtIn = [...unguardedNamespaces, takesByPriority.namespace];
 const unseen = '-';
 
 interface KeyedCoverage {
-  readonly coverage: Coverage | null;
+  readonly coverage: NamespaceSettings | null;
   readonly key: string;
 }
 
@@ -43,7 +43,7 @@ function cachedCoverageIn(store: PolicyStore, namespace: string): KeyedCoverage 
 /** The scope that the policies in force ask for. */
 export function standInScope(store: PolicyStore, ownNamespace: string): StandInScope {
   const { coverage: others, key: otherKey } = cachedCoverageIn(store, unseen);
-  const classes = new Map<string, { readonly coverage: Coverage; readonly namespaces: string[] }>();
+  const classes = new Map<string, { readonly coverage: NamespaceSettings; readonly namespaces: string[] }>();
   const unguarded = new Set([ownNamespace]);
   for (const namespace of new Set([...builtIn, ...[...store.namespaces].sort()])) {
     if (namespace === ownNamespace) continue;
@@ -67,7 +67,7 @@ export function standInScope(store: PolicyStore, ownNamespace: string): StandInS
 }
 
 /** The coverage of the Leases of a namespace; null: the stand-in stands in for none of them. */
-function coverageIn(store: PolicyStore, namespace: string): Coverage | null {
+function coverageIn(store: PolicyStore, namespace: string): NamespaceSettings | null {
   const policies = store.policiesFor(namespace).filter(({ scope }) => scope.kinds.includes('Lease'));
   // The real locks are not known here, so a made-up name stands for each pattern.
   const settingsFor = (pattern: string): Settings | undefined =>

@@ -24,7 +24,7 @@ export interface Override {
 }
 
 /** The locks of a namespace that the stand-in covers, and its usual settings for them. */
-export interface Coverage extends StandInSettings {
+export interface NamespaceSettings extends StandInSettings {
   /** Patterns of the lock names that it covers (`*` is any run of characters); null: all. */
   readonly names: readonly string[] | null;
   /** Patterns of the lock names that it excludes. */
@@ -35,7 +35,7 @@ export interface Coverage extends StandInSettings {
 
 /** Namespaces with equal coverage. */
 export interface CoverageClass {
-  readonly coverage: Coverage;
+  readonly coverage: NamespaceSettings;
   readonly namespaces: readonly string[];
 }
 
@@ -44,7 +44,7 @@ export interface StandInScope {
   /** Namespaces that it never covers. */
   readonly unguarded: readonly string[];
   /** The coverage of all namespaces that are not listed, except those of OpenShift. Null if those are not covered. */
-  readonly others: Coverage | null;
+  readonly others: NamespaceSettings | null;
   readonly classes: readonly CoverageClass[];
   /**
    * Namespaces that are not covered because their policies are too large. The empty string stands for `others`. It is also the namespace of
@@ -56,7 +56,7 @@ export interface StandInScope {
 }
 
 /** Caches each scope's coverage by namespace, because thousands of locks are looked up among thousands of namespaces. */
-const cache = new WeakMap<StandInScope, ReadonlyMap<string, Coverage | null>>();
+const cache = new WeakMap<StandInScope, ReadonlyMap<string, NamespaceSettings | null>>();
 
 /** The stand-in's settings for a lock; null: it does not cover the lock. */
 export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInSettings | null {
@@ -92,9 +92,15 @@ export function union(lists: readonly (readonly string[])[]): readonly string[] 
   return [...new Set(lists.flat())].sort();
 }
 
-function coverageByNamespace({ unguarded, classes }: StandInScope): ReadonlyMap<string, Coverage | null> {
+function coverageByNamespace({
+  unguarded,
+  classes,
+}: StandInScope): ReadonlyMap<string, NamespaceSettings | null> {
   const own = classes.flatMap(({ coverage, namespaces }) =>
     namespaces.map((name) => [name, coverage] as const),
   );
-  return new Map<string, Coverage | null>([...own, ...unguarded.map((name) => [name, null] as const)]);
+  return new Map<string, NamespaceSettings | null>([
+    ...own,
+    ...unguarded.map((name) => [name, null] as const),
+  ]);
 }

@@ -10,7 +10,13 @@ import { longhornAccount } from '../core/succession.ts';
 import { before } from '../cel/lease-cel.ts';
 import { knownLockNames, openShiftPrefix } from '../policy/built-in.ts';
 import { all, listOf, literal, not, type Variable } from '../cel/cel.ts';
-import { mildestOf, type Coverage, type Override, type StandInScope, type StandInSettings } from './scope.ts';
+import {
+  mildestOf,
+  type NamespaceSettings,
+  type Override,
+  type StandInScope,
+  type StandInSettings,
+} from './scope.ts';
 
 /** LIMIT: CEL allows 100,000 characters per expression. A larger map is split over several variables. */
 const expressionMax = 90_000;
@@ -59,7 +65,7 @@ class Room {
   }
 
   /** Takes the space for a coverage, or else for its merged form. Returns the one that fits, or null. */
-  admit(coverage: Coverage, extraSize: number): Coverage | null {
+  admit(coverage: NamespaceSettings, extraSize: number): NamespaceSettings | null {
     const [names, settings] = entriesOf(coverage);
     const added = [...new Set(settings)].filter((each) => !this.#storedSettings.has(each));
     const needed = sizeOf([...names, ...added]) + keySize * settings.length + extraSize;
@@ -77,7 +83,7 @@ class Room {
   }
 }
 
-function entriesOf(coverage: Coverage): [names: readonly string[], settings: readonly string[]] {
+function entriesOf(coverage: NamespaceSettings): [names: readonly string[], settings: readonly string[]] {
   const { overrides = [] } = coverage;
   const names = [namesOf(coverage, 0), ...(overrides.length > 0 ? [overridesOf(overrides, () => 0)] : [])];
   return [names, [coverage, ...overrides.map(({ settings }) => settings)].map(settingsOf)];
@@ -147,7 +153,7 @@ export function enforces(rule: 'shortening' | 'stamps'): string {
 }
 
 /** A CEL list: the index of the settings, the pattern of included names, and the pattern of excluded names. */
-function namesOf({ names, excludeNames }: Coverage, settings: number): string {
+function namesOf({ names, excludeNames }: NamespaceSettings, settings: number): string {
   return listOf([String(settings), names === null ? '.*' : patternOf(names), patternOf(excludeNames)]);
 }
 

@@ -10,7 +10,7 @@ import type { KubeError } from '../../src/api-server/errors.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
-import type { StandInScope, Coverage } from '../../src/stand-in/scope.ts';
+import type { StandInScope, NamespaceSettings } from '../../src/stand-in/scope.ts';
 import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
@@ -19,7 +19,7 @@ import { comparedWithWebhook } from './support/stand-in-table.ts';
 import { bindClusterRole } from './support/requests.ts';
 import { changeSwitch, installSwitch, ownNamespace, scopeOfTenants } from './support/switch.ts';
 
-const coverage: Coverage = {
+const coverage: NamespaceSettings = {
   toleranceMs: 1_000,
   names: null,
   excludeNames: ['left-out', 'known-*'],

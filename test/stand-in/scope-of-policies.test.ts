@@ -4,7 +4,7 @@ import { installedScope, refusingObjects } from '../../src/stand-in/installed.ts
 import { standInNames, standInObjects } from '../../src/stand-in/policies.ts';
 import { nameOf } from '../../src/cel/admission-paths.ts';
 import { objectAt } from '../../src/locks/json.ts';
-import { standInSettingsFor, type StandInScope, type Coverage } from '../../src/stand-in/scope.ts';
+import { standInSettingsFor, type StandInScope, type NamespaceSettings } from '../../src/stand-in/scope.ts';
 import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
 import type { Reason } from '../../src/core/reasons.ts';
 import type { LockPolicySpec } from '../../src/policy/api.ts';
@@ -13,7 +13,7 @@ import { cluster, lock, ownNamespace, storeWith, team } from '../policy/policies
 
 const unguarded = ['kube-node-lease', 'kube-public', 'kube-system', ownNamespace, 'longhorn-system'];
 const usual = { toleranceMs: 1_000, exempt: { usernames: [], groups: [] }, shortening: true, stamps: true };
-const defaults: Coverage = { ...usual, names: null, excludeNames: [] };
+const defaults: NamespaceSettings = { ...usual, names: null, excludeNames: [] };
 const deny = { enforcement: 'Deny' } as const;
 const audit = { enforcement: 'Audit' } as const;
 const auditAll = cluster('audit', audit);
@@ -71,7 +71,7 @@ describe('the terms of a namespace', () => {
   const denyMost = team({ ...deny, match: { excludeNames: ['legacy', 'old-*'] } });
   const lenient = { ...audit, tolerance: '10s', exempt: { users: ['x'] } };
 
-  it.each<[string, Policy[], Partial<Coverage>]>([
+  it.each<[string, Policy[], Partial<NamespaceSettings>]>([
     ['have its tolerance', [team({ tolerance: '4s' })], { toleranceMs: 4_000 }],
     ['exclude and ignore audited locks', [named(['c', 'b-*'], lenient)], { excludeNames: ['b-*', 'c'] }],
     [

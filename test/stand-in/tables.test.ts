@@ -1,9 +1,9 @@
 /** The size limits of the switch. */
 import { describe, expect, it } from 'vitest';
-import type { StandInScope, Coverage } from '../../src/stand-in/scope.ts';
+import type { StandInScope, NamespaceSettings } from '../../src/stand-in/scope.ts';
 import { fitToSizeLimit, tableVariables } from '../../src/stand-in/tables.ts';
 
-const coverage: Coverage = {
+const coverage: NamespaceSettings = {
   toleranceMs: 1_000,
   names: null,
   excludeNames: [],
@@ -13,14 +13,14 @@ const coverage: Coverage = {
 };
 
 /** Terms with a list of users of about so many characters. */
-const withUsers = (characters: number, name = 'user'): Coverage => {
+const withUsers = (characters: number, name = 'user'): NamespaceSettings => {
   const usernames = Array.from({ length: characters / 50 }, (_, index) => `${name}-${index}`.padEnd(46, '-'));
   return { ...coverage, exempt: { usernames, groups: [] } };
 };
 
 const scopeOf = (
-  classes: readonly (readonly [namespace: string, coverage: Coverage])[],
-  others: Coverage | null = coverage,
+  classes: readonly (readonly [namespace: string, coverage: NamespaceSettings])[],
+  others: NamespaceSettings | null = coverage,
 ): StandInScope => ({
   unguarded: ['kube-system'],
   others,

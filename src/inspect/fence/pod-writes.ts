@@ -2,7 +2,7 @@
 import type { PodWrite } from '../../fence/suggest.ts';
 import { at, listAt, textAt, type JsonObject } from '../../locks/json.ts';
 
-export interface Term {
+export interface LeadingPod {
   readonly namespace: string;
   readonly lock: string;
   /** The holder's pod. */
@@ -15,7 +15,7 @@ const writeVerbs = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
 /** Takes the events of the candidates' ServiceAccount in any order. */
 export class PodWrites {
-  readonly #term: Term;
+  readonly #term: LeadingPod;
   /** The first and the last time of each kind of write. */
   readonly #writes = new Map<string, { readonly write: PodWrite; firstMs: number; lastMs: number }>();
   /** By pod, its first request for the lock. */
@@ -24,7 +24,7 @@ export class PodWrites {
   events = 0;
   eventsOfPods = 0;
 
-  constructor(term: Term) {
+  constructor(term: LeadingPod) {
     this.#term = term;
   }
 

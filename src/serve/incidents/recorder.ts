@@ -19,7 +19,13 @@ import { mayElect } from '../../diagnosis/elections.ts';
 import { foreignEndIn, lockOfRecord, refusalFacts, type Refusal } from '../../diagnosis/judged-writes.ts';
 import { podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { afterLeaseMs, FactIndex, type Circumstances } from '../../diagnosis/circumstances.ts';
-import { afterWrite, lateAfterMs, vacancyOf, type Tenure, type TenureWrite } from '../../diagnosis/tenure.ts';
+import {
+  afterWrite,
+  lateAfterMs,
+  vacancyOf,
+  type WatchedTenure,
+  type TenureWrite,
+} from '../../diagnosis/tenure.ts';
 import { tenureWriteOf } from '../../diagnosis/watched-write.ts';
 import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
 import { IncidentLookups, type LookupOptions } from './lookups.ts';
@@ -36,7 +42,7 @@ export interface IncidentRecorderOptions extends LookupOptions {
 
 interface Followed {
   readonly lock: LockRef;
-  tenure: Tenure;
+  tenure: WatchedTenure;
   /** The state of the last renewal, and the latest one. They differ after a release. */
   renewed: Stored;
   latest: Stored;
@@ -177,7 +183,7 @@ export class IncidentRecorder {
     else this.#forget(key);
   }
 
-  #withPod(lock: LockRef, tenure: Tenure): Tenure {
+  #withPod(lock: LockRef, tenure: WatchedTenure): WatchedTenure {
     const pod = tenure.release === null ? this.#options.holderPodOf(lock) : null;
     // A pod may also write a lock for somebody else.
     return pod !== null && isOfOnePod(tenure.holder, pod)

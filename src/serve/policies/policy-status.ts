@@ -38,7 +38,7 @@ interface Sources {
 }
 
 /** Totals over the locks that a policy covers. */
-class Coverage {
+class LockTally {
   locksMatched = 0;
   readonly protection = noLocks();
   readonly conflicts = new Map<string, Conflict>();
@@ -100,7 +100,7 @@ export class PolicyStatusWriter {
     for (const policy of [...policies.store.policies]) {
       // Thousands of writes take a while. If leadership is lost meanwhile, the next leader writes the rest.
       if (signal.aborted || (coverages !== null && !leadership.leads)) return;
-      await this.#write(policy, coverages && (coverages.get(describePolicy(policy.ref)) ?? new Coverage()));
+      await this.#write(policy, coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally()));
       if (this.#isSliceOver) await this.#waitFor(sleep(0, signal));
     }
     const now = clock.monotonicMs();
@@ -121,9 +121,9 @@ export class PolicyStatusWriter {
     }
   }
 
-  async #countLocks(): Promise<ReadonlyMap<string, Coverage>> {
+  async #countLocks(): Promise<ReadonlyMap<string, LockTally>> {
     const { memories, sleep } = this.#context;
-    const coverages = new Map<string, Coverage>();
+    const coverages = new Map<string, LockTally>();
     const { guard } = this.#sources.protection;
     const reelectionOf = this.#sources.checks?.beginPass() ?? ((): null => null);
     for (const lock of memories.locks()) {
@@ -136,7 +136,7 @@ export class PolicyStatusWriter {
   #countLock(
     lock: LockRef,
     guard: Guard,
-    coverages: Map<string, Coverage>,
+    coverages: Map<string, LockTally>,
     reelectionOf: (lock: LockRef, effective: Effective) => Reelection | null,
   ): void {
     const { policies, failover, protection } = this.#sources;
@@ -146,7 +146,7 @@ export class PolicyStatusWriter {
     const { now, whileDown } = protection.of(lock, guard);
     const outlook = failover.outlook(lock);
     for (const ref of effective.policies) {
-      const coverage = coverages.get(describePolicy(ref)) ?? new Coverage();
+      const coverage = coverages.get(describePolicy(ref)) ?? new LockTally();
       coverages.set(describePolicy(ref), coverage);
       coverage.locksMatched += 1;
       coverage.protection[now.state] += 1;
@@ -171,7 +171,7 @@ export class PolicyStatusWriter {
   }
 
   /** @param coverage null on a follower, which writes only the count of refusals */
-  async #write(policy: StoredPolicy, coverage: Coverage | null): Promise<void> {
+  async #write(policy: StoredPolicy, coverage: LockTally | null): Promise<void> {
     const { client, logger } = this.#context;
     const name = describePolicy(policy.ref);
     const watched = this.#sources.policies.watched.get(name);
@@ -217,7 +217,7 @@ export class PolicyStatusWriter {
     }
   }
 
-  #status(policy: StoredPolicy, coverage: Coverage, rejections: number, before: PolicyStatus): PolicyStatus {
+  #status(policy: StoredPolicy, coverage: LockTally, rejections: number, before: PolicyStatus): PolicyStatus {
     const { locksMatched, whileDown } = coverage;
     const ifHoldersDied = [...coverage.ifHoldersDied.values()];
     const conflicts = [...coverage.conflicts.values()];
@@ -246,7 +246,7 @@ export class PolicyStatusWriter {
     );
   }
 
-  #checked({ inForce }: StoredPolicy, coverage: Coverage): Pick<StatusFacts, 'reelections' | 'mistakes'> {
+  #checked({ inForce }: StoredPolicy, coverage: LockTally): Pick<StatusFacts, 'reelections' | 'mistakes'> {
     const { checks } = this.#sources;
     if (inForce === null || checks === undefined) return {};
     const { refusedHolders: refused, unknownHolders: unknown } = coverage;
@@ -288,12 +288,12 @@ function hasUnsavedVersion(
 }
 
 /** Keeps the lock that sorts first, so that a status does not change with the order of renewals. */
-function keepExample(examples: Coverage['gaps'], lock: LockRef, gap: Gap): void {
+function keepExample(examples: LockTally['gaps'], lock: LockRef, gap: Gap): void {
   const name = describeLock(lock);
   if (name <= (examples.get(gap.cause)?.[0] ?? name)) examples.set(gap.cause, [name, gap]);
 }
 
-function describeExamples(examples: Coverage['gaps']): readonly string[] {
+function describeExamples(examples: LockTally['gaps']): readonly string[] {
   const clauses = [...examples.values()].map(([lock, gap]) => {
     const { thief, why, remedy } = describeGap(gap);
     return `${lock}: ${thief}, because ${why} (${remedy})`;
