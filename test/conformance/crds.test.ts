@@ -379,7 +379,7 @@ describe('lint', () => {
   }
 
   test('refuses what the API server refuses, and nothing else', async () => {
-    for (const each of ['other', 'gold', 'silver', 'istio-system', 'lockwarden-system'])
+    for (const each of ['other', 'gold', 'silver', 'alone', 'supplied', 'istio-system', 'lockwarden-system'])
       await Namespace.create(client, each);
     const policies = [
       ...files('test/lint/files/*/*.yaml').flatMap((path) => policiesIn(path, read(path))),
