@@ -307,15 +307,6 @@ describe('under load', () => {
     { timeout: 1_200_000 },
     async (worker) => {
       const node = `${cluster.state.cluster}-${worker}`;
-      const onNode = [
-        'get',
-        'pods',
-        '-l',
-        replicaSelector,
-        `--field-selector=spec.nodeName=${node}`,
-        '-o=name',
-      ];
-      const evicted = await cluster.kubectl('-n', ownNamespace, ...onNode);
       await kept.attempt(4);
       try {
         await underLoad(50, async () => {
@@ -328,12 +319,12 @@ describe('under load', () => {
             '--timeout=10m',
           );
           await cluster.untilRolledOut();
+          const onNode = ['-l', replicaSelector, `--field-selector=spec.nodeName=${node}`, '-o=name'];
+          expect(await cluster.kubectl('-n', ownNamespace, 'get', 'pods', ...onNode)).toBe('');
         });
       } finally {
         await cluster.kubectl('uncordon', node);
       }
-      expect(evicted).toContain('pod/');
-      expect(await cluster.kubectl('-n', ownNamespace, ...onNode)).not.toContain(evicted);
     },
   );
 
