@@ -96,6 +96,8 @@ const silentLeadersMin = 3;
 const holeMinMs = 5_000;
 /** LIMIT: more than lockwarden's own timeout, and less than the five seconds that client-go waits. */
 const slowMs = 3_000;
+/** LIMIT: a healthy API server stores a write within a few milliseconds. */
+const promptMs = 100;
 /** LIMIT: a rollout under one identity changes the pod once, and a stalled request may change it back. */
 const turnsMin = 4;
 /** LIMIT: usual clients renew three to seven times in a lease. */
@@ -298,9 +300,9 @@ export class AuditedLocks {
 }
 
 function tenureWriteOf(write: AuditedWrite, { writer, tenure }: Followed): TenureWrite {
-  const { client, content, arrivedMs, spentMs, isDeletion } = write;
-  // The stamp of a write, by which replicas date it, is from before its admission and its way to etcd.
-  const atMs = arrivedMs + spentMs.queue;
+  const { client, content, arrivedMs, doneMs, spentMs, isDeletion } = write;
+  // Replicas date a write by its stamp, which a slow one got long before it was stored: before its admission and its way to etcd.
+  const atMs = doneMs - arrivedMs < promptMs ? doneMs : arrivedMs + spentMs.queue;
   const by = isSameClient(writer, client) ? 'holder' : isDeletion ? 'deleter' : strangerKindOf(client.agent);
   const common = { atMs, acquiredMs: null, isClockOff: false, by } as const;
   const free = { holder: null, leaseDurationMs: null };

@@ -87,7 +87,7 @@ export class ClusterEvidence {
     addRestarts(this.#evidence, this.holders, this.#pods);
     if (this.holders.size === 0)
       this.caveats.unshift(
-        'the cluster has no such lock now; check its name and namespace if you expected one',
+        'there is no such lock in the cluster now; check its name and namespace if you expected one',
       );
     const [first] = this.#unread;
     if (first !== undefined)
