@@ -41,6 +41,9 @@ const intervalMs = 5_000;
 /** LIMIT: a lock takes about 20 us, and ten times that when it has a new holder. A batch also ends after `sliceMs`. */
 const batchSize = 500;
 const sliceMs = 5;
+/** LIMIT: a count that lasts longer than this goes on with a fifth of the replica's time. Reviews matter more than a gauge. */
+const unhurriedAfterMs = 1_000;
+const unhurriedPauseMs = 4 * sliceMs;
 /** LIMIT: a lease that runs out, a holder's pod that is found, or an edit of the configuration causes no count. It shows within a minute. */
 const recountMs = 60_000;
 /** LIMIT: changes of policies wake the count up to ten times a second. It rests this long for each batch, but no longer than usual. */
@@ -142,12 +145,13 @@ export class ProtectionReport implements LeaderTask {
     this.#counted = inputs;
     const counts = noLocks();
     let seen = 0;
-    let sliceEndsAt = clock.monotonicMs() + sliceMs;
+    const startedAt = clock.monotonicMs();
+    let sliceEndsAt = startedAt + sliceMs;
     for (const lock of memories.locks()) {
       seen += 1;
       counts[protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
       if (seen % batchSize !== 0 && clock.monotonicMs() < sliceEndsAt) continue;
-      await sleep(0, signal);
+      await sleep(clock.monotonicMs() - startedAt < unhurriedAfterMs ? 0 : unhurriedPauseMs, signal);
       sliceEndsAt = clock.monotonicMs() + sliceMs;
     }
     this.#counts = counts;
