@@ -292,7 +292,9 @@ describe('with three replicas', () => {
     let load: Load;
 
     beforeAll(() => {
-      load = new Load(client, closed, { workers: 4, pauseMs: 10 });
+      // LIMIT: without a webhook, nothing but this pause slows the load down. The API server needs a second of CPU time to check a new
+      // configuration, and the leader waits for that only as long as its short term lasts.
+      load = new Load(client, closed, { workers: 4, pauseMs: 100 });
     });
     afterAll(() => load.stop());
 
