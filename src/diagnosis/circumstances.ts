@@ -21,7 +21,7 @@ export interface Circumstances {
   readonly aftermath: readonly Failure[];
   /** The lines that show a fault of etcd, a webhook or the API server at that time. */
   readonly signs: readonly FactOf<'sign'>[];
-  /** What a replica saw while the renewal was late. */
+  /** A replica's observations while the renewal was late. */
   readonly meanwhile: FactOf<'meanwhile'> | null;
   /** A kill of one of the holder's containers by its probe, before the next holder came. */
   readonly probeKill: FactOf<'probeKill'> | null;

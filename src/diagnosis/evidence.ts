@@ -179,7 +179,7 @@ export const factSchema = z.discriminatedUnion('kind', [
   }),
   /** The kubelet began to kill a container, because its probe had failed. */
   z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
-  /** What a replica saw while the renewal of `lock` was late. meanwhile.ts explains the keys. */
+  /** A replica's observations while the renewal of `lock` was late. meanwhile.ts explains the keys. */
   z.object({
     kind: z.literal('meanwhile'),
     lock: text,

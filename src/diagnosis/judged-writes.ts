@@ -69,7 +69,7 @@ export function refusalFacts(record: Refusal): readonly FactOf<'failed'>[] {
   }));
 }
 
-/** Who has ended another's term, if the record is of such a write that was let through. */
+/** The writer that has ended another's term, if the record is of such a write that was let through. */
 export function foreignEndIn({ reason, enforcement, dryRun }: Refusal): 'stranger' | 'deleter' | null {
   if (enforcement === 'Deny' || dryRun) return null;
   return reason === 'ForeignRelease' ? 'stranger' : reason === 'LiveLockDeleted' ? 'deleter' : null;

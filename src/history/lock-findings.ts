@@ -22,7 +22,7 @@ export interface LockFinding {
   readonly code: FindingCode;
   /** The evidence. */
   readonly message: string;
-  /** What to do about it, unless the message says so. */
+  /** The remedy, unless the message has it. */
   readonly remedy?: string;
 }
 

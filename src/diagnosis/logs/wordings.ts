@@ -1,8 +1,8 @@
-/** What election clients write into their logs, and what other programs write about the causes. A new client is one entry in `clients`. */
+/** The log messages of election clients, and those of other programs about the causes. A new client is one entry in `clients`. */
 import type { FactOf } from '../evidence.ts';
 
 /**
- * What a line says about its process. The order matters, because the first match wins.
+ * The step of its process that a line reports. The order matters, because the first match wins.
  *
  * `stopping`: it was told to stop. `waited`: its own rate limiter delayed a request. `fastPathFailed`: a write without a read before it
  * failed. `writeFailed`: a write failed after the read had succeeded. `gaveUp`: the client ended the term. `lastWords`: the program says

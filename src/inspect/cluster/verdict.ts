@@ -35,7 +35,7 @@ export interface Verdict {
   readonly isEnforced: boolean;
   /** The state of a Lease that no policy singles out by its name or namespace. */
   readonly byDefault: ProtectionState;
-  /** What would make it `Enforcing`, if lockwarden runs and it is milder. */
+  /** The change that would make it `Enforcing`, if lockwarden runs and it is milder. */
   readonly remedy: string | null;
   readonly locks: ProtectionCounts;
   /** Of `locks`, those that are left out on purpose: by the built-in defaults, or because they promise no time and so elect nobody. */

@@ -38,7 +38,7 @@ export interface ExplainedValue {
 /** A rule, its enforcement, and the source of that enforcement. */
 export interface ExplainedRule {
   readonly reason: Reason;
-  /** What a violation really causes. It is milder than what was set if `needs` says so. */
+  /** The real effect of a violation. It is milder than the setting if `needs` says so. */
   readonly enforcement: Enforcement;
   readonly from: string;
   /** The setting without which the rule does nothing, or less than it could. */
@@ -74,7 +74,7 @@ export interface Explanation {
   readonly protection: ProtectionState | 'Unknown';
   /** The thefts that pass now, by their cause. */
   readonly gaps: readonly ExplainedGap[];
-  /** Who is let through although `gaps` has no such theft; null: nobody. */
+  /** The writers that pass although `gaps` has no such theft; null: there are none. */
   readonly exception: string | null;
   /** The state of the holder's process, according to the cluster. */
   readonly holderProcess: ProcessState;

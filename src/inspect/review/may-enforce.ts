@@ -24,7 +24,7 @@ export interface EnforcementAnswer {
   readonly refused: readonly WouldBeRefused[];
   /** The policies that let them pass, as YAML. */
   readonly policies: string;
-  /** What keeps the cluster or the namespace from enforcing; null if the policies could not be read. */
+  /** The settings that keep the cluster or the namespace from enforcing; null if the policies could not be read. */
   readonly heldBackBy: HeldBack | null;
 }
 

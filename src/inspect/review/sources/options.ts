@@ -1,4 +1,4 @@
-/** What the readers of logs need to know, and their access to the outside. */
+/** The options of the readers of logs, and their access to the outside. */
 import type { Clock } from '../../../clock.ts';
 
 /** The logs or replicas to read. The flags of `lockwarden review` describe each field. */
