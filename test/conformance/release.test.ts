@@ -127,6 +127,9 @@ describe('with lockwarden', () => {
     expect(tried).toMatchObject({ exitCode: 0 });
     expect(await holderOf(locks, 'live')).toBe('leader-0');
 
+    // The candidate would otherwise take the lock before the test has read the released record.
+    await waiting.untilFollowing('leader-0');
+    waiting.pause();
     const freed = await free('lease/live', { force: true, output: 'json' });
     expect(freed.exitCode).toBe(0);
     expect(freed.errors).toContain('[lockwarden U11 ForeignRelease');
@@ -144,6 +147,7 @@ describe('with lockwarden', () => {
       leaseTransitions: 0,
     });
     // This unmodified client-go candidate would otherwise have waited for ten minutes.
+    waiting.resume();
     await waiting.until('started-leading');
     await waiting.kill();
   });
