@@ -22,7 +22,8 @@ export class Tracked {
     this.#listed?.add(key);
     if (!this.#passes(object.object)) return this.#known.delete(key);
     const { namespace, name, uid } = object;
-    this.#known.set(key, { namespace, name, uid });
+    // A new entry for each renewal would only add work for the garbage collector.
+    if (this.#known.get(key)?.uid !== uid) this.#known.set(key, { namespace, name, uid });
     return true;
   }
 

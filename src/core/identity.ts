@@ -22,7 +22,7 @@ export function relationTo(holder: string | null, requester: Requester, bindings
   const { holderPod, holderProcess, requesterSuperseded } = bindings;
   if (holder === null) return 'unknown';
   const pod = podOf(requester);
-  if (holderPod === null) return pod !== null && podNamesIn(holder)[0] === pod.name ? 'own' : 'unknown';
+  if (holderPod === null) return pod !== null && namesFirst(holder, pod) ? 'own' : 'unknown';
   if (pod !== null && (pod.uid === holderPod.uid || hasAppointed(holder, pod, bindings))) return 'own';
   // If two pods had the same name, the superseded one is the older.
   if (pod !== null && isNamedBy(holder, pod, holderPod) && !requesterSuperseded) return 'own';
@@ -41,6 +41,11 @@ export function relationTo(holder: string | null, requester: Requester, bindings
     case 'ended':
       return 'unknown';
   }
+}
+
+/** The first test is cheap, and spares nearly all takeovers the second. */
+function namesFirst(holder: string, { name }: PodRef): boolean {
+  return hasPodName(holder, name) && podNamesIn(holder)[0] === name;
 }
 
 /** Whether the requester's pod last used an identity other than `holder` on this lock. */

@@ -460,7 +460,8 @@ function storedAs(memory: LockMemory, state: LockState, at: MonotonicMs, live: b
   }
   return {
     state,
-    ...pair,
+    holder: pair.holder,
+    renewTime: pair.renewTime,
     version,
     since: { min: pendingSince(memory, pair) ?? -Infinity, max: at },
     stampedAt: null,

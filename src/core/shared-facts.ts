@@ -82,6 +82,7 @@ export function asHarmless(deleted: Deletion): Deletion | null {
 
 /** Merges two sets of facts and keeps the latest `max` assertions. Returns `a` itself if `b` adds nothing. */
 export function mergeFacts(a: LockFacts, b: LockFacts, max = assertionsMax): LockFacts {
+  if (b.asserted.length === 0 && b.deleted === null) return a;
   const known = new Set(a.asserted.map(identityOf));
   const added = b.asserted.filter((each) => !known.has(identityOf(each)));
   const asserted = added.length === 0 ? a.asserted : [...a.asserted, ...added].sort(byVersion).slice(-max);

@@ -41,8 +41,8 @@ const messageMaxLength = 1024;
  */
 const warningsMaxLength = 2048;
 
-export function allowed(uid: string, notes: Notes = {}): AdmissionReviewResponse {
-  return review({ uid, allowed: true, ...notesOf(notes) });
+export function allowed(uid: string, notes?: Notes): AdmissionReviewResponse {
+  return review({ uid, allowed: true, ...(notes && notesOf(notes)) });
 }
 
 /**

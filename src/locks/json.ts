@@ -7,6 +7,20 @@ export function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
+/**
+ * The own properties of `value`; none if it is no object. Code that runs for every renewal destructures this with fixed keys, which is
+ * several times faster than `at`.
+ */
+export function fieldsOf(value: unknown): JsonObject {
+  if (!isObject(value)) return {};
+  return Object.getPrototypeOf(value) === Object.prototype ? value : { ...value };
+}
+
+/** `value` if it is a string, or else the empty one. */
+export function asText(value: unknown): string {
+  return typeof value === 'string' ? value : '';
+}
+
 /** The value at `path`, or undefined. */
 export function at(value: unknown, ...path: readonly string[]): unknown {
   let current = value;
@@ -19,8 +33,7 @@ export function at(value: unknown, ...path: readonly string[]): unknown {
 
 /** The string at `path`, or the empty string if there is none. */
 export function textAt(value: unknown, ...path: readonly string[]): string {
-  const found = at(value, ...path);
-  return typeof found === 'string' ? found : '';
+  return asText(at(value, ...path));
 }
 
 /** The list at `path`, or an empty one. */

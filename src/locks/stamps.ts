@@ -3,7 +3,7 @@
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/apis/meta/v1/types.go (ManagedFieldsEntry)
  */
 import { stampEntriesMax, type StampEntry, type Stamps } from '../core/lock.ts';
-import { at, isObject, listAt, textAt } from './json.ts';
+import { asText, at, fieldsOf, isObject, listAt } from './json.ts';
 import { instantOf } from './recorded-time.ts';
 
 /** The paths of the renew time and the holder in an entry's `fieldsV1`. */
@@ -27,16 +27,14 @@ function ownersFirst(list: readonly unknown[], fields: OwnedFields): readonly un
 }
 
 function readEntry(entry: unknown, fields: OwnedFields): StampEntry {
-  const manager = textAt(entry, 'manager');
-  const operation = textAt(entry, 'operation');
+  const { manager, operation, apiVersion, subresource, time, fieldsV1: owned } = fieldsOf(entry);
   // An applier keeps its entry whatever version it applies in; an updater has one for each version.
   // SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/managedfields.go (BuildManagerIdentifier)
-  const apiVersion = operation === 'Apply' ? '' : textAt(entry, 'apiVersion');
-  const owned = at(entry, 'fieldsV1');
+  const keyParts = [manager, operation, operation === 'Apply' ? '' : apiVersion, subresource];
   return {
-    key: JSON.stringify([manager, operation, apiVersion, textAt(entry, 'subresource')]),
-    manager,
-    at: instantOf(textAt(entry, 'time')),
+    key: JSON.stringify(keyParts.map(asText)),
+    manager: asText(manager),
+    at: instantOf(asText(time)),
     ownsRenewTime: isObject(at(owned, ...fields.renewTime)),
     ownsHolder: isObject(at(owned, ...fields.holder)),
     ...(fields.holder[0] === 'f:spec' && isObject(at(owned, 'f:metadata')) && { ownsMetadata: true }),
