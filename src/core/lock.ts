@@ -146,7 +146,16 @@ export interface LockWrite {
   readonly releaseReason?: string;
 }
 
+const kindWords = { Lease: 'lease', ConfigMap: 'configmap', Endpoints: 'endpoints' } as const;
+
 /** The text form of a lock reference in messages and logs: `lease/ns/name`. */
 export function describeLock(lock: LockRef): string {
-  return `${lock.kind.toLowerCase()}/${lock.namespace}/${lock.name}`;
+  return `${kindWords[lock.kind]}/${lock.namespace}/${lock.name}`;
+}
+
+/** The inverse of `describeLock`: neither namespaces nor names contain a slash. */
+export function describedLock(text: string): LockRef {
+  const [first, second] = [text.indexOf('/'), text.lastIndexOf('/')];
+  const kind = lockKinds.find((each) => text.startsWith(kindWords[each])) ?? 'Lease';
+  return { kind, namespace: text.slice(first + 1, second), name: text.slice(second + 1) };
 }

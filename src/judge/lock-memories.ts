@@ -19,6 +19,7 @@ import {
   type LockMemory,
 } from '../core/lock-memory.ts';
 import {
+  describedLock,
   describeLock,
   guardedMsMax,
   recordKinds,
@@ -120,7 +121,7 @@ export class LockMemories {
    */
   *locks(): Iterable<LockRef> {
     for (const key of [...this.#memories.keys()])
-      if (this.#memories.get(key)?.stored != null) yield refOf(key);
+      if (this.#memories.get(key)?.stored != null) yield describedLock(key);
   }
 
   /** The stored state of a lock and its observed age; null if the lock is not known to exist. */
@@ -157,7 +158,7 @@ export class LockMemories {
   states(kind: LockKind): readonly (readonly [LockRef, LockState])[] | null {
     if (!this.#listed.has(kind)) return null;
     return [...this.#memories].flatMap(([key, { stored }]) => {
-      const lock = refOf(key);
+      const lock = describedLock(key);
       return stored !== null && lock.kind === kind ? [[lock, stored.state] as const] : [];
     });
   }
@@ -187,7 +188,7 @@ export class LockMemories {
   /** Handles a deleted namespace, so that its history causes no refusal in a new namespace of the same name. */
   namespaceDeleted(namespace: string): void {
     const keys = [...this.#memories.keys()].filter((key) => key.includes(`/${namespace}/`));
-    for (const key of keys) this.#change(refOf(key), afterNamespaceDeleted);
+    for (const key of keys) this.#change(describedLock(key), afterNamespaceDeleted);
   }
 
   /** Records a state from the watch. `live` is true for an event, and false for a list item. */
@@ -219,7 +220,7 @@ export class LockMemories {
   restored(group: LockGroup, version: ResourceVersion): void {
     this.#listed.delete(group);
     for (const [key, before] of this.#memories) {
-      const lock = refOf(key);
+      const lock = describedLock(key);
       if (this.#groupOf(lock) !== group) continue;
       this.#set(key, afterRestore(before, version));
       if (before.stored !== null) this.#onShown(lock, before.stored, null);
@@ -264,7 +265,7 @@ export class LockMemories {
       if (memory?.stored !== null || memory.allowedDeletion !== null || !isUnguarded(memory, at)) continue;
       // The creation of a lock was admitted, and the watch may still show it.
       if (memory.pending.some((write) => at - write.at < unknownLockGraceMs)) continue;
-      const isSettled = at - (memory.learntAt ?? at) >= unknownLockGraceMs && this.isGone(refOf(key));
+      const isSettled = at - (memory.learntAt ?? at) >= unknownLockGraceMs && this.isGone(describedLock(key));
       if (memory.learntAt === null || isSettled) this.#memories.delete(key);
     }
   }
@@ -303,7 +304,7 @@ export class LockMemories {
     this.#memories.delete(evictedKey);
     if (stored === null) return;
     this.#evicted.add(evictedKey);
-    this.#onShown(refOf(evictedKey), stored, null);
+    this.#onShown(describedLock(evictedKey), stored, null);
   }
 
   #set(key: string, memory: LockMemory): void {
@@ -315,19 +316,6 @@ export class LockMemories {
     if (after.own !== before.own) this.#onFacts(lock, after.own);
     if (after.stored !== before.stored) this.#onShown(lock, before.stored, after.stored);
   }
-}
-
-const kinds: Readonly<Record<string, LockKind>> = {
-  lease: 'Lease',
-  configmap: 'ConfigMap',
-  endpoints: 'Endpoints',
-};
-
-/** The inverse of `describeLock`: neither namespaces nor names contain a slash. */
-function refOf(key: string): LockRef {
-  const [first, second] = [key.indexOf('/'), key.lastIndexOf('/')];
-  const kind = kinds[key.slice(0, first)] ?? 'Lease';
-  return { kind, namespace: key.slice(first + 1, second), name: key.slice(second + 1) };
 }
 
 /** Whether the memory has no tombstone that still guards the lock. A tombstone guards for at most one lease duration. */

@@ -124,7 +124,7 @@ function withoutMark(each: Assertion): Assertion {
 }
 
 /** Parses the key of a line, which is the text before the first space. */
-export function lockOf(key: string): LockRef | null {
+function lockOf(key: string): LockRef | null {
   const [kindText, namespace, lockName, ...more] = key.split('/');
   const kind = lockKinds.find((each) => each.toLowerCase() === kindText);
   const names = namesEntry.safeParse([namespace, lockName]);

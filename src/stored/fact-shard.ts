@@ -3,11 +3,11 @@
  *
  * All facts in one object would not fit: the API server takes 1 MiB.
  */
-import { describeLock, type LockRef } from '../core/lock.ts';
+import { describedLock, describeLock, type LockRef } from '../core/lock.ts';
 import { mergeFacts, noFacts, type LockFacts } from '../core/shared-facts.ts';
 import type { MonotonicMs } from '../core/time.ts';
 import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
-import { storedAssertionsMax, lineOf, lockOf, readLine } from './fact-entry.ts';
+import { storedAssertionsMax, lineOf, readLine } from './fact-entry.ts';
 
 /** LIMIT: a change rewrites its ConfigMap. 10,000 locks make 160 lines in each, some 50 KiB. */
 const shardsMax = 64;
@@ -59,15 +59,19 @@ export function readShard(
   for (const piece of textAt(objectAt(object, 'data'), 'facts').split('\n')) {
     if (piece === '') continue;
     const before = known.get(keyOf(piece));
+    if (before?.line === piece) {
+      lines.set(keyOf(before.line), before);
+      continue;
+    }
     // A piece of a string keeps the whole string in memory. Without a copy, each line would keep another version of the ConfigMap.
-    const line = before?.line === piece ? before.line : Buffer.from(piece).toString();
-    const read = before?.line === line ? null : readLine(line);
-    if (read === 'broken' || (read !== null && read !== 'foreign' && shardOf(read.lock) !== name)) {
+    const line = Buffer.from(piece).toString();
+    const read = readLine(line);
+    if (read === 'broken' || (read !== 'foreign' && shardOf(read.lock) !== name)) {
       broken += 1;
       continue;
     }
-    lines.set(keyOf(line), before !== undefined && read === null ? before : { line, seenAt });
-    if (read !== null && read !== 'foreign') changed.push(read);
+    lines.set(keyOf(line), { line, seenAt });
+    if (read !== 'foreign') changed.push(read);
   }
   return { lines, changed, broken };
 }
@@ -119,8 +123,7 @@ export function withoutObsolete(
   serverMs: number,
 ): Lines {
   const isNeeded = (key: string, { line, seenAt }: Entry): boolean => {
-    const lock = lockOf(key);
-    if (lock === null || at - seenAt < unknownLockGraceMs || !isGone(lock)) return true;
+    if (at - seenAt < unknownLockGraceMs || !isGone(describedLock(key))) return true;
     const read = readLine(line);
     return typeof read === 'string' || serverMs < (read.facts.deleted?.spentBy ?? 0);
   };

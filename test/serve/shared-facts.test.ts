@@ -163,6 +163,23 @@ describe('published facts', () => {
     again.reply(200, configMap(99, []));
   });
 
+  it('wait longer after the write of a large ConfigMap', async () => {
+    const same = Array.from({ length: 100_000 }, (_, i) => named(`l${i}`)).filter(
+      (each) => shardOf(each) === name,
+    );
+    await start([
+      configMap(
+        90,
+        same.map((each) => lineOf(each, facts(3, 'h'.repeat(200)))),
+      ),
+    ]);
+    shared.publish(lock, facts(5));
+    const write = await server.next();
+    write.reply(200, configMap(96, []));
+    // Two mebibytes a second.
+    expect(await time.asleep(26, 1_000)).toBeCloseTo(textOf(write).length / 2_097.152);
+  });
+
   it('are batched by ConfigMap', async () => {
     await start();
     const same = Array.from({ length: 2000 }, (_, i) => named(`l${i}`)).filter(

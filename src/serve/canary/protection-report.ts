@@ -25,6 +25,7 @@ import type { StandInKeeper } from '../../stand-in/keeper.ts';
 import type { Canary } from './canary.ts';
 import type { Context } from '../context.ts';
 import type { Holders } from '../facts/holders.ts';
+import { Pacer } from '../pacer.ts';
 import type { WebhookWriter } from '../webhook-writer.ts';
 
 interface Sources {
@@ -38,16 +39,13 @@ interface Sources {
 
 /** LIMIT: gauges are scraped every fifteen seconds or so. */
 const intervalMs = 5_000;
-/** LIMIT: a lock takes about 20 us, and ten times that when it has a new holder. A batch also ends after `sliceMs`. */
-const batchSize = 500;
-const sliceMs = 5;
-/** LIMIT: a count that lasts longer than this goes on with a fifth of the replica's time. Reviews matter more than a gauge. */
-const unhurriedAfterMs = 1_000;
-const unhurriedPauseMs = 4 * sliceMs;
 /** LIMIT: a lease that runs out, a holder's pod that is found, or an edit of the configuration causes no count. It shows within a minute. */
 const recountMs = 60_000;
-/** LIMIT: changes of policies wake the count up to ten times a second. It rests this long for each batch, but no longer than usual. */
-const restMsPerBatch = 50;
+/**
+ * LIMIT: changes of policies wake the count up to ten times a second. A lock takes about 20 us, so with this rest the counts take a
+ * twentieth of the leader's time.
+ */
+const restMsPerLock = 0.4;
 
 export class ProtectionReport implements LeaderTask {
   readonly #context: Context;
@@ -145,18 +143,13 @@ export class ProtectionReport implements LeaderTask {
     this.#counted = inputs;
     const counts = noLocks();
     let seen = 0;
-    const startedAt = clock.monotonicMs();
-    let sliceEndsAt = startedAt + sliceMs;
-    for (const lock of memories.locks()) {
+    await new Pacer(this.#context, signal).forEach(memories.locks(), (lock) => {
       seen += 1;
       counts[protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
-      if (seen % batchSize !== 0 && clock.monotonicMs() < sliceEndsAt) continue;
-      await sleep(clock.monotonicMs() - startedAt < unhurriedAfterMs ? 0 : unhurriedPauseMs, signal);
-      sliceEndsAt = clock.monotonicMs() + sliceMs;
-    }
+    });
     this.#counts = counts;
-    const restMs = Math.min(restMsPerBatch * Math.floor(seen / batchSize), intervalMs);
+    const restMs = Math.floor(restMsPerLock * seen);
     if (restMs > 0) await sleep(restMs, signal);
-    return intervalMs - restMs;
+    return Math.max(0, intervalMs - restMs);
   }
 }

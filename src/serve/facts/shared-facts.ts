@@ -29,6 +29,11 @@ import type { Context } from '../context.ts';
 /** LIMIT: 40 writes a second are less than the renewals of a hundred elections. */
 const gapMs = 25;
 /**
+ * LIMIT: with 100,000 locks a ConfigMap has 400 KiB, which the API server stores and every replica reads. Forty of those a second would
+ * keep them all busy.
+ */
+const burstBytesPerMs = (2 * 1024 * 1024) / 1000;
+/**
  * LIMIT: at this rate, one replica fills 182 MiB of etcd's 2 GiB quota, if etcd keeps ten minutes of history. The burst is enough for
  * 10,000 changes of holder in a minute.
  */
@@ -85,6 +90,7 @@ export class SharedFacts {
   #sending: { readonly name: string; readonly lines: Lines } | null = null;
   /** The earliest time at which the byte rate limit allows the next write. */
   #nextWriteAt = -Infinity;
+  #lastBytes = 0;
   /** The last warning about writes, until one succeeds. */
   #lastWarning: string | null = null;
 
@@ -170,7 +176,8 @@ export class SharedFacts {
       const fields = { reason: error.message, namespace: this.#namespace };
       this.#context.logger.warn(fields, 'shared facts refused by the API server');
     }
-    await this.#context.sleep(Math.max(gapMs, this.#nextWriteAt - this.#context.clock.monotonicMs()), signal);
+    const waitMs = this.#nextWriteAt - this.#context.clock.monotonicMs();
+    await this.#context.sleep(Math.max(gapMs, this.#lastBytes / burstBytesPerMs, waitMs), signal);
     return 0;
   }
 
@@ -218,6 +225,7 @@ export class SharedFacts {
     const body = shardObject(name, this.#namespace, lines, version);
     const bytes = Buffer.byteLength(textAt(objectAt(body, 'data'), 'facts'));
     this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
+    this.#lastBytes = bytes;
     const isNew = version === '';
     const method = isNew ? 'POST' : 'PUT';
     const path = isNew ? this.#path : `${this.#path}/${name}`;

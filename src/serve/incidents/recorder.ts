@@ -28,6 +28,7 @@ import {
 } from '../../diagnosis/tenure.ts';
 import { tenureWriteOf } from '../../diagnosis/watched-write.ts';
 import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
+import { Pacer } from '../pacer.ts';
 import { IncidentLookups, type LookupOptions } from './lookups.ts';
 import type { IncidentReporter } from './reporter.ts';
 import { peersLookedUp, Surroundings, type Peers } from './surroundings.ts';
@@ -221,7 +222,7 @@ export class IncidentRecorder {
 
   async #tick(signal: AbortSignal): Promise<void> {
     const { nowMs } = this.#options;
-    await this.#checkServer(this.#findVacancies(nowMs()), signal);
+    await this.#checkServer(await this.#findVacancies(signal), signal);
     if (this.#contact.isAway) return;
     const startMs = nowMs();
     const due = [...this.#cases].filter(({ dueMs }) => dueMs <= startMs);
@@ -267,27 +268,32 @@ export class IncidentRecorder {
   }
 
   /** Opens a case for each lock that has run out or is free. */
-  #findVacancies(nowMs: number): Lateness {
-    let late: Lateness = 'none';
-    for (const [key, followed] of this.#followed) {
-      const { tenure, vacancy } = followed;
-      const silentMs = nowMs - tenure.renewedMs;
-      if (tenure.release?.by === 'deleter') {
-        if (silentMs > tenure.leaseMs) this.#forget(key);
-        continue;
-      }
-      if (silentMs < tenure.leaseMs / 3 || tenure.gapsMs.length === 0 || vacancy?.countsUntilMs != null)
-        continue;
-      if (tenure.release === null && silentMs > lateAfterMs(tenure) && late !== 'inLease')
-        late =
-          silentMs <= Math.min(tenure.leaseMs, lateAfterMs(tenure) + sampledMaxMs) ? 'inLease' : 'afterLease';
-      const loss = vacancy === null ? vacancyOf(key, tenure, nowMs) : null;
-      if (loss === null) continue;
-      followed.vacancy = this.#open(followed, loss, []);
-      if (followed.vacancy !== null && loss.ending === 'released')
-        followed.vacancy.dueMs = (loss.releasedMs ?? 0) + graceMs(tenure.leaseMs);
+  async #findVacancies(signal: AbortSignal): Promise<Lateness> {
+    const nowMs = this.#options.nowMs();
+    const found = new Set<Lateness>();
+    await new Pacer(this.#options, signal).forEach(this.#followed, ([key, followed]) => {
+      found.add(this.#findVacancy(key, followed, nowMs));
+    });
+    return found.has('inLease') ? 'inLease' : found.has('afterLease') ? 'afterLease' : 'none';
+  }
+
+  #findVacancy(key: string, followed: Followed, nowMs: number): Lateness {
+    const { tenure, vacancy } = followed;
+    const silentMs = nowMs - tenure.renewedMs;
+    if (tenure.release?.by === 'deleter') {
+      if (silentMs > tenure.leaseMs) this.#forget(key);
+      return 'none';
     }
-    return late;
+    if (silentMs < tenure.leaseMs / 3 || tenure.gapsMs.length === 0 || vacancy?.countsUntilMs != null)
+      return 'none';
+    const loss = vacancy === null ? vacancyOf(key, tenure, nowMs) : null;
+    if (loss !== null) followed.vacancy = this.#open(followed, loss, []);
+    if (followed.vacancy !== null && loss?.ending === 'released')
+      followed.vacancy.dueMs = (loss.releasedMs ?? 0) + graceMs(tenure.leaseMs);
+    if (tenure.release !== null || silentMs <= lateAfterMs(tenure)) return 'none';
+    return silentMs <= Math.min(tenure.leaseMs, lateAfterMs(tenure) + sampledMaxMs)
+      ? 'inLease'
+      : 'afterLease';
   }
 
   async #look(open: Case, signal: AbortSignal): Promise<void> {

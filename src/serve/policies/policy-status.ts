@@ -23,6 +23,7 @@ import type { StoredPolicy } from '../../policy/store.ts';
 import { generationAt } from '../../policy/stored-object.ts';
 import type { Context } from '../context.ts';
 import type { Leadership } from '../leadership.ts';
+import { Pacer } from '../pacer.ts';
 import type { PolicyChecks } from './policy-checks.ts';
 import type { Policies, WatchedPolicy } from './policies.ts';
 import type { StandInKeeper } from '../../stand-in/keeper.ts';
@@ -52,8 +53,6 @@ class LockTally {
   unknownHolders = 0;
 }
 
-/** LIMIT: the longest that a pass keeps the reviews of locks waiting. */
-const sliceMs = 5;
 /** LIMIT: passes take a twentieth of the leader's time, however often a tenant touches its policies. */
 const restFactor = 19;
 /** LIMIT: a status is at most this late. */
@@ -64,9 +63,6 @@ export class PolicyStatusWriter {
   readonly #sources: Sources;
   #running: Promise<void> | null = null;
   readonly #stopping = new AbortController();
-  /** The time that the latest pass has computed, without its waits. */
-  #workMs = 0;
-  #sliceStartedAt = 0;
   #restsUntil = 0;
 
   constructor(context: Context, sources: Sources) {
@@ -94,42 +90,24 @@ export class PolicyStatusWriter {
     if (policies.watched.size === 0) return;
     const restMs = this.#restsUntil - clock.monotonicMs();
     if (restMs > 0) await sleep(restMs, signal);
-    this.#workMs = 0;
-    this.#sliceStartedAt = clock.monotonicMs();
-    const coverages = leadership.leads ? await this.#countLocks() : null;
+    const pacer = new Pacer(this.#context, signal);
+    const coverages = leadership.leads ? await this.#countLocks(pacer) : null;
     for (const policy of [...policies.store.policies]) {
       // Thousands of writes take a while. If leadership is lost meanwhile, the next leader writes the rest.
       if (signal.aborted || (coverages !== null && !leadership.leads)) return;
-      await this.#write(policy, coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally()));
-      if (this.#isSliceOver) await this.#waitFor(sleep(0, signal));
+      const coverage = coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally());
+      await this.#write(policy, coverage, pacer);
+      if (pacer.isSliceOver) await pacer.pause();
     }
-    const now = clock.monotonicMs();
-    this.#restsUntil = now + Math.min(restFactor * (this.#workMs + now - this.#sliceStartedAt), restMsMax);
+    this.#restsUntil = clock.monotonicMs() + Math.min(restFactor * pacer.workMs, restMsMax);
   }
 
-  get #isSliceOver(): boolean {
-    return this.#context.clock.monotonicMs() - this.#sliceStartedAt > sliceMs;
-  }
-
-  async #waitFor(waiting: Promise<unknown>): Promise<void> {
-    const { clock } = this.#context;
-    this.#workMs += clock.monotonicMs() - this.#sliceStartedAt;
-    try {
-      await waiting;
-    } finally {
-      this.#sliceStartedAt = clock.monotonicMs();
-    }
-  }
-
-  async #countLocks(): Promise<ReadonlyMap<string, LockTally>> {
-    const { memories, sleep } = this.#context;
+  async #countLocks(pacer: Pacer): Promise<ReadonlyMap<string, LockTally>> {
     const coverages = new Map<string, LockTally>();
     const { guard } = this.#sources.protection;
     const reelectionOf = this.#sources.checks?.beginPass() ?? ((): null => null);
-    for (const lock of memories.locks()) {
-      this.#countLock(lock, guard, coverages, reelectionOf);
-      if (this.#isSliceOver) await this.#waitFor(sleep(0, this.#stopping.signal));
-    }
+    const locks = this.#context.memories.locks();
+    await pacer.forEach(locks, (lock) => this.#countLock(lock, guard, coverages, reelectionOf));
     return coverages;
   }
 
@@ -171,7 +149,7 @@ export class PolicyStatusWriter {
   }
 
   /** @param coverage null on a follower, which writes only the count of refusals */
-  async #write(policy: StoredPolicy, coverage: LockTally | null): Promise<void> {
+  async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: Pacer): Promise<void> {
     const { client, logger } = this.#context;
     const name = describePolicy(policy.ref);
     const watched = this.#sources.policies.watched.get(name);
@@ -202,7 +180,7 @@ export class PolicyStatusWriter {
           status: { ...cleared, ...counted, ...(lastValid && { lastValid }) },
         },
       });
-      await this.#waitFor(request);
+      await pacer.waitFor(request);
       if (lastValid !== undefined) watched.offeredGeneration = lastValid.generation;
       // Refusals that came during the write remain for the next one.
       watched.unwrittenRejections -= unwrittenRejections;
