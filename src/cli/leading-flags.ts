@@ -1,5 +1,7 @@
 /** kubectl takes its flags for the cluster before the command as well, and shell aliases rely on that. */
 
+export const allNamespacesFlags: readonly string[] = ['-A', '--all-namespaces'];
+
 /** Each of them takes a value. */
 const leadingFlag = /^(?:-n(?<attached>.+)?|--(?:namespace|context|kubeconfig)(?<assigned>=.*)?)$/s;
 
@@ -14,6 +16,7 @@ export function withCommandFirst(words: readonly string[], commands: readonly st
 
 /** The number of words that the flag and its value take, or 0 if it is not one of these flags. */
 export function lengthOfFlag(word = ''): number {
+  if (allNamespacesFlags.includes(word)) return 1;
   const parts = leadingFlag.exec(word)?.groups;
   if (parts === undefined) return 0;
   return (parts['attached'] ?? parts['assigned']) === undefined ? 2 : 1;

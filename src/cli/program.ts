@@ -61,7 +61,7 @@ Examples:
   lockwarden review --cluster --since 1d  the refusals of the last day
   lockwarden suspend --reason INC-42      stop all refusals until \`lockwarden resume\`
 
-As with kubectl, -n, --context and --kubeconfig may come before the command.
+As with kubectl, -n, -A, --context and --kubeconfig may come before the command.
 Run \`lockwarden COMMAND --help\` for its flags and examples.`;
 
 /** Nothing is run or loaded before the program parses its arguments. */

@@ -11,3 +11,8 @@ export function isNeighbour({ kind, namespace, name }: LockRef, ownNamespace: st
 
 export const neighbourAdvice =
   'no lock in lockwarden’s namespace is judged: move the program to another one, or give lockwarden a namespace of its own';
+
+/** Whether a lock is one of lockwarden's own. */
+export function isOwnLock(lock: LockRef, ownNamespace: string): boolean {
+  return lock.namespace === ownNamespace && !isNeighbour(lock, ownNamespace);
+}

@@ -32,6 +32,9 @@ export type ReportSource =
 interface Conclusion {
   /** `audit-only`: install with the kustomize component that only records violations. `defaults`: install unchanged. */
   readonly startWith: 'audit-only' | 'defaults';
+  /** The finding and the advice, in sentences. `sentence` has both. */
+  readonly verdict: string;
+  readonly advice: string;
   readonly sentence: string;
   readonly denied: number;
   readonly deniedLocks: number;
@@ -58,7 +61,9 @@ export interface PreflightReport {
 const requesterUnknown =
   'policies ask who writes (`candidates`, `conditions`, `exempt`, `deletion: Deny`), which a watch does not show, so those fields were not tried: an audit log shows it';
 
-const auditOnly = 'the audit-only component (manifests/components/audit-only)';
+const auditOnly = 'Install it audit-only first (docs/install.md)';
+
+type Finding = Pick<Conclusion, 'verdict' | 'advice'>;
 
 /** Reports what has been seen so far. `caveats` are about the source. */
 export function preflightReport(
@@ -103,10 +108,15 @@ function conclusionOf(locks: readonly LockReport[], source: ReportSource): Concl
   const holderChanges = total(guarded, 'holderChanges');
   const changes = counted(holderChanges, 'change of holder', 'changes of holder');
   const caution = guarded.length === 0 ? nothingJudged(locks.length, source) : whyAuditOnly(guarded, source);
+  const { verdict, advice } = caution ?? {
+    verdict: `lockwarden would deny nothing that was seen, ${changes} among it.`,
+    advice: 'Install it with the defaults (docs/install.md).',
+  };
   return {
     startWith: caution === null ? 'defaults' : 'audit-only',
-    sentence:
-      caution ?? `Start with the defaults: nothing that was seen would be denied, ${changes} among it.`,
+    verdict,
+    advice,
+    sentence: `${verdict} ${advice}`,
     denied: total(guarded, 'denied'),
     deniedLocks: guarded.filter((lock) => lock.denied > 0).length,
     warned: countWarnings(guarded.flatMap(({ offences }) => offences)),
@@ -114,32 +124,50 @@ function conclusionOf(locks: readonly LockReport[], source: ReportSource): Concl
   };
 }
 
-function nothingJudged(lockCount: number, source: ReportSource): string {
+function nothingJudged(lockCount: number, source: ReportSource): Finding {
   const place = source.namespace === null ? 'in the cluster' : `in the namespace ${source.namespace}`;
   if (lockCount > 0)
-    return `Nothing that was seen ${place} would be judged: those namespaces are left alone unless a policy gives their names. Start with ${auditOnly}.`;
+    return {
+      verdict: `Nothing that was seen ${place} would be judged: those namespaces are left alone unless a policy gives their names.`,
+      advice: `${auditOnly}.`,
+    };
   if (source.kind === 'audit-log')
-    return `Nothing was seen: the audit log holds no write to a lock ${place}. Give a log of a time in which elections ran, or watch the cluster.`;
+    return {
+      verdict: `Nothing was seen: the audit log holds no write to a lock ${place}.`,
+      advice: 'Give a log of a time in which elections ran, or watch the cluster.',
+    };
   if (source.kinds.length === 0)
-    return 'Nothing was seen: it was over before the API server had listed any locks. Look for longer.';
-  return `Nothing was seen: there are no locks ${place}, neither Leases nor ConfigMaps or Endpoints with a leader’s annotation. Look where elections run, or start with ${auditOnly}.`;
+    return {
+      verdict: 'Nothing was seen: it was over before the API server had listed any locks.',
+      advice: 'Look for longer.',
+    };
+  return {
+    verdict: `Nothing was seen: there are no locks ${place}, neither Leases nor ConfigMaps or Endpoints with a leader’s annotation.`,
+    advice: 'Look where elections run: `lockwarden locks -A` shows that.',
+  };
 }
 
 /** Null if the defaults are known to fit. */
-function whyAuditOnly(locks: readonly LockReport[], source: ReportSource): string | null {
+function whyAuditOnly(locks: readonly LockReport[], source: ReportSource): Finding | null {
   const denied = locks.filter((lock) => lock.denied > 0);
   if (denied.length > 0)
-    return `Start with ${auditOnly}: ${counted(denied.length, 'lock')} would have had ${describeDenials(denied)} denied. Mend or except those clients, then enforce.`;
+    return {
+      verdict: `lockwarden would have denied ${describeDenials(denied)} on ${counted(denied.length, 'lock')}.`,
+      advice: `${auditOnly}. Repair or exempt those clients, then enforce.`,
+    };
 
-  const start = `Start with ${auditOnly}: nothing that was seen would be denied, but`;
+  const start = 'lockwarden would deny nothing that was seen, but';
   const slowClocks = locks.filter((lock) => lock.nextTakeoverDenied).length;
   if (slowClocks > 0)
-    return `${start} ${counted(slowClocks, 'lock is held by a client whose clock is', 'locks are held by clients whose clocks are')} behind by more than the lease, and whose next takeover would be denied (S1 StaleRenewTime). Set the clock, then enforce.`;
+    return {
+      verdict: `${start} ${counted(slowClocks, 'lock is held by a client whose clock is', 'locks are held by clients whose clocks are')} behind by more than the lease, and whose next takeover would be denied (S1 StaleRenewTime).`,
+      advice: `${auditOnly}. Set the clock, then enforce.`,
+    };
 
   if (total(locks, 'holderChanges') > 0) return null;
-  const advice =
+  const more =
     source.kind === 'watch' ? 'look for longer (--for 1h)' : 'give a log of a time in which leaders changed';
-  return `${start} no lock changed hands, so takeovers were not put to the test. Or ${advice}.`;
+  return { verdict: `${start} no lock changed hands.`, advice: `${auditOnly}, or ${more}.` };
 }
 
 function describeDenials(locks: readonly LockReport[]): string {

@@ -181,7 +181,7 @@ export function thiefOf(
 
 /** A description of each kind of protection while lockwarden is down. The keys are public. */
 export const protectionsWhileDown = {
-  Switch: 'the stand-in refuses early takeovers, and failover works',
+  Switch: 'the stand-in refuses early takeovers, and an expired lock can be taken',
   Closed: 'a policy fails closed, so the lock does not change hands at all',
   Nothing: 'whoever may write the lock may take it',
 } as const;

@@ -122,6 +122,10 @@ export class PolicyStore {
     if (before === undefined || JSON.stringify(before) !== JSON.stringify(labels)) this.#changed(name);
   }
 
+  hasNamespace(name: string): boolean {
+    return this.#namespaces.has(name);
+  }
+
   deleteNamespace(name: string): void {
     if (this.#namespaces.delete(name)) this.#changed(name);
   }

@@ -1,10 +1,16 @@
 /** Cells of tables. */
 import { seconds } from '../core/message.ts';
+import { hostOf } from '../core/pod-names.ts';
 import type { Interval } from '../core/time.ts';
 
 /** LIMIT: the maximum width of a column. */
 export const cellMax = 60;
 export const nothing = '-';
+
+/** For narrow tables. A host name says more than the UUID after it. */
+export function holderCell(holder: string): string {
+  return hostOf(holder) ?? holder;
+}
 
 /** `1.5s`. */
 export function durationCell(ms: number | null): string {

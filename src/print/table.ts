@@ -116,7 +116,7 @@ export class Table<Row> {
 }
 
 /** Generated names differ at their ends. */
-function withoutMiddle(text: string, width: number): string {
+export function withoutMiddle(text: string, width: number): string {
   if (text.length <= width) return text;
   const endLength = Math.floor((width - 1) / 2);
   return `${text.slice(0, width - 1 - endLength)}…${text.slice(-endLength)}`.toWellFormed();

@@ -128,6 +128,7 @@ describe('flags for the cluster may come before the command', () => {
   it.each([
     ['-n team --context C locks', 'locks -n team --context C'],
     ['-n=team --kubeconfig=F explain lease/a -o json', 'explain lease/a -n team --kubeconfig F -o json'],
+    ['-A --context C locks', 'locks -A --context C'],
     ['-nteam diagnose', 'diagnose -n team'],
     ['--namespace own certs status', 'certs status -n own'],
     ['certs --context C rotate leaf', 'certs rotate leaf --context C'],

@@ -185,6 +185,7 @@ describe('the holder’s pod', () => {
       rows: [listed(takenBy('a', '2'))],
       installation: 'Running',
       namespace: null,
+      ownNamespace: 'lockwarden-system',
       caveats: [],
       needWatch: [],
     });

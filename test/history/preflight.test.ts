@@ -90,7 +90,7 @@ describe('the recordings of real clients', () => {
     for (const report of bothReports(writes)) {
       expect(denials(report)).toEqual(['U15 PrematureTakeover']);
       expect(report.conclusion).toMatchObject({ startWith: 'audit-only', denied: 1, deniedLocks: 1 });
-      expect(report.conclusion.sentence).toContain('1 lock would have had 1 takeover denied');
+      expect(report.conclusion.sentence).toContain('would have denied 1 takeover on 1 lock');
       expectToFit(report.suggestedPolicies, writes);
       const theft = report.locks[0]?.offences[0];
       expect(theft?.by).toHaveLength(1);
@@ -240,7 +240,7 @@ describe('the conclusion', () => {
     const { conclusion } = watchReport(writes);
     expect(conclusion).toMatchObject({ startWith: 'audit-only', denied: 0, holderChanges: 0 });
     expect(conclusion.sentence).toContain('no lock changed hands');
-    expect(conclusion.sentence).toContain('manifests/components/audit-only');
+    expect(conclusion.sentence).toContain('Install it audit-only first');
   });
 
   it('ignores unguarded locks', () => {

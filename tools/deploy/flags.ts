@@ -42,7 +42,7 @@ export function deployOptionsOf(args: readonly string[]): DeployOptions {
     .addOption(new Option('--component <names...>', 'folders of manifests/components').choices(components))
     .option('-n, --namespace <name>', 'by default where lockwarden is installed, else lockwarden-system')
     .option('--context <name>', 'by default the current one, or that of the kind cluster')
-    .option('--print', 'print the manifests instead of applying them')
+    .option('--print', 'ship the image, and print the manifests instead of applying them')
     .exitOverride()
     .parse(args, { from: 'user' });
   const flags = command.opts<Flags>();

@@ -58,7 +58,7 @@ export async function certsRotate(options: CertsRotateOptions, io: Io = processI
 function requireAuthority({ secret, namespace }: Installation, facts: CertsFacts): void {
   if (!facts.namespaceExists)
     throw rotationFailed(
-      `the namespace \`${namespace}\` does not exist: give lockwarden’s own with --namespace`,
+      `the namespace \`${namespace}\` does not exist: lockwarden is not installed; if it runs in another, name that with -n`,
     );
   if (facts.external !== null)
     throw rotationFailed(`the certificate comes from ${facts.external}: renew it there`);

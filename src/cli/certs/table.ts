@@ -93,8 +93,8 @@ function* summary({ leader, rotation, source, at }: CertsStatus): Generator<stri
   if (next !== null) {
     const when = next.at === null ? 'when its condition is met' : `${relative(next.at, at)} (${next.at})`;
     const reporter = `reported by ${shown(next.saidBy)} ${ago(next.saidAt, at)}${next.old ? ', which may be out of date' : ''}`;
-    yield `Next: ${shown(next.what)} ${when}: ${shown(next.why)}; ${reporter}`;
-  } else if (leader?.leads) yield 'Next: the leader has not reported it yet';
+    yield `Planned ${when}: ${shown(next.why)} (${shown(next.what)}); ${reporter}`;
+  } else if (leader?.leads) yield 'The leader has not reported its plan yet';
 }
 
 /** One row for each CA that an entry trusts. */
@@ -108,7 +108,7 @@ function entryTable({ entries, authorities, at }: CertsStatus, table: Tables): s
     ['TRUSTS', ({ ca }) => ca?.name ?? 'nobody'],
     ['AS', ({ ca }) => (authorities && ca?.role) ?? nothing],
     ['VALID UNTIL', ({ ca }) => validity(ca?.notAfter ?? null, at)],
-    ['ALL IT NEEDS', ({ complete }) => complete],
+    ['COMPLETE', ({ complete }) => complete],
   ]);
 }
 
@@ -119,7 +119,7 @@ function replicaTable({ replicas, at }: CertsStatus, table: Tables): string {
     ['SERVES', ({ serves }) => (serves === null ? 'nothing' : short(serves))],
     ['IN THE SECRET', ({ isInSecret }) => (isInSecret === null ? nothing : isInSecret ? 'yes' : 'no')],
     ['VALID UNTIL', ({ notAfter }) => validity(notAfter, at)],
-    ['SAID', ({ saidAt }) => ago(saidAt, at)],
+    ['REPORTED', ({ saidAt }) => ago(saidAt, at)],
     [
       'NOTE',
       (row) => notes(row.leads && 'leads', !row.lives && 'no recent report; presumed dead', row.hesitates),

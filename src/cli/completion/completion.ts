@@ -1,7 +1,7 @@
 /** Computes shell completions from the command definitions alone: commands, flags, their values, or files. */
 import { Help, Option, type Command } from 'commander';
 import { collected } from '../command.ts';
-import { lengthOfFlag } from '../leading-flags.ts';
+import { allNamespacesFlags, lengthOfFlag } from '../leading-flags.ts';
 
 interface Completions {
   readonly candidates: readonly (readonly [value: string, description?: string])[];
@@ -121,6 +121,7 @@ function moreValuesOf({ flags }: Option): Option {
 
 /** A flag that belongs to a command that has not been typed yet. */
 function leadingOption(flag: string): Option {
+  if (allNamespacesFlags.includes(flag)) return new Option(flag);
   return new Option(`${flag} <${flag === '--kubeconfig' ? 'file' : 'name'}>`);
 }
 

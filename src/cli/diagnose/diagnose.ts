@@ -52,7 +52,7 @@ export async function diagnose(options: DiagnoseOptions, io: Io = processIo()): 
   const { output } = options;
   io.stdout.write(
     output === 'text'
-      ? diagnosisText(report, namespace, takesColour(io.stdout, io.env))
+      ? diagnosisText(report, { name: options.lock ?? null, namespace }, takesColour(io.stdout, io.env))
       : printData(dataOf(report), output),
   );
   return 0;

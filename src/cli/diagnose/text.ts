@@ -5,16 +5,22 @@ import type { Source } from '../../inspect/diagnose/logs.ts';
 import type { DiagnosisReport } from '../../inspect/diagnose/report.ts';
 import { printable } from '../../print/text.ts';
 import { counted, instant } from '../../print/words.ts';
-import { coverageLines, isComplete } from '../../records/coverage.ts';
+import { coverageLines, isComplete, type Coverage } from '../../records/coverage.ts';
 import { incidentParagraphs, summaryOf, timeText } from '../shared/incident-text.ts';
 
 /** LIMIT: a few lines show a pattern; `-o json` has all. */
 const linesMax = 10;
 
-export function diagnosisText(report: DiagnosisReport, namespace: string | null, colour: boolean): string {
+/** Null: all of them. */
+interface Asked {
+  readonly name: string | null;
+  readonly namespace: string | null;
+}
+
+export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boolean): string {
   const { incidents, otherFailures, writers, sources, coverage, caveats } = report;
   const paragraphs = [
-    verdictOf(report, namespace),
+    verdictOf(report, asked),
     ...incidentParagraphs(incidents, colour),
     listOf('Failed requests that are not known to have cost a lock:', otherFailures.map(failuresText)),
     listOf(
@@ -26,9 +32,10 @@ export function diagnosisText(report: DiagnosisReport, namespace: string | null,
     ),
     [
       listOf('Read:', sources.map(sourceText), Infinity),
-      ...(coverage === null ? [] : coverageLines(coverage)),
+      ...(coverage === null ? [] : seenLines(coverage)),
     ].join('\n'),
     listOf('Not known:', caveats, Infinity),
+    `Next: ${nextStep(report)}`,
   ];
   return `${paragraphs
     .map((each) => each.trim())
@@ -37,17 +44,41 @@ export function diagnosisText(report: DiagnosisReport, namespace: string | null,
 }
 
 function verdictOf(
-  { incidents, otherFailures, sinceMs, coverage }: DiagnosisReport,
-  namespace: string | null,
+  { incidents, otherFailures, sinceMs, coverage, hasNoLock }: DiagnosisReport,
+  { name, namespace }: Asked,
 ): string {
-  const scope = `${namespace === null ? '' : ` in ${namespace}`}${sinceMs === null ? '' : ` since ${instant(sinceMs)}`}`;
+  const place = namespace === null ? '' : ` in ${namespace}`;
+  const scope = `${place}${sinceMs === null ? '' : ` since ${instant(sinceMs)}`}`;
   const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
   if (incidents.some(({ cause }) => cause !== 'Released'))
     return `${summaryOf(incidents)}${scope}. Times are UTC.`;
   if (failed > 0)
     return `${counted(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
+  if (hasNoLock && incidents.length === 0)
+    return `There is no lock${name === null ? '' : ` called ${printable(name)}`}${place}, and no incident of one is known.`;
   const isPartly = sinceMs !== null && coverage !== null && !isComplete(coverage);
   return `${summaryOf(incidents)}${scope}${isPartly ? ', as far as that time was seen' : ''}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
+}
+
+/** Without lockwarden, a cluster shows single incidents, but proves no period free of them. */
+function seenLines(coverage: Coverage): readonly string[] {
+  const { seen, fromMs, toMs } = coverage;
+  return seen.length > 0 || fromMs >= toMs
+    ? coverageLines(coverage)
+    : [
+        `Seen: only single records from ${instant(fromMs)} to ${instant(toMs)}, so there may be more incidents.`,
+      ];
+}
+
+function nextStep({ incidents, otherFailures, coverage, caveats, hasNoLock }: DiagnosisReport): string {
+  const faults = incidents.filter(({ cause }) => cause !== 'Released');
+  if (faults.length > 0) return `follow the advice under ${faults.length === 1 ? 'the' : 'each'} incident.`;
+  if (otherFailures.length > 0) return 'if requests still fail, correct what their error names.';
+  if (hasNoLock) return '`lockwarden locks -A` lists the locks that exist.';
+  const isSeen = caveats.length === 0 && (coverage === null || isComplete(coverage));
+  return isSeen
+    ? 'if you expected an incident, give the logs of that time with --log or --audit-log.'
+    : 'to see what is not known, give the logs of that time with --log or --audit-log.';
 }
 
 function failuresText({ lock, count, first, last, message }: OtherFailures): string {
@@ -57,7 +88,7 @@ function failuresText({ lock, count, first, last, message }: OtherFailures): str
 }
 
 function sourceText({ name, lines, electionLines, otherLines }: Source): string {
-  const other = otherLines === 0 ? '' : `, ${otherLines} of lockwarden or about a cause`;
+  const other = otherLines === 0 ? '' : `, ${otherLines} more that may tell a cause`;
   return `${name}: ${counted(lines, 'line')}, ${electionLines} about an election${other}`;
 }
 

@@ -1,7 +1,9 @@
 /** Prints an explanation as a table, JSON or YAML. */
 import { protectionStates, protectionsWhileDown, type ProtectionState } from '../../judge/protection.ts';
+import { describedLock } from '../../core/lock.ts';
 import { quote } from '../../core/message.ts';
 import { describeOutlook } from '../../failover/outlook.ts';
+import { isUnguardedNamespace } from '../../policy/built-in.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { Table, type Column } from '../../print/table.ts';
 import { printable } from '../../print/text.ts';
@@ -46,7 +48,6 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
       '',
     ].join('\n');
   }
-  const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
   return [
     verdictSentence(explanation),
     ...explanation.gaps.map(({ thief, why }) => `${capitalised(thief)}, because ${why}.`),
@@ -64,17 +65,29 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
     ...conflicts.map((conflict) => `Conflict: ${conflict}.`),
     '',
     new Table(valueColumns, { textMax: Infinity }).print(values),
-    new Table(ruleColumns, options).print(rules),
+    ruleTable(rules, width),
     nextSentence(explanation),
     '',
   ].join('\n');
 }
 
-function verdictSentence({ lock, protection }: Explanation): string {
+/** If all rules have one source, it is named once, and in full. */
+function ruleTable(rules: readonly ExplainedRule[], width: number): string {
+  const [source, ...others] = new Set(rules.map(({ from }) => from));
+  const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
+  if (others.length > 0) return new Table(ruleColumns, options).print(rules);
+  const table = new Table(
+    ruleColumns.filter(([title]) => title !== 'FROM'),
+    options,
+  );
+  return `The enforcement of all rules is from ${printable(source ?? '')}.\n${table.print(rules)}`;
+}
+
+function verdictSentence({ lock, protection, exists }: Explanation): string {
   if (protection === 'Unknown')
     return `The protection of ${lock} is not known: you may not read lockwarden’s own objects.`;
   const [, meaning] = protectionStates[protection];
-  return `${lock} is ${verdicts[protection]}: ${meaning}.`;
+  return `${lock} ${exists ? 'is' : 'does not exist. It would be'} ${verdicts[protection]}: ${meaning}.`;
 }
 
 const verdicts: Readonly<Record<ProtectionState, string>> = {
@@ -102,13 +115,17 @@ function outageSentences({ whileDown, gapWhileDown: gap, gaps }: Explanation): r
   return [`While lockwarden is down, ${protectionsWhileDown[whileDown]}${why}.`];
 }
 
-function nextSentence({ protection, gaps, faults, conflicts }: Explanation): string {
+function nextSentence({ lock, exists, protection, gaps, faults, conflicts }: Explanation): string {
   if (protection === 'Unknown') return 'To know more, ask as a user who may read lockwarden’s namespace.';
   if (protection === 'FailingClosed') return 'To see why lockwarden does not answer: lockwarden status';
+  const { namespace } = describedLock(lock);
+  if (gaps[0]?.cause === 'MildRule' && isUnguardedNamespace(namespace))
+    return 'Before you enforce rules in this namespace, read policies/control-plane-guard/README.md.';
+  if (gaps[0]?.cause === 'MildRule')
+    return `To protect it: ${gaps[0].remedy}. First see whom that would refuse: lockwarden review --may-enforce -n ${namespace}`;
   if (gaps.length > 0) return `To protect it: ${gaps.map(({ remedy }) => remedy).join('; and ')}.`;
-  return faults.length + conflicts.length > 0
-    ? 'Correct what the warnings above name.'
-    : 'Nothing needs to be done.';
+  if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
+  return exists ? 'Nothing needs to be done.' : 'To see the locks that exist: lockwarden locks -A';
 }
 
 function capitalised(clause: string): string {

@@ -51,6 +51,7 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
       rows,
       installation,
       namespace,
+      ownNamespace,
       needWatch,
       caveats: [...view.caveats, ...listing.caveats],
     });

@@ -3,7 +3,7 @@ import { describeLock } from '../../core/lock.ts';
 import { problemsOf } from '../../history/lock-rows.ts';
 import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
 import { describeGap, keyOfGap } from '../../judge/gaps.ts';
-import { describeCounts, noLocks } from '../../judge/protection.ts';
+import { describeCounts, noLocks, type ProtectionState } from '../../judge/protection.ts';
 import { counted } from '../../print/words.ts';
 
 /** For each state but `Running`, a sentence about it, and the next step. */
@@ -24,11 +24,19 @@ export function isUnguardedOnPurpose({ enforcement }: ListedLock): boolean {
 
 export function verdictOf(
   rows: readonly ListedLock[],
-  installation: InstallationState,
-  isComplete: boolean,
+  {
+    installation,
+    namespace,
+    caveats,
+  }: {
+    readonly installation: InstallationState;
+    readonly namespace: string | null;
+    readonly caveats: readonly string[];
+  },
 ): string {
+  const isComplete = caveats.length === 0;
   const troubled = rows.filter((row) => problemsOf(row).length > 0).length;
-  const locks = counted(rows.length, 'lock');
+  const locks = `${counted(rows.length, 'lock')}${namespace === null ? '' : ` of ${namespace}`}`;
   const problems =
     troubled === 0
       ? `No problem was found in ${locks}${isComplete ? '' : ', but not everything could be checked'}.`
@@ -41,6 +49,12 @@ export function verdictOf(
   return `${problems} Against theft: ${describeCounts(counts) || 'unguarded on purpose'}.`;
 }
 
+/** The rules that are not enforced differ with the kind of lock, but the cause is one. */
+const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
+  AuditOnly: 'the rules are audit only, so a theft is recorded and not refused',
+  WarningOnly: 'the rules only warn, so a theft is not refused',
+};
+
 /** One line for each cause for which a theft passes although lockwarden runs. */
 export function gapLines(
   rows: readonly ListedLock[],
@@ -52,7 +66,10 @@ export function gapLines(
       .slice(0, 1)
       // These two are reported as unguarded, and as a finding.
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
-      .map((gap) => ({ row, key: keyOfGap(gap), ...describeGap(gap) })),
+      .map((gap) => {
+        const mild = mildStates[row.protection ?? 'Nothing'];
+        return { row, key: mild ?? keyOfGap(gap), why: mild ?? describeGap(gap).why };
+      }),
   );
   return [...Map.groupBy(gaps, ({ key }) => key).values()].flatMap(([first, ...others]) => {
     if (first === undefined) return [];
@@ -74,7 +91,8 @@ export function nextStep(
   if (installation !== 'Running') return states[installation][1];
   if (rows.some(({ protection }) => protection === null)) return states.Unknown[1];
   const exposed = rows.find((row) => row.protection !== 'Enforcing' && !isUnguardedOnPurpose(row));
-  return exposed === undefined
-    ? 'nothing needs to be done.'
+  if (exposed === undefined) return 'nothing needs to be done.';
+  return exposed.policies.length === 0 && (exposed.protection ?? 'Nothing') in mildStates
+    ? '`lockwarden review --may-enforce` says whether you can enforce the rules, and how.'
     : `\`lockwarden explain ${describeLock(exposed)}\` says what would protect it.`;
 }

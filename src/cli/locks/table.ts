@@ -1,6 +1,7 @@
 /** Prints the locks of `lockwarden locks`. */
 import { describeLock } from '../../core/lock.ts';
 import { releaseCommand } from '../../core/message.ts';
+import { isOwnLock } from '../../core/neighbours.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
 import { problemsOf, type LockRow } from '../../history/lock-rows.ts';
 import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
@@ -27,6 +28,7 @@ export interface Listing {
   readonly installation: InstallationState;
   /** Null: all namespaces. */
   readonly namespace: string | null;
+  readonly ownNamespace: string;
   readonly caveats: readonly string[];
   /** The findings that cannot be made without a watch. */
   readonly needWatch: readonly FindingCode[];
@@ -72,7 +74,8 @@ export class LocksPrinter {
       return;
     }
     const isText = (output === 'table' || output === 'wide') && locks.length > 0;
-    if (isText) stdout.write(this.#report(locks, listing));
+    const shown = locks.map((row) => withoutOutage(row, listing));
+    if (isText) stdout.write(this.#report(shown, listing));
     else this.printChanges(locks);
     this.#printedRows = byLock(locks);
     if (locks.length === 0)
@@ -80,7 +83,7 @@ export class LocksPrinter {
     for (const caveat of caveats) this.printCaveat(caveat);
     // On a terminal, this comes after the caveats.
     const scopeFlag = namespace === null ? '-A' : `-n ${namespace}`;
-    if (isText && !watch) stdout.write(`Next: ${nextStep(locks, listing.installation, scopeFlag)}\n`);
+    if (isText && !watch) stdout.write(`Next: ${nextStep(shown, listing.installation, scopeFlag)}\n`);
   }
 
   /** Prints the rows that changed since they were last printed. */
@@ -120,7 +123,8 @@ export class LocksPrinter {
     return `${this.#table.print([change])}${sentences.map((line) => `${line}\n`).join('')}`;
   }
 
-  #report(rows: readonly ListedLock[], { installation, needWatch, caveats }: Listing): string {
+  #report(rows: readonly ListedLock[], listing: Listing): string {
+    const { installation, needWatch } = listing;
     const { output, allNamespaces, watch } = this.#options;
     const nameOf = allNamespaces ? describeLock : shortName;
     const isQuiet = (row: ListedLock): boolean => isUnguardedOnPurpose(row) && problemsOf(row).length === 0;
@@ -137,12 +141,17 @@ export class LocksPrinter {
       watch ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
     ];
     return paragraphs([
-      verdictOf(rows, installation, caveats.length === 0),
+      verdictOf(rows, listing),
       this.#table.print(isFolded ? rows.filter((row) => !isQuiet(row)) : rows),
       [...findingLines(named, this.#paint), ...releasable, ...gaps].join('\n'),
       notes.filter((note) => note !== '').join('\n'),
     ]);
   }
+}
+
+/** lockwarden's own locks run out when it is down. The first line reports that cause. */
+function withoutOutage(row: ListedLock, { installation, ownNamespace }: Listing): ListedLock {
+  return installation === 'Down' && isOwnLock(row, ownNamespace) ? { ...row, findings: [] } : row;
 }
 
 function byLock(rows: readonly ListedLock[]): ReadonlyMap<string, ListedLock> {

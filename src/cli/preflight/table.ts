@@ -1,6 +1,6 @@
 /** Prints a preflight report for people. Pure. */
 import { counted } from '../../print/words.ts';
-import { cellMax, clockCell, durationCell, nothing } from '../../print/cells.ts';
+import { cellMax, clockCell, durationCell, holderCell, nothing } from '../../print/cells.ts';
 import { span } from '../../core/span.ts';
 import { describeLock } from '../../core/lock.ts';
 import { Table, type Column } from '../../print/table.ts';
@@ -27,9 +27,9 @@ export function preflightTable(report: Report, { wide, colour, width }: Layout):
   const { locks, limits: caveats, suggestedPolicies, strictPolicies } = report;
   const isShown = (lock: LockReport): boolean => wide || lock.guarded || lock.findings.length > 0;
   const table = wide
-    ? new Table([...columns, ...wideColumns])
-    : new Table(columns, {
-        fit: { width, shorten: ['HOLDER', 'CLIENT'], omit: ['CHANGES', 'HOLDER', 'LEASE'] },
+    ? new Table([...columnsWith((holder) => holder), ...wideColumns])
+    : new Table(columnsWith(holderCell), {
+        fit: { width, shorten: ['HOLDER'], omit: ['CHANGES', 'LEASE', 'CLIENT', 'HOLDER'] },
       });
   const risks = locks.map((lock) => ({ name: describeLock(lock), findings: lock.findings }));
   return paragraphs([
@@ -48,12 +48,12 @@ export function preflightTable(report: Report, { wide, colour, width }: Layout):
 
 type Report = PreflightReport & Partial<Pick<WatchReport, 'isInstalled'>>;
 
-function nextStep({ isInstalled, locks }: Report): string {
+function nextStep({ isInstalled, locks, conclusion: { advice } }: Report): string {
   if (isInstalled === true)
     return 'Next: lockwarden is already installed, so `lockwarden review --cluster` shows what it has judged.';
-  return locks.some(({ guarded }) => guarded)
-    ? 'Next: run this again with `-o policies`, which writes the recommended policies and their tests.'
-    : 'Next: `lockwarden locks -A` shows where elections run.';
+  const hasPolicies = locks.some(({ guarded }) => guarded);
+  const policies = hasPolicies ? '`-o policies` writes the recommended policies and their tests.\n' : '';
+  return `${policies}Next: ${advice.charAt(0).toLowerCase()}${advice.slice(1)}`;
 }
 
 function summary({ source, conclusion, policies, locks }: PreflightReport, paint: Paint): string {
@@ -67,13 +67,13 @@ function summary({ source, conclusion, policies, locks }: PreflightReport, paint
       : seenInLog(`${printable(source.name, cellMax)} for ${scope}`, source);
   const atRisk = locks.filter(({ findings }) => findings.length > 0).length;
   const risk = `${counted(atRisk, 'election is', 'elections are')} at risk, with or without lockwarden.`;
-  const verdicts = [paint(style, conclusion.sentence), ...(atRisk === 0 ? [] : [paint('yellow', risk)])];
+  const verdicts = [paint(style, conclusion.verdict), ...(atRisk === 0 ? [] : [paint('yellow', risk)])];
   return `${verdicts.join(' ')}\n${seen}; judged by ${judgedBy}.`;
 }
 
-const columns: readonly Column<LockReport>[] = [
+const columnsWith = (cellOf: typeof holderCell): readonly Column<LockReport>[] => [
   ['LOCK', describeLock],
-  ['HOLDER', ({ holder, exists }) => (exists ? (holder ?? 'nobody') : 'gone')],
+  ['HOLDER', ({ holder, exists }) => (exists ? cellOf(holder ?? 'nobody') : 'gone')],
   ['CLIENT', ({ client }) => (client?.by === 'form' ? `${client.name} form` : (client?.name ?? nothing))],
   ['LEASE', ({ leaseDurationMs }) => durationCell(leaseDurationMs)],
   ['CHANGES', ({ holderChanges }) => String(holderChanges)],
@@ -117,7 +117,7 @@ function offenceLine(offence: Offence, paint: Paint): string {
   const last = wholeSeconds(lastAt);
   const times = count === 1 ? `once, at ${last}` : `${count} times, last at ${last}`;
   const condition = onlyIfPodRan === 0 ? '' : '; only if the holder’s pod still ran then';
-  return `  ${what} ${times}, by ${by.map(shortUsername).join(', ')}${condition}:\n    ${printable(message)}`;
+  return `  ${what} ${times}, by ${by.map(shortUsername).join(', ')}${condition}${count === 1 ? '' : '. The first'}:\n    ${printable(message)}`;
 }
 
 function suggestion(title: string, yaml: string): string {

@@ -78,7 +78,8 @@ async function loadPolicies(
     const advice = 'fix what `lockwarden lint` finds, or leave the file out';
     throw usageError(`the policies cannot be used: ${all.join('; ')}: ${advice}`);
   }
-  if (files.length > 0 && [...store.policies].length === 0) refuseWithoutPolicies(files);
+  // A cluster without policies exports only its namespaces.
+  if (files.length > 0 && [...store.namespaces, ...store.policies].length === 0) refuseWithoutPolicies(files);
   return store;
 }
 

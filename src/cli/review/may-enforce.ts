@@ -9,7 +9,7 @@ import {
   type WouldBeRefused,
 } from '../../inspect/review/may-enforce.ts';
 import { shortUsername } from '../../inspect/review/rejections.ts';
-import { enforcementLabel } from '../../policy/built-in.ts';
+import { enforcementLabel, isUnguardedNamespace } from '../../policy/built-in.ts';
 import { Table, type Column } from '../../print/table.ts';
 import { painter } from '../../print/terminal.ts';
 import { counted, instant, listed } from '../../print/words.ts';
@@ -63,11 +63,19 @@ export function answerText(answer: EnforcementAnswer, { colour, width, ownNamesp
 
 /** The policies for the next step: the exceptions, or else the one that enforces a namespace. */
 function policiesOf({ answer, namespace, policies, heldBackBy }: EnforcementAnswer): string {
-  const isDue = answer === 'yes' && namespace !== null && !isEnforcing(heldBackBy);
+  const isDue =
+    answer === 'yes' && namespace !== null && !isUnguardedNamespace(namespace) && !isEnforcing(heldBackBy);
   return isDue ? policyDocument(namespacePolicy(namespace)) : policies;
 }
 
-export function verdict({ answer, namespace, refused, coverage, heldBackBy }: EnforcementAnswer): string {
+export function verdict({
+  answer,
+  namespace,
+  refused,
+  coverage,
+  heldBackBy,
+  namespaceExists,
+}: EnforcementAnswer): string {
   const where = namespace === null ? 'this cluster' : `the namespace ${namespace}`;
   if (answer === 'yes')
     return `Yes: enforcing in ${where} would have refused nobody${isComplete(coverage) ? '' : ' in the time that was seen'}.`;
@@ -76,6 +84,7 @@ export function verdict({ answer, namespace, refused, coverage, heldBackBy }: En
     const locks = counted(new Set(refused.map(({ lock }) => lock)).size, 'lock');
     return `No: enforcing in ${where} would have refused ${writers} on ${locks}.`;
   }
+  if (!namespaceExists) return `Not known: ${where} does not exist.`;
   if (!isSeenEnough(coverage)) return `Not known yet: ${where} was not watched for the whole period.`;
   if (heldBackBy === null) return 'Not known: you may not read the policies.';
   return `Not known yet: no guarded lock in ${where} has changed hands.`;
@@ -85,20 +94,25 @@ function nextStep(answer: EnforcementAnswer, ownNamespace: string): string {
   const { coverage, heldBackBy, refused, namespace } = answer;
   if (answer.answer === 'no')
     return refused.every(({ hasPolicy }) => hasPolicy)
-      ? 'Repair these clients. To allow them, repeat this command with `-o policies | kubectl apply -f -`.'
-      : 'Repair these clients. Not all can pass by a new policy: see `lockwarden explain LOCK`.';
+      ? 'Repair the clients in the table, or allow them: repeat this with `-o policies | kubectl apply -f -`.'
+      : 'Repair the clients in the table. Not all can pass by a new policy: see `lockwarden explain LOCK`.';
   if (answer.answer === 'yes' && heldBackBy !== null) {
+    if (namespace !== null && isUnguardedNamespace(namespace))
+      return 'In this namespace, enforce only locks that you name: see policies/control-plane-guard.';
     if (isEnforcing(heldBackBy))
       return 'Enforcement is already on. `lockwarden status` shows whether it works.';
     return namespace === null
       ? howToEnforce(heldBackBy, ownNamespace)
       : 'To enforce, apply this policy with `kubectl apply`.';
   }
+  if (!answer.namespaceExists) return 'Check the name after -n.';
   if (isSeenEnough(coverage))
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'
       : 'Restart the programs that elect a leader, or drain a node. Then ask again.';
   const last = coverage.seen.at(-1);
+  if (last === undefined && namespace !== null && isUnguardedNamespace(namespace))
+    return 'lockwarden judges this namespace only if a policy names it: see policies/kube-system-observe.';
   if (last?.toMs !== coverage.toMs)
     return 'The present is not seen either. Run `lockwarden status` to find out why.';
   return `Ask again later, or accept less evidence with \`--since ${roughly(lengthOf([last]))}\`.`;

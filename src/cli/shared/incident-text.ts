@@ -16,8 +16,11 @@ export function incidentParagraphs(incidents: readonly Incident[], colour: boole
   const grouped = (keyOf: (each: Incident) => string): Incident[][] => [
     ...Map.groupBy(incidents, (each) => `${each.cause} ${keyOf(each)}`).values(),
   ];
-  const orderOf = (group: readonly Incident[]): string =>
-    `${Number(group[0]?.cause === 'Released')} ${group.at(-1)?.time ?? ''}`;
+  const orderOf = (group: readonly Incident[]): string => {
+    const { cause, time = '', ledAgain } = group.at(-1) ?? {};
+    // A theft and the end of the thief's term may begin in the same second.
+    return `${Number(cause === 'Released')} ${time.slice(0, 'YYYY-MM-DDThh:mm:ss'.length)} ${ledAgain ?? 'later'}`;
+  };
   const all = grouped(({ group }) => group);
   const groups = all.length <= paragraphsMax ? all : grouped(() => '');
   return groups.sort((a, b) => (orderOf(a) < orderOf(b) ? -1 : 1)).map((group) => paragraphOf(group, colour));
@@ -34,7 +37,8 @@ function paragraphOf(group: readonly Incident[], colour: boolean): string {
   const { cause } = last;
   const style: Style =
     cause === 'Released' ? 'green' : group.some(({ ongoing }) => ongoing) ? 'red' : 'yellow';
-  const count = group.length === 1 ? '' : ` (${group.length} incidents)`;
+  const count =
+    group.length === 1 ? '' : ` (${group.length} ${cause === 'Released' ? 'handovers' : 'incidents'})`;
   const locks = new Set(group.map(({ lock }) => lock));
   const isOneGroup = group.every((each) => each.group === last.group);
   const subject = isOneGroup ? last.group : locks.size === 1 ? last.lock : `${locks.size} locks`;

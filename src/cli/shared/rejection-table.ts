@@ -62,8 +62,17 @@ export function rejectionTable(rows: readonly Rejection[], { colour, width }: Ta
     print(columns, {})
       .split('\n')
       .every((line) => line.length <= width);
-  const columns = [table, table.filter(([title]) => title !== 'HOLDER')].find(fits) ?? narrow;
+  const columns = [table, table.filter(([title]) => title !== 'HOLDER'), narrow].find(fits) ?? tight(rows);
   return print(columns, { colour, fit: { width, shorten: ['LOCK', 'WHO'] } });
+}
+
+/** Makes room for the lock and the writer. The period above the table has the whole date. */
+function tight(rows: readonly Rejection[]): readonly SizedColumn[] {
+  const days = new Set(rows.map(({ atMs }) => instant(atMs).slice(0, 'YYYY-MM-DD'.length)));
+  const from = (days.size === 1 ? 'YYYY-MM-DDT' : 'YYYY-').length;
+  const time: SizedColumn = ['TIME', ({ atMs }) => instant(atMs).slice(from), 0];
+  const hasRepeats = rows.some(({ record }) => record.count > 1);
+  return [time, ...narrow.filter(([title]) => title !== 'TIME' && (hasRepeats || title !== 'COUNT'))];
 }
 
 /** The printer for `--follow`. Its columns have fixed widths, because the header is printed before any row is known. */

@@ -1,4 +1,6 @@
 /** The first and the last line of `status` and `resume`: the verdict, and what to do next. Pure. */
+import { describedLock } from '../../core/lock.ts';
+import { isOwnLock } from '../../core/neighbours.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
 import { protectionStates } from '../../judge/protection.ts';
 import type { Style } from '../../print/terminal.ts';
@@ -11,12 +13,33 @@ export interface StatusVerdict {
 }
 
 export function statusVerdict(status: ClusterStatus): StatusVerdict {
-  const verdict = status.state === 'Running' ? whileRunning(status) : whileNotRunning(status);
+  const verdict =
+    status.state === 'Running' ? withoutHeartbeat(status, whileRunning(status)) : whileNotRunning(status);
   const [first] = status.lockedOut;
   if (first === undefined) return verdict;
   const locks = status.lockedOut.length === 1 ? `${first.lock} has` : `${status.lockedOut.length} locks have`;
   const next = `Correct the policy that \`lockwarden explain ${first.lock}\` names, or run: ${suspendCommand}`;
   return { headline: `No leader: ${locks} none because of lockwarden.`, style: 'red', next };
+}
+
+/** lockwarden's own locks run out when it is down, which is reported as such. */
+export function problemsOf({ locks, namespace }: ClusterStatus): ClusterStatus['locks']['problems'] {
+  return locks.problems.filter(
+    ({ lock, code }) => !['expired', 'pod-gone'].includes(code) || !isOwnLock(describedLock(lock), namespace),
+  );
+}
+
+/** A replica that shuts down answers for some more seconds, so the verdict may not last. */
+function withoutHeartbeat(
+  { switch: standIn, namespace }: ClusterStatus,
+  verdict: StatusVerdict,
+): StatusVerdict {
+  if (standIn !== 'Awake') return verdict;
+  return {
+    headline: `${verdict.headline} But it is starting or stopping.`,
+    style: verdict.style === 'green' ? 'yellow' : verdict.style,
+    next: `Look at its pods, and ask again: kubectl -n ${namespace} get pods`,
+  };
 }
 
 const suspendCommand = 'lockwarden suspend --reason TEXT';
@@ -78,10 +101,11 @@ function whileRunning(status: ClusterStatus): StatusVerdict {
   const [word, style] = answer === 'no' ? (['Not', 'red'] as const) : (['Partly', 'yellow'] as const);
   if (remedy !== null) {
     const [name, meaning] = protectionStates[byDefault];
+    const except = answer === 'no' ? '' : ` Policies make exceptions.`;
     return {
-      headline: `${word} protected: the default is ${name}, so ${meaning}.`,
+      headline: `${word} protected: the default is ${name}, so ${meaning}.${except}`,
       style,
-      next: `To enforce: ${remedy}`,
+      next: `Ask \`lockwarden review --may-enforce\`. To enforce: ${remedy}`,
     };
   }
   const stealable = [...new Set(exposed.flatMap((each) => each.locks))];
@@ -90,14 +114,14 @@ function whileRunning(status: ClusterStatus): StatusVerdict {
 }
 
 function nextWhileProtected(status: ClusterStatus): string {
-  const { invalidPolicies, riskyPolicies, certificates, locks } = status;
+  const { invalidPolicies, riskyPolicies, certificates } = status;
   const [policy] = [...riskyPolicies, ...invalidPolicies];
   if (policy !== undefined) return `Correct ${policy.policy}.`;
   if (status.switch === 'Missing')
     return 'To restore the stand-in, apply lockwarden’s manifests or its chart again.';
   if (certificates.isKnown && !certificates.ok)
     return 'To see more about the certificates: lockwarden certs status';
-  return locks.problems.length > 0
+  return problemsOf(status).length > 0
     ? 'To see the problems of the locks: lockwarden locks -A'
     : 'Nothing needs to be done.';
 }

@@ -5,7 +5,7 @@ import { describeCounts, noLocks, protectionOrder } from '../../judge/protection
 import { painter, type Style } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import { counted } from '../../print/words.ts';
-import { statusVerdict } from '../shared/status-verdict.ts';
+import { problemsOf, statusVerdict } from '../shared/status-verdict.ts';
 import { wrapped } from '../shared/wrap.ts';
 
 /** A title, its paragraphs and their colour. A topic without paragraphs is left out. */
@@ -41,7 +41,7 @@ export function statusTable(status: ClusterStatus, colour: boolean, width: numbe
 
 /** A cause that explains everything else is reported alone. */
 function topicsOf(status: ClusterStatus): readonly Topic[] {
-  const { state, protection, lockedOut, limits, certificates, lastProof } = status;
+  const { state, protection, lockedOut, limits, certificates } = status;
   const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
   const unread: Topic = ['Not read', firstOf(limits, 1)];
   if (state === 'Unread') return [['Not read', firstOf([protection.sentence, ...limits], 1)]];
@@ -54,15 +54,14 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
   const validity = certificates.notAfter === null ? 'in order' : `valid until ${certificates.notAfter}`;
   const hasCertificates =
     certificates.isKnown && (status.called || replicas.length > 0) && state !== 'TurnedOff';
-  const proofAge = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
   return [
     ['No leader', firstOf(lockedOut.map(({ lock, message }) => `${lock}: ${message}`)), 'red'],
     cause,
     ['Locks', lockLines(status)],
     ['Exposed', exposureLines(status), 'yellow'],
-    ['Problems', firstOf(status.locks.problems.map(({ lock, message }) => `${lock}: ${message}`)), 'yellow'],
+    ['Problems', firstOf(problemsOf(status).map(({ lock, message }) => `${lock}: ${message}`)), 'yellow'],
     ['Policies', firstOf(policyLines(status)), 'red'],
-    ['Webhook', status.called ? [`an API server called it ${proofAge}`] : []],
+    ['Webhook', webhookLines(status)],
     ['Stand-in', standIn, status.switch === 'Missing' ? 'red' : undefined],
     ['Replicas', replicas],
     [
@@ -72,6 +71,15 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
     ],
     unread,
   ];
+}
+
+function webhookLines({ called, lastProof, state, switch: standIn }: ClusterStatus): readonly string[] {
+  // In the other states, the first line says this.
+  if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
+  const age = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
+  return standIn === 'Awake'
+    ? [`a replica answers, but the last heartbeat was ${age}: it is starting or stopping`]
+    : [`an API server called it ${age}`];
 }
 
 function lockLines({
@@ -92,7 +100,7 @@ function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterSt
   const shown = exposed.filter(({ cause }) => isCertain && (remedy === null || cause !== 'MildRule'));
   return shown.map(({ locks: [first = '', ...others], thief, why }) => {
     const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other lock')}`;
-    return `${first}${more}: ${thief}, because ${why}`;
+    return `${first}${more}: ${remedy === null ? '' : 'even with enforcement, '}${thief}, because ${why}`;
   });
 }
 

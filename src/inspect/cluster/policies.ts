@@ -3,6 +3,7 @@ import type { KubeClient } from '../../api-server/client.ts';
 import { labelsOf, scopedToNamespace } from '../../api-server/resource.ts';
 import { configurationPath, enforcementFlagOf } from '../../cel/webhook-configuration.ts';
 import { listAt, textAt } from '../../locks/json.ts';
+import { instantOf } from '../../locks/recorded-time.ts';
 import { apiVersion, clusterLockPolicy, lockPolicy } from '../../policy/api.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { PolicyStore } from '../../policy/store.ts';
@@ -18,6 +19,7 @@ export async function readPolicies(
 ): Promise<{
   readonly store: PolicyStore;
   readonly risky: readonly RiskyPolicy[];
+  readonly statuses: readonly ReportedStatus[];
   readonly caveats: readonly string[];
 }> {
   const store = await emptyStore(client, ownNamespace);
@@ -35,7 +37,7 @@ export async function readPolicies(
       .filter((each) => textAt(each, 'type') === 'LocksOut' && textAt(each, 'status') === 'True')
       .map((each) => ({ policy, message: textAt(each, 'message') })),
   );
-  return { store, risky, caveats: caveats.flat() };
+  return { store, risky, statuses, caveats: caveats.flat() };
 }
 
 /** Reads all policies that may cover one namespace. It needs no permission to list namespaces. @throws KubeError */
@@ -69,9 +71,10 @@ export interface RiskyPolicy {
   readonly message: string;
 }
 
-/** The status that replicas have written for a policy. */
+/** The status that replicas have written for a policy, and the time of its creation. */
 export interface ReportedStatus {
   readonly policy: string;
+  readonly createdMs: number | null;
   readonly conditions: readonly unknown[];
   readonly releaseDeniedIn: readonly unknown[];
 }
@@ -88,6 +91,7 @@ function listPolicies(
       store.put(policyObjectOf(ref, policy.object));
       statuses.push({
         policy: describePolicy(ref),
+        createdMs: instantOf(textAt(policy.object, 'metadata', 'creationTimestamp')),
         conditions: listAt(policy.object, 'status', 'conditions'),
         releaseDeniedIn: listAt(policy.object, 'status', 'releaseDeniedIn'),
       });

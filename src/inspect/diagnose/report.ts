@@ -34,6 +34,8 @@ export interface DiagnosisReport extends Diagnosis {
   /** Null if no source has a time. */
   readonly coverage: Coverage | null;
   readonly caveats: readonly string[];
+  /** Whether the cluster was read, and has none of the locks that were asked about. */
+  readonly hasNoLock: boolean;
 }
 
 /** LIMIT: last night, whenever one asks. */
@@ -85,6 +87,7 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     writers: files.writers.filter(({ toMs }) => toMs >= (sinceMs ?? 0)),
     coverage: asked && coverageOf(asked, [...seen, ...lost], lost),
     caveats: [...files.caveats, ...leftOut, ...(cluster?.caveats ?? [])],
+    hasNoLock: cluster?.holders.size === 0,
   };
 }
 

@@ -42,7 +42,7 @@ export async function explainRejection(
   const { record } = rejection;
   const ofLock = [...all.entries(), ...summarised].filter((each) => lockKey(each.record) === lockKey(record));
   const store = sources.cluster
-    ? await readAllPolicies({ ...sources, namespace: record.namespace }, io)
+    ? ((await readAllPolicies({ ...sources, namespace: record.namespace }, io))?.store ?? null)
     : null;
   const enforcing = store === null ? byRecords : new ByPolicies(store, sources.lockwardenNamespace);
   const story = storyOf(rejection, ofLock);
@@ -58,6 +58,6 @@ function singleMatch(uid: string, matches: readonly Rejection[]): Rejection {
     throw usageError(`several uids start with \`${uid}\`: give more of one (${uids.join(', ')})`);
   if (matches[0] !== undefined) return matches[0];
   const advice =
-    'list the uids with `lockwarden review -o wide`, or try --previous or older logs; a repeated write is logged up to five minutes late';
+    'list the uids with `lockwarden review -o wide` and the same logs or --cluster, or try --previous or older logs; a repeated write is logged up to five minutes late';
   throw new LockwardenError('StorageFailed', `the logs have no rejection \`${uid}\`: ${advice}`);
 }

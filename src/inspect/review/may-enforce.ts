@@ -1,11 +1,11 @@
 /** Answers "may I enforce now?" for a cluster or a namespace, from what lockwarden has recorded and the policies of today. */
 import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
 import { policyDocument, type Exception } from '../../history/exception.ts';
-import { enforcementLabel } from '../../policy/built-in.ts';
+import { enforcementLabel, isUnguardedNamespace } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { lengthOf, type Coverage } from '../../records/coverage.ts';
-import { readPolicies } from '../cluster/policies.ts';
+import { coverageOf, lengthOf, within, type Coverage } from '../../records/coverage.ts';
+import { readPolicies, type ReportedStatus } from '../cluster/policies.ts';
 import { ByPolicies, byRecords, holdsBack, type Enforcing } from './enforcing.ts';
 import { lockKey, type Entry, type Rejection } from './entry.ts';
 import { NewestEntries } from './newest.ts';
@@ -19,6 +19,8 @@ export interface EnforcementAnswer {
   readonly answer: 'yes' | 'no' | 'not known';
   /** Null: the whole cluster. */
   readonly namespace: string | null;
+  /** False only if the namespaces were read, and this one is not among them. */
+  readonly namespaceExists: boolean;
   readonly coverage: Coverage;
   readonly changesJudged: number;
   readonly refused: readonly WouldBeRefused[];
@@ -64,12 +66,17 @@ export function namespacePolicy(namespace: string): Exception {
   return { ref, spec: { enforcement: 'Deny' }, comments: [`Enforces the rules in ${namespace}.`] };
 }
 
+interface ClusterPolicies {
+  readonly store: PolicyStore;
+  readonly statuses: readonly ReportedStatus[];
+}
+
 /** The policies of the cluster; null if the user may not read all that matter. @throws KubeError */
-export async function readAllPolicies(sources: LogSources, io: SourceIo): Promise<PolicyStore | null> {
+export async function readAllPolicies(sources: LogSources, io: SourceIo): Promise<ClusterPolicies | null> {
   const cluster = new Cluster(sources);
   const read = readPolicies(cluster.client, sources.namespace ?? null, sources.lockwardenNamespace);
-  const { store, caveats } = await read.finally(() => cluster.close());
-  if (caveats[0] === undefined) return store;
+  const { store, statuses, caveats } = await read.finally(() => cluster.close());
+  if (caveats[0] === undefined) return { store, statuses };
   io.onCaveat(caveats[0]);
   return null;
 }
@@ -77,7 +84,8 @@ export async function readAllPolicies(sources: LogSources, io: SourceIo): Promis
 /** @throws LockwardenError if there is nothing to read; KubeError if a request to the cluster fails */
 export async function mayEnforce(sources: LogSources, io: SourceIo): Promise<EnforcementAnswer> {
   const { namespace = null, lockwardenNamespace } = sources;
-  const store = await readAllPolicies(sources, io);
+  const policies = await readAllPolicies(sources, io);
+  const store = policies?.store ?? null;
   const added = namespace === null ? [] : [namespacePolicy(namespace)];
   const enforcing = store === null ? byRecords : new ByPolicies(store, lockwardenNamespace, added);
   const startMs = startTimeOf(sources, io) ?? 0;
@@ -92,7 +100,9 @@ export async function mayEnforce(sources: LogSources, io: SourceIo): Promise<Enf
   const onEntry = (entry: Entry): void => {
     if (isRefused(entry)) logged.add(entry);
   };
-  const { coverage, summarised, changes } = await readPeriod({ ...sources, previous: true }, io, { onEntry });
+  const reading = await readPeriod({ ...sources, previous: true }, io, { onEntry });
+  const { summarised, changes } = reading;
+  const coverage = whileJudged(reading.coverage, namespace, policies);
   const rejections = [...logged.entries(), ...summarised].filter(isRefused).sort((a, b) => a.atMs - b.atMs);
   const byLock = [...Map.groupBy(rejections, ({ record }) => lockKey(record)).values()];
   const locks = byLock.map((each) => refusalsOfLock(each, enforcing));
@@ -100,12 +110,29 @@ export async function mayEnforce(sources: LogSources, io: SourceIo): Promise<Enf
   return {
     answer: rejections.length > 0 ? 'no' : isKnown ? 'yes' : 'not known',
     namespace,
+    namespaceExists: namespace === null || store?.hasNamespace(namespace) !== false,
     coverage,
     changesJudged: changes,
     refused: locks.flatMap(({ refused }) => refused),
     policies: locks.flatMap(({ exception }) => (exception ? policyDocument(exception) : [])).join('---\n'),
     heldBackBy: store && heldBackIn(store, sources),
   };
+}
+
+/** lockwarden is not called for a namespace such as kube-system before a policy names it. */
+function whileJudged(
+  coverage: Coverage,
+  namespace: string | null,
+  policies: ClusterPolicies | null,
+): Coverage {
+  if (namespace === null || policies === null || !isUnguardedNamespace(namespace)) return coverage;
+  const naming = policies.store
+    .policiesFor(namespace)
+    .filter(({ spec }) => spec.match?.namespaces?.includes(namespace) === true)
+    .map(({ ref }) => describePolicy(ref));
+  const created = policies.statuses.filter(({ policy }) => naming.includes(policy));
+  const fromMs = Math.min(...created.map(({ createdMs }) => createdMs ?? Infinity));
+  return coverageOf(coverage, within({ fromMs, toMs: coverage.toMs }, coverage.seen), coverage.gaps);
 }
 
 /** `rejections` are of one lock. */

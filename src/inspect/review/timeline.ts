@@ -72,7 +72,7 @@ export function timelineOf(
   const known = entries.some(({ kind }) => kind === 'change')
     ? entries
     : [...entries, ...observedChanges(lock, observed)];
-  const vacancies = incidents.flatMap((each) => vacancyOf(each) ?? []);
+  const vacancies = incidents.flatMap((each) => vacancyOf(each, known) ?? []);
   const period =
     asked ??
     periodAround([...known, ...vacancies.map(({ fromMs, toMs }) => ({ atMs: fromMs, lastMs: toMs }))]);
@@ -104,10 +104,23 @@ export function timelineOf(
   };
 }
 
-function vacancyOf({ time, leaderlessMs, cause, ongoing }: Incident): Span | null {
+function vacancyOf(
+  { time, holder, leaderlessMs, cause, ongoing }: Incident,
+  entries: readonly Entry[],
+): Span | null {
   if (leaderlessMs === null || leaderlessMs === 0) return null;
-  const fromMs = Date.parse(time);
-  return { ...newSpan(null, fromMs, true), toMs: fromMs + leaderlessMs, isToKnown: !ongoing, cause };
+  const renewedMs = Date.parse(time);
+  // A thief's only write is also its last renewal. Its term must not vanish because the log dates that write a little later.
+  const taken = entries.findLast(
+    ({ kind, atMs, record }) =>
+      kind === 'change' &&
+      holder !== null &&
+      record.newHolder === holder &&
+      Math.abs(atMs - renewedMs) < raceMs,
+  );
+  const fromMs = Math.max(renewedMs, (taken?.atMs ?? -Infinity) + 1);
+  const toMs = Math.max(fromMs, renewedMs + leaderlessMs);
+  return { ...newSpan(null, fromMs, true), toMs, isToKnown: !ongoing, cause };
 }
 
 /** Puts a time without a leader in the place of what the lock's record said about it. */

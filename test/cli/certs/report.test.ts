@@ -191,8 +191,8 @@ describe('the table', () => {
     const table = renderCerts(status(), false);
     expect(table).toMatch(/^The certificates are in order.\n/);
     expect(table).toContain('Leader: a; renewed 1s ago.');
-    expect(table).toMatch(/Next: renewLeaf in 19d 23h .*: it is due then; reported by a 0s ago\./);
-    expect(table).toMatch(/^WEBHOOK ENTRY +TRUSTS +AS +VALID UNTIL +ALL IT NEEDS$/m);
+    expect(table).toMatch(/Planned in 19d 23h .*: it is due then \(renewLeaf\); reported by a 0s ago\./);
+    expect(table).toMatch(/^WEBHOOK ENTRY +TRUSTS +AS +VALID UNTIL +COMPLETE$/m);
     expect(table).not.toContain('\u001b');
     expect(renderCerts(status(), true)).toContain('\u001b[32m');
   });

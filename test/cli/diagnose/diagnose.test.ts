@@ -101,7 +101,9 @@ describe('lockwarden diagnose without lockwarden', () => {
     setUp({ ...healthy, transitions: 1 }, oom);
     expect(await incidentsOf({ lock: 'lease/team/orders', since: '1h' })).toHaveLength(1);
     expect(await incidentsOf({ since: '5m' })).toEqual([]);
-    expect((await run({ lock: 'other' })).text).toMatch(/^No incident[^]*there is no such lock/);
+    expect((await run({ lock: 'other' })).text).toMatch(
+      /^There is no lock called other in team, and no incident[^]*there is no such lock/,
+    );
   });
 });
 

@@ -48,7 +48,7 @@ describe('lockwarden locks', () => {
     expect(exitCode).toBe(0);
     expect(errors).toBe('');
     expect(text.trimEnd().replaceAll(/ {2,}/g, '|').split('\n')).toEqual([
-      'lockwarden is not installed. 1 of 2 locks has a problem.',
+      'lockwarden is not installed. 1 of 2 locks of team has a problem.',
       '',
       'LOCK|HOLDER|RENEWED|PROTECTION|FINDINGS',
       `lease/orders|${deployed}|3s|not protected|-`,

@@ -83,7 +83,10 @@ const states: Readonly<Record<string, () => unknown>> = {
     }),
   enforcing: () => undefined,
   suspended: () => cluster.objects.set(suspensionPlace(ownNamespace).path, { metadata: {} }),
-  down: () => cluster.objects.set(heartbeat, proof(12)),
+  down: () => {
+    cluster.objects.set(heartbeat, proof(60));
+    cluster.lists.set(`/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases`, [proof(60)]);
+  },
   'without-rights': restrict,
   'with-problems': () => {
     cluster.leases('shop', { cart: { renewedAgoMs: 300_000 }, search: { holder: 'node-a' } });

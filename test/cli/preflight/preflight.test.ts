@@ -26,7 +26,7 @@ describe('lockwarden preflight --audit-log', () => {
     const { exitCode, text } = await run({ auditLog: fileOf(honest) });
     expect(exitCode).toBe(0);
     expect(text).toMatch(
-      /^Start with the defaults: nothing that was seen would be denied, 2 changes of holder/,
+      /^lockwarden would deny nothing that was seen, 2 changes of holder[^]*\nNext: install it with the defaults/,
     );
     expect(text).toMatch(/lease\/el-go-lease-453f\/lock +b-0 +client-go +6s +2 +fine/);
     expect(text).toContain('judged by the built-in defaults');
@@ -36,7 +36,7 @@ describe('lockwarden preflight --audit-log', () => {
     const { exitCode, text } = await run({ auditLog: fileOf(stolen) });
     expect(exitCode).toBe(3);
     expect(text).toMatch(
-      /^Start with the audit-only component \(manifests\/components\/audit-only\): 1 lock/,
+      /^lockwarden would have denied 1 takeover on 1 lock[^]*\nNext: install it audit-only first/,
     );
     expect(text).toContain('denied once, at 2026-11-22T');
     expect(text).toContain('by eve:');

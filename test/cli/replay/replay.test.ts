@@ -220,6 +220,7 @@ describe('policies', () => {
     const list = (items: readonly object[]): string =>
       JSON.stringify({ kind: 'List', apiVersion: 'v1', items });
     expect(await wouldBe([fileOf(list([policy]))])).toEqual([1, 0, 0]);
+    expect(await wouldBe([fileOf(list([namespace]))])).toEqual([1, 0, 0]);
     expect(await wouldBe([fileOf(list([policy, namespace]))])).toEqual([0, 0, 1]);
   });
 

@@ -18,6 +18,7 @@ import {
   week,
   type Installation,
 } from './support/installation.ts';
+import { changeLine } from './support/log-lines.ts';
 
 interface Report {
   readonly rejections: readonly RejectionRecord[];
@@ -152,6 +153,30 @@ describe('--may-enforce', () => {
       { fromMs: ago(100), toMs: ago(2) },
     ];
     expect((await report(afterRollout({ watched }), { mayEnforce: true })).answer).toBe(answer);
+  });
+
+  it('has seen kube-system only since a policy names it', async () => {
+    const observe = { observe: { match: { namespaces: ['kube-system'] }, enforcement: 'Audit' } };
+    const options = { namespace: 'kube-system' };
+    expect(gapsOf(await ask({}, observe, options))).toEqual([`NoRecord ${week}-60`]);
+    expect(gapsOf(await ask({}, { all: {} }, options))).toEqual([`NoRecord ${week}-0`]);
+  });
+
+  it('does not propose to enforce all locks of kube-system', async () => {
+    const policies = { observe: { match: { namespaces: ['kube-system'] }, enforcement: 'Audit' } };
+    const line = JSON.parse(changeLine('11:50:00', 'a', 'b', { namespace: 'kube-system' })) as object;
+    const cluster = await install({ ...afterRollout({}, [line]), policies });
+    const { out } = await cluster.review({ mayEnforce: true, namespace: 'kube-system', since: '30m' });
+    expect(out).toMatch(/^Yes[^]*see policies\/control-plane-guard\.\n$/);
+    expect(out).not.toContain('kind: LockPolicy');
+  });
+
+  it('says so if the namespace does not exist', async () => {
+    const { out, code } = await (
+      await install(afterRollout())
+    ).review({ mayEnforce: true, namespace: 'taem' });
+    expect(out).toMatch(/^Not known: the namespace taem does not exist\.[^]*\nCheck the name after -n\.\n$/);
+    expect(code).toBe(1);
   });
 
   it('looks only at the namespace that is asked about', async () => {

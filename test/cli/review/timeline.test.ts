@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { lossOf } from '../../../src/diagnosis/evidence.ts';
+import { incidentMessage } from '../../../src/diagnosis/incident-record.ts';
 import type { Span } from '../../../src/inspect/review/timeline.ts';
 import { reviewTimeline, type TimelineOptions } from '../../../src/cli/review/timeline.ts';
 import { fakeIo, sources } from './support/commands.ts';
@@ -30,6 +32,29 @@ describe('lockwarden review timeline', () => {
     expect(await spansOf(taken, changeLine('03:02:00', 'a-0', null), changeLine('03:03:00', null, 'c'))).toBe(
       '(02:59:45 x 03:00:00] [03:00:00 a-0 03:02:00] [03:02:00 free 03:03:00] [03:03:00 c 03:03:15)',
     ));
+
+  it('shows a thief that never renewed the lock', async () => {
+    const stampMs = Date.parse(at('03:00:00')) - 300;
+    const known = {
+      lock: 'lease/team/orders',
+      ending: 'expired',
+      holder: 'thief',
+      leaseMs: 15_000,
+      isLastRenewal: true,
+      isElection: true,
+    } as const;
+    const loss = lossOf({ ...known, atMs: stampMs, next: { holder: 'b', atMs: Date.parse(at('03:00:21')) } });
+    const observed = JSON.stringify({ loss, facts: [] });
+    const incident = JSON.stringify({
+      time: at('03:00:22'),
+      msg: incidentMessage,
+      lock: loss.lock,
+      observed,
+    });
+    expect(
+      await spansOf(changeLine('03:00:00', 'a', 'thief'), changeLine('03:00:21', 'thief', 'b'), incident),
+    ).toBe('(02:59:45 a 03:00:00] [03:00:00 thief 03:00:00] [03:00:00 free 03:00:21] [03:00:21 b 03:00:36)');
+  });
 
   it('leaves out candidates that were allowed to take the lock, but lost the race', async () => {
     const race = ['b', 'c', 'd'].map((each) => changeLine('03:00:00', 'a', each, { reviewUid: each }));

@@ -8,9 +8,11 @@ import { certsStatus } from '../../../src/cli/certs/status.ts';
 import { explain } from '../../../src/cli/explain/explain.ts';
 import type { Io } from '../../../src/cli/io.ts';
 import { status } from '../../../src/cli/status/status.ts';
+import { statusTable } from '../../../src/cli/status/table.ts';
 import { resume } from '../../../src/cli/suspend/resume.ts';
 import { suspend } from '../../../src/cli/suspend/suspend.ts';
 import { messageOf } from '../../../src/errors.ts';
+import type { ClusterStatus } from '../../../src/inspect/status/report.ts';
 import { suspensionObject, suspensionPlace } from '../../../src/judge/suspension.ts';
 import { objectAt } from '../../../src/locks/json.ts';
 import { microTime } from '../../../src/locks/recorded-time.ts';
@@ -177,4 +179,35 @@ it.each(Object.keys(states))('%s', async (state) => {
   ];
   const text = random.reduce((all, each) => all.replaceAll(each, 'x'.repeat(each.length)), shown.join('\n'));
   await expect(text).toMatchFileSnapshot(`texts/${state}.txt`);
+});
+
+it('a mistyped lock or namespace is named in the first line', async () => {
+  run();
+  const [ofLock, ofCerts] = [testIo(), testIo()];
+  await explain(
+    { kubeconfig, lock: 'lease/team/oders', lockwardenNamespace: namespace, output: 'table' },
+    ofLock,
+  );
+  expect(ofLock.text).toMatch(
+    /^lease\/team\/oders does not exist\. It would be protected[^]*lockwarden locks -A\n$/,
+  );
+  expect(await certsStatus({ kubeconfig, namespace: 'team', output: 'table' }, ofCerts)).toBe(1);
+  expect(ofCerts.text).toMatch(/^lockwarden is installed in lockwarden-system, not in team\./);
+});
+
+it('a replica that answers without a heartbeat is starting or stopping', async () => {
+  run();
+  const io = testIo();
+  await status({ kubeconfig, namespace, output: 'json', wait: false, timeout: '5s' }, io);
+  const healthy = JSON.parse(io.text) as ClusterStatus;
+  const problems = [
+    { lock: `lease/${namespace}/${heartbeatLeaseName}`, code: 'expired', message: 'it ran out' },
+  ];
+  const text = statusTable(
+    { ...healthy, switch: 'Awake', locks: { ...healthy.locks, problems } },
+    false,
+    100,
+  );
+  expect(text).toMatch(/^Protected: .* But it is starting or stopping\.\n[^]*get pods\n$/);
+  expect(text).not.toContain('it ran out');
 });

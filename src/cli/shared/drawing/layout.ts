@@ -85,7 +85,9 @@ export function holderOf({ kind, holder, cause }: Span): string {
 export function summaryOf({ spans, rejections, fromMs, toMs }: Timeline): string {
   const { held = [], free = [], unknown = [] } = Object.groupBy(spans, ({ kind }) => kind);
   const freeMs = totalMs(free.filter(({ isFromKnown, isToKnown }) => isFromKnown && isToKnown));
-  const refused = countWrites(rejections.filter(({ record }) => record.enforcement === 'Deny'));
+  const refused = countWrites(
+    rejections.filter(({ record }) => record.enforcement === 'Deny' && !record.dryRun),
+  );
   return [
     duration(toMs - fromMs),
     counted(new Set(held.map(holderOf)).size, 'holder'),

@@ -1,5 +1,7 @@
 /** Draws a timeline for a terminal. */
-import { Table } from '../../../print/table.ts';
+import { lockOfRecord } from '../../../diagnosis/judged-writes.ts';
+import { holderCell } from '../../../print/cells.ts';
+import { Table, withoutMiddle } from '../../../print/table.ts';
 import { painter, takesColour, widthOf, type Paint } from '../../../print/terminal.ts';
 import { printable } from '../../../print/text.ts';
 import { instant } from '../../../print/words.ts';
@@ -42,6 +44,7 @@ export function drawText(timeline: Timeline, coverage: Coverage, { stdout, env }
     `\nDrawn: ${instant(timeline.fromMs)} to ${instant(timeline.toMs)} (UTC)`,
     ...chart(timeline, width, isUtf8, paint),
     `\n${[tables(timeline, widthOf(stdout)), ...incidentParagraphs(timeline.incidents, takesColour(stdout, env))].join('\n\n')}\n`,
+    `This is drawn from logs alone. For what the cluster has kept besides: lockwarden diagnose ${printable(lockOfRecord(timeline.lock))}\n`,
   ].join('\n');
   return isUtf8 ? text : text.replaceAll('…', '...').replaceAll('’', "'");
 }
@@ -49,7 +52,10 @@ export function drawText(timeline: Timeline, coverage: Coverage, { stdout, env }
 /** Yields a line for each lane, one for each outcome of rejections, and two for the time axis. */
 function* chart(timeline: Timeline, width: number, isUtf8: boolean, paint: Paint): Iterable<string> {
   const glyphs = isUtf8 ? unicode : ascii;
-  const lanes = lanesOf(timeline).map((lane) => ({ ...lane, label: printable(lane.label, labelMax) }));
+  const lanes = lanesOf(timeline).map((lane) => ({
+    ...lane,
+    label: withoutMiddle(printable(holderCell(lane.label)), labelMax),
+  }));
   const labelWidth = Math.max(labelMin, ...lanes.map(({ label }) => label.length)) + 2;
   const cells = width - labelWidth - 1;
   const cellAt = (ms: number): number => Math.min(cells - 1, Math.floor(positionOf(timeline, ms) * cells));
@@ -89,7 +95,7 @@ function tables(timeline: Timeline, width: number): string {
       ['FROM', (span) => timesOf(span, timeline).from],
       ['TO', (span) => timesOf(span, timeline).to],
       ['FOR', (span) => timesOf(span, timeline).length],
-      ['HOLDER', holderOf],
+      ['HOLDER', (span) => (span.cause === undefined ? holderCell(holderOf(span)) : `(lost: ${span.cause})`)],
       ['WRITTEN BY', (span) => span.pod ?? shortUsername(span.requester ?? '-')],
     ],
     { fit: { width, shorten: ['HOLDER', 'WRITTEN BY'] } },

@@ -8,6 +8,7 @@ import { namespaceOf } from '../../../config.ts';
 import { LockwardenError, usageError } from '../../../errors.ts';
 import { unreadable } from '../../../input/files.ts';
 import { reviewAudience } from '../../../stored/names.ts';
+import { getObject } from '../../cluster/read.ts';
 import { replicaPodOf } from '../log-periods.ts';
 import type { LogSources } from './options.ts';
 import type { Endpoint } from './read-api-client.ts';
@@ -60,7 +61,11 @@ export async function fetchToken(cluster: Cluster, options: LogSources): Promise
 
 /** The CA bundle and the host name in the webhook configuration. */
 async function registration({ client }: Cluster): Promise<{ ca: string; host?: string }> {
-  const { body } = await client.request({ method: 'GET', path: configurationPath });
+  const body = await getObject(client, configurationPath);
+  if (body === null) {
+    const advice = 'run `lockwarden status` to see whether it is installed';
+    throw new LockwardenError('StorageFailed', `lockwarden is not registered in this cluster: ${advice}`);
+  }
   const { caBundle, service, url } = objectAt(listAt(body, 'webhooks')[0], 'clientConfig');
   if (typeof caBundle !== 'string' || caBundle === '') {
     const advice = 'wait until lockwarden is registered, or give --ca-file';

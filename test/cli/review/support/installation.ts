@@ -165,9 +165,17 @@ function servePods(cluster: Cluster, pods: Readonly<Record<string, Pod>>): void 
 function servePolicies(cluster: Cluster, { policies = {}, isEnforcing = false }: Installation): void {
   const labels = isEnforcing ? {} : { 'lockwarden.dev/enforcement': 'Audit' };
   cluster.objects.set('/api/v1/namespaces/lockwarden-system', { metadata: { labels, resourceVersion: '1' } });
+  const namespaces = ['team', 'kube-system'].map((name) => ({ metadata: { name, resourceVersion: '1' } }));
+  cluster.lists.set('/api/v1/namespaces', [
+    ...namespaces,
+    { metadata: { name: 'lockwarden-system', labels, resourceVersion: '1' } },
+  ]);
   const items = Object.entries(policies).map(([path, spec]) => {
     const [name, namespace] = path.split('/').toReversed();
-    return { metadata: { name, namespace, generation: 1, resourceVersion: '1' }, spec };
+    return {
+      metadata: { name, namespace, generation: 1, resourceVersion: '1', creationTimestamp: time(60) },
+      spec,
+    };
   });
   const isLocal = ({ metadata }: (typeof items)[number]): boolean => metadata.namespace !== undefined;
   cluster.lists.set(
