@@ -1,11 +1,13 @@
 /**
  * Fast failover on real nodes. Leaders fail in several ways, and no lock may be released early while the node shows that its
- * leader still runs. `LOCKWARDEN_TRIALS` sets the number of failures under `Release`: 200 take twenty minutes.
+ * leader still runs. `LOCKWARDEN_TRIALS` sets the number of failures under `Release`: 200 take twenty minutes. With it, the times are
+ * written to bench/results/failover-kind.json.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
+import { writeResult } from '../../bench/support/result.ts';
 import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../conformance/support/manifests.ts';
@@ -198,12 +200,14 @@ test(
     const fast = done.filter(({ lock }) => lock.startsWith('fast'));
     const rows = names.map((way) => [way, summaryOf(fast.filter((each) => each.way === way))] as const);
     const without = summaryOf(done.filter(({ lock }) => lock.startsWith('slow')));
-    console.log(JSON.stringify({ ...Object.fromEntries(rows), without }, null, 2));
+    const figures = { ...Object.fromEntries(rows), without };
+    console.log(JSON.stringify(figures, null, 2));
     expect(done.filter(({ isEarly, isAlive }) => isEarly && isAlive)).toEqual([]);
     expect(failures).toEqual([]);
     expect(fast).toHaveLength(trials);
     // LIMIT: far below a lease, so that a busy machine does not fail it.
     expect(summaryOf(fast.filter(({ way }) => way === 'kill')).medianMs).toBeLessThan(leaseMs / 2);
+    if (process.env['LOCKWARDEN_TRIALS'] !== undefined) await writeResult('failover-kind', figures);
   },
   // LIMIT: a trial takes up to 45 s, and five run at a time.
   trials * 15_000,
