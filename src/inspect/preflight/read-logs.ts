@@ -7,6 +7,7 @@ import { judgeAndDiagnose, refuseUnjudged } from '../../history/judge-logs.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
 import { nameOf } from '../../input/files.ts';
 import { PolicyStore } from '../../policy/store.ts';
+import { counted } from '../../print/words.ts';
 
 const caveatOfLogs =
   'other webhooks, stuck rollouts and idle candidates were not checked, because an audit log does not show them';
@@ -31,7 +32,12 @@ export async function readLogs(
       lines: read.lines,
       ...history.span,
     },
-    [caveatOfPolicies, caveatOfLogs, ...caveatsOfAuditLog(read, history)],
+    [caveatOfPolicies, caveatOfLogs, ...caveatsOfDryRuns(history), ...caveatsOfAuditLog(read, history)],
   );
   return { report: { ...report, incidents }, read, history };
+}
+
+function caveatsOfDryRuns({ counts: { dryRuns } }: History): readonly string[] {
+  const some = counted(dryRuns, 'judged write was a dry run', 'judged writes were dry runs');
+  return dryRuns === 0 ? [] : [`${some}, which count like others here: \`lockwarden replay\` marks them`];
 }

@@ -32,6 +32,15 @@ describe('lockwarden preflight --audit-log', () => {
     expect(text).toContain('judged by the built-in defaults');
   });
 
+  it('says how many of the writes were dry runs', async () => {
+    const events = withTheft('go-lease').map(eventOf);
+    const auditLog = fileOf(
+      linesOf([...events.slice(0, -1), { ...events.at(-1), requestURI: '/x?dryRun=All' }]),
+    );
+    expect((await run({ auditLog })).text).toContain('1 judged write was a dry run');
+    expect((await run({ auditLog: fileOf(stolen) })).text).not.toContain('dry run');
+  });
+
   it('ends with 3 if something would be, and says what, who, and what to do', async () => {
     const { exitCode, text } = await run({ auditLog: fileOf(stolen) });
     expect(exitCode).toBe(3);
