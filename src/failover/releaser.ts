@@ -5,6 +5,7 @@ import type { Sleep } from '../api-server/ports.ts';
 import type { PodRef } from '../core/facts.ts';
 import { describeLock, type LockRef, type LockKind } from '../core/lock.ts';
 import { quote, seconds, shortened } from '../core/message.ts';
+import { clockBehindMs } from '../core/process.ts';
 import { messageOf } from '../errors.ts';
 import type { DeadHolder } from '../policy/policy.ts';
 import { whyNotAlone } from './dual-lock.ts';
@@ -123,7 +124,12 @@ export class Releaser {
     holding.settle();
     if (evidence.report !== null && proof !== 'Silent') {
       const tenancy = { ...holding.tenancy, container: deadHolderFor(lock).container };
-      this.#declared.set(describeLock(lock), { tenancy, version: state.version, report: evidence.report });
+      this.#declared.set(describeLock(lock), {
+        tenancy,
+        version: state.version,
+        behindMs: clockBehindMs(state),
+        report: evidence.report,
+      });
     }
     const fields = this.#logFields(holding, pod);
     const savedMs = Math.max(0, Math.round(holding.leaseMs - fields.silentMs));
@@ -167,7 +173,8 @@ export class Releaser {
     const key = describeLock(lock);
     const declaration = this.#declared.get(key);
     if (declaration === undefined) return;
-    if (!isRefuted(declaration, { tenancy, version: state.version, podUid: holderPodOf(lock)?.uid ?? null }))
+    const podUid = holderPodOf(lock)?.uid ?? null;
+    if (!isRefuted(declaration, { tenancy, version: state.version, behindMs: clockBehindMs(state), podUid }))
       return;
     this.#declared.delete(key);
     count('wrong');

@@ -195,6 +195,18 @@ describe('a declaration of death', () => {
       { tenancy: { ...byName, renewedAt: 40_000 }, podUid: 'uid-1', version: 8 },
       false,
     ],
+    [
+      'the next pod goes on with a clock that is behind, which moves the acquire time of its tenancy',
+      byName,
+      ended,
+      {
+        tenancy: { ...byName, acquiredAt: 12_300, renewedAt: 40_000 },
+        behindMs: 2_300,
+        podUid: 'uid-1',
+        version: 8,
+      },
+      false,
+    ],
     ['another holder takes the lock', unique, report, later({ ...unique, holder: 'op-1' }, 'uid-1'), false],
     ['a write is shown that was stored before', unique, report, later(unique, 'uid-1', 7), false],
     [
