@@ -20,6 +20,7 @@ export type Moment =
   | 'a replica sends a release'
   | 'a lock changes hands'
   | 'another webhook refuses a write'
+  | 'a deletion is refused'
   | 'a leader dies'
   | 'a leader falls silent'
   | 'a suspension begins'

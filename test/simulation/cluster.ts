@@ -12,6 +12,7 @@ import { Invariants } from './invariants.ts';
 import { Network, type Peer } from './network.ts';
 import type { Pod } from './pod.ts';
 import { epochMs, type Machine } from './process.ts';
+import type { Program } from './programs.ts';
 import { Protection } from './protection.ts';
 import { Random } from './random.ts';
 import { ownNamespace, Replica } from './replica.ts';
@@ -49,6 +50,7 @@ export class Cluster {
   readonly workloads: Workload[] = [];
   /** One for each pod of lockwarden. Its process may have ended. */
   readonly replicas: Replica[] = [];
+  readonly programs: Program[] = [];
   flags: Partial<ServeOptions> = {};
   /** How late the API server notices changes of its webhooks and admission policies. */
   configurationLagMs = 20;

@@ -1,22 +1,27 @@
 /** Everything that goes wrong. Each fault lasts for `ms`, if it has a duration, and then ends by itself. */
+import { isDeepStrictEqual } from 'node:util';
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import { suspensionName } from '../../src/cel/suspension.ts';
 import { configurationName } from '../../src/cel/webhook-configuration.ts';
 import { authoritySecretName, rotateAnnotation } from '../../src/certificates/secret-store.ts';
 import { stopNameOf } from '../../src/failover/stop.ts';
 import { suspensionObject } from '../../src/judge/suspension.ts';
-import { listAt, objectAt } from '../../src/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import { secondTime } from '../../src/locks/recorded-time.ts';
+import { standInNames } from '../../src/stand-in/policies.ts';
 import { electionName } from '../../src/stored/names.ts';
 import type { Moment } from './aims.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { failure } from './api-server/status.ts';
+import { garbageCollector, impreciseMs, standInWakesMs } from './checks/check.ts';
 import type { Cluster } from './cluster.ts';
 import type { Mishap } from './network.ts';
 import type { Pod } from './pod.ts';
-import { randomPolicy } from './policies.ts';
+import { randomPolicy, toleranceMsOf } from './policies.ts';
 import { Process } from './process.ts';
+import type { Program } from './programs.ts';
 import { ownNamespace, type Replica } from './replica.ts';
+import { steal } from './thief.ts';
 import type { WatchConnection } from './watch-connection.ts';
 import type { Workload } from './workload.ts';
 
@@ -36,6 +41,7 @@ export function pause({ scheduler, random }: Cluster, process: Process, ms: numb
 
 export function cutOff({ scheduler, network }: Cluster, process: Process, ms: number): void {
   process.isCutOff = true;
+  process.cutOffUntil = scheduler.now + ms;
   for (const watch of network.watches) if (watch.process === process) watch.hold(ms);
   scheduler.after(ms, () => Object.assign(process, { isCutOff: false, troubledAt: scheduler.now }));
 }
@@ -47,10 +53,14 @@ export function crash(cluster: Cluster, replica: Replica, ms: number): void {
 }
 
 /** Sends a request as kubectl would. It may fail. */
-export function kubectl({ scheduler, network }: Cluster, request: KubeRequest): Promise<unknown> {
+export function kubectl(
+  { scheduler, network }: Cluster,
+  request: KubeRequest,
+  username = 'admin',
+): Promise<unknown> {
   const process = new Process(scheduler, 'kubectl', { aheadMs: 0 });
-  const userInfo = { username: 'admin', groups: ['system:masters', 'system:authenticated'] };
-  const actor = { role: 'administrator', identity: 'admin', process, userInfo, manager: 'kubectl' };
+  const userInfo = { username, groups: ['system:masters', 'system:authenticated'] };
+  const actor = { role: 'administrator', identity: username, process, userInfo, manager: 'kubectl' };
   return network
     .clientFor(actor)
     .request(request)
@@ -120,6 +130,25 @@ function restoreEtcd(cluster: Cluster, ms: number): string {
   cluster.protection.disturb(2 * ms);
   scheduler.after(ms, () => restartApiServer(cluster, ms, restore));
   return 'the backup is made now';
+}
+
+const neverRefuses = [{ expression: 'true' }];
+
+function storedStandIn({ api }: Cluster): JsonObject | null {
+  return api.etcd.get('ValidatingAdmissionPolicy', '', standInNames.locks);
+}
+
+function emptyStandIn(cluster: Cluster): undefined {
+  const { api, workloads, scheduler } = cluster;
+  const stored = storedStandIn(cluster);
+  if (stored === null) return;
+  api.store({ ...stored, spec: { ...objectAt(stored, 'spec'), validations: neverRefuses } });
+  // Until it is put back, the API server does not act on the policies.
+  for (const workload of workloads) workload.policyChangedAt = scheduler.now;
+}
+
+export function isStandInEmptied(cluster: Cluster): boolean {
+  return isDeepStrictEqual(listAt(storedStandIn(cluster), 'spec', 'validations'), neverRefuses);
 }
 
 /** Faults that weaken lockwarden. */
@@ -216,6 +245,7 @@ export const disturbances = {
     api.store({ ...stored, webhooks });
     return undefined;
   },
+  'the stand-in is emptied': emptyStandIn,
   'an object of lockwarden is deleted': (cluster) => {
     const path = cluster.random.pick([
       `${collectionPath('Lease', ownNamespace)}/${electionName}`,
@@ -232,6 +262,13 @@ export const disturbances = {
     });
     cluster.aims.reached('the Secret is lost');
     return undefined;
+  },
+  'the Secret is damaged': (cluster) => {
+    const key = cluster.random.pick(['ca.key', 'tls.key', 'state.json']);
+    const path = `${collectionPath('Secret', ownNamespace)}/${authoritySecretName}`;
+    void kubectl(cluster, { method: 'PATCH', path, body: { data: { [key]: btoa('damaged') } } });
+    cluster.aims.reached('the Secret is lost');
+    return key;
   },
   'lockwarden is turned off': (cluster, ms) => {
     const { api, scheduler, protection, invariants } = cluster;
@@ -268,6 +305,52 @@ function onWorkload(hit: (cluster: Cluster, workload: Workload, ms: number) => u
   };
 }
 
+/** Mostly hits the leader. */
+function onProgram(hit: (cluster: Cluster, program: Program, ms: number) => void): Fault {
+  return (cluster, ms) => {
+    const { programs, random } = cluster;
+    if (programs.length === 0) return undefined;
+    const program = programs.find(({ leads }) => leads && random.chance(0.8)) ?? random.pick(programs);
+    hit(cluster, program, ms);
+    return program.identity;
+  };
+}
+
+/** The leader freezes. One thief comes just before the last moment that is certainly protected, and one just after the first that is not. */
+function probeEndOfLease(cluster: Cluster, workload: Workload): void {
+  const { scheduler } = cluster;
+  const { dialect, timing } = workload.spec;
+  inject(cluster, 'a candidate is paused', Math.min(timing.leaseMs, 15_000), { workload });
+  scheduler.after(100, () => {
+    const renewedAt = workload.ledgerOf(dialect.kind).latest?.at ?? -Infinity;
+    const endsInMs = renewedAt + timing.leaseMs - toleranceMsOf(workload.policy) - scheduler.now;
+    for (const ms of [endsInMs - impreciseMs - 200, endsInMs + 150])
+      if (ms > 0 && ms < 15_000)
+        scheduler.after(ms, () => void steal(cluster, workload, 'takes the lock', dialect));
+  });
+}
+
+/** A policy that names the sidecar takes this for the death of the leader, which comes back before its successor. */
+function feignDeath(cluster: Cluster): string | undefined {
+  // lockwarden must know the leader's rhythm to see that it is late.
+  const isSuited = (each: Workload): boolean => {
+    const { latest, tenure } = each.ledgerOf('Lease');
+    const isSteady = tenure.isRegular && cluster.scheduler.now - tenure.since > 10_000;
+    return each.spec.hasSidecar === true && latest?.actor.pod?.isOrdinary === true && isSteady;
+  };
+  const workload = cluster.random.shuffled(cluster.workloads).find(isSuited);
+  if (workload === undefined) return undefined;
+  void workload
+    .ledgerOf('Lease')
+    .nextRenewal()
+    .then(() => cluster.scheduler.wait(1_500))
+    .then(() => {
+      inject(cluster, 'a sidecar crashes', 20_000, { workload });
+      inject(cluster, 'a candidate is paused', 1_800, { workload });
+    });
+  return workload.lock.name;
+}
+
 /** The daily life of a cluster. lockwarden keeps all its guarantees meanwhile. */
 export const incidents = {
   'a candidate crashes': onPod((_, pod) => pod.kill(), 'a leader dies'),
@@ -279,6 +362,17 @@ export const incidents = {
     (cluster, { candidate }, ms) => candidate && cutOff(cluster, candidate.process, ms),
     'a leader falls silent',
   ),
+  'all leaders are paused': (cluster, ms) => {
+    for (const workload of cluster.workloads) inject(cluster, 'a candidate is paused', ms, { workload });
+    return undefined;
+  },
+  'a leader stalls while its sidecar is down': feignDeath,
+  'thieves wait for the end of a lease': onWorkload(probeEndOfLease),
+  'a thief tries the stand-in': onWorkload((cluster, workload) => {
+    // Any earlier, it would get the lock, and leave nothing to try.
+    const isAwake = cluster.scheduler.now - cluster.service.answeredAt > standInWakesMs;
+    return isAwake && steal(cluster, workload, 'cuts the lease to one second');
+  }),
   'a silent leader goes on': onWorkload(({ scheduler }, { leaders }) => {
     for (const { process } of leaders.flatMap(({ candidate }) => candidate ?? [])) {
       if (process.isCutOff) Object.assign(process, { isCutOff: false, troubledAt: scheduler.now });
@@ -304,6 +398,18 @@ export const incidents = {
     void kubectl(cluster, { method: 'PATCH', path: `${collectionPath(kind, namespace)}/${name}`, body });
     return name;
   },
+  'the garbage collector deletes a lock': onWorkload((cluster, { lock }) => {
+    const path = `${collectionPath(lock.kind, lock.namespace)}/${lock.name}`;
+    return kubectl(cluster, { method: 'DELETE', path }, garbageCollector);
+  }),
+  'a program is paused': onProgram((cluster, { process }, ms) => pause(cluster, process, ms)),
+  'a program is cut off': onProgram((cluster, { process }, ms) => cutOff(cluster, process, ms)),
+  'a program is stopped': onProgram((_, program) => program.stop()),
+  'the clock of a program jumps': onProgram(({ random, scheduler }, program) => {
+    // A leader renews early only once until its next regular renewal.
+    if (scheduler.now - program.jumpedAt > 5_000)
+      program.jumpClock(random.pick([-1, 1]) * random.spread(5_000, 3_600_000));
+  }),
   'another webhook refuses writes': onWorkload(({ scheduler }, workload, ms) => {
     workload.otherWebhookUntil = Math.max(workload.otherWebhookUntil, scheduler.now + ms);
     workload.obstructedUntil = Math.max(workload.obstructedUntil, scheduler.now + ms);

@@ -74,7 +74,10 @@ export class Incidents {
       identity === 'shared name' ? pod.startsWith(workload.lock.name) : holder.split('_')[0] === pod;
     // A replica whose watch is behind may date a loss too late.
     const lagMs = this.#cluster.protection.wasDisturbedAfter(lostAt - timing.leaseMs) ? 60_000 : 0;
+    // Without other leaders to compare with, a replica that was cut off cannot tell that from an outage (docs/diagnose.md).
+    const isBlind = workloads.length === 1 && replica.process.cutOffUntil > lostAt - timing.leaseMs;
     const isRight =
+      (cause === 'ControlPlaneUnavailable' && isBlind) ||
       (cause === 'SharedIdentity' && identity === 'shared name') ||
       this.#happenings.some(
         ({ causes, target, until, notFor }) =>

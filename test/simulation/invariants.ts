@@ -11,8 +11,11 @@ import type { Check } from './checks/check.ts';
 import { Election } from './checks/election.ts';
 import { Fences } from './checks/fences.ts';
 import { History } from './checks/history.ts';
+import { Library } from './checks/library.ts';
 import { Releases } from './checks/releases.ts';
 import { Reports } from './checks/reports.ts';
+import { Rotations } from './checks/rotations.ts';
+import { SelfCheck } from './checks/self-check.ts';
 import { Suspensions } from './checks/suspensions.ts';
 import { Thefts } from './checks/thefts.ts';
 import type { Actor, Cluster } from './cluster.ts';
@@ -24,12 +27,19 @@ export const floors = {
   'renewals do not reach lockwarden': 1_000,
   'no write waits for more than two seconds': 100,
   'nothing is refused that the policy lets pass': 300,
+  'a takeover passes once the tolerance has begun': 2,
+  'the garbage collector may delete any lock': 2,
   'a theft is refused while all is well': 60,
+  'each step of a theft is refused while all is well': 7,
   'a theft is refused if lockwarden says so': 30,
   'a theft passes if lockwarden says so': 2,
   'a takeover is refused while a replica answers': 60,
   'a takeover is refused while the stand-in is awake': 3,
+  'a shortening is refused while the stand-in is awake': 1,
   'no living leader is released': 7,
+  'a silent leader may miss two renewals': 2,
+  'leaders that fall silent together are not released': 15,
+  'early releases stop after a wrong proof, and only then': 1,
   'a release is one that the administrator allows': 8,
   'a dead leader is released in time': 2,
   'a silent leader is released in time': 2,
@@ -44,6 +54,11 @@ export const floors = {
   'nothing fails or is reported as failing without a fault': 700,
   'one replica leads at a time': 1_000,
   'a replica that stops hands over': 1,
+  'a program works only while its lease is live': 1_000,
+  'a healthy program leads, and may work': 40,
+  'each term has a greater token': 6,
+  'a new CA is used only after API servers had time to load it': 3,
+  'an old CA stays trusted for as long as it may be needed': 1,
   'every served certificate is trusted': 2_000,
   'no incident gets a wrong cause': 100,
   'everything converges after the faults': 4,
@@ -58,6 +73,7 @@ export class Invariants {
   clockJump = { at: -Infinity, ms: 0 };
   readonly certificates: Certificates;
   readonly election: Election;
+  readonly library: Library;
   readonly #cluster: Cluster;
   readonly #checks: readonly Check[];
 
@@ -65,9 +81,20 @@ export class Invariants {
     this.#cluster = cluster;
     this.certificates = new Certificates(cluster);
     this.election = new Election(cluster);
+    this.library = new Library(cluster);
     // The history comes last, so that the others see what was true before a write.
-    const others = [Suspensions, Candidates, Thefts, Releases, Fences, Reports, History];
-    this.#checks = [this.election, ...others.map((Each) => new Each(cluster))];
+    const others = [
+      Suspensions,
+      Candidates,
+      Thefts,
+      Releases,
+      SelfCheck,
+      Fences,
+      Reports,
+      Rotations,
+      History,
+    ];
+    this.#checks = [this.election, this.library, ...others.map((Each) => new Each(cluster))];
     cluster.scheduler.every(1_000, () => this.#checks.forEach((check) => check.eachSecond?.()));
   }
 

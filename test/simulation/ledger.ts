@@ -17,12 +17,16 @@ interface Tenure {
   readonly since: number;
   /** Whether all replicas can know which pod took the lock. */
   isWitnessed: boolean;
+  /** Whether they have had the time to find the pod by its name, which is weaker evidence. */
+  isFound: boolean;
+  /** Whether any write of the holder was sent to the webhook. */
+  wasSent: boolean;
   /** Whether each renewal was on time, and no thief has written. */
   isRegular: boolean;
 }
 
 export class Ledger {
-  tenure: Tenure = { since: 0, isWitnessed: false, isRegular: false };
+  tenure: Tenure = { since: 0, isWitnessed: false, isFound: false, wasSent: false, isRegular: false };
   /** The author of each stored write. */
   readonly writers: Actor[] = [];
   /** When a late renewal was last stored. */
@@ -47,7 +51,7 @@ export class Ledger {
 
   taken(since: number): Tenure {
     this.isTampered = false;
-    this.tenure = { since, isWitnessed: false, isRegular: true };
+    this.tenure = { since, isWitnessed: false, isFound: false, wasSent: false, isRegular: true };
     return this.tenure;
   }
 

@@ -4,7 +4,11 @@ import type { Random } from './random.ts';
 
 /** The spec of a LockPolicy. */
 export interface Policy {
-  readonly match?: { readonly names?: readonly string[]; readonly excludeNames?: readonly string[] };
+  readonly match?: {
+    readonly namespaces?: readonly string[];
+    readonly names?: readonly string[];
+    readonly excludeNames?: readonly string[];
+  };
   readonly enforcement?: string;
   readonly rules?: readonly { readonly reason: string; readonly enforcement: string }[];
   readonly tolerance?: string;
@@ -34,6 +38,19 @@ export const policyOfNeighbours: Policy = {
   rules: [{ reason: 'ForeignRelease', enforcement: 'Audit' }],
   deadHolder: { action: 'ReleaseSilent' },
 };
+
+/** A lax ClusterLockPolicy for all locks of a namespace. The workload's own policy overrides it, also in the stand-in. */
+export function policyOfNamespace(namespace: string): Policy {
+  return {
+    match: { namespaces: [namespace] },
+    enforcement: 'Deny',
+    tolerance: '10s',
+    exempt: { groups: ['system:serviceaccounts'] },
+  };
+}
+
+/** The values that undo `policyOfNamespace`. */
+export const ownValues: Policy = { tolerance: '1s', exempt: { users: ['admin'] } };
 
 /** @param name the name of the lock, its namespace and the ServiceAccount of its candidates */
 export function randomPolicy(random: Random, name: string): Policy {

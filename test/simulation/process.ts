@@ -21,6 +21,7 @@ export class Process {
   readonly #backlog: { readonly isTimer: boolean; readonly run: () => void }[] = [];
   /** Its requests and their answers are lost. */
   isCutOff = false;
+  cutOffUntil = -Infinity;
   /** When it was last paused or cut off, or a request of its own failed. */
   troubledAt = -Infinity;
   /** When the API server was last too slow for one of its requests, or down. */

@@ -2,6 +2,7 @@
 import { withRetryAfter } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
 import { webCryptoIssuer } from '../../src/certificates/issuer.ts';
+import { defaultLifetimes, type Lifetimes } from '../../src/certificates/lifetimes.ts';
 import { serveConfigOf, type ServeOptions } from '../../src/config.ts';
 import { incidentMessage } from '../../src/diagnosis/incident-record.ts';
 import type { AdmissionReviewResponse } from '../../src/judge/response.ts';
@@ -66,6 +67,7 @@ export class Replica {
   readonly machine: Machine = { aheadMs: 0 };
   readonly server: Server;
   readonly metrics: Metrics;
+  readonly lifetimes: Lifetimes;
   readonly log: LogLine[] = [];
   /** The chain that it serves; null: it turns connections away. */
   certPem: string | null = null;
@@ -80,6 +82,7 @@ export class Replica {
     this.process = new Process(cluster.scheduler, name, this.machine);
     const { clock } = this.process;
     const config = serveConfigOf({ ...flags, ...options, replicaName: name });
+    this.lifetimes = config.certificates.kind === 'own' ? config.certificates.lifetimes : defaultLifetimes;
     this.metrics = new Metrics(clock);
     this.server = new Server(config, {
       log: this.#logger(),

@@ -1,8 +1,9 @@
 /** One run of the simulation. A seed determines the cluster, the faults and every delay. */
 import { describeLock } from '../../src/core/lock.ts';
-import { stealAfterAsking } from './checks/claims.ts';
+import { promisingTricks, stealAfterAsking } from './checks/claims.ts';
 import { Cluster } from './cluster.ts';
-import { disturbances, incidents, inject, type FaultName } from './faults.ts';
+import { disturbances, incidents, inject, isStandInEmptied, type FaultName } from './faults.ts';
+import { Program } from './programs.ts';
 import { Random } from './random.ts';
 import { themes, type Stream, type Theme } from './themes.ts';
 import { steal, tricks } from './thief.ts';
@@ -85,8 +86,10 @@ export async function randomFaults(cluster: Cluster): Promise<void> {
   });
   const thefts = repeat(theme.theftEveryMs, () => {
     const led = cluster.workloads.filter(({ leaders }) => leaders.length > 0);
-    const trick = random.chance(0.3) ? 'takes the lock' : random.pick(tricks);
     const workload = random.pick(led.length > 0 ? led : cluster.workloads);
+    const promising = promisingTricks(workload);
+    const choice = promising.length > 0 && random.chance(0.6) ? promising : tricks;
+    const trick = random.chance(0.3) ? 'takes the lock' : random.pick(choice);
     void (random.chance(0.6) ? stealAfterAsking : steal)(cluster, workload, trick);
   });
   cluster.aims.list = theme.aims;
@@ -103,14 +106,15 @@ async function install(cluster: Cluster, theme: Theme): Promise<void> {
     const policy = { ...spec.policy, ...theme.policy?.(random) };
     return { ...spec, lock: { ...spec.lock, kind: spec.dialect.kind }, policy };
   });
-  const action = theme.opening?.action;
+  const { action, victims = 1 } = theme.opening ?? {};
   if (action !== undefined)
-    specs[specs.length - 1] = {
-      ...controller('ordinary'),
-      isFenced: true,
-      policy: { deadHolder: { action } },
-    };
-  const olderCount = random.pick([0, 1, specs.length - 1]);
+    for (const [index, name] of ['ordinary', 'plain', 'usual'].slice(0, victims).entries())
+      specs[specs.length - 1 - index] = {
+        ...controller(name),
+        isFenced: true,
+        policy: { deadHolder: { action } },
+      };
+  const olderCount = random.pick([0, 1, specs.length - victims]);
   const add = (spec: WorkloadSpec): void => {
     trace.note(spec.lock.name, describeWorkload(spec));
     cluster.addWorkload(spec);
@@ -122,8 +126,10 @@ async function install(cluster: Cluster, theme: Theme): Promise<void> {
   cluster.flags = { inspectRenewals: random.chance(0.1), ...lifetimes };
   protection.disturb(0);
   for (let count = random.pick([2, 2, 3]); count > 0; count -= 1) cluster.addReplica();
-  await scheduler.wait(random.pick([500, 13_000, 13_000]));
+  // lockwarden must see the victims of an opening take their locks.
+  await scheduler.wait(action === undefined ? random.pick([500, 13_000, 13_000]) : 13_000);
   specs.slice(olderCount).forEach(add);
+  if (theme.hasPrograms === true) cluster.programs.push(new Program(cluster), new Program(cluster));
   await scheduler.wait(20_000);
 }
 
@@ -141,6 +147,7 @@ async function converge(cluster: Cluster, faultsEndAt: number): Promise<void> {
   const problems = (): readonly string[] => [
     ...protection.complaints(),
     ...cluster.invariants.certificates.unfinished(),
+    ...(isStandInEmptied(cluster) ? ['the stand-in is not put back'] : []),
     ...(protection.hasNoticedFaults ? [] : ['a fault or a silent watch has not ended']),
     ...workloads
       .filter(({ leaders }) => leaders.length === 0)

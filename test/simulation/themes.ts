@@ -5,6 +5,7 @@
 import type { Aim } from './aims.ts';
 import { leaseDialects } from './dialects.ts';
 import type { FaultName } from './faults.ts';
+import { sidecarName } from './pod.ts';
 import { randomDeadHolder, theftReasons, type Policy } from './policies.ts';
 import type { Random } from './random.ts';
 import { clientGoTiming, type WorkloadSpec } from './workload.ts';
@@ -16,7 +17,14 @@ export interface Theme {
   readonly traits?: (random: Random) => Partial<WorkloadSpec>;
   readonly policy?: (random: Random) => Policy;
   /** The run begins with one fault that meets an ordinary workload while all is well. lockwarden promises most for that case. */
-  readonly opening?: { readonly fault: FaultName; readonly ms: number; readonly action?: string };
+  readonly opening?: {
+    readonly fault: FaultName;
+    readonly ms: number;
+    readonly action?: string;
+    readonly victims?: number;
+  };
+  /** Two programs use `lockwarden/election`. */
+  readonly hasPrograms?: boolean;
   /** Each stream injects some of its faults, with this mean time between two. */
   readonly streams: readonly Stream[];
   readonly aims: readonly Aim[];
@@ -52,6 +60,14 @@ const outages: readonly FaultName[] = [
   'all replicas are stopped',
   'calls of the webhook are dropped',
 ];
+const ofPrograms: readonly Stream[] = [
+  {
+    faults: ['a program is paused', 'a program is cut off', 'a program is stopped'],
+    everyMs: 25_000,
+    shortestMs: 5_000,
+  },
+  { faults: ['the clock of a program jumps'], everyMs: 10_000 },
+];
 const againstRelease: readonly FaultName[] = [
   'a silent leader goes on',
   'a policy forbids releases',
@@ -86,13 +102,16 @@ export const themes: readonly Theme[] = [
   {
     name: 'thefts while all is well',
     workloads: 5,
-    policy: (random) =>
-      random.chance(0.3) ? { rules: [{ reason: random.pick(theftReasons), enforcement: 'Warn' }] } : {},
+    policy: (random) => ({
+      ...(random.chance(0.3) && { rules: [{ reason: random.pick(theftReasons), enforcement: 'Warn' }] }),
+      ...(random.chance(0.3) && { deletion: 'Deny' }),
+    }),
     streams: [
       { faults: [...deaths, ...silences, 'a lock is labelled'], everyMs: 15_000 },
       { faults: ['a policy is changed', 'a rotation is requested'], everyMs: 25_000 },
+      { faults: ['thieves wait for the end of a lease'], everyMs: 25_000 },
     ],
-    aims: [],
+    aims: [{ at: 'a deletion is refused', faults: ['the garbage collector deletes a lock'], chance: 1 }],
     theftEveryMs: 1_500,
   },
   {
@@ -121,6 +140,8 @@ export const themes: readonly Theme[] = [
         faults: [...deaths, ...silences, 'a lock is labelled', 'the clock of a node jumps'],
         everyMs: 12_000,
       },
+      { faults: ['thieves wait for the end of a lease'], everyMs: 25_000 },
+      { faults: ['a thief tries the stand-in'], everyMs: 4_000 },
     ],
     aims: [
       {
@@ -155,7 +176,12 @@ export const themes: readonly Theme[] = [
     streams: [
       { faults: ['a rotation is requested'], everyMs: 25_000 },
       {
-        faults: ['the Secret is lost', 'the CA bundle is emptied', 'a replica is replaced'],
+        faults: [
+          'the Secret is lost',
+          'the Secret is damaged',
+          'the CA bundle is emptied',
+          'a replica is replaced',
+        ],
         everyMs: 70_000,
       },
     ],
@@ -183,6 +209,7 @@ export const themes: readonly Theme[] = [
     streams: [
       { faults: ['lockwarden is suspended'], everyMs: 40_000, shortestMs: 4_000 },
       { faults: [...deaths, ...silences], everyMs: 10_000 },
+      { faults: ['the garbage collector deletes a lock'], everyMs: 40_000 },
     ],
     aims: [
       { at: 'a suspension begins', faults: [...outages, ...ofWatches], chance: 0.4, withinMs: 3_000 },
@@ -193,6 +220,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'lagging watches and another webhook',
+    opening: { fault: 'etcd will be restored', ms: 3_000 },
     workloads: 5,
     streams: [
       { faults: ['watches lag', 'watches stand still'], everyMs: 6_000 },
@@ -216,7 +244,9 @@ export const themes: readonly Theme[] = [
     workloads: 4,
     traits: (random) => ({ ...usualClient(random), isFenced: true }),
     policy: releasingSilent,
+    hasPrograms: true,
     streams: [
+      ...ofPrograms,
       {
         faults: [
           'the leading replica is paused',
@@ -239,13 +269,16 @@ export const themes: readonly Theme[] = [
     name: 'replicas come and go',
     opening: { fault: 'a replica is replaced', ms: 0 },
     workloads: 3,
+    hasPrograms: true,
     streams: [
+      ...ofPrograms,
       {
         faults: [
           ...ofOneReplica,
           'a replica is replaced',
           'an object of lockwarden is deleted',
           'lockwarden is turned off',
+          'the stand-in is emptied',
         ],
         everyMs: 35_000,
       },
@@ -257,6 +290,19 @@ export const themes: readonly Theme[] = [
       { at: 'a replica writes the stand-in', faults: ofOneReplica, chance: 0.3 },
     ],
     theftEveryMs: 3_000,
+  },
+  {
+    name: 'safeguards of releases',
+    opening: { fault: 'all leaders are paused', ms: 22_000, action: 'ReleaseSilent', victims: 3 },
+    workloads: 5,
+    traits: (random) => ({ ...usualClient(random), identity: 'pod name and UUID', hasSidecar: true }),
+    policy: () => ({ deadHolder: { action: 'Release', container: sidecarName } }),
+    streams: [
+      { faults: ['a leader stalls while its sidecar is down'], everyMs: 12_000 },
+      { faults: ['a candidate crashes', 'a candidate is paused'], everyMs: 30_000, shortestMs: 20_000 },
+    ],
+    aims: [],
+    theftEveryMs: 60_000,
   },
   {
     name: 'anything',

@@ -59,7 +59,7 @@ export const tricks = Object.keys(preparations) as Trick[];
 /** Other replicas know of a step by then. The documents name this window as a limit. */
 const betweenStepsMs = 1_200;
 
-/** Resolves to whether the thief got the lock. It never renews it. */
+/** Resolves to whether the thief got the lock. It never renews it. With the holder's field manager, it is a pod of the holder's program. */
 export async function steal(
   cluster: Cluster,
   workload: Workload,
@@ -71,7 +71,8 @@ export async function steal(
   const { timing } = workload.spec;
   const name = `thief-${random.text(5, 'bcdfghjklmnpqrstvwxz')}`;
   const process = new Process(scheduler, name, { aheadMs: 0 });
-  const userInfo = podUser(workload.lock.namespace, workload.lock.name, { name, uid: random.uuid() });
+  const pod = { name: manager === 'thief' ? name : workload.anotherPodName(), uid: random.uuid() };
+  const userInfo = podUser(workload.lock.namespace, workload.lock.name, pod);
   const actor = { role: 'thief', identity: name, process, userInfo, manager } as const;
   const lock = new LockClient(network.clientFor(actor), { ...workload.lock, kind: dialect.kind }, 5_000);
   cluster.trace.note(name, `makes an attempt on ${workload.lock.name}: ${trick}`);

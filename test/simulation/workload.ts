@@ -9,7 +9,7 @@ import type { Cluster } from './cluster.ts';
 import { annotationDialects, leaseDialects, readingOf, dualDialects, type Dialect } from './dialects.ts';
 import { Ledger } from './ledger.ts';
 import { Pod } from './pod.ts';
-import { policyOfNeighbours, randomPolicy, type Policy } from './policies.ts';
+import { ownValues, policyOfNamespace, policyOfNeighbours, randomPolicy, type Policy } from './policies.ts';
 import type { Random } from './random.ts';
 import { ownNamespace } from './replica.ts';
 
@@ -29,6 +29,8 @@ export interface WorkloadSpec {
   readonly hasSidecar?: boolean;
   /** Its namespace has a lax policy for other locks. */
   readonly hasNeighbours?: boolean;
+  /** A ClusterLockPolicy gives its namespace lax defaults. */
+  readonly hasLaxNamespace?: boolean;
   readonly policy: Policy;
 }
 
@@ -83,6 +85,7 @@ export function randomWorkload(random: Random, namespace: string): WorkloadSpec 
     uselessFence: random.pick([undefined, 'warns', 'has another ServiceAccount'] as const),
     hasSidecar: random.chance(0.3),
     hasNeighbours: random.chance(0.3),
+    hasLaxNamespace: random.chance(0.4),
     policy: randomPolicy(random, namespace),
   };
 }
@@ -96,6 +99,7 @@ export function describeWorkload({
   uselessFence,
   hasSidecar,
   hasNeighbours,
+  hasLaxNamespace,
   skewMs,
   policy,
   zoneMs,
@@ -109,6 +113,7 @@ export function describeWorkload({
     isFenced ? 'fenced' : uselessFence && `its fence ${uselessFence}`,
     hasSidecar === true && 'sidecar',
     hasNeighbours === true && 'lax neighbours',
+    hasLaxNamespace === true && 'lax namespace',
     skewMs > 100 && 'skewed clocks',
     zoneMs !== 0 && 'local time',
   ];
@@ -147,6 +152,12 @@ export class Workload {
         kind: 'LockPolicy',
         metadata: { namespace, name: 'neighbours' },
         spec: policyOfNeighbours,
+      });
+    if (spec.hasLaxNamespace === true)
+      cluster.api.store({
+        kind: 'ClusterLockPolicy',
+        metadata: { name },
+        spec: policyOfNamespace(namespace),
       });
     cluster.api.store({ kind: 'Secret', metadata: { namespace, name, labels: { work: 'none' } } });
     this.applyFence();
@@ -225,7 +236,7 @@ export class Workload {
     this.#cluster.api.store({
       kind: 'LockPolicy',
       metadata: { namespace: this.lock.namespace, name: 'policy' },
-      spec,
+      spec: { ...(this.spec.hasLaxNamespace === true && ownValues), ...spec },
     });
   }
 
@@ -233,6 +244,12 @@ export class Workload {
     const { identity } = this.spec;
     if (identity === 'shared name') return `the-${this.lock.name}-controller`;
     return identity === 'pod name' ? name : `${name}_${this.#cluster.random.uuid()}`;
+  }
+
+  /** The name that one more pod would get. */
+  anotherPodName(): string {
+    const suffix = this.#cluster.random.text(5, 'bcdfghjklmnpqrstvwxz');
+    return `${this.lock.name}-${this.spec.kind === 'StatefulSet' ? '2' : `7d4b9c-${suffix}`}`;
   }
 
   /** Called when the object of a pod is gone. */
@@ -243,9 +260,8 @@ export class Workload {
 
   #addPod(statefulName: string): void {
     const { random } = this.#cluster;
-    const { kind, skewMs, lock } = this.spec;
-    const name =
-      kind === 'StatefulSet' ? statefulName : `${lock.name}-7d4b9c-${random.text(5, 'bcdfghjklmnpqrstvwxz')}`;
+    const { kind, skewMs } = this.spec;
+    const name = kind === 'StatefulSet' ? statefulName : this.anotherPodName();
     const pod = new Pod(this.#cluster, this, name, { aheadMs: random.between(-skewMs, skewMs) });
     this.pods = [...this.pods, pod];
     this.#everyPod = [

@@ -1,11 +1,13 @@
 /** Well-behaved clients are neither refused nor kept waiting, and nobody is refused against the policy. */
 import type { Cluster } from '../cluster.ts';
-import { refuses } from '../policies.ts';
+import { refuses, toleranceMsOf } from '../policies.ts';
 import {
+  garbageCollector,
   impreciseMs,
   isCurrent,
   isLease,
   isStamped,
+  reasonOf,
   refusalOf,
   type Check,
   type LockWrite,
@@ -32,7 +34,10 @@ export class Candidates implements Check {
         `${actor.identity} waited for ${waitedMs} ms`,
       );
     if (actor.role === 'candidate') this.#checkRenewal(write);
-    if (actor.role !== 'thief') this.#checkHonest(write);
+    if (actor.identity === garbageCollector)
+      trace.check('the garbage collector may delete any lock', verdict.refusal === null, refusalOf(write));
+    else if (actor.role !== 'thief') this.#checkHonest(write);
+    if (actor.role === 'thief') this.#checkTolerance(write);
     if (verdict.refusal !== null) this.#checkPolicy(write);
   }
 
@@ -90,10 +95,26 @@ export class Candidates implements Check {
     return isStale && message.includes('StaleRenewTime') ? 'its renew time has run out already' : null;
   }
 
+  /** Candidates come seconds after the end of a lease, so only thieves show where the refusals really end. */
+  #checkTolerance(write: LockWrite): void {
+    const { trace, protection, invariants } = this.#cluster;
+    const { actor, after, ledger, workload, startedAt } = write;
+    const { latest, writers, isTampered } = ledger;
+    if (latest === null || writers.at(-1) !== latest.actor || isTampered || !isCurrent(write)) return;
+    const isTimeKnown = startedAt - invariants.clockJump.at > 90_000;
+    const lateMs = Math.round(startedAt - (latest.at + latest.leaseMs - toleranceMsOf(workload.policy)));
+    if (after.holder === actor.identity && lateMs > 100 && isTimeKnown && protection.knowsPolicyOf(workload))
+      trace.check(
+        'a takeover passes once the tolerance has begun',
+        reasonOf(write) !== 'PrematureTakeover',
+        `${actor.identity} came ${lateMs} ms later, and was told: ${refusalOf(write)}`,
+      );
+  }
+
   #checkPolicy(write: LockWrite): void {
     const { trace, protection } = this.#cluster;
     const { actor, workload } = write;
-    const [, reason] = /\[lockwarden \w+ (\w+)/.exec(refusalOf(write)) ?? [];
+    const reason = reasonOf(write);
     if (reason === undefined || actor.role === 'lockwarden' || !protection.knowsPolicyOf(workload)) return;
     trace.check(
       'nothing is refused that the policy lets pass',

@@ -36,6 +36,10 @@ export interface Check {
 /** The resolution of stamps, and a second for the two writes that are compared. This much is open besides the tolerance. */
 export const impreciseMs = 2_000;
 
+export const standInWakesMs = 11_000;
+
+export const garbageCollector = 'system:serviceaccount:kube-system:generic-garbage-collector';
+
 export function isStamped({ attempt }: Write): boolean {
   return listAt(attempt.oldObject, 'metadata', 'managedFields').length > 0;
 }
@@ -51,6 +55,11 @@ export function isAnswered({ verdict }: Write): boolean {
 /** Whether no other write was stored during admission. */
 export function isCurrent({ workload, attempt }: LockWrite): boolean {
   return workload.storedAs(attempt.resource.kind) === attempt.oldObject;
+}
+
+/** The rule that refused the write, if any. */
+export function reasonOf(write: Write): string | undefined {
+  return /\[lockwarden \w+ (\w+)/.exec(refusalOf(write))?.[1];
 }
 
 /** Empty if the write was admitted. */

@@ -2,6 +2,7 @@
 import type { Protection } from '../../../src/judge/protection.ts';
 import type { Way } from '../../../src/judge/thefts.ts';
 import type { Cluster } from '../cluster.ts';
+import { refuses } from '../policies.ts';
 import { steal, type Trick } from '../thief.ts';
 import type { Workload } from '../workload.ts';
 
@@ -17,12 +18,33 @@ const ways: Partial<Record<Trick, Way>> = {
 /** With these gaps, a theft may pass or not, depending on the replica and on the phase of the second. */
 const uncertain = ['NoStamps', 'ShortLease'];
 
+const patienceMs = 30_000;
+
+/** The tricks that a rule stops. */
+const tricksOfRules: Readonly<Record<string, readonly Trick[]>> = {
+  PrematureTakeover: ['takes the lock'],
+  ForeignRelease: ['releases it for the holder', 'cuts the lease to one second'],
+  PrematureRecreation: ['deletes the lock'],
+  StrippedTiming: ['strips both times'],
+  StrippedRecord: ['removes the record'],
+};
+
+/** The tricks that may work on a lock. lockwarden can overstate its protection only for these. */
+export function promisingTricks({ policy, spec }: Workload): readonly Trick[] {
+  const isOpen = (reason: string): boolean =>
+    !refuses(policy, reason) || (spec.identity === 'shared name' && reason !== 'PrematureTakeover');
+  return Object.entries(tricksOfRules).flatMap(([reason, tricks]) => (isOpen(reason) ? tricks : []));
+}
+
 /** The claim is about a pod of the holder's program that strikes right after a renewal, so this thief does just that. */
 export async function stealAfterAsking(cluster: Cluster, workload: Workload, trick: Trick): Promise<void> {
   const { random, scheduler, replicas, trace } = cluster;
   const dialect = random.pick(workload.dialects);
   const ledger = workload.ledgerOf(dialect.kind);
+  const cameAt = scheduler.now;
   await ledger.nextRenewal();
+  // A queue of thieves would keep an open lock without a leader long after the faults.
+  if (scheduler.now - cameAt > patienceMs) return;
   await scheduler.wait(random.between(30, 200));
   const leader = replicas.find(({ leads, isAtWork }) => leads && isAtWork);
   const claim = leader?.server.protectionOf({ ...workload.lock, kind: dialect.kind });
@@ -58,7 +80,8 @@ function predicted({ state, gaps }: Protection, trick: Trick, kind: string): boo
   const way = trick === 'removes the record' && kind === 'Lease' ? undefined : ways[trick];
   if (way === undefined) return state === 'Enforcing' || state === 'FailingClosed' ? false : null;
   const gap = gaps.find((each) => each.ways.includes(way));
-  if (gap === undefined) return false;
+  // If its first step is refused, the thief still tries a plain takeover.
+  if (gap === undefined) return gaps.some(({ ways: open }) => open.includes('Take')) ? null : false;
   return uncertain.includes(gap.cause) ? null : true;
 }
 

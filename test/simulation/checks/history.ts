@@ -18,8 +18,13 @@ export class History implements Check {
       for (const { kind } of workload.dialects) {
         const { tenure, latest } = workload.ledgerOf(kind);
         if (latest?.actor.pod?.isOrdinary === true && scheduler.now - tenure.since > 5_000)
-          tenure.isWitnessed = true;
+          tenure.isFound = true;
       }
+  }
+
+  lockJudged({ attempt, verdict, workload }: LockWrite): void {
+    if (attempt.object === null && verdict.refusal !== null)
+      this.#cluster.aims.reached('a deletion is refused', { workload });
   }
 
   lockStored(write: LockWrite): void {
@@ -27,11 +32,11 @@ export class History implements Check {
     const { actor, before, after, ledger, workload, verdict } = write;
     const { now } = scheduler;
     ledger.writers.push(actor);
-    if (actor.role === 'administrator') return;
+    if (write.attempt.object === null) incidents.happened(['LockDeleted', 'LockMissing'], workload.lock.name);
+    if (actor.role === 'administrator' && write.attempt.object !== null) return;
     const isEarly = after.holder !== before.holder && ledger.isPromisedByOtherThan(actor.identity, now);
     if (actor.role === 'thief' || (actor.role === 'candidate' && isEarly))
       incidents.happened(['TakenEarly'], workload.lock.name);
-    if (write.attempt.object === null) incidents.happened(['LockDeleted', 'LockMissing'], workload.lock.name);
     // A thief's field manager gives it away only if the lock did not have that manager before.
     const isSigned = hasStampOfThief(write.attempt.object) && !hasStampOfThief(write.attempt.oldObject);
     const isUntimed = Number.isNaN(before.renewedMs);
@@ -54,6 +59,7 @@ export class History implements Check {
         ledger.tenure.isRegular = false;
         ledger.lateAt = now;
       }
+      ledger.tenure.wasSent ||= verdict.calls.length > 0;
       ledger.renewed(commitment);
     }
   }

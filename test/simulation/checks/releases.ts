@@ -9,7 +9,8 @@ import { clientGoTiming, type Workload } from '../workload.ts';
 import type { Check, LockWrite } from './check.ts';
 
 /** From the last renewal, with client-go's defaults. The manual gives three seconds for a dead leader, and eight for a silent one. */
-const dueMs = { 'a dead leader is released in time': 8_000, 'a silent leader is released in time': 11_000 };
+const dueMs = { 'a dead leader is released in time': 8_000, 'a silent leader is released in time': 8_500 };
+const together = 'leaders that fall silent together are not released';
 /** A replica reads the stop and the fence before it writes, and one of these requests may be slow. */
 const readsMs = 7_000;
 
@@ -56,13 +57,16 @@ export class Releases implements Check {
     const { workload, before, ledger, actor } = write;
     if (actor.role !== 'lockwarden') return;
     const due = this.#dueFor(workload);
-    if (due !== null) trace.check(due, true, '');
+    const renewedAt = ledger.latest?.at ?? 0;
+    const silence = `${((scheduler.now - renewedAt) / 1000).toFixed(1)} s after its last renewal`;
+    if (due !== null)
+      trace.check(due, scheduler.now - renewedAt <= dueMs[due], `${before.holder}, ${silence}`);
+    if (this.#isInCertainCrowd(workload)) trace.fail(together, before.holder);
     // lockwarden does not count a release that got no answer.
     const release = { workload, by: null as Actor | null };
     this.#releases.push(release);
     scheduler.after(200, () => (release.by = actor.process.isInReachFor(1_000) ? actor : null));
 
-    const renewedAt = ledger.latest?.at ?? 0;
     // The holder of two locks stops renewing both once one of them was stolen.
     const isRobbed = workload.dialects.some(
       ({ kind }) => readingOf(workload.storedAs(kind)).holder !== before.holder,
@@ -74,18 +78,25 @@ export class Releases implements Check {
         isRobbed || process.state === 'paused' || process.isCutOff || process.troubledAt >= renewedAt;
       return !(isSilent && this.#mayReleaseSilent(write, pod.hasLostSidecar));
     });
-    const silence = `${((scheduler.now - renewedAt) / 1000).toFixed(1)} s after its last renewal`;
     trace.count(`early releases of ${living.length === 0 ? 'dead' : 'silent'} leaders`);
     trace.check('no living leader is released', wronged === undefined, `${wronged?.name ?? ''}, ${silence}`);
+    if (living.length > 0 && living.every(({ isOrdinary }) => isOrdinary))
+      trace.check(
+        'a silent leader may miss two renewals',
+        scheduler.now - renewedAt > patienceMsOf(workload),
+        `${before.holder} was released ${silence}`,
+      );
   }
 
   /** A leader that is frozen or cut off may be replaced if the policy says so, and a fence stops its late writes. */
-  #mayReleaseSilent({ workload, actor }: LockWrite, hasLostSidecar: boolean): boolean {
+  #mayReleaseSilent({ workload, actor, ledger }: LockWrite, hasLostSidecar: boolean): boolean {
     const { protection, scheduler } = this.#cluster;
     const { action, container } = workload.policy.deadHolder ?? {};
     const isKnown = protection.knowsPolicyOf(workload) && scheduler.now - workload.policyChangedAt > readsMs;
     // A policy that names the wrong container makes its end a proof.
     if (hasLostSidecar && (container === sidecarName || !isKnown)) return true;
+    // A fence may miss a pod that was only found.
+    if (!ledger.tenure.wasSent) return false;
     const mayHaveFence =
       scheduler.now - workload.fenceChangedAt < readsMs || !actor.process.isInReachFor(15_000);
     const isFenced = workload.isFenced || (workload.spec.isFenced && mayHaveFence);
@@ -107,6 +118,7 @@ export class Releases implements Check {
       const due = silentMs > 8_000 && silentMs < 13_000 ? this.#dueFor(workload) : null;
       if (due !== null && silentMs > dueMs[due])
         trace.fail(due, `${latest?.holder ?? ''} still has its lock`);
+      if (silentMs > 9_000 && this.#isInCertainCrowd(workload)) trace.check(together, true, '');
     }
   }
 
@@ -124,11 +136,27 @@ export class Releases implements Check {
       const isDue = isProven && action.startsWith('Release') && process.changedAt < latest.at + 2_100;
       return isDue ? 'a dead leader is released in time' : null;
     }
+    const isDue = this.#frozenAt(workload) !== null && !this.#mayBeInCrowd(workload);
+    return isDue ? 'a silent leader is released in time' : null;
+  }
+
+  /** The last renewal of a frozen leader that lockwarden would release if it were the only one; otherwise null. */
+  #frozenAt(workload: Workload): number | null {
+    const { latest, tenure } = workload.ledgerOf('Lease');
+    if (latest === null || !tenure.isWitnessed || !this.#isPlainCase(workload, latest.at)) return null;
+    const { process, pod } = latest.actor;
     const isFrozen = process.state === 'paused' && process.changedAt < latest.at + 2_100;
     const isFenced = workload.isFenced && workload.fenceChangedAt < latest.at - 12_000;
-    const isDue =
-      isFrozen && isFenced && action === 'ReleaseSilent' && !pod.isTerminating && !this.#isInCrowd(workload);
-    return isDue ? 'a silent leader is released in time' : null;
+    const isOrdinary = pod?.isOrdinary === true && !pod.isTerminating;
+    const isWanted = workload.policy.deadHolder?.action === 'ReleaseSilent';
+    return isFrozen && isFenced && isOrdinary && isWanted ? latest.at : null;
+  }
+
+  #isInCertainCrowd(workload: Workload): boolean {
+    const own = this.#frozenAt(workload);
+    const isAlike = (other: Workload): boolean =>
+      Math.abs((this.#frozenAt(other) ?? Infinity) - own!) < 2_100;
+    return own !== null && this.#cluster.workloads.filter(isAlike).length >= 3;
   }
 
   /** Whether lockwarden knows the holder and its rhythm, and nothing stands in the way. */
@@ -143,7 +171,8 @@ export class Releases implements Check {
       identity !== 'shared name' &&
       skewMs < 100 &&
       zoneMs === 0;
-    const isKnown = tenure.isWitnessed && tenure.isRegular && !isTampered && tenure.since < since;
+    const isKnown =
+      (tenure.isWitnessed || tenure.isFound) && tenure.isRegular && !isTampered && tenure.since < since;
     const changes = [
       workload.policyChangedAt,
       workload.obstructedUntil,
@@ -162,7 +191,7 @@ export class Releases implements Check {
   }
 
   /** Whether two other locks have been late lately. */
-  #isInCrowd(workload: Workload): boolean {
+  #mayBeInCrowd(workload: Workload): boolean {
     const { workloads, scheduler } = this.#cluster;
     const isLate = (other: Workload): boolean => {
       const { latest, tenure } = other.ledgerOf('Lease');
@@ -178,4 +207,9 @@ export class Releases implements Check {
   #isStopped({ lock }: Workload): boolean {
     return this.#cluster.api.etcd.get('ConfigMap', ownNamespace, stopNameOf(lock.namespace)) !== null;
   }
+}
+
+/** Two periods and a margin. With client-go's defaults, the manual gives about six seconds. */
+function patienceMsOf({ spec: { timing } }: Workload): number {
+  return timing === clientGoTiming ? 5_500 : 2.25 * timing.renewMs;
 }

@@ -3,7 +3,7 @@ import { listAt, textAt } from '../../../src/locks/json.ts';
 import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
-import { refusesEveryTheft } from '../policies.ts';
+import { refuses, refusesEveryTheft } from '../policies.ts';
 import type { Process } from '../process.ts';
 import { ownNamespace, type Replica } from '../replica.ts';
 import type { Workload } from '../workload.ts';
@@ -29,7 +29,8 @@ export class Reports implements Check {
 
   judged({ attempt, actor, verdict, startedAt }: Write): void {
     const { scheduler, api, trace, protection } = this.#cluster;
-    if (attempt.dryRun && verdict.calls.some((each) => typeof each !== 'string' && !each.allowed)) {
+    const isCanary = attempt.dryRun && actor.role === 'lockwarden';
+    if (isCanary && verdict.calls.some((each) => typeof each !== 'string' && !each.allowed)) {
       this.#provenAt.set(actor.process, scheduler.now);
       this.#provenMs = Math.max(this.#provenMs, api.nowMs());
     }
@@ -82,16 +83,13 @@ export class Reports implements Check {
   }
 
   async #checkCounts({ metrics }: Replica): Promise<void> {
-    const { workloads, trace, api } = this.#cluster;
+    const { workloads, trace } = this.#cluster;
+    for (const workload of workloads) this.#checkStandIn(workload);
     const unprotected = workloads.filter((workload) => this.#whyUnprotected(workload) !== null);
     if (unprotected.length === 0) return;
     for (const workload of unprotected) {
-      const policy = api.etcd.get('LockPolicy', workload.lock.namespace, 'policy');
-      const condition = listAt(policy, 'status', 'conditions').find(
-        (each) => textAt(each, 'type') === 'Enforcing',
-      );
       const what = `the policy of ${workload.lock.name} is Enforcing, although ${this.#whyUnprotected(workload) ?? ''}`;
-      trace.check(overstated, textAt(condition, 'status') !== 'True', what);
+      trace.check(overstated, !this.#says(workload, 'Enforcing'), what);
     }
     const atMost = workloads
       .filter((each) => !unprotected.includes(each))
@@ -102,6 +100,25 @@ export class Reports implements Check {
       overstated,
       count <= atMost,
       `the metric counts ${count} protected locks, of at most ${atMost}`,
+    );
+  }
+
+  #checkStandIn(workload: Workload): void {
+    const { trace, protection, scheduler } = this.#cluster;
+    const { policy, policyChangedAt, lock } = workload;
+    const { now } = scheduler;
+    const isSuspended = now - (protection.suspendedAt ?? now) > followsMs;
+    const isLeftOut = lock.kind !== 'Lease' || !refuses({ ...policy, exempt: {} }, 'PrematureTakeover');
+    const isOpen = isLeftOut && policy.failurePolicy !== 'Fail' && now - policyChangedAt > followsMs;
+    if (isSuspended || isOpen)
+      trace.check(overstated, !this.#says(workload, 'StandIn'), `the policy of ${lock.name} has a stand-in`);
+  }
+
+  /** Whether a condition of the workload's policy is true. */
+  #says({ lock }: Workload, type: string): boolean {
+    const policy = this.#cluster.api.etcd.get('LockPolicy', lock.namespace, 'policy');
+    return listAt(policy, 'status', 'conditions').some(
+      (each) => textAt(each, 'type') === type && textAt(each, 'status') === 'True',
     );
   }
 

@@ -9,11 +9,11 @@ import {
   isCurrent,
   isLease,
   isStamped,
+  standInWakesMs,
   type Check,
   type LockWrite,
 } from './check.ts';
 
-const standInWakesMs = 11_000;
 const fully = 'a theft is refused while all is well';
 
 export class Thefts implements Check {
@@ -31,6 +31,7 @@ export class Thefts implements Check {
     const isLive = scheduler.now - victim.at < victim.leaseMs - toleranceMsOf(workload.policy) - impreciseMs;
     const guarantee = isLive ? this.#guaranteeFor(write, victim) : null;
     if (after.holder !== actor.identity) {
+      if (isLive && isCurrent(write)) this.#checkStep(write, victim, guarantee);
       // A thief's step without protection may help it later.
       if (verdict.refusal === null && guarantee !== fully) ledger.tampered();
     } else if (guarantee !== null && isCurrent(write)) {
@@ -39,22 +40,54 @@ export class Thefts implements Check {
     }
   }
 
-  #guaranteeFor(write: LockWrite, victim: Commitment) {
-    const { protection, service, scheduler, invariants } = this.#cluster;
-    const { workload, ledger, before, startedAt } = write;
-    const pods = workload.leadingAs(victim.holder);
-    const isEnforced =
+  /** The takeover that follows would be refused too, and would hide a rule that has stopped working. */
+  #checkStep(write: LockWrite, victim: Commitment, guarantee: string | null): void {
+    const { trace } = this.#cluster;
+    const { actor, before, after, attempt, verdict, workload } = write;
+    // The API server drops a write that changes only the times of stamps.
+    const isEmpty = attempt.object === attempt.oldObject;
+    if (actor.manager !== 'thief' || before.holder !== victim.holder || isEmpty) return;
+    const isRefused = verdict.refusal !== null;
+    const what = [`${actor.identity} changed the lock of ${victim.holder}`, ...verdict.warnings].join('; ');
+    const isDeletion = attempt.object === null;
+    if (guarantee === fully && (!isDeletion || workload.policy.deletion === 'Deny'))
+      trace.check('each step of a theft is refused while all is well', isRefused, what);
+    const isShortening = after.holder === before.holder && after.leaseMs === 1_000;
+    const isEnforced = this.#isEnforced(write, victim) && refuses(workload.policy, 'ForeignRelease');
+    if (isShortening && isEnforced && this.#isBeforeStandIn(write))
+      trace.check('a shortening is refused while the stand-in is awake', isRefused, what);
+  }
+
+  #isEnforced({ workload, ledger, startedAt }: LockWrite, victim: Commitment): boolean {
+    const { protection, scheduler, invariants } = this.#cluster;
+    return (
       refuses(workload.policy, 'PrematureTakeover') &&
       protection.knowsPolicyOf(workload) &&
-      !protection.mayBeStopped(startedAt);
-    const hasClockJumped = scheduler.now - invariants.clockJump.at < 90_000;
-    if (!isEnforced || pods.length === 0 || ledger.isTampered || hasClockJumped) return null;
+      !protection.mayBeStopped(startedAt) &&
+      workload.leadingAs(victim.holder).length > 0 &&
+      !ledger.isTampered &&
+      scheduler.now - invariants.clockJump.at >= 90_000
+    );
+  }
+
+  #isBeforeStandIn(write: LockWrite): boolean {
+    const isAwake = write.startedAt - this.#cluster.service.answeredAt > standInWakesMs;
+    return isAwake && isLease(write) && isStamped(write);
+  }
+
+  #guaranteeFor(write: LockWrite, victim: Commitment) {
+    const { protection } = this.#cluster;
+    const { workload, ledger, before } = write;
+    const pods = workload.leadingAs(victim.holder);
+    if (!this.#isEnforced(write, victim)) return null;
     // Without stamps, only the replica that judged the last renewal knows its age.
     if (write.attempt.oldObject !== null && !isStamped(write)) return null;
     // A pod that renews after it was deleted by force cannot be looked up.
     const isOnRecord = pods.every(({ removedAt }) => removedAt > victim.at);
-    const isAttributable =
-      ledger.tenure.isWitnessed && isOnRecord && workload.spec.identity !== 'shared name';
+    // An operator may keep a lock in the name of a pod that was only found, unless the identity has a UUID.
+    const { identity } = workload.spec;
+    const isKnown = ledger.tenure.isWitnessed || (ledger.tenure.isFound && identity === 'pod name and UUID');
+    const isAttributable = isKnown && isOnRecord && identity !== 'shared name';
     const wasWatched = !protection.wasDisturbedAfter(victim.at - 12_000);
     if (protection.isCalm && wasWatched && isAttributable && refusesEveryTheft(workload.policy)) return fully;
 
@@ -65,7 +98,6 @@ export class Thefts implements Check {
     const isConfirmed =
       Math.abs(victim.clockErrorMs) < 300 && textAt(before.record, 'renewTime').endsWith('Z');
     if (isAnswered(write)) return isConfirmed ? 'a takeover is refused while a replica answers' : null;
-    const isAwake = startedAt - service.answeredAt > standInWakesMs;
-    return isAwake && isLease(write) ? 'a takeover is refused while the stand-in is awake' : null;
+    return this.#isBeforeStandIn(write) ? 'a takeover is refused while the stand-in is awake' : null;
   }
 }

@@ -1,0 +1,123 @@
+/** A rotation keeps its waits (docs/certificates.md). They protect API servers and replicas that are behind, which few runs have. */
+import { X509Certificate } from 'node:crypto';
+import { configurationName } from '../../../src/cel/webhook-configuration.ts';
+import { readAuthority } from '../../../src/certificates/read-authority.ts';
+import { authoritySecretName } from '../../../src/certificates/secret-store.ts';
+import { listAt, objectAt, textAt } from '../../../src/locks/json.ts';
+import { presenceName } from '../../../src/stored/presence.ts';
+import type { Cluster } from '../cluster.ts';
+import { ownNamespace } from '../replica.ts';
+import { pemsIn } from './certificates.ts';
+import { impreciseMs, type Check, type Write } from './check.ts';
+
+export class Rotations implements Check {
+  readonly #cluster: Cluster;
+  /** When each CA was first in the webhook configuration. */
+  readonly #publishedAt = new Map<string, number>();
+  /** When each CA was last seen to be the one in use. */
+  readonly #usedAt = new Map<string, number>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  eachSecond(): void {
+    const { api, scheduler } = this.#cluster;
+    for (const pem of authoritiesIn(api.etcd.get('Secret', ownNamespace, authoritySecretName), 'ca.crt'))
+      this.#usedAt.set(pem, scheduler.now);
+  }
+
+  stored({ attempt: { name, resource, oldObject, object }, actor }: Write): void {
+    const { invariants, scheduler, api } = this.#cluster;
+    if (actor.role !== 'lockwarden') return;
+    const isConfiguration = resource.kind === 'ValidatingWebhookConfiguration' && name === configurationName;
+    if (isConfiguration)
+      for (const pem of trustedBy(object))
+        if (!this.#publishedAt.has(pem)) this.#publishedAt.set(pem, scheduler.now);
+    if (Math.max(invariants.clockJump.at, invariants.restoredAt) > scheduler.now - 200_000) return;
+    if (isConfiguration)
+      for (const pem of lacking(trustedBy(oldObject), trustedBy(object))) this.#dropped(pem);
+    if (resource.kind !== 'Secret' || name !== authoritySecretName || isDamaged(oldObject, api.nowMs()))
+      return;
+    const kept = (secret: unknown): readonly string[] => authoritiesIn(secret, 'ca.crt', 'retired-ca.crt');
+    for (const pem of lacking(kept(oldObject), kept(object))) this.#retired(pem);
+    const [old] = authoritiesIn(oldObject, 'ca.crt');
+    const [current] = authoritiesIn(object, 'ca.crt');
+    if (old !== undefined && current !== undefined && current !== old && this.#isValid(old))
+      this.#switchedTo(current);
+  }
+
+  #switchedTo(pem: string): void {
+    const { trace, scheduler, protection, replicas, invariants } = this.#cluster;
+    const mayHaveNoCalls =
+      protection.calmAt < invariants.certificates.trustEditedAt ||
+      replicas.some(({ certPem, isAtWork }) => certPem === null || !isAtWork);
+    const waitedMs = Math.round(scheduler.now - (this.#publishedAt.get(pem) ?? Infinity));
+    if (!mayHaveNoCalls)
+      trace.check(
+        'a new CA is used only after API servers had time to load it',
+        waitedMs > this.#lifetimes.publishDwellMs - impreciseMs,
+        `it was published ${waitedMs} ms ago`,
+      );
+  }
+
+  #retired(pem: string): void {
+    this.#cluster.trace.check(
+      'an old CA stays trusted for as long as it may be needed',
+      this.#mayGo(pem),
+      'one was retired too early',
+    );
+  }
+
+  /** A CA that was lost with the Secret may go early, but not while a replica in the roster serves under it. */
+  #dropped(pem: string): void {
+    const { trace, replicas, api, protection, invariants } = this.#cluster;
+    if (protection.calmAt < invariants.certificates.trustEditedAt) return;
+    const roster = objectAt(api.etcd.get('ConfigMap', ownNamespace, presenceName), 'data');
+    const { publicKey } = new X509Certificate(pem);
+    const wronged = replicas.find(
+      ({ name, certPem, process, isStopping }) =>
+        process.state !== 'ended' &&
+        !isStopping &&
+        textAt(roster, name).includes('"servesLeaf":"') &&
+        certPem !== null &&
+        new X509Certificate(certPem).verify(publicKey),
+    );
+    trace.check(
+      'an old CA stays trusted for as long as it may be needed',
+      wronged === undefined || this.#mayGo(pem),
+      `${wronged?.name ?? ''} still serves under one that was dropped`,
+    );
+  }
+
+  #mayGo(pem: string): boolean {
+    const unusedMs = this.#cluster.scheduler.now - (this.#usedAt.get(pem) ?? -Infinity);
+    return unusedMs > this.#lifetimes.retireAfterMs - impreciseMs || !this.#isValid(pem);
+  }
+
+  #isValid(pem: string): boolean {
+    return Date.parse(new X509Certificate(pem).validTo) > this.#cluster.api.nowMs() + impreciseMs;
+  }
+
+  get #lifetimes() {
+    return this.#cluster.replicas[0]!.lifetimes;
+  }
+}
+
+/** lockwarden replaces such a Secret as if it were lost. */
+function isDamaged(secret: unknown, nowMs: number): boolean {
+  return readAuthority(objectAt(secret, 'data'), nowMs).kind !== 'state';
+}
+
+function authoritiesIn(secret: unknown, ...keys: readonly string[]): readonly string[] {
+  return keys.flatMap((key) => pemsIn(atob(textAt(secret, 'data', key))));
+}
+
+function trustedBy(configuration: unknown): readonly string[] {
+  const [webhook] = listAt(configuration, 'webhooks');
+  return pemsIn(atob(textAt(webhook, 'clientConfig', 'caBundle')));
+}
+
+function lacking(before: readonly string[], after: readonly string[]): readonly string[] {
+  return before.filter((pem) => !after.includes(pem));
+}
