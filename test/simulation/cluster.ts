@@ -31,6 +31,9 @@ export interface Actor extends Peer {
 /** LIMIT: an API server keeps the history of a watch for 75 seconds. */
 const historyMs = 75_000;
 
+/** Admission waits for 800 ms, and the next step of a thief comes 1.2 s after that. */
+const slowLookupMs = 1_000;
+
 const otherRefusal = failure(403, 'Forbidden', 'admission webhook "rules.example.com" denied the request');
 
 export class Cluster {
@@ -77,7 +80,7 @@ export class Cluster {
     this.invariants = new Invariants(this);
     this.network.onSend = (peer, request) => {
       this.invariants.sent(peer as Actor, request);
-      return this.aims.sent(peer as Actor, request);
+      return this.aims.sent(peer as Actor, request) + this.#lookupDelayMs(request);
     };
     const { etcd } = this.api;
     etcd.listen(({ kind }) => {
@@ -130,6 +133,12 @@ export class Cluster {
     const configuration = configurationIn(this.api.etcd);
     this.#configuredAt = Math.max(this.#configuredAt + 0.001, scheduler.now + this.configurationLagMs);
     scheduler.after(this.#configuredAt - scheduler.now, () => (this.#configuration = configuration));
+  }
+
+  #lookupDelayMs({ path }: KubeRequest): number {
+    const isSlow = ({ lock, slowLookupsUntil }: Workload): boolean =>
+      this.scheduler.now < slowLookupsUntil && path.includes(`/${lock.namespace}/pods`);
+    return this.workloads.some(isSlow) ? slowLookupMs : 0;
   }
 
   async #admit(attempt: Attempt): Promise<Admitted> {

@@ -410,6 +410,16 @@ export const incidents = {
     if (scheduler.now - program.jumpedAt > 5_000)
       program.jumpClock(random.pick([-1, 1]) * random.spread(5_000, 3_600_000));
   }),
+  'a thief comes while pod lookups are slow': onWorkload((cluster, workload) => {
+    const { scheduler, random } = cluster;
+    workload.slowLookupsUntil = scheduler.now + 500;
+    workload.obstructedUntil = Math.max(workload.obstructedUntil, scheduler.now + 2_000);
+    return steal(
+      cluster,
+      workload,
+      random.pick(['releases it for the holder', 'cuts the lease to one second', 'deletes the lock']),
+    );
+  }),
   'another webhook refuses writes': onWorkload(({ scheduler }, workload, ms) => {
     workload.otherWebhookUntil = Math.max(workload.otherWebhookUntil, scheduler.now + ms);
     workload.obstructedUntil = Math.max(workload.obstructedUntil, scheduler.now + ms);

@@ -9,7 +9,7 @@ import { ownNamespace } from './replica.ts';
 
 /** lockwarden does not judge its own namespace, so it cannot hide a mistake of the library by refusing it. */
 export const programLock = { namespace: ownNamespace, name: 'program' };
-const workEveryMs = 200;
+const workEveryMs = 100;
 const restartMs = 1_000;
 
 export class Program {
@@ -59,21 +59,25 @@ export class Program {
   }
 
   async #work(term: ElectedTerm): Promise<void> {
-    const { library } = this.#cluster.invariants;
+    const {
+      invariants: { library },
+      random,
+    } = this.#cluster;
     this.leads = true;
     library.began(this, term.token);
     while (!term.signal.aborted) {
-      if (mayWork(term)) library.worked(this, term.remainingMs());
-      else library.heldBack(this);
+      const needMs = random.pick([0, 0, 5_000, 11_000]);
+      if (mayWork(term, needMs)) library.worked(this, needMs, term.remainingMs());
+      else if (needMs === 0) library.heldBack(this);
       await this.process.sleep(workEveryMs, term.signal);
     }
     this.leads = false;
   }
 }
 
-function mayWork(term: ElectedTerm): boolean {
+function mayWork(term: ElectedTerm, needMs: number): boolean {
   try {
-    term.guard(0);
+    term.guard(needMs);
     return true;
   } catch (error) {
     if (error instanceof NotLeading) return false;

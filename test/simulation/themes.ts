@@ -110,6 +110,7 @@ export const themes: readonly Theme[] = [
       { faults: [...deaths, ...silences, 'a lock is labelled'], everyMs: 15_000 },
       { faults: ['a policy is changed', 'a rotation is requested'], everyMs: 25_000 },
       { faults: ['thieves wait for the end of a lease'], everyMs: 25_000 },
+      { faults: ['a thief comes while pod lookups are slow'], everyMs: 10_000 },
     ],
     aims: [{ at: 'a deletion is refused', faults: ['the garbage collector deletes a lock'], chance: 1 }],
     theftEveryMs: 1_500,

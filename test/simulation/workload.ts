@@ -134,6 +134,8 @@ export class Workload {
   otherWebhookUntil = -Infinity;
   /** Until then, a release may be slow or refused. */
   obstructedUntil = -Infinity;
+  /** Until then, the answer about one of its pods comes too late for admission. */
+  slowLookupsUntil = -Infinity;
   readonly #ledgers = new Map<string, Ledger>();
   readonly #cluster: Cluster;
   /** Includes pods that were deleted by force, and may still run. */

@@ -99,6 +99,7 @@ function circumstancesOf(
     suspendedAt ?? resumedAt,
     turnedOff.until,
     workload.otherWebhookUntil,
+    workload.slowLookupsUntil,
     invariants.clockJump.at + 90_000,
   ];
   const isSettled = protection.knowsPolicyOf(workload) && Math.max(...changes) < now - 3_000;

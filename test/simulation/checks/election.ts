@@ -42,8 +42,11 @@ export class Election implements Check {
     else this.#renewedAt.set(actor.process, scheduler.now);
   }
 
-  /** Only the leader writes the Secret. */
-  sent(actor: Actor, { method, path }: KubeRequest): void {
+  /** Only the leader writes the Secret, and releases locks. */
+  sent(actor: Actor, request: KubeRequest): void {
+    const { method, path } = request;
+    if (this.#cluster.releasedBy(actor, request) !== undefined)
+      this.#checkLeader(actor.process, 'releases a lock');
     if (actor.role === 'lockwarden' && method !== 'GET' && path.includes('/secrets'))
       this.#checkLeader(actor.process, 'writes the Secret');
   }

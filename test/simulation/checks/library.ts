@@ -39,12 +39,16 @@ export class Library implements Check {
     this.#token = BigInt(token);
   }
 
-  /** `certainMs` is what the term promises. */
-  worked({ identity }: Program, certainMs: number): void {
+  /** The guard was asked for `needMs`, and the term promises `certainMs`. */
+  worked({ identity }: Program, needMs: number, certainMs: number): void {
     const { trace, scheduler } = this.#cluster;
     const leftMs = this.#leftMs(identity);
     this.#workedAt = scheduler.now;
-    trace.check(onlyHolder, certainMs <= leftMs, `${identity} counts on ${certainMs} ms, and has ${leftMs}`);
+    trace.check(
+      onlyHolder,
+      needMs <= certainMs && certainMs <= leftMs,
+      `${identity} needs ${needMs} ms, counts on ${certainMs}, and has ${leftMs}`,
+    );
   }
 
   heldBack({ identity, process, jumpedAt }: Program): void {

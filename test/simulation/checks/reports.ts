@@ -63,7 +63,8 @@ export class Reports implements Check {
     const { process, name } = replica;
     const unprovenMs = Math.round(scheduler.now - (this.#provenAt.get(process) ?? -Infinity));
     const runsMs = scheduler.now - process.changedAt;
-    if (replica.isAtWork && unprovenMs > noticesMs && runsMs > noticesMs)
+    const isNoticed = replica.isAtWork && unprovenMs > noticesMs && runsMs > noticesMs;
+    if (isNoticed || !this.#provenAt.has(process))
       trace.check(
         'a replica says that it is called only if it is',
         replica.says('canary') !== true,

@@ -16,13 +16,16 @@ export class Rotations implements Check {
   readonly #publishedAt = new Map<string, number>();
   /** When each CA was last seen to be the one in use. */
   readonly #usedAt = new Map<string, number>();
+  /** When no replica had a certificate. The leader does not wait then, and the roster tells it of the end a moment later. */
+  #unservedAt = -Infinity;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
   eachSecond(): void {
-    const { api, scheduler } = this.#cluster;
+    const { api, scheduler, replicas } = this.#cluster;
+    if (replicas.every(({ certPem }) => certPem === null)) this.#unservedAt = scheduler.now;
     for (const pem of authoritiesIn(api.etcd.get('Secret', ownNamespace, authoritySecretName), 'ca.crt'))
       this.#usedAt.set(pem, scheduler.now);
   }
@@ -51,6 +54,7 @@ export class Rotations implements Check {
     const { trace, scheduler, protection, replicas, invariants } = this.#cluster;
     const mayHaveNoCalls =
       protection.calmAt < invariants.certificates.trustEditedAt ||
+      scheduler.now - this.#unservedAt < impreciseMs ||
       replicas.some(({ certPem, isAtWork }) => certPem === null || !isAtWork);
     const waitedMs = Math.round(scheduler.now - (this.#publishedAt.get(pem) ?? Infinity));
     if (!mayHaveNoCalls)

@@ -50,7 +50,9 @@ export class Thefts implements Check {
     const isRefused = verdict.refusal !== null;
     const what = [`${actor.identity} changed the lock of ${victim.holder}`, ...verdict.warnings].join('; ');
     const isDeletion = attempt.object === null;
-    if (guarantee === fully && (!isDeletion || workload.policy.deletion === 'Deny'))
+    // Without an answer about the holder's pod, a step passes. The takeover after it does not.
+    const isUnanswered = write.startedAt < workload.slowLookupsUntil + 1_000;
+    if (guarantee === fully && !isUnanswered && (!isDeletion || workload.policy.deletion === 'Deny'))
       trace.check('each step of a theft is refused while all is well', isRefused, what);
     const isShortening = after.holder === before.holder && after.leaseMs === 1_000;
     const isEnforced = this.#isEnforced(write, victim) && refuses(workload.policy, 'ForeignRelease');
