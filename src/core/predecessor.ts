@@ -25,9 +25,10 @@ export function predecessorOf(memory: Known, write: LockWrite, at: MonotonicMs):
 
 function deletedLockFor(memory: Known, write: LockWrite, at: MonotonicMs): DeletedLock | null {
   const { deletedLock, stored, known, heldAt } = memory;
-  // If the lock was renewed since, another webhook has refused the write.
+  // If the lock was renewed since, the write was not stored. The renewal may have come during a lookup, before the write was admitted.
+  const ended = memory.allowedDeletion?.stored;
   const allowedDeletion =
-    heldAt > (memory.allowedDeletion?.stored.version ?? 0) ? null : memory.allowedDeletion;
+    heldAt > (ended?.state.version ?? ended?.version ?? 0) ? null : memory.allowedDeletion;
   // The name is free, or belongs to another object: the deletion took place, though the watch has not shown it yet. A request
   // to create the name proves nothing: it arrives here before the API server reports that the object exists.
   const isReplaced = (uid: string): boolean => write.operation === 'CREATE' || write.before?.uid !== uid;

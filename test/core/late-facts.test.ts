@@ -219,3 +219,22 @@ describe('the holder’s pod', () => {
     ),
   );
 });
+
+it('a release that was admitted after the next renewal does not hide a later one', () => {
+  const overtaken: Step = (memory) =>
+    memories.afterAdmission(
+      memory,
+      { kind: 'ended', state: held, attribution: 'suspected', isEmptying: true },
+      now,
+    );
+  const released = version(20, { holder: null });
+  const steps = [
+    watched(held),
+    watched(renewed),
+    overtaken,
+    watched(released),
+    sharedDeletion('other', renewed),
+  ];
+  const { tombstone } = factsAfter(steps, update(released, version(30, { holder: 'b' })));
+  expect(tombstone).toMatchObject({ attribution: 'other', state: { version: renewed.version } });
+});
