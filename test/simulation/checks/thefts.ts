@@ -16,6 +16,16 @@ import {
 
 const fully = 'a theft is refused while all is well';
 
+/** A stamp counts only if the renew time agrees with it. Python's times have no zone. */
+function isConfirmed({ before }: LockWrite, victim: Commitment): boolean {
+  return Math.abs(victim.clockErrorMs) < 300 && textAt(before.record, 'renewTime').endsWith('Z');
+}
+
+/** Whether a lookup of the holder's pod may have taken too long for this write. */
+function isUnanswered({ startedAt, workload }: LockWrite): boolean {
+  return startedAt < workload.slowLookupsUntil + 1_000;
+}
+
 export class Thefts implements Check {
   readonly #cluster: Cluster;
 
@@ -33,7 +43,9 @@ export class Thefts implements Check {
     if (after.holder !== actor.identity) {
       if (isLive && isCurrent(write)) this.#checkStep(write, victim, guarantee);
       // A thief's step without protection may help it later.
-      if (verdict.refusal === null && guarantee !== fully) ledger.tampered();
+      // After a late answer, the other replicas have only the stamps of the promise.
+      const isInDoubt = isUnanswered(write) && !isConfirmed(write, victim);
+      if (verdict.refusal === null && (guarantee !== fully || isInDoubt)) ledger.tampered();
     } else if (guarantee !== null && isCurrent(write)) {
       const what = [`${actor.identity} took the lock of ${victim.holder}`, ...verdict.warnings];
       trace.check(guarantee, verdict.refusal !== null, what.join('; '));
@@ -51,8 +63,7 @@ export class Thefts implements Check {
     const what = [`${actor.identity} changed the lock of ${victim.holder}`, ...verdict.warnings].join('; ');
     const isDeletion = attempt.object === null;
     // Without an answer about the holder's pod, a step passes. The takeover after it does not.
-    const isUnanswered = write.startedAt < workload.slowLookupsUntil + 1_000;
-    if (guarantee === fully && !isUnanswered && (!isDeletion || workload.policy.deletion === 'Deny'))
+    if (guarantee === fully && !isUnanswered(write) && (!isDeletion || workload.policy.deletion === 'Deny'))
       trace.check('each step of a theft is refused while all is well', isRefused, what);
     const isShortening = after.holder === before.holder && after.leaseMs === 1_000;
     const isEnforced = this.#isEnforced(write, victim) && refuses(workload.policy, 'ForeignRelease');
@@ -60,8 +71,11 @@ export class Thefts implements Check {
       trace.check('a shortening is refused while the stand-in is awake', isRefused, what);
   }
 
-  #isEnforced({ workload, ledger, startedAt }: LockWrite, victim: Commitment): boolean {
+  #isEnforced({ actor, workload, ledger, startedAt }: LockWrite, victim: Commitment): boolean {
     const { protection, scheduler, invariants } = this.#cluster;
+    // A second thief may come before the late answer about the step of the first.
+    const last = ledger.writers.at(-1);
+    if (last?.role === 'thief' && last !== actor) return false;
     return (
       refuses(workload.policy, 'PrematureTakeover') &&
       protection.knowsPolicyOf(workload) &&
@@ -96,10 +110,8 @@ export class Thefts implements Check {
     // Otherwise only a plain takeover is certain to be refused, by the stamps.
     if (before.holder !== victim.holder || write.after.holder !== write.actor.identity || !isStamped(write))
       return null;
-    // A stamp counts only if the renew time agrees with it. Python's times have no zone.
-    const isConfirmed =
-      Math.abs(victim.clockErrorMs) < 300 && textAt(before.record, 'renewTime').endsWith('Z');
-    if (isAnswered(write)) return isConfirmed ? 'a takeover is refused while a replica answers' : null;
+    if (isAnswered(write))
+      return isConfirmed(write, victim) ? 'a takeover is refused while a replica answers' : null;
     return this.#isBeforeStandIn(write) ? 'a takeover is refused while the stand-in is awake' : null;
   }
 }
