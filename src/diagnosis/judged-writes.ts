@@ -18,6 +18,8 @@ interface Judged {
 export interface Refusal extends Judged {
   readonly enforcement: string;
   readonly wouldBeHolder: string | null;
+  /** The name of the requester's pod. */
+  readonly pod?: string | null;
   readonly reason: string;
   readonly dryRun: boolean;
   readonly firstSeen: string;
@@ -48,6 +50,7 @@ export function refusalFacts(record: Refusal): readonly FactOf<'failed'>[] {
     record.enforcement !== 'Deny' ||
     record.dryRun ||
     wouldBeHolder === null ||
+    isStepOfTheft(record) ||
     errorKindOf(message) === null
   )
     return [];
@@ -67,6 +70,14 @@ export function refusalFacts(record: Refusal): readonly FactOf<'failed'>[] {
     error: 'admission',
     ...how,
   }));
+}
+
+/** A thief that shortens a lease, or strips its times, leaves the holder in place. That is no attempt of the holder to renew. */
+function isStepOfTheft(record: Refusal): boolean {
+  const { holder, wouldBeHolder, reason, pod = null } = record;
+  if (holder === null || holder !== wouldBeHolder) return false;
+  if (reason === 'ForeignRelease') return true;
+  return pod !== null && resolvePod(record, holder)?.certainty === 'likely' && !hasPodName(holder, pod);
 }
 
 /** The writer that has ended another's term, if the record is of such a write that was let through. */

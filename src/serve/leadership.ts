@@ -82,12 +82,14 @@ export class Leadership {
       onStartedLeading: (term) => {
         // `onStoppedLeading` waits for the tasks, whose requests may hang for longer than the lease.
         term.signal.addEventListener('abort', forgetLeader);
+        readiness.setDetail('election', true, 'this replica leads');
         return this.#lead(term);
       },
       onStoppedLeading: forgetLeader,
       onNewLeader: (leader) => {
-        const why = leader === identity ? 'this replica leads' : `${leader ?? 'nobody'} leads`;
-        readiness.setDetail('election', leader !== null, why);
+        // After a lost term, the Lease may still name this replica.
+        if (leader !== identity)
+          readiness.setDetail('election', leader !== null, `${leader ?? 'nobody'} leads`);
       },
       onError: (error) => logger.error({ err: error }, 'election callback failed'),
       metrics: {
