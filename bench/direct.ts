@@ -1,5 +1,5 @@
 /**
- * Measures the webhook without an API server: `node bench/direct.ts [--seconds 5] [--runs 2] [--pepr]`. Reviews go at full speed over
+ * Measures the webhook without an API server: `node bench/direct.ts [--seconds 2] [--runs 2] [--pepr]`. Reviews go at full speed over
  * persistent HTTPS connections to lockwarden, to a controller-runtime webhook that decodes both objects and allows them, and to a floor.
  * `--pepr` adds a webhook built with Pepr, which is installed first.
  *
@@ -11,12 +11,12 @@ import { bodies, type BodyName } from './support/bodies.ts';
 import { startControllerRuntime, startFloor, startLockwarden, type Peer } from './support/peer.ts';
 import { startPepr } from './support/pepr.ts';
 import { printRow, writeResult } from './support/result.ts';
-import { shuffled } from './support/statistics.ts';
-import { measureLoad, warmUpMs } from './support/webhook-load.ts';
+import { inRounds } from './support/rounds.ts';
+import { connectMs, measureLoad, warmUpMs } from './support/webhook-load.ts';
 
 const { values: flags } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '5' },
+    seconds: { type: 'string', default: '2' },
     runs: { type: 'string', default: '2' },
     pepr: { type: 'boolean', default: false },
   },
@@ -40,15 +40,17 @@ const peers: Readonly<Record<string, Peer>> = {
 
 const rows: object[] = [];
 try {
-  for (const { body, connections } of loads)
+  for (const { body, connections } of loads) {
+    const measure = (peer: Peer, webhook: string, leadMs = connectMs): Promise<object> => {
+      const { text, isAllowed } = bodies()[body]();
+      const load = { body: text, connections, seconds, rate: null, leadMs };
+      return measureLoad(peer, { ...load, isAllowed: isAllowed || webhook !== 'lockwarden' });
+    };
+    for (const [webhook, peer] of Object.entries(peers)) await measure(peer, webhook, warmUpMs);
     for (let run = 1; run <= Number(flags.runs); run += 1)
-      for (const [webhook, peer] of shuffled(Object.entries(peers))) {
-        const { text, isAllowed } = bodies()[body]();
-        const leadMs = run === 1 ? warmUpMs : warmUpMs / 2;
-        const load = { body: text, connections, seconds, rate: null, leadMs };
-        const result = await measureLoad(peer, { ...load, isAllowed: isAllowed || webhook !== 'lockwarden' });
-        rows.push(printRow({ body, connections, webhook, run, ...result }));
-      }
+      for (const [webhook, figures] of await inRounds(peers, measure))
+        rows.push(printRow({ body, connections, webhook, run, ...figures }));
+  }
 } finally {
   for (const peer of Object.values(peers)) await peer.stop();
 }

@@ -2,7 +2,7 @@
  * Measures what it costs to follow locks that are renewed: a whole replica, a client-go informer, and a floor that only parses events.
  * The replica also answers takeovers meanwhile. The last rate is meant to be more than a replica can follow.
  *
- *   node bench/renewals.ts [--locks 100000] [--rates 1000,10000,50000] [--seconds 15] [--runs 2] [--only lockwarden]
+ *   node bench/renewals.ts [--locks 100000] [--rates 1000,10000,50000] [--seconds 30] [--runs 2] [--only lockwarden]
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -23,7 +23,7 @@ import { cpuSecondsOf, residentMiBOf } from './support/processes.ts';
 import { heapMiBOf } from './support/production.ts';
 import { Feed, newLeases } from './support/renewals/feed.ts';
 import { expiredLocks, shareFacts, takeOver } from './support/renewals/takeovers.ts';
-import { program, startReplica } from './support/replica.ts';
+import { metricOf, program, startReplica } from './support/replica.ts';
 import { printRow, writeResult } from './support/result.ts';
 import { limitFor } from './support/scale/memory.ts';
 import { median, quantile } from './support/statistics.ts';
@@ -32,19 +32,21 @@ const { values: flags } = parseArgs({
   options: {
     locks: { type: 'string', default: '100000' },
     rates: { type: 'string', default: '1000,10000,50000' },
-    seconds: { type: 'string', default: '15' },
+    seconds: { type: 'string', default: '30' },
     runs: { type: 'string', default: '2' },
     only: { type: 'string' },
   },
 });
 const [locks, seconds] = [Number(flags.locks), Number(flags.seconds)];
-/** LIMIT: a program compiles its code for the first events, and a replica counts its locks after the list. */
+/** LIMIT: a program compiles its code for the first events. */
 const warmUpSeconds = 4;
 
 /** `port` is that of the webhook, if there is one. */
 interface Follower {
   readonly process: ChildProcess;
   readonly port?: number;
+  /** Whether it has done the work that follows its list. Default: it has none. */
+  readonly isSettled?: () => Promise<boolean>;
 }
 
 await buildProgram(program);
@@ -60,7 +62,10 @@ const followers: Readonly<Record<string, (feed: Feed) => Promise<Follower>>> = {
       formatKubeconfig({ name: 'feed', server, authority, user: { token: 'none' } }),
     );
     const nodeFlags = [`--max-old-space-size=${heapMiBOf(limitFor(locks))}`];
-    return startReplica({ name: 'bench', kubeconfig, leaderElect: false, nodeFlags });
+    const replica = await startReplica({ name: 'bench', kubeconfig, leaderElect: false, nodeFlags });
+    // The first count of protection tries every theft on every lock.
+    const counted = () => metricOf(replica, 'lockwarden_locks_by_protection', 'state="Enforcing"');
+    return { ...replica, isSettled: async () => (await counted()) > locks / 2 };
   },
   informer: async ({ url }) => {
     const source = {
@@ -114,11 +119,11 @@ try {
       try {
         await feed.watched;
         const listedSeconds = (performance.now() - startMs) / 1_000;
-        await feed.renew(1_000, warmUpSeconds);
+        do await feed.renew(1_000, warmUpSeconds);
+        while ((await started.isSettled?.()) === false);
+        const times = { listedSeconds, settledSeconds: (performance.now() - startMs) / 1_000 };
         for (const rate of flags.rates.split(',').map(Number))
-          rows.push(
-            printRow({ follower, run, rate, listedSeconds, ...(await measure(feed, started, rate)) }),
-          );
+          rows.push(printRow({ follower, run, rate, ...times, ...(await measure(feed, started, rate)) }));
       } finally {
         started.process.kill('SIGKILL');
         feed.close();

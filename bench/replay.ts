@@ -16,6 +16,7 @@ import { peerFile } from './support/peer.ts';
 import { cpuSecondsOfChildren, peakResidentMiBOf } from './support/processes.ts';
 import { program } from './support/replica.ts';
 import { printRow, writeResult } from './support/result.ts';
+import { inRounds } from './support/rounds.ts';
 
 const { values: flags } = parseArgs({
   options: {
@@ -38,6 +39,7 @@ const readers = {
   jq: ['jq', '-c', holders],
   floor: [process.execPath, peerFile('log-floor.ts')],
 };
+const chosen = Object.fromEntries(Object.entries(readers).filter(([name]) => (flags.only ?? name) === name));
 
 async function measure([command = '', ...args]: readonly string[]): Promise<object> {
   const [cpuBefore, startMs] = [await cpuSecondsOfChildren(), performance.now()];
@@ -64,9 +66,8 @@ try {
   for (const lockShare of flags.shares.split(',').map(Number)) {
     await writeAuditLog(file, mebibytes, lockShare);
     for (let run = 1; run <= Number(flags.runs); run += 1)
-      for (const [reader, command] of Object.entries(readers))
-        if ((flags.only ?? reader) === reader)
-          rows.push(printRow({ lockShare, reader, run, ...(await measure([...command, file])) }));
+      for (const [reader, figures] of await inRounds(chosen, (command) => measure([...command, file])))
+        rows.push(printRow({ lockShare, reader, run, ...figures }));
   }
 } finally {
   await rm(folder, { recursive: true });

@@ -8,6 +8,8 @@ import { afterWarmUp, runVegeta, type Answer, type Load } from './vegeta.ts';
 
 /** LIMIT: V8 compiles the path of a review during the first 15,000 or so. A shorter warm-up measures the compiler. */
 export const warmUpMs = 5_000;
+/** LIMIT: a warm webhook only needs the time to accept 256 connections. */
+export const connectMs = 1_000;
 
 export interface WebhookLoad {
   readonly body: string | readonly string[];
