@@ -55,6 +55,11 @@ const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
   WarningOnly: 'the rules only warn, so a theft is not refused',
 };
 
+/** A lock may also be warning only because of an exemption, or because it has no stamps. */
+function mildRulesOf({ protection, gaps }: ListedLock): string | undefined {
+  return protection !== null && gaps?.[0]?.cause === 'MildRule' ? mildStates[protection] : undefined;
+}
+
 /** One line for each cause for which a theft passes although lockwarden runs. */
 export function gapLines(
   rows: readonly ListedLock[],
@@ -67,7 +72,7 @@ export function gapLines(
       // These two are reported as unguarded, and as a finding.
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
       .map((gap) => {
-        const mild = mildStates[row.protection ?? 'Nothing'];
+        const mild = mildRulesOf(row);
         return { row, key: mild ?? keyOfGap(gap), why: mild ?? describeGap(gap).why };
       }),
   );
@@ -92,7 +97,7 @@ export function nextStep(
   if (rows.some(({ protection }) => protection === null)) return states.Unknown[1];
   const exposed = rows.find((row) => row.protection !== 'Enforcing' && !isUnguardedOnPurpose(row));
   if (exposed === undefined) return 'nothing needs to be done.';
-  return exposed.policies.length === 0 && (exposed.protection ?? 'Nothing') in mildStates
+  return exposed.policies.length === 0 && mildRulesOf(exposed) !== undefined
     ? '`lockwarden review --may-enforce` says whether you can enforce the rules, and how.'
     : `\`lockwarden explain ${describeLock(exposed)}\` says what would protect it.`;
 }
