@@ -170,7 +170,9 @@ export class FactIndex {
 
   #outageOf(loss: Loss, fromMs: number, stoppedMs: number): Circumstances['outage'] {
     const near = this.#of('outage').near(stoppedMs, nearMax);
-    const outages = near.filter((each) => each.fromMs <= stoppedMs && each.toMs > fromMs);
+    // A successor may have come before the next renewal was due.
+    const endedMs = Math.min(stoppedMs, loss.next?.atMs ?? Infinity);
+    const outages = near.filter((each) => each.fromMs <= endedMs && each.toMs > fromMs);
     // Of several reports of one outage, the last has seen its end.
     return outages.sort((a, b) => b.toMs - a.toMs).find((each) => !this.#isRefuted(each, loss)) ?? null;
   }

@@ -81,7 +81,11 @@ function isStepOfTheft(record: Refusal): boolean {
 }
 
 /** The writer that has ended another's term, if the record is of such a write that was let through. */
-export function foreignEndIn({ reason, enforcement, dryRun }: Refusal): 'stranger' | 'deleter' | null {
+export function foreignEndIn({
+  reason,
+  enforcement,
+  dryRun,
+}: Pick<Refusal, 'reason' | 'enforcement' | 'dryRun'>): 'stranger' | 'deleter' | null {
   if (enforcement === 'Deny' || dryRun) return null;
   return reason === 'ForeignRelease' ? 'stranger' : reason === 'LiveLockDeleted' ? 'deleter' : null;
 }

@@ -68,8 +68,8 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     platform.sleep,
   );
   const state = createState(context);
-  const listeners = createListeners(context, platform, state);
-  const incidents = createIncidentRecorder(context, listeners.recent, state);
+  const incidents = createIncidentRecorder(context, state);
+  const listeners = createListeners(context, platform, state, incidents);
   const tasks = createTasks(context, platform, state, listeners.servers);
   const { events, lockEvents, locks, facts, policies, checks, statistics, lockouts, failover, summary } =
     state;
@@ -129,6 +129,7 @@ function createState(context: Context) {
     lockEvents,
     locks,
     policies,
+    recent: new RecentRejections(),
     facts: new SharedFacts(context),
     holderSearch: new HolderSearch(context),
     checks: new PolicyChecks(context, policies.store),
@@ -143,14 +144,15 @@ function createState(context: Context) {
 function createListeners(
   context: Context,
   platform: Platform,
-  { policies, checks, lockouts, lockEvents, summary }: State,
+  { policies, checks, lockouts, lockEvents, summary, recent }: State,
+  incidents: IncidentRecorder,
 ) {
   const { config, readiness, metrics } = context;
-  const recent = new RecentRejections();
   const reporter = createReporter(context, policies, recent, lockEvents, summary);
   const report: Report = (write, decision, reviewUid) => {
     reporter.report(write, decision, reviewUid);
     lockouts.decided(write, decision);
+    incidents.judged(write, decision);
   };
   const webhook = createWebhookServer(
     context,
@@ -162,7 +164,6 @@ function createListeners(
   const readApi = config.readPort === null ? null : createReadApi(context, policies.store, recent);
   const health = platform.createHealthServer(readiness, metrics.registry);
   return {
-    recent,
     reporter,
     webhook,
     readApi,
@@ -332,11 +333,7 @@ function createFenceKeeper(context: Context, store: PolicyStore, checks: PolicyC
   });
 }
 
-function createIncidentRecorder(
-  context: Context,
-  recent: RecentRejections,
-  { lockEvents, summary }: State,
-): IncidentRecorder {
+function createIncidentRecorder(context: Context, { recent, lockEvents, summary }: State): IncidentRecorder {
   const recorder = new IncidentRecorder({
     ...context,
     ownNamespace: context.config.namespace,

@@ -60,6 +60,19 @@ describe('Events', () => {
   });
 });
 
+it.each([
+  ['ControlPlaneUnavailable', 130],
+  ['Unknown', 100],
+])('gives %s for an outage from second 101 on, if the successor came at %i', (cause, second) => {
+  const evidence = noEvidence();
+  const known = { lock: 'lease/team/orders', holder: 'a', isElection: true, leaseMs: 15_000 };
+  evidence.losses.push(
+    lossOf({ ...known, ending: 'replaced', atMs: ms(99), next: { holder: 'b', atMs: ms(second) } }),
+  );
+  evidence.facts.push({ kind: 'outage', isAudited: false, fromMs: ms(101), toMs: ms(128) });
+  expect(causesOf(evidence)).toEqual([cause]);
+});
+
 describe('lockwarden’s records', () => {
   const [a, b] = ['orders-7d4b9c8f6d-bbbbb', 'orders-7d4b9c8f6d-ccccc'];
   const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders' };

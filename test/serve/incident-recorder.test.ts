@@ -3,7 +3,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
 import type { EventContent } from '../../src/api-server/event.ts';
-import type { LockRef } from '../../src/core/lock.ts';
+import type { Decision } from '../../src/core/decision.ts';
+import type { LockRef, LockWrite } from '../../src/core/lock.ts';
+import { listAt } from '../../src/locks/json.ts';
 import { readLock } from '../../src/locks/registry.ts';
 import type { Log } from '../../src/records/logger.ts';
 import { IncidentRecorder } from '../../src/serve/incidents/recorder.ts';
@@ -95,6 +97,14 @@ class World {
     else this.lagging.push(show);
   }
 
+  /** The replica lets a write to the stored `orders` pass, although it breaks a rule. */
+  admit(reason: string, enforcement: string): void {
+    const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
+    const before = readLock('Lease', listAt(this.objects.get('metadata.name=orders'), 'items')[0]);
+    const decision = { violations: [{ reason, enforcement }] } as unknown as Decision;
+    this.recorder.judged({ lock, before, dryRun: false } as LockWrite, decision);
+  }
+
   async pass(seconds: number): Promise<void> {
     for (let left = seconds; left > 0; left -= 1) {
       this.second += 1;
@@ -164,9 +174,7 @@ describe('the incident recorder', () => {
     ['another pod of its program', 'manager', 'Warn', 'ForeignRelease'],
   ])('does not call it a handover if %s empties the lock', async (_, manager, enforcement, reason) => {
     const world = await new World().lead();
-    const seen = new Date(t0 + 8_000).toISOString();
-    const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders', holder: 'a', wouldBeHolder: null };
-    world.recorder.refused({ ...lock, enforcement, reason, dryRun: false, firstSeen: seen, lastSeen: seen });
+    world.admit(reason, enforcement);
     world.renewing.clear();
     await world.pass(1);
     world.write('orders', '', { manager });
@@ -179,19 +187,24 @@ describe('the incident recorder', () => {
     [[], 'a'],
   ])('reports %j if a stranger deletes the live lock, and %s creates it', async (causes, holder) => {
     const world = await new World().lead();
-    const seen = new Date(t0 + 8_000).toISOString();
-    const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders', holder: 'a', wouldBeHolder: null };
-    world.recorder.refused({
-      ...lock,
-      enforcement: 'Audit',
-      reason: 'LiveLockDeleted',
-      dryRun: false,
-      firstSeen: seen,
-      lastSeen: seen,
-    });
-    world.recorder.shown({ kind: 'Lease', namespace: 'team', name: 'orders' }, null, null);
+    world.admit('LiveLockDeleted', 'Audit');
+    world.context.memories.deleted(
+      { kind: 'Lease', namespace: 'team', name: 'orders' },
+      null,
+      world.context.clock.monotonicMs(),
+    );
     await world.failOver(holder, 2);
     expect(world.causes).toEqual(causes);
+  });
+
+  it('calls it a handover if the holder has renewed since a foreign release that was not stored', async () => {
+    const world = await new World().lead();
+    world.admit('ForeignRelease', 'Warn');
+    await world.pass(2);
+    world.renewing.clear();
+    world.write('orders', '');
+    await world.failOver('b', 2);
+    expect(world.causes).toEqual(['Released']);
   });
 
   it('does not call it a stall if the clock of the node dates a restart before the last renewal', async () => {

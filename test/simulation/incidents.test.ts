@@ -49,3 +49,21 @@ test('the release of a silent leader is not called a takeover', () =>
     },
     { replicas: 2 },
   ));
+
+test('a theft without stamps is not called a handover, although the watches lag', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const workload = await scenario.addWorkload({ policy: { enforcement: 'Warn' } });
+      await scenario.wait(11_000);
+      await workload.ledgerOf('Lease').nextRenewal();
+      await scenario.wait(100);
+      const holder = workload.leaders[0]!.candidate!.identity;
+      for (const watch of cluster.network.watches) watch.hold(5_000);
+      expect(await steal(cluster, workload, 'removes the record')).toBe(true);
+      await scenario.wait(30_000);
+      const incidents = scenario.logged(incidentMessage).filter(({ fields }) => fields['holder'] === holder);
+      expect(incidents.map(({ fields }) => fields['cause'])).toEqual(['TakenEarly']);
+    },
+    { replicas: 1 },
+  ));

@@ -7,9 +7,11 @@
 import { KubeError } from '../../api-server/errors.ts';
 import { Loop } from '../../api-server/loop.ts';
 import type { Logger, MonotonicClock } from '../../api-server/ports.ts';
+import type { Decision } from '../../core/decision.ts';
 import type { PodRef } from '../../core/facts.ts';
 import { isOfOnePod } from '../../core/identity.ts';
-import { describeLock, type LockRef } from '../../core/lock.ts';
+import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
+import type { ResourceVersion } from '../../core/resource-version.ts';
 import { recordOf } from '../../core/stamps.ts';
 import { pairOf, samePair, type Stored } from '../../core/stored.ts';
 import { causesOf, graceMs, isSettled, overdueMs } from '../../diagnosis/classify.ts';
@@ -49,10 +51,17 @@ interface Followed {
   latest: Stored;
   /** The writes that this replica has refused since the last one that was stored. */
   refusals: readonly Fact[];
-  /** When this replica last let another than the holder release or delete the lock. */
-  foreignEnd?: { readonly by: 'stranger' | 'deleter'; readonly atMs: number };
+  /** The last write by another than the holder that this replica has let release or delete the lock. */
+  foreignEnd?: ForeignEnd;
   /** Set while nobody leads. */
   vacancy: Case | null;
+}
+
+interface ForeignEnd {
+  readonly by: 'stranger' | 'deleter';
+  readonly atMs: number;
+  /** The version that it replaces. Its time would not identify it, because such a write may have no stamp, and the watch may lag. */
+  readonly version: ResourceVersion | null;
 }
 
 /** A loss whose cause is being looked for. */
@@ -78,8 +87,6 @@ const tickMs = 1_000;
 const sampledMaxMs = 120_000;
 /** LIMIT: if another lock was written this recently, the API server works and need not be asked. */
 const quietMs = 1_000;
-/** LIMIT: the time of a review and the stamp of its write are each known to a second. */
-const sameWriteMs = 2_000;
 /** LIMIT: a look is at most seven requests. The leaders of a lost node are looked at within seconds, those of a zone within minutes. */
 const lookRate: RateLimit = { burst: 50, perSecond: 5 };
 const looksAtOnce = 8;
@@ -139,7 +146,7 @@ export class IncidentRecorder {
     const key = describeLock(lock);
     const known = this.#followed.get(key);
     if (after === null) {
-      this.#deleted(key, known);
+      this.#deleted(key, known, before);
       return;
     }
     const write = tenureWriteOf(before, after, this.#options.nowMs);
@@ -149,7 +156,7 @@ export class IncidentRecorder {
     const { tenure, loss } = afterWrite(
       key,
       known?.tenure ?? null,
-      known === undefined ? write : withKnown(write, known),
+      known === undefined ? write : withKnown(write, known, before),
     );
     if (tenure === null) {
       this.#forget(key);
@@ -171,15 +178,21 @@ export class IncidentRecorder {
     if (followed === undefined) return;
     const facts = refusalFacts(record);
     if (facts.length > 0) followed.refusals = [...followed.refusals.slice(0, 2), ...facts];
-    const by = foreignEndIn(record);
-    if (by !== null) followed.foreignEnd = { by, atMs: Date.parse(record.lastSeen) };
+  }
+
+  /** Takes each decision of this replica. */
+  judged({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
+    const by = first === undefined ? null : foreignEndIn({ ...first, dryRun });
+    if (by === null || before === null) return;
+    const followed = this.#followed.get(describeLock(lock));
+    if (followed !== undefined)
+      followed.foreignEnd = { by, atMs: this.#options.nowMs(), version: before.version };
   }
 
   /** A deletion may be a release, a theft or a cleanup. Only its review can tell, and only the next holder makes it an incident. */
-  #deleted(key: string, known: Followed | undefined): void {
-    const { by, atMs = 0 } = known?.foreignEnd ?? {};
-    const isForeign = by === 'deleter' && this.#options.nowMs() - atMs <= sameWriteMs;
-    if (isForeign && known?.vacancy === null)
+  #deleted(key: string, known: Followed | undefined, before: Stored | null): void {
+    const { by, atMs = 0 } = foreignEndAfter(before, known) ?? {};
+    if (by === 'deleter' && known?.vacancy === null)
       known.tenure = { ...known.tenure, release: { atMs, isNext: true, by } };
     else this.#forget(key);
   }
@@ -357,9 +370,15 @@ export class IncidentRecorder {
   }
 }
 
+function foreignEndAfter(before: Stored | null, followed: Followed | undefined): ForeignEnd | undefined {
+  const { foreignEnd } = followed ?? {};
+  return foreignEnd?.version === before?.state.version ? foreignEnd : undefined;
+}
+
 /** Adds what the watch does not show. */
-function withKnown(write: TenureWrite, { vacancy, foreignEnd }: Followed): TenureWrite {
-  const isForeign = foreignEnd?.by === 'stranger' && Math.abs(write.atMs - foreignEnd.atMs) <= sameWriteMs;
+function withKnown(write: TenureWrite, followed: Followed, before: Stored | null): TenureWrite {
+  const { vacancy } = followed;
+  const isForeign = foreignEndAfter(before, followed)?.by === 'stranger';
   if (!isForeign && vacancy?.isConfirmed !== true) return write;
   return {
     ...write,
