@@ -253,7 +253,7 @@ export function factsFor(
 ): Facts {
   const holder = recordOf(write.after)?.holder ?? null;
   const pair = pairOf(write.before);
-  const deletedLock = predecessorOf(memory, write, at);
+  const deletedLock = predecessorOf(memory, write, at, serverNow);
   const { asserted } = memory.known;
   const tombstone =
     deletedLock === null ? null : tombstoneOf(deletedLock, { asserted, at, serverNow, voidBefore });

@@ -5,7 +5,10 @@ import type { ResourceVersion } from './resource-version.ts';
 import { deletedState, type LockFacts } from './shared-facts.ts';
 import { recordOf } from './stamps.ts';
 import { samePair, type Stored } from './stored.ts';
-import type { MonotonicMs } from './time.ts';
+import type { Interval, MonotonicMs } from './time.ts';
+
+/** LIMIT: the creation time is up to a second early, and a watch that works shows an object within milliseconds. */
+const shownWithinMs = 2_000;
 
 /** A part of `LockMemory`. */
 interface Known {
@@ -18,9 +21,14 @@ interface Known {
 }
 
 /** The lock that a write would replace, if that was deleted, or was emptied by a requester under suspicion. */
-export function predecessorOf(memory: Known, write: LockWrite, at: MonotonicMs): DeletedLock | null {
+export function predecessorOf(
+  memory: Known,
+  write: LockWrite,
+  at: MonotonicMs,
+  serverNow: Interval | null,
+): DeletedLock | null {
   const ended = deletedLockFor(memory, write, at);
-  return ended === null || isTakenAgain(memory, ended, write.before) ? null : ended;
+  return ended === null || mayBeTakenAgain(memory, ended, write.before, serverNow) ? null : ended;
 }
 
 function deletedLockFor(memory: Known, write: LockWrite, at: MonotonicMs): DeletedLock | null {
@@ -44,10 +52,20 @@ function deletedLockFor(memory: Known, write: LockWrite, at: MonotonicMs): Delet
   return samePair(stored, replaced.stored) ? { ...replaced, stored } : replaced;
 }
 
-/** Whether the lock has had a holder since it was deleted, by a write that was admitted here and that the watch has yet to show. */
-function isTakenAgain({ pending }: Known, { stored }: DeletedLock, now: LockState | null): boolean {
+/**
+ * Whether the lock has had a holder since it was deleted, by a write that the watch has yet to show. A thief can create a lock with the
+ * traces of a holder, so they count only if such a write was admitted here, or if the watch is certainly behind.
+ */
+function mayBeTakenAgain(
+  { pending, stored: shown }: Known,
+  { stored }: DeletedLock,
+  now: LockState | null,
+  serverNow: Interval | null,
+): boolean {
   if (now === null || now.uid === stored.state.uid || neverHeld(recordOf(now))) return false;
-  return pending.some((each) => !each.renews && each.at > stored.since.max);
+  const existsMs = (serverNow?.min ?? -Infinity) - (now.createdAt ?? Infinity);
+  const isBehind = shown?.state.uid !== now.uid && existsMs > shownWithinMs;
+  return isBehind || pending.some((each) => !each.renews && each.at > stored.since.max);
 }
 
 /** Whether `now` is a later version of the same object, in which the lock is released or its lease is shortened. */

@@ -46,6 +46,14 @@ describe.each([false, true])('while the watch lags (slow lookups: %s)', (slow) =
   });
 });
 
+it('U3: the traces of a holder that a thief makes up do not count, however long it waits', async () => {
+  const world = await heldByA({ watching: true });
+  await world.delete(stranger);
+  await world.write(stranger, { holder: null, transitions: 3 });
+  world.advance(5_000);
+  expect((await world.write(stranger, { holder: 'stranger' })).allowed).toBe(false);
+});
+
 describe('a lock that is deleted before the watch has shown it', () => {
   it('D3: leaves no warning if its holder deleted it', async () => {
     const world = await heldByA();
