@@ -44,7 +44,7 @@ export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boo
 }
 
 function verdictOf(
-  { incidents, otherFailures, sinceMs, coverage, hasNoLock }: DiagnosisReport,
+  { incidents, otherFailures, sinceMs, coverage, hasLock }: DiagnosisReport,
   { name, namespace }: Asked,
 ): string {
   const place = namespace === null ? '' : ` in ${namespace}`;
@@ -54,8 +54,11 @@ function verdictOf(
     return `${summaryOf(incidents)}${scope}. Times are UTC.`;
   if (failed > 0)
     return `${counted(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
-  if (hasNoLock && incidents.length === 0)
-    return `There is no lock${name === null ? '' : ` called ${printable(name)}`}${place}, and no incident of one is known.`;
+  const lock = `lock${name === null ? '' : ` called ${printable(name)}`}`;
+  if (hasLock === 'no' && incidents.length === 0)
+    return `There is no ${lock}${place}, and no incident of one is known.`;
+  if (hasLock === 'unknown' && incidents.length === 0)
+    return `No ${lock} was found${place}, but not every kind of lock could be listed.`;
   const isPartly = sinceMs !== null && coverage !== null && !isComplete(coverage);
   return `${summaryOf(incidents)}${scope}${isPartly ? ', as far as that time was seen' : ''}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
 }
@@ -70,11 +73,12 @@ function seenLines(coverage: Coverage): readonly string[] {
       ];
 }
 
-function nextStep({ incidents, otherFailures, coverage, caveats, hasNoLock }: DiagnosisReport): string {
+function nextStep({ incidents, otherFailures, coverage, caveats, hasLock }: DiagnosisReport): string {
   const faults = incidents.filter(({ cause }) => cause !== 'Released');
   if (faults.length > 0) return `follow the advice under ${faults.length === 1 ? 'the' : 'each'} incident.`;
   if (otherFailures.length > 0) return 'if requests still fail, correct what their error names.';
-  if (hasNoLock) return '`lockwarden locks -A` lists the locks that exist.';
+  if (hasLock === 'no') return '`lockwarden locks -A` lists the locks that exist.';
+  if (hasLock === 'unknown') return 'ask for the missing rights, or try again.';
   const isSeen = caveats.length === 0 && (coverage === null || isComplete(coverage));
   return isSeen
     ? 'if you expected an incident, give the logs of that time with --log or --audit-log.'

@@ -21,14 +21,17 @@ function leftOut(kind: LockKind, why: string): string {
   return `${plurals[kind]} are left out: ${why}`;
 }
 
-/** Resolves to the caveats. @throws KubeError if no kind of lock can be listed */
-export async function listLocks(scope: ClusterScope, locks: LockStore): Promise<readonly string[]> {
+/** Resolves to a caveat for each kind that is left out. @throws KubeError if no kind of lock can be listed */
+export async function listLocks(
+  scope: ClusterScope,
+  locks: LockStore,
+): Promise<ReadonlyMap<LockKind, string>> {
   const results = await Promise.all(lockKinds.map((kind) => listKind(kind, scope, locks)));
   const failures = results.filter((failure) => failure !== null);
   if (failures[0] !== undefined && failures.length === lockKinds.length) throw failures[0].error;
   const sample = await sampleServerTime(scope.client, scope.clock);
   if (sample !== null) locks.addClockSample(sample);
-  return failures.map(({ kind, error }) => leftOut(kind, error.message));
+  return new Map(failures.map(({ kind, error }) => [kind, leftOut(kind, error.message)]));
 }
 
 async function listKind(

@@ -1,7 +1,7 @@
 /** Reads evidence from a cluster: locks, Events, pods, nodes and logs. Each denied read becomes a caveat. */
 import { KubeError } from '../../api-server/errors.ts';
 import { scopedToNamespace } from '../../api-server/resource.ts';
-import { describeLock, type LockRef } from '../../core/lock.ts';
+import { describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
 import { addStored, mayElect } from '../../diagnosis/elections.ts';
 import { addEvent } from '../../diagnosis/event-facts.ts';
 import { namespaceOfLock, type Evidence } from '../../diagnosis/evidence.ts';
@@ -41,6 +41,8 @@ export class ClusterEvidence {
   nowMs = 0;
   /** The holder of each lock that is asked about. */
   readonly holders = new Map<string, string | null>();
+  /** The kinds of lock that could not be listed. */
+  unlistedKinds: readonly LockKind[] = [];
   readonly #question: Question;
   readonly #evidence: Evidence;
   readonly #pods = new Map<string, JsonObject>();
@@ -85,10 +87,7 @@ export class ClusterEvidence {
     await this.#ifAllowed('the logs of candidates were not read', forEach(pods.slice(0, podsMax), read));
     await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
     addRestarts(this.#evidence, this.holders, this.#pods);
-    if (this.holders.size === 0)
-      this.caveats.unshift(
-        'there is no such lock in the cluster now; check its name and namespace if you expected one',
-      );
+
     const [first] = this.#unread;
     if (first !== undefined)
       this.caveats.push(`${counted(this.#unread.length, 'log')} could not be read, such as that of ${first}`);
@@ -102,7 +101,9 @@ export class ClusterEvidence {
     const { clock, ownNamespace, isWanted } = this.#question;
     const locks = new LockStore();
     const startedAt = clock.monotonicMs();
-    this.caveats.push(...(await listLocks(this.#question, locks)));
+    const unlisted = await listLocks(this.#question, locks);
+    this.unlistedKinds = [...unlisted.keys()];
+    this.caveats.push(...unlisted.values());
     // The time before the list, so that a slow list does not make live locks look expired.
     const now = clock.monotonicMs();
     this.nowMs = (locks.serverTimeAt(now)?.min ?? clock.wallMs()) - (now - startedAt);

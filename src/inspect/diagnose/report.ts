@@ -4,7 +4,7 @@ import type { Clock } from '../../clock.ts';
 import type { WriterPeriod } from '../../diagnosis/audited-locks.ts';
 import { noEvidence } from '../../diagnosis/evidence.ts';
 import { diagnosisOf, type Diagnosis, type Incident } from '../../diagnosis/incident.ts';
-import { isPartial, lockText, mayBeSame, type LockName } from '../../diagnosis/lock-names.ts';
+import { isPartial, lockText, mayBeSame, unnamed, type LockName } from '../../diagnosis/lock-names.ts';
 import { isUndated } from '../../diagnosis/timing.ts';
 import { LockwardenError, usageError } from '../../errors.ts';
 import type { AuditSource } from '../../history/audit-log.ts';
@@ -34,8 +34,8 @@ export interface DiagnosisReport extends Diagnosis {
   /** Null if no source has a time. */
   readonly coverage: Coverage | null;
   readonly caveats: readonly string[];
-  /** Whether the cluster was read, and has none of the locks that were asked about. */
-  readonly hasNoLock: boolean;
+  /** Whether the cluster has a lock that was asked about. `unknown`: none was found, but a kind could not be listed. Null: it was not read. */
+  readonly hasLock: 'yes' | 'no' | 'unknown' | null;
 }
 
 /** LIMIT: last night, whenever one asks. */
@@ -79,6 +79,8 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
       ({ lock }) =>
         `the files have ${counted(elsewhere.length, 'incident')} of other locks than were asked about, such as ${lock}`,
     );
+  const hasLock = cluster && hasLockIn(cluster, scope);
+  const absent = hasLock === 'no' ? [noSuchLock] : [];
   return {
     sinceMs,
     incidents: incidents.filter((each) => isWanted(each.lock) && isSince(each, sinceMs ?? 0)),
@@ -86,9 +88,21 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     sources: [...files.sources, ...(cluster?.sources ?? [])],
     writers: files.writers.filter(({ toMs }) => toMs >= (sinceMs ?? 0)),
     coverage: asked && coverageOf(asked, [...seen, ...lost], lost),
-    caveats: [...files.caveats, ...leftOut, ...(cluster?.caveats ?? [])],
-    hasNoLock: cluster?.holders.size === 0,
+    caveats: [...files.caveats, ...leftOut, ...absent, ...(cluster?.caveats ?? [])],
+    hasLock,
   };
+}
+
+const noSuchLock =
+  'there is no such lock in the cluster now; check its name and namespace if you expected one';
+
+function hasLockIn(
+  { holders, unlistedKinds }: ClusterEvidence,
+  { kind }: LockName,
+): 'yes' | 'no' | 'unknown' {
+  if (holders.size > 0) return 'yes';
+  const mayBeHidden = unlistedKinds.some((each) => kind === unnamed.kind || kind === each.toLowerCase());
+  return mayBeHidden ? 'unknown' : 'no';
 }
 
 /** An old lock that has run out was usually left by a program that is gone. It still matters only if that program runs. */

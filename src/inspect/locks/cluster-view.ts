@@ -62,7 +62,7 @@ export class ClusterView implements RowSources {
     const caveats = await listLocks(this.scope, this.locks);
     this.listedAt = this.scope.clock.monotonicMs();
     await this.reloadContext();
-    this.#caveats.unshift(...caveats);
+    this.#caveats.unshift(...caveats.values());
     if (this.locks.evictions > 0)
       this.#lastingCaveats.push('there are more locks than are looked at: give -n');
     // Pods come after locks, so that the pod of a new holder is already in the list.

@@ -105,6 +105,20 @@ describe('lockwarden diagnose without lockwarden', () => {
       /^There is no lock called other in team, and no incident[^]*there is no such lock/,
     );
   });
+
+  it('does not deny a lock of a kind that it could not list', async () => {
+    setUp(healthy, {});
+    cluster.forbidden.add('/apis/coordination.k8s.io/v1/namespaces/team/leases');
+    const { text, exitCode } = await run({ lock: 'orders' });
+    expect(exitCode).toBe(0);
+    expect(text).toMatch(
+      /^No lock called orders was found in team, but not every kind of lock could be listed\.[^]*Leases are left out/,
+    );
+    expect(text).not.toMatch(/there is no (such )?lock/i);
+    expect((await run({ lock: 'configmap/orders' })).text).toMatch(
+      /^There is no lock called configmap\/orders/,
+    );
+  });
 });
 
 const crash = {
