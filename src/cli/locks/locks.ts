@@ -4,6 +4,7 @@ import { contextNamespace, loadKubeconfig } from '../../api-server/kubeconfig.ts
 import { namespaceOf } from '../../config.ts';
 import { findingCodes, type FindingCode } from '../../history/finding-codes.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
+import { isNamespaceMissing } from '../../inspect/cluster/read.ts';
 import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
 import { ClusterView } from '../../inspect/locks/cluster-view.ts';
@@ -46,6 +47,9 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
     await listing.refresh();
     const { installation, needWatch } = listing;
     const rows = listing.rows();
+    const isMissing =
+      rows.length === 0 && namespace !== null && (await isNamespaceMissing(client, namespace));
+    const missing = isMissing ? [`the namespace ${namespace} does not exist: check its name`] : [];
     const printer = new LocksPrinter(options, io);
     printer.printAll({
       rows,
@@ -53,7 +57,7 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
       namespace,
       ownNamespace,
       needWatch,
-      caveats: [...view.caveats, ...listing.caveats],
+      caveats: [...missing, ...view.caveats, ...listing.caveats],
     });
     if (hasFinding(rows, failOn)) return exitFound;
     return options.watch ? await follow(view, listing, printer, failOn, io) : 0;

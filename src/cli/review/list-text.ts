@@ -16,6 +16,8 @@ export interface RejectionList {
   readonly reading: PeriodReading;
   /** The flag that names the source; null for files. */
   readonly source: '--cluster' | '--live' | null;
+  /** The namespace that was asked about, if nothing matches and it is known not to exist. */
+  readonly missingNamespace: string | null;
 }
 
 export function listText(list: RejectionList, layout: TableLayout): string {
@@ -30,7 +32,9 @@ export function listText(list: RejectionList, layout: TableLayout): string {
 
 /** The verdict, and the part of the period that it is about. */
 export function headLines(list: RejectionList): readonly string[] {
-  return [verdict(list), ...coverageLines(list.reading.coverage)];
+  const missing =
+    list.missingNamespace === null ? '' : ` The namespace ${list.missingNamespace} does not exist.`;
+  return [verdict(list) + missing, ...coverageLines(list.reading.coverage)];
 }
 
 function verdict({ matches, reading }: RejectionList): string {
@@ -47,7 +51,12 @@ function verdict({ matches, reading }: RejectionList): string {
   return `${none}, but ${reading.coverage.seen.length === 0 ? 'the period was not' : 'only part of the period was'} seen.`;
 }
 
-function nextStep({ shown, source }: RejectionList, isSeen: boolean, { width }: TableLayout): string {
+function nextStep(
+  { shown, source, missingNamespace }: RejectionList,
+  isSeen: boolean,
+  { width }: TableLayout,
+): string {
+  if (missingNamespace !== null) return 'Check the name after -n.';
   const newest = shown.at(-1)?.record.reviewUid ?? '';
   if (/^[\w-]+$/.test(newest)) {
     const more = width === null ? '' : ' (-o wide has all UIDs)';

@@ -6,7 +6,7 @@ import { clauses } from '../../inspect/review/clauses.ts';
 import { entryKey, type Entry, type Rejection } from '../../inspect/review/entry.ts';
 import { mayEnforce } from '../../inspect/review/may-enforce.ts';
 import { entriesMax, NewestEntries } from '../../inspect/review/newest.ts';
-import { readPeriod } from '../../inspect/review/read-period.ts';
+import { missingNamespaceOf, readPeriod } from '../../inspect/review/read-period.ts';
 import { groupRejections } from '../../inspect/review/rejections.ts';
 import { Collector } from '../../inspect/review/sources/collector.ts';
 import { startTimeOf, type LogSources } from '../../inspect/review/sources/options.ts';
@@ -88,7 +88,8 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   const shown = matches.slice(-limit);
   const leftOut = matches.length - shown.length + newest.leftOut;
   const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
-  printList({ matches, shown, leftOut, reading, source }, options.output, io);
+  const missingNamespace = matches.length === 0 ? await missingNamespaceOf(sources) : null;
+  printList({ matches, shown, leftOut, reading, source, missingNamespace }, options.output, io);
 
   if (failOn.some((enforcement) => found.has(enforcement))) return exitFound;
   const { coverage } = reading;

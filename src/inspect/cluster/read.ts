@@ -51,3 +51,14 @@ export async function caveatIfDenied(
     return [`${consequence}: ${error.message}`];
   }
 }
+
+/** True only if the API server says so. This is for a hint, so a request that is denied or fails is no error. */
+export async function isNamespaceMissing(client: KubeClient, namespace: string): Promise<boolean> {
+  try {
+    await client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}` });
+    return false;
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    return error.reason === 'NotFound';
+  }
+}

@@ -2,6 +2,7 @@
 import { KubeError } from '../../api-server/errors.ts';
 import { namespaceOf } from '../../config.ts';
 import type { Coverage } from '../../records/coverage.ts';
+import { isNamespaceMissing } from '../cluster/read.ts';
 import type { Entry, LoggedIncident, Rejection } from './entry.ts';
 import { Collector } from './sources/collector.ts';
 import { startTimeOf, type LogSources, type SourceIo } from './sources/options.ts';
@@ -37,6 +38,16 @@ export async function readPeriod(
   checkSources(sources);
   const cluster = new Cluster(sources);
   return readFrom(cluster, sources, io, listeners).finally(() => cluster.close());
+}
+
+/** The namespace that was asked about, if it is known not to exist. Files and `--server` may be of any cluster, so none is asked for them. */
+export async function missingNamespaceOf(sources: LogSources): Promise<string | null> {
+  const { namespace, live = false, server } = sources;
+  const readsCluster = sources.cluster || (live && server === undefined);
+  if (namespace === undefined || !readsCluster) return null;
+  const cluster = new Cluster(sources);
+  const isMissing = await isNamespaceMissing(cluster.client, namespace).finally(() => cluster.close());
+  return isMissing ? namespace : null;
 }
 
 async function readFrom(

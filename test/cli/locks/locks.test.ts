@@ -143,9 +143,25 @@ describe('lockwarden locks', () => {
 
   it('says so if there are none', async () => {
     cluster.lists.clear();
+    cluster.objects.set('/api/v1/namespaces/team', { metadata: { name: 'team', resourceVersion: '1' } });
     expect(await run()).toEqual({ exitCode: 0, text: '', errors: 'No locks found in team namespace.\n' });
     expect((await run({ allNamespaces: true })).errors).toBe('No locks found\n');
     expect((await run({ namespace: 'another', output: 'json' })).text).toContain('"locks": []');
+  });
+
+  it('says that a namespace does not exist, but only if that is known', async () => {
+    const missing = 'the namespace taem does not exist: check its name';
+    const none = 'No locks found in taem namespace.\n';
+    expect(await run({ namespace: 'taem' })).toEqual({
+      exitCode: 0,
+      text: '',
+      errors: `${none}lockwarden: ${missing}\n`,
+    });
+    expect(JSON.parse((await run({ namespace: 'taem', output: 'json' })).text)).toMatchObject({
+      limits: [missing],
+    });
+    cluster.forbidden.add('/api/v1/namespaces/taem');
+    expect(await run({ namespace: 'taem' })).toEqual({ exitCode: 0, text: '', errors: none });
   });
 
   it('names each missing permission, and shows the rest', async () => {

@@ -118,6 +118,28 @@ it.each<[string, Installation, Partial<ReviewOptions>, number]>([
   expect((await (await install(installation)).review({ failOn: 'any', ...options })).code).toBe(code),
 );
 
+describe('a namespace without rejections', () => {
+  it('is said not to exist, and the exit code stays', async () => {
+    const { review } = await install(afterRollout());
+    const { out, code } = await review({ namespace: 'taem', failOn: 'any' });
+    expect(out).toMatch(
+      /^No rejections were found\. The namespace taem does not exist\.[^]*\nCheck the name after -n\.\n$/,
+    );
+    expect(code).toBe(0);
+    expect((await review({ namespace: 'taem', output: 'json' })).err).toContain('taem does not exist');
+  });
+
+  it.each([
+    ['exists', 'team'],
+    ['may not be read', 'taem'],
+  ])('is not if it %s', async (_, namespace) => {
+    const { review } = await install({ ...afterRollout(), forbidden: ['/api/v1/namespaces/taem'] });
+    const { out, err, code } = await review({ namespace });
+    expect(out).toMatch(/^No rejections were found\.\n/);
+    expect([err, code]).toEqual(['', 0]);
+  });
+});
+
 describe('--may-enforce', () => {
   const ask = (more: Partial<RejectionRecord>, policies = {}, options = {}): Promise<Report> =>
     report(
