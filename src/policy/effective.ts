@@ -33,6 +33,8 @@ export interface Effective {
   readonly policies: readonly PolicyRef[];
   /** The policy or floor that each value comes from. Absent fields come from the built-in defaults. */
   readonly sources: ReadonlyMap<Field, string>;
+  /** For rules that `sources` lacks: the source of the last `enforcement` or `profile` that changed them. Absent if none did. */
+  readonly changedBy?: ReadonlyMap<Reason, string>;
   readonly conflicts: readonly Conflict[];
 }
 
@@ -64,7 +66,11 @@ const priorities: { readonly [F in SingleField | RuleField]: (value: Values[F]) 
   deadHolder: ({ action }) => -deadHolderActions.indexOf(action),
 };
 
-const fields = Object.keys(priorities) as (keyof Values)[];
+/** These apply to all rules at once. */
+const generalFields = ['profile', 'enforcement'] as const;
+const otherFields = (Object.keys(priorities) as (keyof Values)[]).filter(
+  (field) => !generalFields.some((each) => each === field),
+);
 
 /** Apply the groups of equally specific policies from the least to the most specific, then call `build` once. */
 export class SettingsBuilder {
@@ -72,6 +78,7 @@ export class SettingsBuilder {
   readonly #values: Layer = {};
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<Field, string>();
+  readonly #changedBy = new Map<Reason, string>();
   /** The fields whose values come from a LockPolicy, or from a floor that has raised one. */
   readonly #limited = new Set<Field>();
   readonly #conflicts: Conflict[] = [];
@@ -81,8 +88,12 @@ export class SettingsBuilder {
   /** @param ceiling the strictest enforcement, unless a policy sets another */
   constructor(base: Settings, ceiling: Enforcement) {
     this.#base = base;
-    if (ceiling !== 'Deny')
-      this.#set('enforcement', ceiling, `the label ${enforcementLabel} or --enforcement`, false);
+    if (ceiling !== 'Deny') {
+      const source = `the label ${enforcementLabel} or --enforcement`;
+      this.#set('enforcement', ceiling, source, false);
+      for (const [reason] of rules)
+        if (severity[base.enforcement[reason]] > severity[ceiling]) this.#changedBy.set(reason, source);
+    }
     // The built-in settings relax some rules for Istio.
     for (const [reason, field] of rules)
       if (base.enforcement[reason] !== compatible[reason])
@@ -91,14 +102,9 @@ export class SettingsBuilder {
 
   applyGroup(group: readonly Policy[]): void {
     this.#policies.push(...group);
-    // Enforcement and profile override the single rules of less specific policies too.
-    if (group.some(({ layer }) => (layer.enforcement ?? layer.profile) !== undefined))
-      for (const [, field] of rules) {
-        this.#values[field] = undefined;
-        this.#sources.delete(field);
-        this.#limited.delete(field);
-      }
-    for (const field of fields) this.#pick(group, field, priorities[field] as (value: unknown) => number);
+    for (const field of generalFields) this.#pickForAllRules(group, field);
+    for (const field of otherFields)
+      this.#pick(group, field, priorities[field] as (value: unknown) => number);
     if (group[0]?.ref.kind === 'ClusterLockPolicy') this.#clusterExempt = this.#values.exempt;
   }
 
@@ -114,8 +120,24 @@ export class SettingsBuilder {
       deadHolder: this.#values.deadHolder ?? waiting,
       policies: this.#policies.map(({ ref }) => ref),
       sources: this.#sources,
+      ...(this.#changedBy.size > 0 && { changedBy: this.#changedBy }),
       conflicts: this.#conflicts,
     };
+  }
+
+  /** Enforcement and profile override the single rules of less specific policies too. */
+  #pickForAllRules(group: readonly Policy[], general: (typeof generalFields)[number]): void {
+    if (group.every(({ layer }) => layer[general] === undefined)) return;
+    const before = this.#enforcement();
+    for (const [, field] of rules) this.#values[field] = undefined;
+    this.#pick(group, general, priorities[general] as (value: unknown) => number);
+    const after = this.#enforcement();
+    for (const [reason, field] of rules) {
+      const hadOwnSource = this.#sources.delete(field);
+      this.#limited.delete(field);
+      if (hadOwnSource || after[reason] !== before[reason])
+        this.#changedBy.set(reason, this.#sources.get(general) ?? '');
+    }
   }
 
   /** Sets a field to the group's value, if it has one. */

@@ -198,14 +198,13 @@ function valuesOf({ settings, renewals, failurePolicy, deadHolder, sources }: Ef
 }
 
 function rulesOf(effective: Effective, { kind }: LockRef): readonly ExplainedRule[] {
-  const { settings, sources } = effective;
-  const general = sources.get('enforcement') ?? sources.get('profile') ?? builtIn;
+  const { settings, sources, changedBy } = effective;
   return (Object.keys(settings.enforcement) as Reason[]).map((reason) => {
     const { enforcement, need } = effectOfRule(reason, effective, kind);
     return {
       reason,
       enforcement,
-      from: sources.get(`rules[${reason}]`) ?? general,
+      from: sources.get(`rules[${reason}]`) ?? changedBy?.get(reason) ?? builtIn,
       ...(need && { needs: need.setting }),
     };
   });

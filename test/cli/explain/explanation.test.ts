@@ -83,6 +83,40 @@ describe('explain', () => {
     );
   });
 
+  describe('credits `enforcement: Deny` only for the rules that it changed', () => {
+    const deny = local('team', 'p', { enforcement: 'Deny' });
+    const [policy, wide, builtIn] = ['lockpolicy/team/p', 'clusterlockpolicy/wide', 'built-in defaults'];
+    const reasons = ['PrematureTakeover', 'TransitionsOdd', 'UntimedRecord'];
+    const sourcesIn = ({ rules }: Explanation) =>
+      reasons.map((reason) => rules.find((rule) => rule.reason === reason)?.from);
+
+    it.each<[string, Policy['spec'], readonly string[]]>([
+      ['the defaults', {}, [builtIn, builtIn, builtIn]],
+      ['a profile', { profile: 'Strict' }, [builtIn, wide, builtIn]],
+      ['a policy that warns', { enforcement: 'Warn' }, [policy, builtIn, builtIn]],
+      ['a policy that audits', { enforcement: 'Audit' }, [policy, policy, policy]],
+      [
+        'a rule that it overrides',
+        { rules: [{ reason: 'TransitionsOdd', enforcement: 'Deny' }] },
+        [builtIn, policy, builtIn],
+      ],
+    ])('over %s', (_, spec, sources) =>
+      expect(sourcesIn(explained([cluster('wide', spec), deny]))).toEqual(sources),
+    );
+
+    it('in a cluster that only audits', () => {
+      const policies = [cluster('wide', { enforcement: 'Deny' }), deny];
+      const effective = resolve({
+        lock,
+        namespaceLabels: {},
+        policies,
+        ownNamespace: 'own',
+        enforcement: 'Audit',
+      });
+      expect(sourcesIn(explained([], { effective }))).toEqual([wide, wide, wide]);
+    });
+  });
+
   it('shows what a rule really does, and warns if a policy has asked for more', () => {
     const rules = [{ reason: 'LiveLockDeleted' as const, enforcement: 'Deny' as const }];
     const [idle, working] = [{ rules }, { rules, deletion: 'Deny' as const }].map((spec) =>
