@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { processReviewIo } from '../../src/cli/shared/review-io.ts';
-import { serveUi } from '../../src/cli/ui/ui.ts';
+import { serveUi } from '../../src/cli/shared/ui/server.ts';
 import { refusalLine } from '../cli/review/support/log-lines.ts';
 import { startChromium } from '../support/chromium.ts';
 import { createTestNamespace } from '../support/identities.ts';

@@ -47,14 +47,14 @@ describe('the source', () => {
 
   it('keeps commands apart, and replicas out of them', () => {
     const folderOf = (path: string): string => /^src\/cli\/([^/]+)\//.exec(path)?.[1] ?? 'shared';
-    // `start` runs a replica, and shows `diagnose` and `ui` on it. The program only declares each command.
-    const composing = ['src/cli/serve/start.ts', 'src/cli/program.ts'];
+    // The program only declares each command.
+    const program = 'src/cli/program.ts';
     const crossings = files('src/cli/**/*.ts').flatMap((path) =>
       imports(path)
         .filter((next) =>
           next.startsWith('src/serve/')
             ? folderOf(path) !== 'serve'
-            : !composing.includes(path) && ![folderOf(path), 'shared'].includes(folderOf(next)),
+            : path !== program && ![folderOf(path), 'shared'].includes(folderOf(next)),
         )
         .map((next) => `${path} -> ${next}`),
     );

@@ -12,9 +12,9 @@ import { coverageData } from '../../records/coverage.ts';
 import { processIo, type Io } from '../io.ts';
 import { parseLock } from '../lock-name.ts';
 import { auditSource } from '../shared/audit-logs.ts';
+import { diagnosisText } from '../shared/diagnosis-text.ts';
 import { parseSince } from '../shared/review-io.ts';
 import { readsCluster } from './sources.ts';
-import { diagnosisText } from './text.ts';
 
 /** flags.ts describes each option. */
 export interface DiagnoseOptions {

@@ -6,16 +6,19 @@ import { Readable } from 'node:stream';
 import { until } from '../../api-server/until.ts';
 import { systemClock } from '../../clock.ts';
 import type { ServeOptions } from '../../config.ts';
+import { unnamed } from '../../diagnosis/lock-names.ts';
 import { misusedFlag } from '../../errors.ts';
 import { localAddress } from '../../api-server/local-address.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
+import { diagnosisReport } from '../../inspect/diagnose/report.ts';
 import { showProgress } from '../../print/progress.ts';
+import { takesColour } from '../../print/terminal.ts';
+import { lockwardenNamespace } from '../../sandbox/demo/cluster.ts';
 import { DemoLog } from '../../sandbox/demo/demo-log.ts';
 import { runDemo } from '../../sandbox/demo/embedded.ts';
-import { diagnose } from '../diagnose/diagnose.ts';
-import { processIo } from '../io.ts';
+import { diagnosisText } from '../shared/diagnosis-text.ts';
 import { processReviewIo } from '../shared/review-io.ts';
-import { serveUi } from '../ui/ui.ts';
+import { serveUi } from '../shared/ui/server.ts';
 import { serve } from './serve.ts';
 import { untilSignalled } from '../signals.ts';
 
@@ -63,7 +66,7 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
       afterwards: async (kubeconfig) => {
         if (once) return;
         demoLog.showRefusals();
-        const options = { kubeconfig, files: ['-'], lockwardenNamespace: 'lockwarden-system', port: '0' };
+        const options = { kubeconfig, files: ['-'], lockwardenNamespace, port: '0' };
         const page = await serveUi(options, { ...processReviewIo(), stdin: () => demoLog.lines });
         console.log(`See its locks, and what was refused, at ${page.url}?for=5m`);
         console.log('lockwarden goes on guarding it until Ctrl-C.');
@@ -86,7 +89,16 @@ async function diagnoseDemo({ incidents }: DemoLog, count: number, signal: Abort
   const what = 'lockwarden logs each lost leader';
   await until(() => incidents.length >= count || null, { what, timeoutMs: incidentTimeoutMs, signal });
   console.log('\nThe next morning, `lockwarden diagnose` says from lockwarden’s log what has happened:\n');
-  const sources = { log: ['-'], auditLog: [], allNamespaces: true, lockwardenNamespace: 'lockwarden-system' };
   const stdin = () => Readable.from([Buffer.from(incidents.join(''))]);
-  await diagnose({ ...sources, output: 'text' }, { ...processIo(), stdin });
+  const report = await diagnosisReport({
+    scope: unnamed,
+    logs: ['-'],
+    audit: { files: [], stdin },
+    cluster: null,
+    ownNamespace: lockwardenNamespace,
+    sinceAgoMs: null,
+    clock: systemClock(),
+  });
+  const colour = takesColour(process.stdout, process.env);
+  process.stdout.write(diagnosisText(report, { name: null, namespace: null }, colour));
 }

@@ -6,7 +6,7 @@ import type { DiagnosisReport } from '../../inspect/diagnose/report.ts';
 import { printable } from '../../print/text.ts';
 import { counted, instant } from '../../print/words.ts';
 import { coverageLines, isComplete, type Coverage } from '../../records/coverage.ts';
-import { incidentParagraphs, summaryOf, timeText } from '../shared/incident-text.ts';
+import { incidentParagraphs, summaryOf, timeText } from './incident-text.ts';
 
 /** LIMIT: a few lines show a pattern; `-o json` has all. */
 const linesMax = 10;
