@@ -1,10 +1,11 @@
 /** Parses lock names in every form that lockwarden and kubectl print. */
 import type { KubeConfig } from '@kubernetes/client-node';
-import { contextNamespace, loadKubeconfig } from '../api-server/kubeconfig.ts';
+import { contextNamespace } from '../api-server/kubeconfig.ts';
 import { namespaceOf } from '../config.ts';
 import type { LockKind, LockRef } from '../core/lock.ts';
 import { usageError } from '../errors.ts';
 import { suggestion } from '../input/nearest.ts';
+import { kubeconfigOf, type ClusterFlags } from '../inspect/cluster/connect.ts';
 
 /** The names that kubectl accepts: singular, plural and short. */
 const kinds: ReadonlyMap<string, LockKind> = new Map([
@@ -20,22 +21,20 @@ const kinds: ReadonlyMap<string, LockKind> = new Map([
 ]);
 
 /** Options of commands that take one lock. */
-export interface LockOptions {
+export interface LockOptions extends ClusterFlags {
   /** `lease/NAME` or `lease/NAMESPACE/NAME`; only the kind if `name` is given. */
   readonly lock: string;
   readonly name?: string;
   readonly namespace?: string;
-  readonly kubeconfig?: string;
-  readonly context?: string;
 }
 
 /** Parses the lock and loads the kubeconfig, whose context supplies the default namespace. @throws LockwardenError */
 export function lockAndConfig(options: LockOptions): { readonly lock: LockRef; readonly config: KubeConfig } {
-  const { lock, name, namespace, kubeconfig, context } = options;
+  const { lock, name, namespace } = options;
   const parsed = parseLock(name === undefined ? lock : `${lock}/${name}`);
   if (parsed.namespace !== null && namespace !== undefined && parsed.namespace !== namespace)
     throw usageError(`\`${lock}\` is not in namespace \`${namespace}\`: leave out -n`);
-  const config = loadKubeconfig({ file: kubeconfig, context });
+  const config = kubeconfigOf(options);
   const chosen = parsed.namespace ?? namespace ?? contextNamespace(config);
   return { lock: { ...parsed, namespace: namespaceOf(chosen) }, config };
 }

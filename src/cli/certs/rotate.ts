@@ -1,14 +1,14 @@
 /** `lockwarden certs rotate`: asks the leader for a new leaf or a new CA, and can wait for the result. */
 import { randomUUID } from 'node:crypto';
+import { kubeconfigOf, withClient } from '../../inspect/cluster/connect.ts';
 import { readInstallation, type Installation } from '../../inspect/cluster/installation.ts';
 import { factsOf, type CertsFacts } from '../../inspect/certs/facts.ts';
 import { rotationFailed, RotationTracker } from '../../inspect/certs/rotation.ts';
 import type { RotationRequest } from '../../certificates/plan.ts';
 import { namespaceOf } from '../../config.ts';
 import { LockwardenError } from '../../errors.ts';
-import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
+import type { KubeClient } from '../../api-server/client.ts';
 import { isKind } from '../../api-server/errors.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { authoritySecretName, rotateAnnotation, secretsOf } from '../../certificates/secret-store.ts';
 import { printable } from '../../print/text.ts';
 import { showProgress } from '../../print/progress.ts';
@@ -32,8 +32,7 @@ export async function certsRotate(options: CertsRotateOptions, io: Io = processI
   const { what, timeout, wait } = options;
   const timeoutMs = timeoutOf(timeout);
   const namespace = namespaceOf(options.namespace);
-  const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
-  try {
+  return withClient(kubeconfigOf(options), async (client) => {
     const installation = await readInstallation(client, namespace);
     const facts = factsOf(installation);
     requireAuthority(installation, facts);
@@ -50,9 +49,7 @@ export async function certsRotate(options: CertsRotateOptions, io: Io = processI
     throw rotationFailed(
       `the new ${what} is not confirmed within ${timeout}: it waits for ${missing}; the request remains, and \`lockwarden certs status\` shows the progress`,
     );
-  } finally {
-    client.close();
-  }
+  });
 }
 
 function requireAuthority({ secret, namespace }: Installation, facts: CertsFacts): void {

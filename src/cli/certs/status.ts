@@ -1,23 +1,17 @@
 /** `lockwarden certs status`: shows the trusted CAs, the served certificates and the next rotation step. Read-only. */
-import { readInstallation } from '../../inspect/cluster/installation.ts';
-import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
-import { factsOf } from '../../inspect/certs/facts.ts';
-import { statusOf } from '../../inspect/certs/report.ts';
+import { installedElsewhere, readCertsStatus } from '../../inspect/certs/read-status.ts';
+import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { namespaceOf } from '../../config.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
-import { createKubeClient } from '../../api-server/client.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { renderCerts } from './table.ts';
 import { takesColour, widthOf } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import { processIo, type Io } from '../io.ts';
 
 /** Options that the `certs` commands share. */
-export interface CertsOptions {
+export interface CertsOptions extends ClusterFlags {
   /** lockwarden's own namespace. */
   readonly namespace: string;
-  readonly kubeconfig?: string;
-  readonly context?: string;
 }
 
 interface CertsStatusOptions extends CertsOptions {
@@ -28,12 +22,10 @@ interface CertsStatusOptions extends CertsOptions {
 export async function certsStatus(options: CertsStatusOptions, io: Io = processIo()): Promise<number> {
   const { output } = options;
   const namespace = namespaceOf(options.namespace);
-  const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
-  try {
-    const status = statusOf(factsOf(await readInstallation(client, namespace)));
-    const hasNone = status.state === 'NotInstalled' || status.state === 'NotStarted';
-    const found = hasNone && output === 'table' ? await findOwnNamespace(client) : null;
-    if (found !== null && found !== namespace) {
+  return withClient(kubeconfigOf(options), async (client) => {
+    const status = await readCertsStatus(client, namespace);
+    const found = output === 'table' ? await installedElsewhere(client, status) : null;
+    if (found !== null) {
       io.stdout.write(
         `lockwarden is installed in ${printable(found)}, not in ${namespace}.\nRun the command again without -n.\n`,
       );
@@ -44,7 +36,5 @@ export async function certsStatus(options: CertsStatusOptions, io: Io = processI
       output === 'table' ? renderCerts(status, colour, widthOf(io.stdout)) : printData(status, output),
     );
     return status.ok ? 0 : 1;
-  } finally {
-    client.close();
-  }
+  });
 }

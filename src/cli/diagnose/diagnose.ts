@@ -1,9 +1,10 @@
 /** `lockwarden diagnose`: says why leaders lost their locks. Read-only. */
 import { createKubeClient } from '../../api-server/client.ts';
-import { contextNamespace, loadKubeconfig } from '../../api-server/kubeconfig.ts';
+import { contextNamespace } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
 import { unnamed, type LockName } from '../../diagnosis/lock-names.ts';
 import { usageError } from '../../errors.ts';
+import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { diagnosisReport, type DiagnosisReport } from '../../inspect/diagnose/report.ts';
 import { printData } from '../../print/data.ts';
 import { takesColour } from '../../print/terminal.ts';
@@ -17,7 +18,7 @@ import { parseSince } from '../shared/review-io.ts';
 import { readsCluster } from './sources.ts';
 
 /** flags.ts describes each option. */
-export interface DiagnoseOptions {
+export interface DiagnoseOptions extends ClusterFlags {
   readonly lock?: string;
   readonly namespace?: string;
   readonly allNamespaces: boolean;
@@ -25,17 +26,13 @@ export interface DiagnoseOptions {
   readonly log: readonly string[];
   readonly auditLog: readonly string[];
   readonly output: 'text' | 'json' | 'yaml';
-  readonly kubeconfig?: string;
-  readonly context?: string;
   readonly lockwardenNamespace: string;
 }
 
 /** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
 export async function diagnose(options: DiagnoseOptions, io: Io = processIo()): Promise<number> {
   const [asked, sinceAgoMs] = [scopeOf(options), parseSince(options.since)];
-  const config = readsCluster(options)
-    ? loadKubeconfig({ file: options.kubeconfig, context: options.context })
-    : null;
+  const config = readsCluster(options) ? kubeconfigOf(options) : null;
   const namespace =
     asked.namespace ??
     (config === null || options.allNamespaces ? null : namespaceOf(contextNamespace(config)));

@@ -1,10 +1,9 @@
 /** The sources that the flags of `lockwarden diagnose` ask for. */
+import type { ClusterFlags } from '../../inspect/cluster/connect.ts';
 
-interface Sources {
+interface Sources extends ClusterFlags {
   readonly log?: readonly string[];
   readonly auditLog?: readonly string[];
-  readonly kubeconfig?: string;
-  readonly context?: string;
 }
 
 /** Files may come from any cluster, so they are combined only with one that is named. */

@@ -1,5 +1,5 @@
 /** `lockwarden explain`: shows the settings of a lock, their sources, and how a takeover would be judged now. */
-import { createKubeClient } from '../../api-server/client.ts';
+import { withClient } from '../../inspect/cluster/connect.ts';
 import { readExplanation } from '../../inspect/explain/read-explanation.ts';
 import { widthOf } from '../../print/terminal.ts';
 import { processIo, type Io } from '../io.ts';
@@ -15,8 +15,7 @@ export interface ExplainOptions extends LockOptions {
 /** Prints the explanation. Resolves to the exit code. */
 export async function explain(options: ExplainOptions, io: Io = processIo()): Promise<number> {
   const { lock, config } = lockAndConfig(options);
-  const client = createKubeClient(config);
-  try {
+  return withClient(config, async (client) => {
     const scope = {
       client,
       clock: io.clock,
@@ -25,7 +24,5 @@ export async function explain(options: ExplainOptions, io: Io = processIo()): Pr
     };
     io.stdout.write(render(await readExplanation(scope, lock), options.output, widthOf(io.stdout)));
     return 0;
-  } finally {
-    client.close();
-  }
+  });
 }

@@ -3,6 +3,7 @@ import { createKubeClient } from '../../api-server/client.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { usageError } from '../../errors.ts';
 import { describeFence } from '../../fence/api.ts';
+import type { ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { isExpectedResult, proveFence, type Proof, type Trial } from '../../inspect/fence/prove.ts';
 import { Table, type Column } from '../../print/table.ts';
 import { widthOf } from '../../print/terminal.ts';
@@ -11,10 +12,8 @@ import { processIo, type Io } from '../io.ts';
 import { paragraphs } from '../shared/report-text.ts';
 import { fencesOf } from './files.ts';
 
-export interface FenceProveOptions {
+export interface FenceProveOptions extends ClusterFlags {
   readonly files: readonly string[];
-  readonly kubeconfig?: string;
-  readonly context?: string;
   /** URLs of API servers. If empty, the server of the kubeconfig is used. */
   readonly server: readonly string[];
 }

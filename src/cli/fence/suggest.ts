@@ -1,9 +1,9 @@
 /** `lockwarden fence suggest`: prints a fence that fits the writes of a lock's holder. */
-import { createKubeClient } from '../../api-server/client.ts';
 import { eventsOfUser } from '../../history/audit-filters.ts';
 import { auditEvents, unusable } from '../../history/audit-log.ts';
 import { ReadCounts } from '../../history/audit-reader.ts';
 import { damagedEvents } from '../../history/caveats.ts';
+import { withClient } from '../../inspect/cluster/connect.ts';
 import { suggestFence } from '../../inspect/fence/suggest.ts';
 import type { JsonObject } from '../../locks/json.ts';
 import { printData } from '../../print/data.ts';
@@ -20,15 +20,12 @@ export interface FenceSuggestOptions extends LockOptions {
 /** Prints a fence that only warns. Resolves to the exit code. @throws LockwardenError if the lock cannot be fenced */
 export async function fenceSuggest(options: FenceSuggestOptions, io: Io = processIo()): Promise<number> {
   const { lock, config } = lockAndConfig(options);
-  const client = createKubeClient(config);
-  try {
+  return withClient(config, async (client) => {
     const { fence, notes } = await suggestFence(client, lock, (user) => eventsIn(options.auditLog, user, io));
     for (const note of notes) io.stderr.write(`lockwarden: ${printable(note)}\n`);
     io.stdout.write(printData(fence, 'yaml'));
     return 0;
-  } finally {
-    client.close();
-  }
+  });
 }
 
 async function* eventsIn(file: string, user: string, io: Io): AsyncIterable<JsonObject> {

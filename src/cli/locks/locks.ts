@@ -1,9 +1,9 @@
 /** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. Read-only. */
-import { createKubeClient } from '../../api-server/client.ts';
-import { contextNamespace, loadKubeconfig } from '../../api-server/kubeconfig.ts';
+import { contextNamespace } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
 import { findingCodes, type FindingCode } from '../../history/finding-codes.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
+import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { isNamespaceMissing } from '../../inspect/cluster/read.ts';
 import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
@@ -12,9 +12,7 @@ import { LiveClusterView } from '../../inspect/locks/live-cluster-view.ts';
 import { LockListing } from '../../inspect/locks/lock-listing.ts';
 import { LocksPrinter, type PrintOptions } from './table.ts';
 
-export interface LocksOptions extends PrintOptions {
-  readonly kubeconfig?: string;
-  readonly context?: string;
+export interface LocksOptions extends PrintOptions, ClusterFlags {
   /** By default the context's, or `default`. */
   readonly namespace?: string;
   /** Names of findings, separated by commas, or `any`. */
@@ -36,10 +34,9 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
   const any = findingCodes.filter((code) => code !== 'unguarded');
   const failOn = choicesOf('--fail-on', options.failOn, ['any', ...findingCodes], any);
   const ownNamespace = namespaceOf(options.lockwardenNamespace);
-  const config = loadKubeconfig({ file: options.kubeconfig, context: options.context });
+  const config = kubeconfigOf(options);
   const namespace = options.allNamespaces ? null : namespaceOf(options.namespace ?? contextNamespace(config));
-  const client = createKubeClient(config);
-  try {
+  return withClient(config, async (client) => {
     const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
     await view.load();
     await view.diagnose();
@@ -61,9 +58,7 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
     });
     if (hasFinding(rows, failOn)) return exitFound;
     return options.watch ? await follow(view, listing, printer, failOn, io) : 0;
-  } finally {
-    client.close();
-  }
+  });
 }
 
 /** Prints changes until the user interrupts it or `--fail-on` matches. Resolves to the exit code. */

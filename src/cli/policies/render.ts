@@ -1,8 +1,7 @@
 /** `lockwarden render`: prints the admission policies that stand in for lockwarden, for users who apply them with GitOps. */
 import { LockwardenError, usageError } from '../../errors.ts';
-import { createKubeClient } from '../../api-server/client.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { refuseWithoutPolicies } from '../../input/looks-like.ts';
+import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { policiesOf } from '../../lint/lint.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
@@ -15,11 +14,9 @@ import { processIo, type Io } from '../io.ts';
 import { printers } from '../shared/object-printers.ts';
 import { policyFiles } from '../shared/policy-files.ts';
 
-export interface RenderOptions {
+export interface RenderOptions extends ClusterFlags {
   /** Files, folders, or `-` for standard input. If empty, the cluster's policies are used. */
   readonly files: readonly string[];
-  readonly kubeconfig?: string;
-  readonly context?: string;
   /** lockwarden's own namespace. */
   readonly namespace: string;
   /** The ServiceAccount with which lockwarden writes its heartbeat Lease. */
@@ -54,15 +51,12 @@ async function storeOfFiles({ files, namespace }: RenderOptions, io: Io): Promis
   return store;
 }
 
-async function storeOfCluster({ kubeconfig, context, namespace }: RenderOptions): Promise<PolicyStore> {
-  const client = createKubeClient(loadKubeconfig({ file: kubeconfig, context }));
-  try {
-    const { store, caveats } = await readPolicies(client, null, namespace);
-    // The output will be applied, so it must not be based on an incomplete set of policies.
-    const [first] = caveats;
-    if (first !== undefined) throw new LockwardenError('PermissionMissing', first);
-    return store;
-  } finally {
-    client.close();
-  }
+async function storeOfCluster(options: RenderOptions): Promise<PolicyStore> {
+  const { store, caveats } = await withClient(kubeconfigOf(options), (client) =>
+    readPolicies(client, null, options.namespace),
+  );
+  // The output will be applied, so it must not be based on an incomplete set of policies.
+  const [first] = caveats;
+  if (first !== undefined) throw new LockwardenError('PermissionMissing', first);
+  return store;
 }

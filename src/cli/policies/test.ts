@@ -1,9 +1,9 @@
 /** `lockwarden test`: runs suites of policy tests, offline or on a cluster. */
 import { statSync } from 'node:fs';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { systemClock, type Clock } from '../../clock.ts';
 import { LockwardenError, messageOf, misusedFlag, usageError } from '../../errors.ts';
 import { readText } from '../../input/files.ts';
+import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { findSuites } from '../../policy-tests/find.ts';
 import { LiveRunner } from '../../policy-tests/live/run.ts';
 import { Session } from '../../policy-tests/live/session.ts';
@@ -21,15 +21,13 @@ import { untilSignalled } from '../signals.ts';
 
 const reports = { tree: treeOf, json: jsonOf, junit: junitOf };
 
-export interface TestOptions {
+export interface TestOptions extends ClusterFlags {
   readonly paths: readonly string[];
   /** A regular expression that selects tests by `SUITE/NAME`. */
   readonly run?: string;
   readonly output: keyof typeof reports;
   readonly watch: boolean;
   readonly cluster: boolean;
-  readonly kubeconfig?: string;
-  readonly context?: string;
   readonly scale: string;
 }
 
@@ -140,8 +138,7 @@ async function runOnCluster(
   settings: Settings,
   io: TestIo,
 ): Promise<readonly SuiteResult[]> {
-  const config = loadKubeconfig({ file: settings.kubeconfig, context: settings.context });
-  const session = new Session(config, io.clock, io.signal);
+  const session = new Session(kubeconfigOf(settings), io.clock, io.signal);
   const output = showProgress(io.stderr);
   try {
     return await new LiveRunner(session, output).run(suites, settings.scale);

@@ -3,12 +3,12 @@
  * start with and who would be denied. It writes nothing to the cluster.
  */
 import { createKubeClient } from '../../api-server/client.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
 import { span } from '../../core/span.ts';
 import { usageError } from '../../errors.ts';
 import type { HistoryOptions } from '../../history/history.ts';
 import type { PreflightReport } from '../../history/preflight-report.ts';
+import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { durationMs } from '../../policy/duration.ts';
 import { printData } from '../../print/data.ts';
 import { takesColour, widthOf } from '../../print/terminal.ts';
@@ -20,9 +20,7 @@ import { printLeftOut, sourceToJudge } from '../shared/audit-logs.ts';
 import { refuseExisting, writePolicies } from './policy-files.ts';
 import { preflightTable } from './table.ts';
 
-export interface PreflightOptions {
-  readonly kubeconfig?: string;
-  readonly context?: string;
+export interface PreflightOptions extends ClusterFlags {
   /** All namespaces by default. */
   readonly namespace?: string;
   readonly allNamespaces?: boolean;
@@ -66,7 +64,7 @@ export async function preflight(options: PreflightOptions, io: Io = processIo())
 
 async function fromCluster(options: PreflightOptions, scope: Namespaces, io: Io): Promise<PreflightReport> {
   const forMs = watchTimeOf(options.for);
-  const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
+  const client = createKubeClient(kubeconfigOf(options));
   const timer = new AbortController();
   const startMs = io.clock.monotonicMs();
   const elapsedMs = (): number => Math.round(io.clock.monotonicMs() - startMs);

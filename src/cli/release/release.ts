@@ -1,8 +1,8 @@
 /** `lockwarden release`: frees a lock by hand, once it has shown who holds it. */
-import { createKubeClient } from '../../api-server/client.ts';
 import { ownUser } from '../../api-server/own-user.ts';
 import { describeLock } from '../../core/lock.ts';
 import { usageError } from '../../errors.ts';
+import { withClient } from '../../inspect/cluster/connect.ts';
 import { printData } from '../../print/data.ts';
 import { printable } from '../../print/text.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
@@ -33,17 +33,14 @@ export async function release(options: ReleaseOptions, io: Io = processIo()): Pr
   const reason = options.reason.trim();
   if (reason === '') throw usageError('--reason is empty: say why the lock is freed');
   const { lock, config } = lockAndConfig(options);
-  const client = createKubeClient(config);
-  try {
+  return withClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: lock.namespace, ownNamespace };
     const task = { scope, config, lock, user: await ownUser(client), reason, force, dryRun };
     const result = await freeLock(task, (notice) => io.stderr.write(describeNotice(notice)));
     const data = { lock, ...result, user: task.user.name, reason, force, dryRun };
     io.stdout.write(output === 'text' ? describeOutcome(result, task) : printData(data, output));
     return result.outcome === 'Held' ? exitFound : 0;
-  } finally {
-    client.close();
-  }
+  });
 }
 
 function describeNotice({ kind, text }: Notice): string {

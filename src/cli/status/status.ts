@@ -1,7 +1,6 @@
 /** `lockwarden status`: whether a cluster is protected, and what is wrong. It stores nothing. */
-import { createKubeClient } from '../../api-server/client.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
+import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { takesColour, widthOf } from '../../print/terminal.ts';
 import { showProgress } from '../../print/progress.ts';
@@ -10,9 +9,7 @@ import { timeoutOf, waitUntil } from '../wait.ts';
 import { awaitedStatus, readStatus } from '../../inspect/status/read-status.ts';
 import { statusTable } from './table.ts';
 
-export interface StatusOptions {
-  readonly kubeconfig?: string;
-  readonly context?: string;
+export interface StatusOptions extends ClusterFlags {
   /** lockwarden's own namespace. */
   readonly namespace: string;
   readonly output: 'table' | DataFormat;
@@ -28,8 +25,7 @@ export async function status(options: StatusOptions, io: Io = processIo()): Prom
   const { output, enforcing = false } = options;
   const timeoutMs = timeoutOf(options.timeout);
   const ownNamespace = namespaceOf(options.namespace);
-  const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
-  try {
+  return withClient(kubeconfigOf(options), async (client) => {
     const scope = { client, clock: io.clock, namespace: null, ownNamespace };
     if (options.wait) {
       const shown = showProgress(io.stderr);
@@ -42,7 +38,5 @@ export async function status(options: StatusOptions, io: Io = processIo()): Prom
     );
     const works = report.called && report.suspension === null && report.lockedOut.length === 0;
     return works && (report.protection.isEnforced || !enforcing) ? 0 : 1;
-  } finally {
-    client.close();
-  }
+  });
 }

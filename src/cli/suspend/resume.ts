@@ -1,7 +1,6 @@
 /** `lockwarden resume`: deletes the suspension, and waits until protection is proven again. */
-import { createKubeClient } from '../../api-server/client.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
+import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { readStatus } from '../../inspect/status/read-status.ts';
 import { endSuspension, missingProof } from '../../inspect/suspend/suspension.ts';
 import { showProgress } from '../../print/progress.ts';
@@ -10,9 +9,7 @@ import { processIo, type Io } from '../io.ts';
 import { statusVerdict } from '../shared/status-verdict.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
 
-export interface ResumeOptions {
-  readonly kubeconfig?: string;
-  readonly context?: string;
+export interface ResumeOptions extends ClusterFlags {
   /** lockwarden's own namespace. */
   readonly namespace: string;
   readonly timeout: string;
@@ -24,9 +21,8 @@ const lineMax = 1_024;
 export async function resume(options: ResumeOptions, io: Io = processIo()): Promise<number> {
   const timeoutMs = timeoutOf(options.timeout);
   const namespace = namespaceOf(options.namespace);
-  const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
   const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
-  try {
+  return withClient(kubeconfigOf(options), async (client) => {
     const wasSuspended = await endSuspension(client, namespace);
     if (wasSuspended) say('The suspension has ended.');
     const shown = showProgress(io.stderr);
@@ -39,7 +35,5 @@ export async function resume(options: ResumeOptions, io: Io = processIo()): Prom
     if (!wasSuspended) say('There was no suspension to end.');
     say(isUnproven ? 'To look again: lockwarden status' : next);
     return missing === null && status.state !== 'NotInstalled' ? 0 : 1;
-  } finally {
-    client.close();
-  }
+  });
 }

@@ -1,8 +1,7 @@
 /** `lockwarden suspend`: stores a suspension, and checks that nothing refuses any more. */
-import { createKubeClient } from '../../api-server/client.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../config.ts';
 import { usageError } from '../../errors.ts';
+import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { checkSuspension, recordSuspension, storeSuspension } from '../../inspect/suspend/suspension.ts';
 import { describeSuspension, suspensionTextMax } from '../../judge/suspension.ts';
 import { durationMs } from '../../policy/duration.ts';
@@ -10,9 +9,7 @@ import { printable } from '../../print/text.ts';
 import { counted } from '../../print/words.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
 
-export interface SuspendOptions {
-  readonly kubeconfig?: string;
-  readonly context?: string;
+export interface SuspendOptions extends ClusterFlags {
   /** lockwarden's own namespace. */
   readonly namespace: string;
   readonly reason: string;
@@ -28,9 +25,8 @@ export async function suspend(options: SuspendOptions, io: Io = processIo()): Pr
   const namespace = namespaceOf(options.namespace);
   const reason = reasonOf(options.reason);
   const forMs = options.for === undefined ? null : lengthOf(options.for);
-  const client = createKubeClient(loadKubeconfig({ file: options.kubeconfig, context: options.context }));
   const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
-  try {
+  return withClient(kubeconfigOf(options), async (client) => {
     const suspension = await storeSuspension(client, namespace, reason, forMs);
     say(`lockwarden is ${describeSuspension(suspension)}`);
     const { problems, passed } = await checkSuspension(client, namespace, io);
@@ -39,9 +35,7 @@ export async function suspend(options: SuspendOptions, io: Io = processIo()): Pr
     if (problems.length === 0) say(`Nothing refuses any more: ${counted(passed, 'dry run')} passed.`);
     say('To end the suspension: lockwarden resume');
     return problems.length === 0 ? 0 : exitFound;
-  } finally {
-    client.close();
-  }
+  });
 }
 
 function reasonOf(text: string): string {

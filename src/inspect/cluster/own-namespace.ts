@@ -1,10 +1,10 @@
 /** Finds the namespace in which lockwarden is installed. */
-import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
+import type { KubeClient } from '../../api-server/client.ts';
 import { KubeError, nullIf } from '../../api-server/errors.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { canaryEntryName, configurationPath } from '../../cel/webhook-configuration.ts';
 import { LockwardenError, usageError } from '../../errors.ts';
 import { listAt, textAt, type JsonObject } from '../../locks/json.ts';
+import { kubeconfigOf, withClient, type ClusterFlags } from './connect.ts';
 import { getObject } from './read.ts';
 
 export const bindingPath = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/lockwarden';
@@ -36,28 +36,19 @@ export function namespaceOfCanary(configuration: JsonObject | null): string | nu
   return typeof namespace === 'string' ? namespace : null;
 }
 
-export interface ClusterFlags {
-  readonly kubeconfig?: string;
-  readonly context?: string;
-}
-
 /**
  * `findOwnNamespace` before a command starts. Without a usable cluster it resolves to null, so that the command checks its usage first and
  * reports the failure in its own way.
  *
  * @throws KubeError if the API server is overloaded: the command's next request may succeed, and must not go to a guessed namespace
  */
-export async function ownNamespaceFor({ kubeconfig, context }: ClusterFlags): Promise<string | null> {
-  let client: KubeClient | undefined;
+export async function ownNamespaceFor(flags: ClusterFlags): Promise<string | null> {
   try {
-    client = createKubeClient(loadKubeconfig({ file: kubeconfig, context }));
-    return await findOwnNamespace(client);
+    return await withClient(kubeconfigOf(flags), findOwnNamespace);
   } catch (error) {
     const isOverload = error instanceof KubeError && overloads.includes(error.kind);
     if (!isOverload && (error instanceof KubeError || error instanceof LockwardenError)) return null;
     throw error;
-  } finally {
-    client?.close();
   }
 }
 

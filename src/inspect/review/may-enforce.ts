@@ -5,6 +5,7 @@ import { enforcementLabel, isUnguardedNamespace } from '../../policy/built-in.ts
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { coverageOf, lengthOf, within, type Coverage } from '../../records/coverage.ts';
+import { kubeconfigOf, withClient } from '../cluster/connect.ts';
 import { readPolicies, type ReportedStatus } from '../cluster/policies.ts';
 import { ByPolicies, byRecords, holdsBack, type Enforcing } from './enforcing.ts';
 import { lockKey, type Entry, type Rejection } from './entry.ts';
@@ -12,7 +13,6 @@ import { NewestEntries } from './newest.ts';
 import { readPeriod } from './read-period.ts';
 import { countWrites } from './rejections.ts';
 import { startTimeOf, type LogSources, type SourceIo } from './sources/options.ts';
-import { Cluster } from './sources/replicas.ts';
 
 export interface EnforcementAnswer {
   /** `yes` only if the period was seen, locks changed hands in it, and none of its writes would be refused. */
@@ -73,9 +73,9 @@ interface ClusterPolicies {
 
 /** The policies of the cluster; null if the user may not read all that matter. @throws KubeError */
 export async function readAllPolicies(sources: LogSources, io: SourceIo): Promise<ClusterPolicies | null> {
-  const cluster = new Cluster(sources);
-  const read = readPolicies(cluster.client, sources.namespace ?? null, sources.lockwardenNamespace);
-  const { store, statuses, caveats } = await read.finally(() => cluster.close());
+  const { store, statuses, caveats } = await withClient(kubeconfigOf(sources), (client) =>
+    readPolicies(client, sources.namespace ?? null, sources.lockwardenNamespace),
+  );
   if (caveats[0] === undefined) return { store, statuses };
   io.onCaveat(caveats[0]);
   return null;

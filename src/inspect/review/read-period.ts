@@ -2,6 +2,7 @@
 import { KubeError } from '../../api-server/errors.ts';
 import { namespaceOf } from '../../config.ts';
 import type { Coverage } from '../../records/coverage.ts';
+import { kubeconfigOf, withClient } from '../cluster/connect.ts';
 import { isNamespaceMissing } from '../cluster/read.ts';
 import type { Entry, LoggedIncident, Rejection } from './entry.ts';
 import { Collector } from './sources/collector.ts';
@@ -45,8 +46,9 @@ export async function missingNamespaceOf(sources: LogSources): Promise<string | 
   const { namespace, live = false, server } = sources;
   const readsCluster = sources.cluster || (live && server === undefined);
   if (namespace === undefined || !readsCluster) return null;
-  const cluster = new Cluster(sources);
-  const isMissing = await isNamespaceMissing(cluster.client, namespace).finally(() => cluster.close());
+  const isMissing = await withClient(kubeconfigOf(sources), (client) =>
+    isNamespaceMissing(client, namespace),
+  );
   return isMissing ? namespace : null;
 }
 

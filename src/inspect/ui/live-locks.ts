@@ -1,7 +1,6 @@
 /** The data of `lockwarden ui`: the current locks, and the log entries of the last day. Read-only. */
 import { createKubeClient } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { LockwardenError } from '../../errors.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
@@ -10,6 +9,7 @@ import { printable } from '../../print/text.ts';
 import type { Period } from '../../records/coverage.ts';
 import { emptySummary } from '../../stored/summary.ts';
 import { textMaxLength } from '../../records/record-schema.ts';
+import { kubeconfigOf } from '../cluster/connect.ts';
 import type { GuardReading } from '../cluster/guard.ts';
 import { readProtection } from '../cluster/protection.ts';
 import type { ObjectReadResult } from '../cluster/installation.ts';
@@ -86,7 +86,7 @@ export class LiveLocks {
   /** @throws KubeError if no kind of lock can be listed */
   static async start(options: LogSources, io: SourceIo): Promise<LiveLocks> {
     const { namespace = null, lockwardenNamespace: ownNamespace } = options;
-    const config = loadKubeconfig({ file: options.kubeconfig, context: options.context });
+    const config = kubeconfigOf(options);
     const client = createKubeClient(config);
     const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
     try {

@@ -3,10 +3,10 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { Backoff } from '../../../api-server/backoff.ts';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import { listAt } from '../../../locks/json.ts';
-import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../../config.ts';
 import { LockwardenError, messageOf } from '../../../errors.ts';
 import { replicaSelector } from '../../../stored/names.ts';
+import { kubeconfigOf } from '../../cluster/connect.ts';
 import type { LogSources, SourceIo } from './options.ts';
 
 /** LIMIT: a new replica gets no reviews until it is ready, which takes about this long. */
@@ -23,8 +23,7 @@ export class Cluster {
   }
 
   get config(): KubeConfig {
-    const { kubeconfig: file, context } = this.#options;
-    return (this.#config ??= loadKubeconfig({ file, context }));
+    return (this.#config ??= kubeconfigOf(this.#options));
   }
 
   get client(): KubeClient {
