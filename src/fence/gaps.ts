@@ -1,7 +1,7 @@
 /** Finds the writes that a fence lets pass although its author wants them refused. Its status, `lint`, `explain` and `prove` all ask here. Pure. */
 import { quote } from '../core/message.ts';
-import { nearest } from '../input/nearest.ts';
 import type { Path } from '../input/yaml.ts';
+import { didYouMean } from '../lint/finding.ts';
 import type { Holding } from '../lint/lock-out.ts';
 import { workloadOf, type FenceEntry, type LockFence } from './api.ts';
 import { identityPattern, isIdentityOf, workloadNameMax } from './pods.ts';
@@ -99,14 +99,10 @@ function resourceGaps({ apiGroups = [''], resources }: FenceEntry, served: Serve
         suggestion: 'remove it',
       };
     const names = groups.map((group) => `\`${describeResource(group, name)}\``).join(' or ');
-    const meant = nearest(
-      name,
-      groups.flatMap((group) => [...(served.get(group)?.keys() ?? [])]),
-    );
+    const known = groups.flatMap((group) => [...(served.get(group)?.keys() ?? [])]);
     const suggestion =
-      meant === null
-        ? 'give a plural name from `kubectl api-resources`, and its group in `apiGroups`'
-        : `did you mean \`${meant}\`?`;
+      didYouMean(name, known) ??
+      'give a plural name from `kubectl api-resources`, and its group in `apiGroups`';
     return { ...gap, path, why: `it has no effect on ${names}, which does not exist`, suggestion };
   });
   return [...missingGroups, ...missingResources];

@@ -1,4 +1,5 @@
 /** Reads fences back from the admission policies and bindings that a cluster has, whoever applied them. Pure. */
+import { enforcements } from '../core/reasons.ts';
 import { listAt, objectAt, textAt } from '../locks/json.ts';
 import type { FenceEntry, LockFence } from './api.ts';
 import { gapsOf } from './gaps.ts';
@@ -55,7 +56,7 @@ function fenceOf(policy: unknown, bindings: readonly unknown[]): InstalledFence 
   const [, name] = /^lockwarden-fence-[^.]+\.(.+)$/.exec(textAt(policy, 'metadata', 'name')) ?? [];
   const [first] = bindings;
   const actions = listAt(first, 'spec', 'validationActions');
-  const enforcement = (['Deny', 'Warn', 'Audit'] as const).find((each) => actions.includes(each));
+  const enforcement = enforcements.find((each) => actions.includes(each));
   if (
     name === undefined ||
     serviceAccount === undefined ||

@@ -1,12 +1,13 @@
 /** Finds mistakes in fences, and fences that get in each other's way. Pure: text in, findings out. */
 import { readManifests, type SourceFile } from '../input/manifests.ts';
+import type { PathFault } from '../input/yaml.ts';
 import { findingsOf, type Finding, type Remark } from '../lint/finding.ts';
 import { at, textAt } from '../locks/json.ts';
 import { selects } from '../policy/selector.ts';
 import { describeFence, workloadOf, type FenceEntry, type LockFence } from './api.ts';
 import { gapsOf } from './gaps.ts';
 import { coveringMax, FenceAllowance, unlimitedLabel } from './limits.ts';
-import { readFences, type FenceFault } from './parse.ts';
+import { readFences } from './parse.ts';
 import { alwaysServed } from './resources.ts';
 
 /** Counts and lints the fences in the files. Files that are not valid YAML are skipped. */
@@ -77,7 +78,7 @@ function limitRemark({ namespace }: LockFence, limit: string): Remark {
   };
 }
 
-export function faultRemark(fault: FenceFault): Remark {
+export function faultRemark(fault: PathFault): Remark {
   return { ...fault, rule: 'InvalidFence', suggestion: 'correct it; until then the fence is not enforced' };
 }
 

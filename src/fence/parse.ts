@@ -1,22 +1,16 @@
 /** Parses user-written fences. Never throws: any input gives a fence or at least one fault. */
 import { isObject, textAt } from '../locks/json.ts';
 import { readManifests, type Manifest, type SourceFile } from '../input/manifests.ts';
-import type { Fault, Path } from '../input/yaml.ts';
+import type { Fault, PathFault } from '../input/yaml.ts';
 import { unknownFieldFaults } from '../input/unknown-fields.ts';
 import { isName } from '../lint/names.ts';
 import { apiVersion } from '../policy/api.ts';
 import { objectSchemaOf } from '../policy/json-schema.ts';
 import { lockFence, type LockFence } from './api.ts';
 
-/** A mistake in a fence: the path of the field, and a clause in lower case. */
-export interface FenceFault {
-  readonly path: Path;
-  readonly message: string;
-}
-
 const schema = objectSchemaOf(lockFence);
 
-export type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly FenceFault[] };
+export type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly PathFault[] };
 
 /** The fences of a file, also those in Lists. Other objects are skipped. */
 export function readFences(
@@ -34,7 +28,7 @@ export function parseFence(value: unknown): ParsedFence {
   const name = textAt(value, 'metadata', 'name');
   const namespace = textAt(value, 'metadata', 'namespace');
   // The API server would silently drop unknown fields, which may have been meant to narrow the fence.
-  const faults: FenceFault[] = [...unknownFieldFaults(value, schema)];
+  const faults: PathFault[] = [...unknownFieldFaults(value, schema)];
   if (textAt(value, 'apiVersion') !== apiVersion)
     faults.push({ path: ['apiVersion'], message: `the version must be \`${apiVersion}\`` });
   // The name is as restricted as a namespace's, because both become part of the names of the generated objects.

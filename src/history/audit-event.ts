@@ -86,7 +86,7 @@ function writesOf(event: JsonObject): readonly LoggedWrite[] | SkipReason {
   });
 }
 
-function kindOf({ objectRef }: JsonObject): LockKind | null {
+export function kindOf({ objectRef }: JsonObject): LockKind | null {
   return lockKindIn({
     apiGroup: textAt(objectRef, 'apiGroup'),
     resource: textAt(objectRef, 'resource'),

@@ -11,17 +11,11 @@ import {
 import type { Evidence } from '../diagnosis/evidence.ts';
 import { at, listAt, textAt, type JsonObject } from '../locks/json.ts';
 import { setNewest } from '../records/lru.ts';
-import { readAuditEvent, type LoggedWrite } from './audit-event.ts';
+import { kindOf, readAuditEvent, type LoggedWrite } from './audit-event.ts';
 import { stateAfter, type KnownState, type SeenWrite } from './seen-write.ts';
 
 /** LIMIT: as many locks as `replay` follows. */
 const locksMax = 20_000;
-
-const kinds: Readonly<Partial<Record<string, LockRef['kind']>>> = {
-  leases: 'Lease',
-  configmaps: 'ConfigMap',
-  endpoints: 'Endpoints',
-};
 
 export class IncidentAudit {
   readonly locks: AuditedLocks;
@@ -65,11 +59,11 @@ export class IncidentAudit {
   }
 
   #failed(event: JsonObject, status: number, doneMs: number): void {
-    const [kind, verb] = [kinds[textAt(event, 'objectRef', 'resource')], textAt(event, 'verb')];
+    const [kind, verb] = [kindOf(event), textAt(event, 'verb')];
     const namespace = textAt(event, 'objectRef', 'namespace');
     const name = textAt(event, 'objectRef', 'name') || textAt(event, 'requestObject', 'metadata', 'name');
     if (
-      kind === undefined ||
+      kind === null ||
       namespace === '' ||
       name === '' ||
       !['get', 'create', 'update', 'patch'].includes(verb)

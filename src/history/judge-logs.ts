@@ -1,5 +1,5 @@
 /** Judges the writes in audit logs for `replay` and `preflight`, and finds the incidents in the same pass. */
-import { namespaceOfLock } from '../diagnosis/evidence.ts';
+import { describedLock } from '../core/lock.ts';
 import { incidentsIn, type Incident } from '../diagnosis/incident.ts';
 import type { JsonObject } from '../locks/json.ts';
 import { lockAndPodEvents } from './audit-filters.ts';
@@ -25,7 +25,7 @@ export async function judgeAndDiagnose(
   const why = whyUnusable(read, history);
   if (why !== null) throw unusable(source.files, why);
   const isShown = ({ lock, cause }: Incident): boolean =>
-    cause !== 'Released' && (namespace === null || namespaceOfLock(lock) === namespace);
+    cause !== 'Released' && (namespace === null || describedLock(lock).namespace === namespace);
   return { read, incidents: incidentsIn(audit.evidence(read.span?.toMs)).filter(isShown) };
 }
 

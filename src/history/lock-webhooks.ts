@@ -9,7 +9,7 @@ import { printableName } from '../judge/lock-view.ts';
 import { at, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { kinds } from '../locks/lock-object.ts';
 import { celVariables, holds } from '../policy-tests/model/expressions.ts';
-import { nameLabel, selects, type LabelSelector, type Labels } from '../policy/selector.ts';
+import { nameLabel, requirementsOf, selects, type Labels, type LabelSelector } from '../policy/selector.ts';
 import { listed } from '../print/words.ts';
 
 export interface ForeignWebhook {
@@ -77,14 +77,7 @@ function coversRenewals(rule: unknown, { kind }: LockRef): boolean {
 /** Null if that depends on labels that are not known. */
 function selectsNamespace(selector: LabelSelector, { lock, namespaceLabels }: RenewedLock): boolean | null {
   if (namespaceLabels !== null) return selects(selector, namespaceLabels);
-  const all = [
-    ...Object.entries(selector.matchLabels ?? {}).map(([key, value]) => ({
-      key,
-      operator: 'In' as const,
-      values: [value],
-    })),
-    ...(selector.matchExpressions ?? []),
-  ];
+  const all = requirementsOf(selector);
   const byName = all.filter(({ key }) => key === nameLabel);
   if (!selects({ matchExpressions: byName }, { [nameLabel]: lock.namespace })) return false;
   return byName.length === all.length ? true : null;

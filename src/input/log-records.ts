@@ -3,7 +3,7 @@
  * quotes. The search is generic, so it needs no list of products. It never throws, because a log may contain anything.
  */
 import { stripVTControlCharacters } from 'node:util';
-import { isObject, type JsonObject } from '../locks/json.ts';
+import { isObject, parseJson, type JsonObject } from '../locks/json.ts';
 
 export interface LogRecord {
   readonly value: JsonObject;
@@ -34,7 +34,7 @@ const time = /\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d
 
 function searchText(coloured: string, search: Search): FoundRecords {
   const text = coloured.includes('\u001b') ? stripVTControlCharacters(coloured) : coloured;
-  const whole = parseJson(text);
+  const whole = parseLeniently(text);
   if (whole !== undefined) return searchValue(whole, search);
   const records: LogRecord[] = [];
   const starts = /\{\s*\\*"|\{\}/g;
@@ -97,8 +97,8 @@ function endOfCell(text: string, start: number): number | null {
 /** Parses an object. For a quoted object, returns the unescaped string. */
 function parseEmbedded(text: string): unknown {
   const quotes = quotedObject.exec(text)?.[1];
-  if (quotes === undefined) return parseJson(text);
-  return quotes === '""' ? text.replaceAll('""', '"') : parseJson(`"${text}"`);
+  if (quotes === undefined) return parseLeniently(text);
+  return quotes === '""' ? text.replaceAll('""', '"') : parseLeniently(`"${text}"`);
 }
 
 function searchValue(value: unknown, search: Search): FoundRecords {
@@ -126,12 +126,8 @@ function isByte(value: unknown): value is number {
 }
 
 /** Undefined if the text is not a JSON object, array or string. */
-function parseJson(text: string): unknown {
+function parseLeniently(text: string): unknown {
   if (!/^\s*[[{"]/.test(text)) return undefined;
   const whole = text.trimEnd();
-  try {
-    return JSON.parse(whole.endsWith(',') ? whole.slice(0, -1) : whole);
-  } catch {
-    return undefined;
-  }
+  return parseJson(whole.endsWith(',') ? whole.slice(0, -1) : whole);
 }

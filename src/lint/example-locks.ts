@@ -3,7 +3,14 @@ import type { LockRef } from '../core/lock.ts';
 import type { Effective } from '../policy/effective.ts';
 import type { Policy } from '../policy/policy.ts';
 import { resolve } from '../policy/resolve.ts';
-import { nameLabel, selects, type Labels, type LabelSelector, type Requirement } from '../policy/selector.ts';
+import {
+  nameLabel,
+  requirementsOf,
+  selects,
+  type Labels,
+  type LabelSelector,
+  type Requirement,
+} from '../policy/selector.ts';
 import { haveSamePrefix, intersectPatterns, nameFor, type NameKind } from './names.ts';
 
 export interface LintContext {
@@ -91,11 +98,6 @@ export function labelsFor(selectors: readonly LabelSelector[]): Labels | null {
     Object.assign(labels, solution);
   }
   return labels;
-}
-
-function requirementsOf({ matchLabels = {}, matchExpressions = [] }: LabelSelector): readonly Requirement[] {
-  const equals = ([key, value]: [string, string]): Requirement => ({ key, operator: 'In', values: [value] });
-  return [...Object.entries(matchLabels).map(equals), ...matchExpressions];
 }
 
 function listedValues(requirements: readonly Requirement[]): string[] {

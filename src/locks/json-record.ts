@@ -8,6 +8,7 @@
  */
 import { parseTree, type Node, type ParseError } from 'jsonc-parser';
 import { emptyRecord, type RecordReading } from '../core/lock.ts';
+import { parseJson } from './json.ts';
 import { readRecordedTime } from './recorded-time.ts';
 
 /** LIMIT: a record is 200 bytes plus an identity. The API server's CEL expressions do not inspect longer ones either. */
@@ -42,7 +43,7 @@ type Properties = ReadonlyMap<string, Node>;
 function propertiesOf(text: string): Properties | string {
   const errors: ParseError[] = [];
   const tree = parseTree(text, errors, { disallowComments: true });
-  if (tree === undefined || errors.length > 0 || !isStrictJson(text)) return 'it is not JSON';
+  if (tree === undefined || errors.length > 0 || parseJson(text) === undefined) return 'it is not JSON';
   if (tree.type === 'null') return new Map();
   if (tree.type !== 'object') return 'it is not a JSON object';
   const properties = new Map<string, Node>();
@@ -137,15 +138,6 @@ function isoDurationOf(node: Node | undefined): number | null | undefined {
  */
 function foldCase(key: string): string {
   return key.toUpperCase().toLowerCase();
-}
-
-function isStrictJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 function shown(key: string): string {

@@ -36,6 +36,12 @@ export function textAt(value: unknown, ...path: readonly string[]): string {
   return asText(at(value, ...path));
 }
 
+/** The time at `path` in Unix milliseconds, or null. */
+export function timeAt(value: unknown, ...path: readonly string[]): number | null {
+  const ms = Date.parse(textAt(value, ...path));
+  return Number.isNaN(ms) ? null : ms;
+}
+
 /** The list at `path`, or an empty one. */
 export function listAt(value: unknown, ...path: readonly string[]): readonly unknown[] {
   const found: unknown = at(value, ...path);

@@ -39,3 +39,12 @@ function meets({ key, operator, values = [] }: Requirement, labels: Labels): boo
       return value === undefined;
   }
 }
+
+/** The selector's labels and expressions, all in the form of expressions. */
+export function requirementsOf({
+  matchLabels = {},
+  matchExpressions = [],
+}: LabelSelector): readonly Requirement[] {
+  const equals = ([key, value]: [string, string]): Requirement => ({ key, operator: 'In', values: [value] });
+  return [...Object.entries(matchLabels).map(equals), ...matchExpressions];
+}

@@ -1,4 +1,5 @@
 import type { Clock } from '../clock.ts';
+import { setNewest } from '../records/lru.ts';
 
 /** A bounded cache with expiry for answers of the API server. Concurrent lookups of a key share one request. */
 export class AnswerCache<T> {
@@ -31,10 +32,7 @@ export class AnswerCache<T> {
     this.#pending.set(key, loading);
     try {
       const value = await loading;
-      this.#cached.delete(key);
-      this.#cached.set(key, { value, expiresAt: startedAt + timeToLiveMs(value) });
-      const [oldest = key] = this.#cached.keys();
-      if (this.#cached.size > this.#max) this.#cached.delete(oldest);
+      setNewest(this.#cached, key, { value, expiresAt: startedAt + timeToLiveMs(value) }, this.#max);
       return value;
     } finally {
       this.#pending.delete(key);

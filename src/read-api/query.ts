@@ -1,4 +1,5 @@
 /** Parses the path and query of a request. Pure. Only errors that reveal nothing may be returned before authentication. */
+import { isName } from '../lint/names.ts';
 import { reviewRoot } from '../stored/names.ts';
 import { Refusal } from './refusal.ts';
 
@@ -39,7 +40,8 @@ export function parseReadQuery(resource: ReadResource, query: string): ReadQuery
   if (keys.some((key) => !known.includes(key))) throw badRequest(`the parameters are ${known.join(', ')}`);
   if (new Set(keys).size < keys.length) throw badRequest('a parameter can be given only once');
   const namespace = parameters.get('namespace') ?? '';
-  if (namespace !== '' && !isNamespace(namespace)) throw badRequest('`namespace` is no name of a namespace');
+  if (namespace !== '' && !isName(namespace, 'namespace'))
+    throw badRequest('`namespace` is no name of a namespace');
   const limit = limitOf(parameters.get('limit'));
   const watch = parameters.get('watch') ?? 'false';
   if (watch !== 'true' && watch !== 'false') throw badRequest('`watch` is true or false');
@@ -63,11 +65,6 @@ export const parametersOf: Readonly<Record<ReadResource, readonly string[]>> = {
   // No `watch`: clients can watch the Leases directly.
   locks: ['namespace', 'limit', 'continue'],
 };
-
-/** SOURCE: https://www.rfc-editor.org/rfc/rfc1123 (labels), as the API server checks them */
-function isNamespace(text: string): boolean {
-  return /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(text);
-}
 
 /** 0 is what client-go sends for no limit. */
 function limitOf(text: string | null): number {

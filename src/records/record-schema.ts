@@ -4,7 +4,7 @@
  */
 import { lockKinds } from '../core/lock.ts';
 import { z } from 'zod';
-import { reasons, severity, type Enforcement, type Reason } from '../core/reasons.ts';
+import { enforcements, reasons, type Reason } from '../core/reasons.ts';
 
 /** Version of the record's schema; incremented when a key is removed or changes its meaning, not when one is added. */
 export const recordVersion = 1;
@@ -30,7 +30,7 @@ export const rejectionRecordSchema = z.strictObject({
   operation: z.enum(['CREATE', 'UPDATE', 'DELETE']).describe('Operation of the request.'),
   transition: text.describe('Type of the requested change to the lock, such as `takeover`.'),
   enforcement: z
-    .enum(Object.keys(severity) as [Enforcement, ...Enforcement[]])
+    .enum(enforcements)
     .describe('Result: Deny (refused), Warn (allowed with a warning) or Audit (allowed and recorded).'),
   rule: text.describe('Clause in docs/semantics.md for the most severe violation.'),
   reason: reason.describe('Reason of the most severe violation.'),

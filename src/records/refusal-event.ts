@@ -1,9 +1,9 @@
 /** The Event on a lock about a violation. */
 import { cutNote, type EventContent } from '../api-server/event.ts';
+import { apiVersionOf } from '../locks/lock-object.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
 const actions = { Deny: 'Reject', Warn: 'Warn', Audit: 'Audit' };
-const apiVersions = { Lease: 'coordination.k8s.io/v1', ConfigMap: 'v1', Endpoints: 'v1' };
 
 /**
  * The Event has the message to the client, the writer, and the review's uid, by which the record can be found in the log.
@@ -11,7 +11,7 @@ const apiVersions = { Lease: 'coordination.k8s.io/v1', ConfigMap: 'v1', Endpoint
  */
 export function refusalEvent(record: RejectionRecord): EventContent {
   const { lockKind: kind, namespace, name, lockUid, enforcement, reason, reviewUid } = record;
-  const lock = { apiVersion: apiVersions[kind], kind, namespace, name };
+  const lock = { apiVersion: apiVersionOf(kind), kind, namespace, name };
   return {
     regarding: lockUid === '' ? lock : { ...lock, uid: lockUid },
     type: enforcement === 'Audit' ? 'Normal' : 'Warning',

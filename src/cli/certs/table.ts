@@ -6,7 +6,7 @@ import { Table, type Column } from '../../print/table.ts';
 import { painter } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import type { CertsStatus } from '../../inspect/certs/report.ts';
-import { counted } from '../../print/words.ts';
+import { capitalised, counted } from '../../print/words.ts';
 import { wrapped } from '../shared/wrap.ts';
 import { short } from '../../inspect/certs/words.ts';
 
@@ -23,7 +23,7 @@ export function renderCerts(status: CertsStatus, colour: boolean, width = Infini
   const head = [
     paint(ok ? 'green' : 'red', verdict),
     ...shownFindings.flatMap((text) =>
-      wrapped(`${printable(text).replace(/^./, (c) => c.toUpperCase())}.`, width - 2).map(
+      wrapped(`${capitalised(printable(text))}.`, width - 2).map(
         (line, index) => `${index === 0 ? paint('red', '*') : ' '} ${line}`,
       ),
     ),

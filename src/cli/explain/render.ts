@@ -8,6 +8,7 @@ import { printData, type DataFormat } from '../../print/data.ts';
 import { Table, type Column } from '../../print/table.ts';
 import { printable } from '../../print/text.ts';
 import type { ExplainedRule, ExplainedValue, Explanation } from '../../inspect/explain/explanation.ts';
+import { capitalised } from '../../print/words.ts';
 
 export type OutputFormat = 'table' | DataFormat;
 
@@ -126,10 +127,6 @@ function nextSentence({ lock, exists, protection, gaps, faults, conflicts }: Exp
   if (gaps.length > 0) return `To protect it: ${gaps.map(({ remedy }) => remedy).join('; and ')}.`;
   if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
   return exists ? 'Nothing needs to be done.' : 'To see the locks that exist: lockwarden locks -A';
-}
-
-function capitalised(clause: string): string {
-  return clause.charAt(0).toUpperCase() + clause.slice(1);
 }
 
 function fenceSentences({ fences }: Explanation): readonly string[] {

@@ -1,4 +1,5 @@
 /** Prints a replay report as a table, JSON, YAML or CSV. Pure. */
+import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
 import { printData } from '../../print/data.ts';
 import { counted } from '../../print/words.ts';
 import { Table, type Column } from '../../print/table.ts';
@@ -11,13 +12,7 @@ import { writerOf } from '../../inspect/review/rejections.ts';
 import { recordMessages } from '../../records/record.ts';
 import { printable } from '../../print/text.ts';
 import { cellMax, nothing } from '../../print/cells.ts';
-import {
-  bounds,
-  lockCell,
-  outcomeStyle,
-  rejectionsCsv,
-  type ReviewFormat,
-} from '../shared/rejection-table.ts';
+import { bounds, outcomeStyle, rejectionsCsv, type ReviewFormat } from '../shared/rejection-table.ts';
 import { painter } from '../../print/terminal.ts';
 import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
 
@@ -93,7 +88,7 @@ function notJudgedParagraph(counts: NotJudged): string {
 const outcomes = { Deny: 'refused', Warn: 'warned about', Audit: 'recorded' };
 
 const columns: readonly Column<PastRecord>[] = [
-  ['LOCK', (record) => lockCell(record)],
+  ['LOCK', (record) => lockOfRecord(record)],
   ['REASON', (record) => record.reason],
   [
     'WOULD BE',

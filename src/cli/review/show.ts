@@ -4,6 +4,7 @@ import { explainRejection, type ExplainedRejection } from '../../inspect/review/
 import type { Story } from '../../inspect/review/story.ts';
 import { printData } from '../../print/data.ts';
 import { painter, takesColour } from '../../print/terminal.ts';
+import { capitalised } from '../../print/words.ts';
 import {
   processReviewIo,
   sourceIoOf,
@@ -47,7 +48,7 @@ export async function reviewShow(options: ShowOptions, io: ReviewIo = processRev
 
 /** The text around the policy is in comments, so that all of it can be pasted into a file. */
 function wayOutText({ wayOut, policy }: ExplainedRejection): string {
-  if (wayOut !== 'policy') return `${withoutPolicy[wayOut].replace(/^./, (first) => first.toUpperCase())}.\n`;
+  if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
   return `${policy}# If the write was right, repeat this command with \`-o policies | kubectl apply -f -\`.\n`;
 }
 

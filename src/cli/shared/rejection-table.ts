@@ -1,9 +1,10 @@
 /** Prints rejections as a table, JSON, YAML or CSV. Pure. */
+import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
 import { printItem } from '../../print/data.ts';
 import { instant } from '../../print/words.ts';
 import { cellMax, durationCell, nothing } from '../../print/cells.ts';
 import { Table, type Column, type TableOptions } from '../../print/table.ts';
-import { lockKey, type Rejection } from '../../inspect/review/entry.ts';
+import type { Rejection } from '../../inspect/review/entry.ts';
 import { outcomeOf, outcomeStyles, writerOf } from '../../inspect/review/rejections.ts';
 import { printable } from '../../print/text.ts';
 import { painter, type Style } from '../../print/terminal.ts';
@@ -21,7 +22,7 @@ type SizedColumn = readonly [title: string, cell: (rejection: Rejection) => stri
 /** The number is the column's fixed width with `--follow`. */
 const table: readonly SizedColumn[] = [
   ['TIME', ({ atMs }) => instant(atMs), 20],
-  ['LOCK', ({ record }) => lockCell(record), 22],
+  ['LOCK', ({ record }) => lockOfRecord(record), 22],
   ['HOLDER', ({ record }) => record.holder ?? nothing, 24],
   ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? nothing, 24],
   ['WHO', ({ record }) => writerOf(record), 16],
@@ -98,11 +99,6 @@ export function streamPrinter(
 
 export function outcomeStyle({ record }: Pick<Rejection, 'record'>): Style {
   return outcomeStyles[record.enforcement];
-}
-
-/** The same format as `describeLock`. */
-export function lockCell({ lockKind, namespace, name }: Rejection['record']): string {
-  return lockKey({ lockKind: lockKind.toLowerCase(), namespace, name });
 }
 
 /** Formats a range of durations, such as `1s..2s` or `>=1s`. */

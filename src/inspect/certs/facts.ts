@@ -1,5 +1,5 @@
 /** Extracts the webhook entries, CAs, replicas and leader from the objects of an installation. Pure. */
-import { listAt, objectAt, textAt, type JsonObject } from '../../locks/json.ts';
+import { listAt, objectAt, textAt, timeAt, type JsonObject } from '../../locks/json.ts';
 import type { AuthorityReading, AuthorityState } from '../../certificates/authority-state.ts';
 import { bundleOf } from '../../certificates/observed-bundle.ts';
 import { phaseOf, phases, type Phase, type RotationRequest } from '../../certificates/plan.ts';
@@ -111,9 +111,4 @@ function stampedAtMs(object: JsonObject | null, matches: (entry: unknown) => boo
   const entries = listAt(object, 'metadata', 'managedFields').filter(matches);
   const stamps = entries.flatMap((entry) => timeAt(entry, 'time') ?? []);
   return stamps.length === 0 ? null : Math.max(...stamps);
-}
-
-function timeAt(value: unknown, key: string): number | null {
-  const ms = Date.parse(textAt(value, key));
-  return Number.isNaN(ms) ? null : ms;
 }

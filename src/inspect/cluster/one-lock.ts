@@ -4,7 +4,6 @@ import { KubeError } from '../../api-server/errors.ts';
 import { HolderProcesses } from '../../api-server/holder-processes.ts';
 import { olderKindOf } from '../../failover/dual-lock.ts';
 import type { JsonObject } from '../../locks/json.ts';
-import { scopedToNamespace } from '../../api-server/resource.ts';
 import { sampleServerTime } from '../../api-server/server-time.ts';
 import { questionAbout } from '../../core/decide.ts';
 import type { PodRef, Tombstone } from '../../core/facts.ts';
@@ -15,7 +14,7 @@ import type { Interval } from '../../core/time.ts';
 import { LockStore } from '../../history/lock-store.ts';
 import { nobody } from '../../history/seen-write.ts';
 import { readLock } from '../../locks/registry.ts';
-import { lockResources } from '../../api-server/lock-resources.ts';
+import { pathOfLock } from '../../api-server/lock-resources.ts';
 import { readFacts } from './locks.ts';
 import { getObject, caveatIfDenied, type ClusterScope } from './read.ts';
 
@@ -37,11 +36,6 @@ export interface FoundLock {
   readonly now: Interval;
   /** A message about data that could not be read, or null. */
   readonly caveat: string | null;
-}
-
-export function pathOfLock({ kind, namespace, name }: LockRef): string {
-  const { path } = scopedToNamespace(lockResources[kind], encodeURIComponent(namespace));
-  return `${path}/${encodeURIComponent(name)}`;
 }
 
 /** @throws KubeError */

@@ -1,10 +1,13 @@
 /** Reads from a cluster for a user who may lack permissions. A denied read becomes a caveat: a sentence about what is not known. */
 import type { KubeClient } from '../../api-server/client.ts';
 import { isKind, KubeError, nullIf } from '../../api-server/errors.ts';
-import { isObject, type JsonObject } from '../../locks/json.ts';
+import { pathOfLock } from '../../api-server/lock-resources.ts';
+import { isObject, textAt, type JsonObject } from '../../locks/json.ts';
 import { listPages } from '../../api-server/list.ts';
 import type { WatchedObject, WatchedResource } from '../../api-server/resource.ts';
 import type { Clock } from '../../clock.ts';
+import { nodeNamespace } from '../../policy/built-in.ts';
+import { replicaSelector } from '../../stored/names.ts';
 
 export interface ClusterScope {
   readonly client: KubeClient;
@@ -61,4 +64,23 @@ export async function isNamespaceMissing(client: KubeClient, namespace: string):
     if (!(error instanceof KubeError)) throw error;
     return error.reason === 'NotFound';
   }
+}
+
+/** The heartbeat of a pod's node. Null if there is none. @throws KubeError */
+export async function readNodeLease(client: KubeClient, pod: unknown): Promise<JsonObject | null> {
+  const name = textAt(pod, 'spec', 'nodeName');
+  return name === ''
+    ? null
+    : getObject(client, pathOfLock({ kind: 'Lease', namespace: nodeNamespace, name }));
+}
+
+/** The pods of lockwarden. @throws KubeError */
+export async function listReplicaPods(
+  client: KubeClient,
+  ownNamespace: string,
+): Promise<readonly JsonObject[]> {
+  const pods: JsonObject[] = [];
+  const resource = { path: `/api/v1/namespaces/${ownNamespace}/pods`, labelSelector: replicaSelector };
+  await listEach(client, resource, ({ object }) => pods.push(object));
+  return pods;
 }

@@ -3,6 +3,7 @@
  * a new one. Unreadable sources are left out, because those commands have another job.
  */
 import { KubeError } from '../../api-server/errors.ts';
+import { readPodNamed } from '../../api-server/pod-reports.ts';
 import { scopedToNamespace } from '../../api-server/resource.ts';
 import { describeLock } from '../../core/lock.ts';
 import { addStored, mayElect } from '../../diagnosis/elections.ts';
@@ -13,9 +14,8 @@ import { mergedLosses } from '../../diagnosis/merge.ts';
 import { nodeFacts, podFacts, podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { restartsOf } from '../../diagnosis/restarts.ts';
 import type { LockStore } from '../../history/lock-store.ts';
-import { textAt, type JsonObject } from '../../locks/json.ts';
-import { nodeNamespace } from '../../policy/built-in.ts';
-import { getObject, listEach, type ClusterScope } from '../cluster/read.ts';
+import type { JsonObject } from '../../locks/json.ts';
+import { listEach, readNodeLease, type ClusterScope } from '../cluster/read.ts';
 
 export interface Brief {
   /** Without orderly handovers, and without old locks that a program has left behind. */
@@ -75,11 +75,9 @@ async function readPod(
   { facts }: Evidence,
   nowMs: number,
 ): Promise<JsonObject | null> {
-  const [namespace = '', name = ''] = key.split('/').map(encodeURIComponent);
-  const pod = await getObject(client, `/api/v1/namespaces/${namespace}/pods/${name}`);
-  const node = encodeURIComponent(textAt(pod, 'spec', 'nodeName'));
-  const path = `/apis/coordination.k8s.io/v1/namespaces/${nodeNamespace}/leases/${node}`;
-  const lease = node === '' ? null : await getObject(client, path).catch(ignore);
+  const [namespace = '', name = ''] = key.split('/');
+  const pod = await readPodNamed(client, { namespace, name });
+  const lease = await readNodeLease(client, pod).catch(ignore);
   facts.push(...podFacts(pod, nowMs), ...nodeFacts(key, lease, nowMs));
   return pod;
 }

@@ -1,22 +1,26 @@
 /** Reads evidence from a cluster: locks, Events, pods, nodes and logs. Each denied read becomes a caveat. */
 import { KubeError } from '../../api-server/errors.ts';
 import { scopedToNamespace } from '../../api-server/resource.ts';
-import { describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
+import { describedLock, describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
 import { addStored, mayElect } from '../../diagnosis/elections.ts';
 import { addEvent } from '../../diagnosis/event-facts.ts';
-import { namespaceOfLock, type Evidence } from '../../diagnosis/evidence.ts';
+import type { Evidence } from '../../diagnosis/evidence.ts';
 import { addObserved } from '../../diagnosis/incident-record.ts';
 import { mergedLosses } from '../../diagnosis/merge.ts';
 import { nodeFacts, podFacts, podKey, podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { addRestarts } from '../../diagnosis/restarts.ts';
 import { LockStore } from '../../history/lock-store.ts';
 import { at, listAt, textAt, type JsonObject } from '../../locks/json.ts';
-import { nodeNamespace } from '../../policy/built-in.ts';
 import { counted } from '../../print/words.ts';
 import type { Coverage } from '../../records/coverage.ts';
 import { listLocks } from '../cluster/locks.ts';
-import { getObject, caveatIfDenied, listEach, type ClusterScope } from '../cluster/read.ts';
-import { replicaSelector } from '../../stored/names.ts';
+import {
+  caveatIfDenied,
+  listEach,
+  listReplicaPods,
+  readNodeLease,
+  type ClusterScope,
+} from '../cluster/read.ts';
 import { readKeptIncidents } from '../review/summary.ts';
 import { readLogInto, type Source } from './logs.ts';
 
@@ -117,9 +121,7 @@ export class ClusterEvidence {
 
   async #readOwnLogs(): Promise<void> {
     const { client, ownNamespace } = this.#question;
-    const replicas: JsonObject[] = [];
-    const resource = { path: `/api/v1/namespaces/${ownNamespace}/pods`, labelSelector: replicaSelector };
-    await listEach(client, resource, ({ object }) => replicas.push(object));
+    const replicas = await listReplicaPods(client, ownNamespace);
     this.#hasReplicas = replicas.length > 0;
     await forEach(replicas, (pod) => this.#readLogs(pod, {}));
   }
@@ -141,11 +143,9 @@ export class ClusterEvidence {
   }
 
   async #readPods(): Promise<void> {
-    const { client, namespace } = this.#question;
-    const namespaces =
-      namespace === null
-        ? new Set([this.#question.ownNamespace, ...[...this.holders.keys()].map(namespaceOfLock)])
-        : [namespace];
+    const { client, namespace, ownNamespace } = this.#question;
+    const ofLocks = [...this.holders.keys()].map((lock) => describedLock(lock).namespace);
+    const namespaces = namespace === null ? new Set([ownNamespace, ...ofLocks]) : [namespace];
     await forEach([...namespaces], (each) =>
       listEach(client, { path: `/api/v1/namespaces/${each}/pods` }, ({ object }) => {
         this.#pods.set(podKey(object), object);
@@ -206,9 +206,7 @@ export class ClusterEvidence {
   async #readNodes(): Promise<void> {
     const { client } = this.#question;
     await forEach([...new Set(this.#losers())].slice(0, podsMax), async (pod) => {
-      const node = encodeURIComponent(textAt(this.#pods.get(pod), 'spec', 'nodeName'));
-      const path = `/apis/coordination.k8s.io/v1/namespaces/${nodeNamespace}/leases/${node}`;
-      const lease = node === '' ? null : await getObject(client, path);
+      const lease = await readNodeLease(client, this.#pods.get(pod));
       this.#evidence.facts.push(...nodeFacts(pod, lease, this.nowMs));
     });
   }

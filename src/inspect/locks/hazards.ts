@@ -1,5 +1,6 @@
 /** Reads the webhooks, pods and Events that show an election to be at risk. A read that fails becomes a caveat, never an all-clear. */
 import { KubeError } from '../../api-server/errors.ts';
+import { readPodNamed } from '../../api-server/pod-reports.ts';
 import { apiVersion } from '../../cel/admission-objects.ts';
 import { configurationName } from '../../cel/webhook-configuration.ts';
 import { describeLock } from '../../core/lock.ts';
@@ -22,7 +23,7 @@ import type { PodIndex } from '../../history/pods.ts';
 import { isObject, listAt, textAt } from '../../locks/json.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { counted } from '../../print/words.ts';
-import { getObject, listEach, type ClusterScope } from '../cluster/read.ts';
+import { listEach, type ClusterScope } from '../cluster/read.ts';
 import { readLockEvents, type LockEvents } from './lock-events.ts';
 
 export interface HazardSources {
@@ -179,8 +180,7 @@ class HazardReader {
     this.#podReads += replicas.length;
     const read: ReadReplica[] = [];
     for (const replica of replicas) {
-      const path = `/api/v1/namespaces/${namespace}/pods/${replica.name}`;
-      const pod = await getObject(this.#sources.scope.client, path);
+      const pod = await readPodNamed(this.#sources.scope.client, { namespace, name: replica.name });
       if (pod !== null && textAt(pod, 'metadata', 'deletionTimestamp') === '') read.push({ ...replica, pod });
     }
     return read;

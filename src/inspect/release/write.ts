@@ -4,6 +4,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeResponse } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
 import { eventName, eventOf, eventsPath, type EventContent } from '../../api-server/event.ts';
+import { pathOfLock } from '../../api-server/lock-resources.ts';
 import { textAt, type JsonObject } from '../../locks/json.ts';
 import type { User } from '../../api-server/own-user.ts';
 import { releasersGroup } from '../../core/identity.ts';
@@ -12,7 +13,6 @@ import { releaseManager, releaseReasonAnnotation } from '../../locks/write.ts';
 import { apiVersionOf, releasedLock } from '../../locks/lock-object.ts';
 import { mergePatch } from '../../locks/merge-patch.ts';
 import { printable } from '../../print/text.ts';
-import { pathOfLock } from '../cluster/one-lock.ts';
 import type { ClusterScope } from '../cluster/read.ts';
 
 export interface Release {

@@ -30,7 +30,6 @@ export function isReplayed({ instance }: Rejection['record']): boolean {
   return instance === replayInstance;
 }
 
-export const enforcements = ['Deny', 'Warn', 'Audit'] as const;
 export const outcomes = { Deny: 'refused', Warn: 'warned', Audit: 'recorded' } as const;
 export const outcomeStyles = { Deny: 'red', Warn: 'yellow', Audit: 'gray' } as const;
 

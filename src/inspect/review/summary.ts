@@ -1,9 +1,9 @@
 /** Reads the summary of a cluster, and takes from it what the logs lack. */
 import type { KubeClient } from '../../api-server/client.ts';
 import { nullIf } from '../../api-server/errors.ts';
+import { enforcements } from '../../core/reasons.ts';
 import { parseObserved, type Observed } from '../../diagnosis/incident-record.ts';
 import type { Coverage, Period } from '../../records/coverage.ts';
-import { replicaSelector } from '../../stored/names.ts';
 import {
   emptySummary,
   parseSummary,
@@ -16,11 +16,10 @@ import {
   type TallyPart,
 } from '../../stored/summary.ts';
 import { readObject } from '../cluster/installation.ts';
-import { listEach, type ClusterScope } from '../cluster/read.ts';
+import { listReplicaPods, type ClusterScope } from '../cluster/read.ts';
 import { entryKey, parseRejection, type Entry, type Rejection } from './entry.ts';
-import { readReplicaLog, replicaPodOf, type ReplicaLog, type ReplicaPod } from './log-periods.ts';
+import { readReplicaLog, replicaPodOf, type ReplicaLog } from './log-periods.ts';
 import { isLogged, periodSeen } from './period-seen.ts';
-import { enforcements } from './rejections.ts';
 
 export interface SummaryReading {
   /** Empty unless it was found. */
@@ -56,12 +55,10 @@ export async function readKeptIncidents(
   { fromMs, toMs: nowMs }: Period,
 ): Promise<KeptIncidents> {
   const { summary, isFound, caveats } = await readSummary(client, ownNamespace);
-  const pods: ReplicaPod[] = [];
-  const resource = { path: `/api/v1/namespaces/${ownNamespace}/pods`, labelSelector: replicaSelector };
-  await listEach(client, resource, ({ object }) => pods.push(replicaPodOf(object, ownNamespace))).catch(
-    nullIf('forbidden'),
+  const pods = (await listReplicaPods(client, ownNamespace).catch(nullIf('forbidden'))) ?? [];
+  const logs = await Promise.all(
+    pods.map((pod) => readReplicaLog(client, replicaPodOf(pod, ownNamespace), true)),
   );
-  const logs = await Promise.all(pods.map((pod) => readReplicaLog(client, pod, true)));
   return {
     observed: summary.incidents.flatMap(({ observed }) => parseObserved(observed) ?? []),
     coverage: periodSeen({ summary, logs }, { fromMs, nowMs, namespace, of: 'incidents' }),

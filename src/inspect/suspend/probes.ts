@@ -1,6 +1,7 @@
 /** Dry runs of thefts, which show whether anything of lockwarden refuses them. */
 import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
+import { collectionOfLocks, lockResources, pathOfLock } from '../../api-server/lock-resources.ts';
 import { expiryOf } from '../../core/expiry.ts';
 import { afterStored, emptyMemory } from '../../core/lock-memory.ts';
 import type { LockRef } from '../../core/lock.ts';
@@ -33,7 +34,7 @@ export interface ProbeResult extends Probe {
 /** LIMIT: locks with the same policies meet the same checks, and a few such groups cover each kind of webhook entry. */
 const takeoversMax = 6;
 const identity = 'lockwarden-probe';
-const leases = '/apis/coordination.k8s.io/v1';
+
 const query = { dryRun: 'All', fieldManager: identity };
 
 /** Takeovers of live Leases, and creations with a renew time in the past, which need no lock to exist. @throws KubeError */
@@ -44,7 +45,7 @@ export async function chooseProbes(
 ): Promise<readonly Probe[]> {
   const nowMs = await timeOf(client);
   const byPolicies = new Map<Effective, Probe>();
-  const listed = listEach(client, { path: `${leases}/leases` }, ({ namespace, name, object }) => {
+  const listed = listEach(client, lockResources.Lease, ({ namespace, name, object }) => {
     const lock = { kind: 'Lease', namespace, name } as const;
     const effective = store.effectiveFor(lock);
     if (effective === null || byPolicies.has(effective)) return;
@@ -68,7 +69,7 @@ function refusesTakeovers(target: Target, { settings }: Effective): boolean {
 }
 
 function takeover(lock: LockRef, nowMs: number): Probe {
-  const path = `${leases}/namespaces/${lock.namespace}/leases/${lock.name}`;
+  const path = pathOfLock(lock);
   const body = {
     spec: { holderIdentity: identity, acquireTime: microTime(nowMs), renewTime: microTime(nowMs) },
   };
@@ -83,7 +84,7 @@ function staleCreation(namespace: string, store: PolicyStore): Probe {
     leaseDurationSeconds: 15,
     renewTime: '2020-01-01T00:00:00.000000Z',
   };
-  const path = `${leases}/namespaces/${namespace}/leases`;
+  const path = collectionOfLocks('Lease', namespace);
   const effective = store.resolve(lock);
   const isEnforced =
     effective !== null && refusesTakeovers({ lock, memory: emptyMemory, now: null }, effective);

@@ -2,9 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
+import { collectionOfLocks, pathOfLock } from '../../api-server/lock-resources.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { JsonObject } from '../../locks/json.ts';
-import { apiVersionOf, kinds, releasedLock, storedRecordOf } from '../../locks/lock-object.ts';
+import { releasedLock, storedRecordOf } from '../../locks/lock-object.ts';
 import type { LockRequest } from '../model/api-server.ts';
 import type { Answer } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';
@@ -28,13 +29,12 @@ export class LiveCluster implements TestCluster {
 
   /** @param container the container that runs the elector */
   constructor(lock: LockRef, session: Session, actors: Pick<LiveActors, 'clientOf'>, container = 'main') {
-    const { group, resource } = kinds[lock.kind];
     this.#lock = lock;
     this.#session = session;
     this.#actors = actors;
     this.#container = container;
-    this.#collection = `/${group === '' ? 'api' : 'apis'}/${apiVersionOf(lock.kind)}/namespaces/${lock.namespace}/${resource}`;
-    this.#path = `${this.#collection}/${lock.name}`;
+    this.#collection = collectionOfLocks(lock.kind, lock.namespace);
+    this.#path = pathOfLock(lock);
   }
 
   nowMs(): number {

@@ -3,7 +3,7 @@ import { span as duration } from '../../../core/span.ts';
 import { counted, instant } from '../../../print/words.ts';
 import type { Rejection } from '../../../inspect/review/entry.ts';
 import { countWrites, isReplayed } from '../../../inspect/review/rejections.ts';
-import type { Period } from '../../../records/coverage.ts';
+import { lengthOf, type Period } from '../../../records/coverage.ts';
 import type { Span, Timeline } from '../../../inspect/review/timeline.ts';
 
 interface Lane {
@@ -23,7 +23,7 @@ export function lanesOf(timeline: Timeline): readonly Lane[] {
     kind: 'held',
     spans,
   }));
-  const longest = holders.toSorted((a, b) => totalMs(b.spans) - totalMs(a.spans)).slice(0, lanesMax);
+  const longest = holders.toSorted((a, b) => lengthOf(b.spans) - lengthOf(a.spans)).slice(0, lanesMax);
   const others = holders.filter((lane) => !longest.includes(lane));
   const lanes: Lane[] = [
     ...holders.filter((lane) => longest.includes(lane)),
@@ -84,7 +84,7 @@ export function holderOf({ kind, holder, cause }: Span): string {
 
 export function summaryOf({ spans, rejections, fromMs, toMs }: Timeline): string {
   const { held = [], free = [], unknown = [] } = Object.groupBy(spans, ({ kind }) => kind);
-  const freeMs = totalMs(free.filter(({ isFromKnown, isToKnown }) => isFromKnown && isToKnown));
+  const freeMs = lengthOf(free.filter(({ isFromKnown, isToKnown }) => isFromKnown && isToKnown));
   const refused = countWrites(
     rejections.filter(({ record }) => record.enforcement === 'Deny' && !record.dryRun),
   );
@@ -93,10 +93,6 @@ export function summaryOf({ spans, rejections, fromMs, toMs }: Timeline): string
     counted(new Set(held.map(holderOf)).size, 'holder'),
     `${refused} ${rejections.some(({ record }) => isReplayed(record)) ? 'would have been refused' : 'refused'}`,
     ...(freeMs > 0 ? [`free for ${duration(freeMs)}`] : []),
-    ...(totalMs(unknown) > 0 ? [`not known for ${duration(totalMs(unknown))}`] : []),
+    ...(lengthOf(unknown) > 0 ? [`not known for ${duration(lengthOf(unknown))}`] : []),
   ].join(', ');
-}
-
-function totalMs(spans: readonly Span[]): number {
-  return spans.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
 }

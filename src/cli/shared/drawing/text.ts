@@ -1,4 +1,5 @@
 /** Draws a timeline for a terminal. */
+import { enforcements } from '../../../core/reasons.ts';
 import { lockOfRecord } from '../../../diagnosis/judged-writes.ts';
 import { holderCell } from '../../../print/cells.ts';
 import { Table, withoutMiddle } from '../../../print/table.ts';
@@ -9,7 +10,7 @@ import { coverageLines, type Coverage } from '../../../records/coverage.ts';
 import { incidentParagraphs } from '../incident-text.ts';
 import type { ReviewIo } from '../review-io.ts';
 import { lockTitle } from '../../../inspect/review/entry.ts';
-import { enforcements, outcomes, outcomeStyles, shortUsername } from '../../../inspect/review/rejections.ts';
+import { outcomes, outcomeStyles, shortUsername } from '../../../inspect/review/rejections.ts';
 import type { Span, Timeline } from '../../../inspect/review/timeline.ts';
 import { rejectionTable } from '../rejection-table.ts';
 import { holderOf, lanesOf, positionOf, summaryOf, ticksOf, timesOf, visibleRejections } from './layout.ts';

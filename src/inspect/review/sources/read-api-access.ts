@@ -1,5 +1,6 @@
 /** Finds the endpoints of the read API, the CAs to trust and the token to send. */
 import { readFile } from 'node:fs/promises';
+import { addressOf } from '../../../api-server/proxy.ts';
 import { isObject, listAt, objectAt, textAt } from '../../../locks/json.ts';
 import { contextNamespace } from '../../../api-server/kubeconfig.ts';
 import { forwardTo } from '../../../api-server/port-forward.ts';
@@ -30,7 +31,8 @@ export async function findEndpoints(
   const { ca, host } = caFile === undefined ? await registration(cluster) : { ca: await readText(caFile) };
   if (server !== undefined) {
     const url = parseServer(server);
-    const address = { host: hostOf(url), port: Number(url.port || 443) };
+    const given = addressOf(url);
+    const address = { host: given.host, port: Number(given.port) };
     const serverName = options.serverName ?? host ?? address.host;
     return [{ id: url.host, name: url.host, ca, serverName, transport: () => address }];
   }
@@ -74,7 +76,7 @@ async function registration({ client }: Cluster): Promise<{ ca: string; host?: s
   const ca = Buffer.from(caBundle, 'base64').toString('utf8');
   if (isObject(service))
     return { ca, host: `${textAt(service, 'name')}.${textAt(service, 'namespace')}.svc` };
-  return typeof url === 'string' && URL.canParse(url) ? { ca, host: hostOf(new URL(url)) } : { ca };
+  return typeof url === 'string' && URL.canParse(url) ? { ca, host: addressOf(new URL(url)).host } : { ca };
 }
 
 function isReady(pod: unknown): boolean {
@@ -96,11 +98,6 @@ function parseServer(value: string): URL {
   if (url?.protocol === 'https:' && url.pathname === '/' && url.search === '' && url.username === '')
     return url;
   throw usageError(`--server does not take \`${value}\`: give https://HOST:PORT`);
-}
-
-/** The host name, without the brackets of an IPv6 address. */
-function hostOf({ hostname }: URL): string {
-  return hostname.replace(/^\[(.*)\]$/, '$1');
 }
 
 function readText(path: string): Promise<string> {

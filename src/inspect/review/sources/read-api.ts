@@ -1,11 +1,12 @@
 /** `--live`: rejections from the read API. All replicas are asked, because each knows only its own. */
 import { KubeError } from '../../../api-server/errors.ts';
+import { enforcements } from '../../../core/reasons.ts';
 import type { JsonObject } from '../../../locks/json.ts';
 import { messageOf, usageError } from '../../../errors.ts';
 import { setNewest } from '../../../records/lru.ts';
 import { startTimeOf, type LogSources, type SourceIo } from './options.ts';
 import { parseRejection, type Rejection } from '../entry.ts';
-import { enforcements, groupKey } from '../rejections.ts';
+import { groupKey } from '../rejections.ts';
 import type { Collector } from './collector.ts';
 import { fetchToken, findEndpoints } from './read-api-access.ts';
 import { listRecords, ReadApiError, watchRecords, type Endpoint, type Query } from './read-api-client.ts';
