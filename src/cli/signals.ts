@@ -33,3 +33,12 @@ function onNpmExit(listener: () => void): void {
     listener();
   }, parentCheckMs).unref();
 }
+
+/** Aborts at the first signal, for a graceful end. The second one exits at once, and anything still running ends with the process. */
+export function abortOnSignal(): AbortSignal {
+  const { first, second } = untilSignalled();
+  const interrupt = new AbortController();
+  void first.then(() => interrupt.abort());
+  void second.then(() => process.exit(1));
+  return interrupt.signal;
+}

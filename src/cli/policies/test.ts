@@ -17,7 +17,7 @@ import { FileWatch } from '../../policy-tests/watch-files.ts';
 import { painter, takesColour, type Printed } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import { showProgress } from '../../print/progress.ts';
-import { untilSignalled } from '../signals.ts';
+import { abortOnSignal } from '../signals.ts';
 
 const reports = { tree: treeOf, json: jsonOf, junit: junitOf };
 
@@ -56,14 +56,10 @@ export async function test(options: TestOptions, io: TestIo = processIo()): Prom
   }
 }
 
-/** The first SIGTERM or SIGINT ends a run gracefully. The second one exits immediately. */
 function processIo(): TestIo {
   const { stdin, stdout, stderr, env } = process;
-  const { first, second } = untilSignalled();
-  const interrupt = new AbortController();
-  void first.then(() => interrupt.abort());
-  void second.then(() => process.exit(1));
-  return { stdin, stdout, stderr, env, clock: systemClock(), signal: interrupt.signal };
+
+  return { stdin, stdout, stderr, env, clock: systemClock(), signal: abortOnSignal() };
 }
 
 function settingsOf(options: TestOptions): Settings {

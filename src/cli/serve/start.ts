@@ -3,6 +3,7 @@
  * cluster is changed by accident.
  */
 import { Readable } from 'node:stream';
+import { untilAborted } from '../../api-server/ports.ts';
 import { until } from '../../api-server/until.ts';
 import { systemClock } from '../../clock.ts';
 import type { ServeOptions } from '../../config.ts';
@@ -20,7 +21,7 @@ import { diagnosisText } from '../shared/diagnosis-text.ts';
 import { processReviewIo } from '../shared/review-io.ts';
 import { serveUi } from '../shared/ui/server.ts';
 import { serve } from './serve.ts';
-import { untilSignalled } from '../signals.ts';
+import { abortOnSignal } from '../signals.ts';
 
 export interface StartOptions extends ServeOptions {
   readonly once: boolean;
@@ -49,11 +50,7 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
     throw misusedFlag('--context', 'it needs --kubeconfig, which names the cluster to guard');
   if (webhookUrl !== undefined)
     throw misusedFlag('--webhook-url', 'it needs --kubeconfig, which names the cluster to guard');
-  const { first, second } = untilSignalled();
-  const interrupted = new AbortController();
-  void first.then(() => interrupted.abort());
-  // Anything still running ends with this process.
-  void second.then(() => process.exit(1));
+  const signal = abortOnSignal();
   const demoLog = new DemoLog(console.error);
   try {
     await runDemo({
@@ -61,8 +58,8 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
       progress: showProgress(process.stderr),
       log: demoLog.log,
       clock: systemClock(),
-      signal: interrupted.signal,
-      diagnose: (lostLeaders) => diagnoseDemo(demoLog, lostLeaders, interrupted.signal),
+      signal,
+      diagnose: (lostLeaders) => diagnoseDemo(demoLog, lostLeaders, signal),
       afterwards: async (kubeconfig) => {
         if (once) return;
         demoLog.showRefusals();
@@ -70,13 +67,13 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
         const page = await serveUi(options, { ...processReviewIo(), stdin: () => demoLog.lines });
         console.log(`See its locks, and what was refused, at ${page.url}?for=5m`);
         console.log('lockwarden goes on guarding it until Ctrl-C.');
-        await first;
+        await untilAborted(signal);
         await page.stop();
       },
     });
     return 0;
   } catch (error) {
-    if (!interrupted.signal.aborted) throw error;
+    if (!signal.aborted) throw error;
     console.error('lockwarden: interrupted before the demonstration ended');
     return once ? 1 : 0;
   }
