@@ -26,7 +26,6 @@ export interface UnseenWrite {
   readonly loggedAs: string;
   /** The name is empty for a collection. Null for a dry run, or for a create with a generated name. */
   readonly lock: LockRef | null;
-  readonly storedAt: MonotonicMs;
 }
 
 export type LoggedWrite = SeenWrite | UnseenWrite;
@@ -79,7 +78,7 @@ function writesOf(event: JsonObject): readonly LoggedWrite[] | SkipReason {
   const isCreate = verb === 'create' || status === 201;
   const operation = verb.startsWith('delete') ? 'DELETE' : isCreate ? 'CREATE' : 'UPDATE';
   const contents = contentsOf(event, kind, isCreate);
-  if (typeof contents === 'string') return [unseenWrite(event, kind, contents, storedAt)];
+  if (typeof contents === 'string') return [unseenWrite(event, kind, contents)];
   return contents.map(({ shows, object }, index) => {
     const lock = lockOf(event, kind, object);
     return { lock, operation, shows, object, arrivedAt, storedAt, request: requestOf(event, index) };
@@ -154,11 +153,11 @@ function fromRequest(event: JsonObject, kind: LockKind, isCreate: boolean): read
   return hasDirectives(object) ? null : [{ shows: 'patch', object }];
 }
 
-function unseenWrite(event: JsonObject, kind: LockKind, level: string, storedAt: MonotonicMs): UnseenWrite {
+function unseenWrite(event: JsonObject, kind: LockKind, level: string): UnseenWrite {
   const lock = lockOf(event, kind, null);
   const affectsLock = (event['verb'] !== 'create' || lock.name !== '') && !isDryRun(event);
   const loggedAs = `${textAt(event, 'objectRef', 'resource')} at ${level}`;
-  return { shows: 'nothing', loggedAs, lock: affectsLock ? lock : null, storedAt };
+  return { shows: 'nothing', loggedAs, lock: affectsLock ? lock : null };
 }
 
 /** `index` is the position in a deleted collection. It makes the audit ID unique, which identifies records. */

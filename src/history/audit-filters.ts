@@ -23,13 +23,7 @@ export function requestIn(event: JsonObject): Request {
 // INVARIANT: these find a JSON string that starts with one of the words, in any layout. The closing quote is omitted, because it is
 // escaped if the event is a string inside another object. No encoder escapes letters.
 const lockResource = /"(?:leases|configmaps|endpoints)/;
-const writeVerb = /"(?:update|patch|create|delete)/;
 const podRemoval = /"(?:delete|eviction)/;
-
-export const lockWrites: EventFilter = {
-  mayMatch: (line) => lockResource.test(line) && writeVerb.test(line),
-  matches: (request) => lockKindIn(request) !== null && isWriteVerb(request.verb),
-};
 
 /** Writes to kinds of locks, reads of them that failed, and deletions and evictions of pods. */
 export const lockAndPodEvents: EventFilter = {

@@ -6,7 +6,7 @@ import { recordsIn } from '../input/log-records.ts';
 import { FormatDetector } from '../input/looks-like.ts';
 import { timeOf } from '../input/spellings.ts';
 import { readAuditEvent, type LoggedWrite } from './audit-event.ts';
-import { lockWrites, requestIn, type EventFilter } from './audit-filters.ts';
+import { requestIn, type EventFilter } from './audit-filters.ts';
 import { csvReaderFor, eventsOfRecord, googleApiVersion, type CsvReader } from './audit-formats.ts';
 import { outlineOf } from './audit-line.ts';
 import { UnparsedLine, type Entry } from './audit-order.ts';
@@ -77,14 +77,9 @@ export class AuditReader {
   #csv: CsvReader | null = null;
   #hasBinaryPart = false;
 
-  constructor(counts: ReadCounts, filter = lockWrites) {
+  constructor(counts: ReadCounts, filter: EventFilter) {
     this.#counts = counts;
     this.#filter = filter;
-  }
-
-  /** The writes in a piece, for input that is in order already. */
-  read(piece: Piece): readonly LoggedWrite[] {
-    return this.eventsIn(piece).flatMap((event) => writesIn(event, this.#counts));
   }
 
   /**

@@ -41,12 +41,12 @@ export function extentOf(periods: readonly Period[]): Period | null {
   return first === undefined || last === undefined ? null : { fromMs: first.fromMs, toMs: last.toMs };
 }
 
-/** Sorts periods, and joins those that overlap or are at most `slackMs` apart. */
-export function joined(periods: readonly Period[], slackMs = 0): readonly Period[] {
+/** Sorts periods, and joins those that overlap or touch. */
+export function joined(periods: readonly Period[]): readonly Period[] {
   const result: { fromMs: number; toMs: number }[] = [];
   for (const { fromMs, toMs } of periods.toSorted((a, b) => a.fromMs - b.fromMs)) {
     const last = result.at(-1);
-    if (last !== undefined && fromMs - last.toMs <= slackMs) last.toMs = Math.max(last.toMs, toMs);
+    if (last !== undefined && fromMs <= last.toMs) last.toMs = Math.max(last.toMs, toMs);
     else result.push({ fromMs, toMs });
   }
   return result;

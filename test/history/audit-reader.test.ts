@@ -1,8 +1,9 @@
 /** What is read from one line of an audit log. */
 import { describe, expect, it } from 'vitest';
-import { AuditReader, ReadCounts } from '../../src/history/audit-reader.ts';
+import { ReadCounts } from '../../src/history/audit-reader.ts';
 import type { JsonObject } from '../../src/locks/json.ts';
 import { eventsOf } from './support/audit-events.ts';
+import { writesInLine } from './support/reports.ts';
 
 const renewal = eventsOf('go-lease')[2]!;
 const stored = renewal['responseObject'] as { metadata: JsonObject };
@@ -11,7 +12,7 @@ const lock = { kind: 'Lease', namespace: 'el-go-lease-453f', name: 'lock' };
 /** Reads a line, or a renewal with some fields changed. */
 function read(change: JsonObject | string, counts = new ReadCounts()): unknown {
   const text = typeof change === 'string' ? change : JSON.stringify({ ...renewal, ...change });
-  return new AuditReader(counts).read({ bytes: Buffer.from(text), complete: true });
+  return writesInLine(text, counts);
 }
 
 describe('an audit event', () => {
@@ -85,7 +86,7 @@ describe('an audit event', () => {
     [{ verb: 'get', userAgent: 'updater' }, 'other'],
     // These are not JSON, which shows that they are skipped without being parsed.
     ['audit.k8s.io/ auditID "pods" "update"', 'other'],
-    ['audit.k8s.io/ auditID "leases" "get"', 'other'],
+    ['audit.k8s.io/ auditID "secrets" "get"', 'other'],
     [{ stage: 'RequestReceived' }, 'unfinished'],
     [{ responseStatus: { code: 409 } }, 'conflict'],
     [{ responseStatus: { code: 404 } }, 'conflict'],

@@ -30,8 +30,6 @@ export interface Installation {
   readonly replicas: ObjectReadResult;
   /** The Lease of the leader. */
   readonly lease: ObjectReadResult;
-  /** The Lease that is renewed whenever the canary proves that API servers call lockwarden. */
-  readonly heartbeat: ObjectReadResult;
 }
 
 /** @throws KubeError if the API server does not answer */
@@ -48,7 +46,7 @@ export async function readInstallation(client: KubeClient, namespace: string): P
   ]);
   const isEmpty = [secret, replicas, lease, heartbeat].every(({ kind }) => kind === 'missing');
   const namespaceExists = !isEmpty || (await readObject(client, core)).kind !== 'missing';
-  return { namespace, nowMs, namespaceExists, configuration, secret, replicas, lease, heartbeat };
+  return { namespace, nowMs, namespaceExists, configuration, secret, replicas, lease };
 }
 
 /** @throws KubeError unless the object was found, is missing or may not be read */

@@ -23,8 +23,7 @@ export interface PeriodReading {
   readonly coverage: Coverage;
   /** The violations of the period that only the summary has, in all namespaces. */
   readonly summarised: readonly Rejection[];
-  /** The lines of the logs, and the rejections among them. */
-  readonly lines: number;
+  /** The rejections in the logs, before any filter. */
   readonly rejections: number;
   /** At least this many changes of holder were judged in the period and the namespace. */
   readonly changes: number;
@@ -86,7 +85,7 @@ async function readFrom(
   return {
     coverage: collector.coverage(summary, { fromMs, nowMs: io.clock.wallMs(), namespace }),
     summarised: beyond.rejections(collector.replicaLogs),
-    lines: collector.lines,
+
     rejections: collector.rejections,
     changes: Math.max(changes.logged, changes.unsaved + beyond.changesIn(namespace)),
   };

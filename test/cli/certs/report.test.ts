@@ -79,7 +79,7 @@ function installation(changed: Partial<Installation> = {}): Installation {
       b: {},
     }),
     lease: leaseOf('a_uid'),
-    heartbeat: leaseOf('a'),
+
     ...changed,
   };
 }

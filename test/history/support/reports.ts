@@ -1,6 +1,8 @@
 /** Reports from audit events, or from what a watch would have shown of the same writes. */
 import { monotonicMs } from '../../../src/core/time.ts';
-import { AuditReader, ReadCounts } from '../../../src/history/audit-reader.ts';
+import type { LoggedWrite } from '../../../src/history/audit-event.ts';
+import { lockAndPodEvents } from '../../../src/history/audit-filters.ts';
+import { AuditReader, ReadCounts, writesIn } from '../../../src/history/audit-reader.ts';
 import { History, type HistoryOptions } from '../../../src/history/history.ts';
 import { preflightReport, type PreflightReport } from '../../../src/history/preflight-report.ts';
 import { replayReport, type ReplayReport } from '../../../src/history/replay-report.ts';
@@ -26,12 +28,18 @@ export function newHistory(yaml = '', options: Partial<HistoryOptions> = {}): Hi
   return new History({ store: storeOf(yaml), ownNamespace, namespace: null, ...options });
 }
 
+export function writesInLine(text: string, counts: ReadCounts): readonly LoggedWrite[] {
+  const events = new AuditReader(counts, lockAndPodEvents).eventsIn({
+    bytes: Buffer.from(text),
+    complete: true,
+  });
+  return events.flatMap((event) => writesIn(event, counts));
+}
+
 export function replayed(events: readonly AuditEvent[], history = newHistory()): ReplayReport {
   const counts = new ReadCounts();
-  const reader = new AuditReader(counts);
   for (const event of events)
-    for (const write of reader.read({ bytes: Buffer.from(JSON.stringify(event)), complete: true }))
-      history.logged(write);
+    for (const write of writesInLine(JSON.stringify(event), counts)) history.logged(write);
   return replayReport(history, ['test'], counts);
 }
 
