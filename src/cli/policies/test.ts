@@ -1,9 +1,9 @@
 /** `lockwarden test`: runs suites of policy tests, offline or on a cluster. */
 import { statSync } from 'node:fs';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
 import { systemClock, type Clock } from '../../clock.ts';
 import { LockwardenError, messageOf, misusedFlag, usageError } from '../../errors.ts';
 import { readText } from '../../input/files.ts';
+import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { findSuites } from '../../policy-tests/find.ts';
 import { LiveRunner } from '../../policy-tests/live/run.ts';
 import { Session } from '../../policy-tests/live/session.ts';
@@ -17,19 +17,17 @@ import { FileWatch } from '../../policy-tests/watch-files.ts';
 import { painter, takesColour, type Printed } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import { showProgress } from '../../print/progress.ts';
-import { untilSignalled } from '../signals.ts';
+import { abortOnSignal } from '../signals.ts';
 
 const reports = { tree: treeOf, json: jsonOf, junit: junitOf };
 
-export interface TestOptions {
+export interface TestOptions extends ClusterFlags {
   readonly paths: readonly string[];
   /** A regular expression that selects tests by `SUITE/NAME`. */
   readonly run?: string;
   readonly output: keyof typeof reports;
   readonly watch: boolean;
   readonly cluster: boolean;
-  readonly kubeconfig?: string;
-  readonly context?: string;
   readonly scale: string;
 }
 
@@ -58,14 +56,10 @@ export async function test(options: TestOptions, io: TestIo = processIo()): Prom
   }
 }
 
-/** The first SIGTERM or SIGINT ends a run gracefully. The second one exits immediately. */
 function processIo(): TestIo {
   const { stdin, stdout, stderr, env } = process;
-  const { first, second } = untilSignalled();
-  const interrupt = new AbortController();
-  void first.then(() => interrupt.abort());
-  void second.then(() => process.exit(1));
-  return { stdin, stdout, stderr, env, clock: systemClock(), signal: interrupt.signal };
+
+  return { stdin, stdout, stderr, env, clock: systemClock(), signal: abortOnSignal() };
 }
 
 function settingsOf(options: TestOptions): Settings {
@@ -140,8 +134,7 @@ async function runOnCluster(
   settings: Settings,
   io: TestIo,
 ): Promise<readonly SuiteResult[]> {
-  const config = loadKubeconfig({ file: settings.kubeconfig, context: settings.context });
-  const session = new Session(config, io.clock, io.signal);
+  const session = new Session(kubeconfigOf(settings), io.clock, io.signal);
   const output = showProgress(io.stderr);
   try {
     return await new LiveRunner(session, output).run(suites, settings.scale);

@@ -3,21 +3,25 @@
  * cluster is changed by accident.
  */
 import { Readable } from 'node:stream';
+import { untilAborted } from '../../api-server/ports.ts';
 import { until } from '../../api-server/until.ts';
 import { systemClock } from '../../clock.ts';
 import type { ServeOptions } from '../../config.ts';
+import { unnamed } from '../../diagnosis/lock-names.ts';
 import { misusedFlag } from '../../errors.ts';
 import { localAddress } from '../../api-server/local-address.ts';
 import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
+import { diagnosisReport } from '../../inspect/diagnose/report.ts';
 import { showProgress } from '../../print/progress.ts';
+import { takesColour } from '../../print/terminal.ts';
+import { lockwardenNamespace } from '../../sandbox/demo/cluster.ts';
 import { DemoLog } from '../../sandbox/demo/demo-log.ts';
 import { runDemo } from '../../sandbox/demo/embedded.ts';
-import { diagnose } from '../diagnose/diagnose.ts';
-import { processIo } from '../io.ts';
+import { diagnosisText } from '../shared/diagnosis-text.ts';
 import { processReviewIo } from '../shared/review-io.ts';
-import { serveUi } from '../ui/ui.ts';
+import { serveUi } from '../shared/ui/server.ts';
 import { serve } from './serve.ts';
-import { untilSignalled } from '../signals.ts';
+import { abortOnSignal } from '../signals.ts';
 
 export interface StartOptions extends ServeOptions {
   readonly once: boolean;
@@ -46,11 +50,7 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
     throw misusedFlag('--context', 'it needs --kubeconfig, which names the cluster to guard');
   if (webhookUrl !== undefined)
     throw misusedFlag('--webhook-url', 'it needs --kubeconfig, which names the cluster to guard');
-  const { first, second } = untilSignalled();
-  const interrupted = new AbortController();
-  void first.then(() => interrupted.abort());
-  // Anything still running ends with this process.
-  void second.then(() => process.exit(1));
+  const signal = abortOnSignal();
   const demoLog = new DemoLog(console.error);
   try {
     await runDemo({
@@ -58,22 +58,22 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
       progress: showProgress(process.stderr),
       log: demoLog.log,
       clock: systemClock(),
-      signal: interrupted.signal,
-      diagnose: (lostLeaders) => diagnoseDemo(demoLog, lostLeaders, interrupted.signal),
+      signal,
+      diagnose: (lostLeaders) => diagnoseDemo(demoLog, lostLeaders, signal),
       afterwards: async (kubeconfig) => {
         if (once) return;
         demoLog.showRefusals();
-        const options = { kubeconfig, files: ['-'], lockwardenNamespace: 'lockwarden-system', port: '0' };
+        const options = { kubeconfig, files: ['-'], lockwardenNamespace, port: '0' };
         const page = await serveUi(options, { ...processReviewIo(), stdin: () => demoLog.lines });
         console.log(`See its locks, and what was refused, at ${page.url}?for=5m`);
         console.log('lockwarden goes on guarding it until Ctrl-C.');
-        await first;
+        await untilAborted(signal);
         await page.stop();
       },
     });
     return 0;
   } catch (error) {
-    if (!interrupted.signal.aborted) throw error;
+    if (!signal.aborted) throw error;
     console.error('lockwarden: interrupted before the demonstration ended');
     return once ? 1 : 0;
   }
@@ -86,7 +86,16 @@ async function diagnoseDemo({ incidents }: DemoLog, count: number, signal: Abort
   const what = 'lockwarden logs each lost leader';
   await until(() => incidents.length >= count || null, { what, timeoutMs: incidentTimeoutMs, signal });
   console.log('\nThe next morning, `lockwarden diagnose` says from lockwarden’s log what has happened:\n');
-  const sources = { log: ['-'], auditLog: [], allNamespaces: true, lockwardenNamespace: 'lockwarden-system' };
   const stdin = () => Readable.from([Buffer.from(incidents.join(''))]);
-  await diagnose({ ...sources, output: 'text' }, { ...processIo(), stdin });
+  const report = await diagnosisReport({
+    scope: unnamed,
+    logs: ['-'],
+    audit: { files: [], stdin },
+    cluster: null,
+    ownNamespace: lockwardenNamespace,
+    sinceAgoMs: null,
+    clock: systemClock(),
+  });
+  const colour = takesColour(process.stdout, process.env);
+  process.stdout.write(diagnosisText(report, { name: null, namespace: null }, colour));
 }

@@ -2,6 +2,8 @@
 import { KubeError } from '../../api-server/errors.ts';
 import { namespaceOf } from '../../config.ts';
 import type { Coverage } from '../../records/coverage.ts';
+import { kubeconfigOf, withClient } from '../cluster/connect.ts';
+import { isNamespaceMissing } from '../cluster/read.ts';
 import type { Entry, LoggedIncident, Rejection } from './entry.ts';
 import { Collector } from './sources/collector.ts';
 import { startTimeOf, type LogSources, type SourceIo } from './sources/options.ts';
@@ -21,8 +23,7 @@ export interface PeriodReading {
   readonly coverage: Coverage;
   /** The violations of the period that only the summary has, in all namespaces. */
   readonly summarised: readonly Rejection[];
-  /** The lines of the logs, and the rejections among them. */
-  readonly lines: number;
+  /** The rejections in the logs, before any filter. */
   readonly rejections: number;
   /** At least this many changes of holder were judged in the period and the namespace. */
   readonly changes: number;
@@ -37,6 +38,17 @@ export async function readPeriod(
   checkSources(sources);
   const cluster = new Cluster(sources);
   return readFrom(cluster, sources, io, listeners).finally(() => cluster.close());
+}
+
+/** The namespace that was asked about, if it is known not to exist. Files and `--server` may be of any cluster, so none is asked for them. */
+export async function missingNamespaceOf(sources: LogSources): Promise<string | null> {
+  const { namespace, live = false, server } = sources;
+  const readsCluster = sources.cluster || (live && server === undefined);
+  if (namespace === undefined || !readsCluster) return null;
+  const isMissing = await withClient(kubeconfigOf(sources), (client) =>
+    isNamespaceMissing(client, namespace),
+  );
+  return isMissing ? namespace : null;
 }
 
 async function readFrom(
@@ -73,7 +85,7 @@ async function readFrom(
   return {
     coverage: collector.coverage(summary, { fromMs, nowMs: io.clock.wallMs(), namespace }),
     summarised: beyond.rejections(collector.replicaLogs),
-    lines: collector.lines,
+
     rejections: collector.rejections,
     changes: Math.max(changes.logged, changes.unsaved + beyond.changesIn(namespace)),
   };
