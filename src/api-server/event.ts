@@ -3,7 +3,7 @@
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/events/v1/types.go (Event)
  */
 import type { JsonObject } from '../locks/json.ts';
-import { microTime } from './times.ts';
+import { microTime } from '../locks/recorded-time.ts';
 
 /** The content of an Event. Callers must escape untrusted text first. */
 export interface EventContent {

@@ -240,7 +240,3 @@ export interface Evidence {
 export function noEvidence(): Evidence {
   return { losses: [], facts: [], acquisitions: [] };
 }
-
-export function namespaceOfLock(lock: string): string {
-  return lock.split('/')[1] ?? '';
-}

@@ -6,7 +6,7 @@
  */
 import type { MonotonicMs } from '../core/time.ts';
 import { objectAt, textAt } from '../locks/json.ts';
-import { microTime } from '../api-server/times.ts';
+import { microTime } from '../locks/recorded-time.ts';
 import { isSame, type LeaseRecord, type StoredLease } from './record.ts';
 import {
   certainForMs,

@@ -1,6 +1,7 @@
 /** Finds the evidence that a plan asks for: reports about the holder's pod, its fences, and whether it is really silent. */
 import type { KubeClient } from '../api-server/client.ts';
 import { isKind, KubeError } from '../api-server/errors.ts';
+import { pathOfLock } from '../api-server/lock-resources.ts';
 import { podReports } from '../api-server/pod-reports.ts';
 import type { Logger, MonotonicClock, Sleep } from '../api-server/ports.ts';
 import type { PodRef } from '../core/facts.ts';
@@ -13,7 +14,6 @@ import type { Fences } from './fences.ts';
 import { afterRead, readEveryMs } from './read-chain.ts';
 import type { Holding } from './holding.ts';
 import type { Evidence, Inquiry } from './plan.ts';
-import { leasePath } from './release.ts';
 import { isRare } from './rhythm.ts';
 
 export interface InquiriesOptions {
@@ -111,7 +111,7 @@ export class Inquiries {
       while (!signal.aborted) {
         const sentAt = clock.monotonicMs();
         // Without a resource version, the answer comes from etcd and not from a cache.
-        const { body } = await client.request({ method: 'GET', path: leasePath(holding.lock), signal });
+        const { body } = await client.request({ method: 'GET', path: pathOfLock(holding.lock), signal });
         const isRenewed = !samePair(pairOf(readLock('Lease', body)), holding.renewed);
         if (isRenewed) return;
         const read = { sentAt, answeredAt: clock.monotonicMs(), otherWriteAt: lastWriteAt() };

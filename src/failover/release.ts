@@ -1,13 +1,10 @@
 /** The write that releases a Lease for a holder that has died. */
 import type { LockRef } from '../core/lock.ts';
 import type { KubeClient } from '../api-server/client.ts';
+import { pathOfLock } from '../api-server/lock-resources.ts';
 import type { ResourceVersion } from '../core/resource-version.ts';
 import type { JsonObject } from '../locks/json.ts';
-import { microTime } from '../api-server/times.ts';
-
-export function leasePath({ namespace, name }: LockRef): string {
-  return `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases/${encodeURIComponent(name)}`;
-}
+import { microTime } from '../locks/recorded-time.ts';
 
 /** @throws KubeError; `conflict` if the Lease was written after `version` */
 export async function releaseLease(
@@ -18,7 +15,7 @@ export async function releaseLease(
 ): Promise<void> {
   await client.request({
     method: 'PATCH',
-    path: leasePath(lock),
+    path: pathOfLock(lock),
     query: { fieldManager: 'lockwarden' },
     contentType: 'application/merge-patch+json',
     body: releasePatch(version, atMs),

@@ -10,7 +10,7 @@ import { at, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts'
 import { listPages } from '../api-server/list.ts';
 import { Loop } from '../api-server/loop.ts';
 import { untilAborted, type Logger, type MonotonicClock, type Sleep } from '../api-server/ports.ts';
-import { secondTime } from '../api-server/times.ts';
+import { secondTime } from '../locks/recorded-time.ts';
 import { collectionOf, describeObject, isPolicy, nameOf, pathOf } from '../cel/admission-paths.ts';
 import { specDrift } from '../cel/webhook-drift.ts';
 import { writeLimitsOf, type LeaderTask } from '../election/leader-task.ts';

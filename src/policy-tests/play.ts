@@ -1,5 +1,5 @@
 /** Plays a test once on a cluster: creates the starting state, then sends each step as client-go would, until one fails. */
-import { microTime } from '../api-server/times.ts';
+import { microTime } from '../locks/recorded-time.ts';
 import type { JsonObject } from '../locks/json.ts';
 import { durationForm } from '../policy/duration.ts';
 import { signedMs } from './format.ts';

@@ -4,9 +4,8 @@
  * All times are the API server's. Otherwise a replica whose clock is an hour fast would keep the stand-in asleep for an hour after
  * it died.
  */
-import { microTime } from '../api-server/times.ts';
 import type { LeaseRecord } from '../election/record.ts';
-import { instantOf } from '../locks/recorded-time.ts';
+import { instantOf, microTime } from '../locks/recorded-time.ts';
 
 /** One replica's proof that the API server called lockwarden at `atMs` or later. */
 export interface Renewal {

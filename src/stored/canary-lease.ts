@@ -11,7 +11,7 @@ import type { KubeClient, KubeRequest, KubeResponse } from '../api-server/client
 import { KubeError, nullIf } from '../api-server/errors.ts';
 import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { readLock } from '../locks/registry.ts';
-import { microTime } from '../api-server/times.ts';
+import { microTime } from '../locks/recorded-time.ts';
 import {
   failureOfCall,
   failureOfError,

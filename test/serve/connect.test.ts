@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { microTime } from '../../src/api-server/times.ts';
+import { microTime } from '../../src/locks/recorded-time.ts';
 import { connect } from '../../src/serve/connect.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { configure, context, logger, nowMs, server, standalone, time } from './fixture.ts';

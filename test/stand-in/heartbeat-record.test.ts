@@ -6,7 +6,7 @@ import {
   renewed,
   outageBefore,
 } from '../../src/stand-in/heartbeat-record.ts';
-import { microTime } from '../../src/api-server/times.ts';
+import { microTime } from '../../src/locks/recorded-time.ts';
 import type { LeaseRecord } from '../../src/election/record.ts';
 
 const t0 = Date.parse('2026-03-01T12:00:00Z');

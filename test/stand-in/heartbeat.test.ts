@@ -4,7 +4,7 @@ import { Heartbeat } from '../../src/stand-in/heartbeat.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { failure, type Asked, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
 import { configure, logger, metric, nowMs, server, time } from '../serve/fixture.ts';
-import { microTime } from '../../src/api-server/times.ts';
+import { microTime } from '../../src/locks/recorded-time.ts';
 
 const bootMs = Date.parse('2026-03-01T12:00:00Z');
 const collection = '/apis/coordination.k8s.io/v1/namespaces/own/leases';

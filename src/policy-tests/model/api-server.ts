@@ -3,7 +3,7 @@
  * Time is virtual, so nothing waits. test/conformance compares the model with a real API server.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { secondTime } from '../../api-server/times.ts';
+import { secondTime } from '../../locks/recorded-time.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { at, isObject, listAt, type JsonObject } from '../../locks/json.ts';
 import type { AdmissionReviewResponse } from '../../judge/response.ts';

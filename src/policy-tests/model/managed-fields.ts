@@ -8,8 +8,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { at, isObject, listAt, textAt, type JsonObject } from '../../locks/json.ts';
-import { instantOf } from '../../locks/recorded-time.ts';
-import { secondTime } from '../../api-server/times.ts';
+import { instantOf, secondTime } from '../../locks/recorded-time.ts';
 
 /** Identifies the entry that records a write. `apiVersion` is the one that the writer sent. */
 interface Writer {

@@ -2,7 +2,7 @@
  * The offline cluster of one test: a virtual clock, a model of the API server, and lockwarden replicas. The replicas run the real
  * webhook code, from parsing a review to building the response.
  */
-import { secondTime } from '../../api-server/times.ts';
+import { secondTime } from '../../locks/recorded-time.ts';
 import { createHandler } from '../../judge/handler.ts';
 import { answered, Judge } from '../../judge/judge.ts';
 import { LockMemories } from '../../judge/lock-memories.ts';

@@ -5,7 +5,7 @@
 import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
 import { KubeError, nullIf } from '../../api-server/errors.ts';
 import { textAt } from '../../locks/json.ts';
-import { microTime } from '../../api-server/times.ts';
+import { microTime } from '../../locks/recorded-time.ts';
 import { until } from '../../api-server/until.ts';
 import type { Clock } from '../../clock.ts';
 import { seconds } from '../../core/message.ts';

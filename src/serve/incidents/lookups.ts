@@ -10,7 +10,7 @@ import { nodeFacts, podFacts } from '../../diagnosis/pod-facts.ts';
 import { listAt, objectAt, textAt } from '../../locks/json.ts';
 import { readLock } from '../../locks/registry.ts';
 import { nodeNamespace } from '../../policy/built-in.ts';
-import { lockResources } from '../../api-server/lock-resources.ts';
+import { lockResources, pathOfLock } from '../../api-server/lock-resources.ts';
 
 export interface LookupOptions {
   readonly client: KubeClient;
@@ -42,7 +42,7 @@ export class IncidentLookups {
   /** Whether the API server and etcd answer a read. Null if the answer tells neither. */
   async isServed(namespace: string, signal: AbortSignal): Promise<boolean | null> {
     try {
-      await this.#get(leasePath(namespace, 'lockwarden'), signal);
+      await this.#get(pathOfLock({ kind: 'Lease', namespace, name: 'lockwarden' }), signal);
       return true;
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
@@ -80,7 +80,10 @@ export class IncidentLookups {
     const isYoung = seenMs - Date.parse(textAt(found, 'metadata', 'creationTimestamp')) < youngMs;
     const past = found === null || isYoung ? await this.#pastStates(pods, name, version, signal) : [];
     const node = textAt(found, 'spec', 'nodeName');
-    const lease = node === '' ? null : await this.#get(leasePath(nodeNamespace, node), signal);
+    const lease =
+      node === ''
+        ? null
+        : await this.#get(pathOfLock({ kind: 'Lease', namespace: nodeNamespace, name: node }), signal);
     const all = [
       ...past.flatMap((state) => podFacts(state, seenMs)).filter(({ kind }) => kind !== 'running'),
       ...facts,
@@ -178,8 +181,4 @@ const youngMs = 300_000;
 function placeOf(pod: unknown): PodPlace | null {
   const user = `system:serviceaccount:${textAt(pod, 'metadata', 'namespace')}:${textAt(pod, 'spec', 'serviceAccountName')}`;
   return pod === null ? null : { node: textAt(pod, 'spec', 'nodeName'), user };
-}
-
-function leasePath(namespace: string, name: string): string {
-  return `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${encodeURIComponent(name)}`;
 }

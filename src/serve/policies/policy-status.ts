@@ -10,7 +10,7 @@ import { isKind, isUnanswered } from '../../api-server/errors.ts';
 import { describeGap, type Gap } from '../../judge/gaps.ts';
 import { describeCounts, noLocks, protectionOrder, type Guard } from '../../judge/protection.ts';
 import { objectAt } from '../../locks/json.ts';
-import { secondTime } from '../../api-server/times.ts';
+import { secondTime } from '../../locks/recorded-time.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { messageOf } from '../../errors.ts';
 import type { Failover } from '../../failover/failover.ts';

@@ -1,5 +1,5 @@
 /** Merges the rows of summaries, and keeps them within their limits. Pure. */
-import { namespaceOfLock } from '../../diagnosis/evidence.ts';
+import { describedLock } from '../../core/lock.ts';
 import { extentOf, type Period } from '../../records/coverage.ts';
 import { timesOf, violationKey, type Summary, type Tally } from '../../stored/summary.ts';
 import { fairShare } from './fair-share.ts';
@@ -37,7 +37,7 @@ export function mergeRows(parts: readonly Rows[], horizonMs = 0): Rows {
     ...all('dropped').filter(({ toMs }) => toMs >= horizonMs),
     ...violations.dropped.map(({ record, tally }) => lossOf('violations', record.namespace, timesOf(tally))),
     ...incidents.dropped.map(({ lock, atMs }) =>
-      lossOf('incidents', namespaceOfLock(lock), { fromMs: atMs, toMs: atMs }),
+      lossOf('incidents', describedLock(lock).namespace, { fromMs: atMs, toMs: atMs }),
     ),
   ];
   return {
@@ -65,7 +65,7 @@ function lastIncidents(incidents: readonly Incident[]): Record<'kept' | 'dropped
   const { kept, dropped } = fairShare(
     ofLocks.flatMap((each) => each.slice(-incidentsPerLock)),
     bytesMax.incidents,
-    ({ lock, atMs }) => ({ namespace: namespaceOfLock(lock), lock, lastMs: atMs }),
+    ({ lock, atMs }) => ({ namespace: describedLock(lock).namespace, lock, lastMs: atMs }),
   );
   return { kept, dropped: [...dropped, ...ofLocks.flatMap((each) => each.slice(0, -incidentsPerLock))] };
 }

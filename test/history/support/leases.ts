@@ -1,5 +1,5 @@
 /** Leases as an API server stores them. */
-import { microTime } from '../../../src/api-server/times.ts';
+import { microTime } from '../../../src/locks/recorded-time.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
 import { instant } from '../../../src/print/words.ts';
