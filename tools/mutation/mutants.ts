@@ -1,9 +1,8 @@
-/** Draws small bugs with Stryker's instrumenter, and builds them into the modules of this process, each behind a switch. */
+/** Makes small bugs with Stryker's instrumenter, and builds them into the modules of this process, each behind a switch. */
 import { globSync, readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Random } from '../../test/simulation/random.ts';
 
 /** Lines count from zero. */
 interface Range {
@@ -56,43 +55,46 @@ async function instrument(files: readonly SourceFile[]) {
   });
 }
 
+export interface Line {
+  readonly name: string;
+  /** It counts from zero. */
+  readonly line: number;
+}
+
+export function linesIn(folders: readonly string[]): readonly Line[] {
+  const names = folders.flatMap((folder) => globSync(`src/${folder}/**/*.ts`)).sort();
+  return names.flatMap((name) =>
+    readFileSync(name, 'utf8')
+      .split('\n')
+      .map((_, line) => ({ name, line })),
+  );
+}
+
 /**
- * Draws `count` lines of code, and one mutant that begins in each. From now on, importing their files gives the instrumented code. It asks
- * `isActive` whenever it reaches a mutant.
+ * Returns the mutants that begin in each of the lines. From now on, importing their files gives the instrumented code. It asks `isActive`
+ * whenever it reaches a mutant.
  */
 export async function plantMutants(
-  folders: readonly string[],
-  count: number,
-  random: Random,
+  lines: readonly Line[],
   isActive: (id: string) => boolean,
-): Promise<readonly Mutant[]> {
-  const names = folders.flatMap((folder) => globSync(`src/${folder}/**/*.ts`)).sort();
-  const contents = new Map(names.map((name) => [name, readFileSync(name, 'utf8')]));
-  const lines = [...contents].flatMap(([name, content]) =>
-    content.split('\n').map((text, line) => ({ name, line, length: text.length })),
-  );
-  // Most lines have no mutant. Instrumenting all of them would take longer than the runs.
-  const drawn = random.shuffled(lines).slice(0, 5 * count);
+): Promise<readonly (readonly Mutant[])[]> {
   const { files, mutants } = await instrument(
-    [...Map.groupBy(drawn, ({ name }) => name)].map(([name, ofFile]) => ({
-      name,
-      content: contents.get(name) ?? '',
-      mutate: ofFile.map(({ line, length }) => ({
+    [...Map.groupBy(lines, ({ name }) => name)].map(([name, ofFile]) => {
+      const content = readFileSync(name, 'utf8');
+      const texts = content.split('\n');
+      const mutate = ofFile.map(({ line }) => ({
         start: { line, column: 0 },
-        end: { line, column: length },
-      })),
-    })),
+        end: { line, column: texts[line]?.length ?? 0 },
+      }));
+      return { name, content, mutate };
+    }),
   );
   Object.assign(globalThis, { __stryker__: { isActive } });
   loadInstead(files);
-  const chosen = drawn.flatMap(({ name, line }) => {
-    const here = mutants.filter(
-      ({ fileName, location, mutatorName }) =>
-        fileName === name && location.start.line === line && !leftOut.includes(mutatorName),
-    );
-    return here.length === 0 ? [] : [random.pick(here)];
-  });
-  return chosen.slice(0, count);
+  const wanted = mutants.filter(({ mutatorName }) => !leftOut.includes(mutatorName));
+  return lines.map(({ name, line }) =>
+    wanted.filter(({ fileName, location }) => fileName === name && location.start.line === line),
+  );
 }
 
 function loadInstead(files: readonly SourceFile[]): void {

@@ -1,48 +1,79 @@
 /**
- * Measures the seeds of `npm test` by the bugs that they find: `node tools/mutation/simulation.ts SAMPLE COUNT [FILE:LINE...]`.
- * With places, only those mutants of the sample are tried.
+ * Measures the seeds of `npm test` by the bugs that they find: `node tools/mutation/simulation.ts [--sample N] [--count N] [--list] [FILE:LINE...]`.
+ * A sample has one random mutant in each of its lines. Places choose from the sample; without one, they mean all mutants of those lines.
  *
  * A mutant that survives costs all seeds. So many are switched on at once, and a run that fails is repeated with fewer, until one mutant
  * breaks an invariant alone. One may hide another, so the share is a lower bound.
  */
+import { parseArgs } from 'node:util';
 import { Random } from '../../test/simulation/random.ts';
-import { describeMutant, plantMutants, type Mutant } from './mutants.ts';
+import { describeMutant, linesIn, plantMutants, type Mutant } from './mutants.ts';
 
 const folders = ['core', 'judge', 'failover', 'stand-in', 'election', 'certificates', 'serve'];
 const groupSize = 40;
 /** LIMIT: a whole run reaches no line this often, unless it is in an endless loop. */
 const hitsMax = 5_000_000;
 
-const [sample = NaN, count = 100] = process.argv.slice(2, 4).map(Number);
-const places = process.argv.slice(4);
-if (!Number.isInteger(sample) || !Number.isInteger(count) || count < 1)
-  throw new Error('Give the number of the sample, and how many mutants to draw: 1 100');
+const { values: flags, positionals: places } = parseArgs({
+  options: {
+    sample: { type: 'string' },
+    count: { type: 'string', default: '100' },
+    list: { type: 'boolean' },
+  },
+  allowPositionals: true,
+});
+const [sample, count] = [Number(flags.sample ?? 0), Number(flags.count)];
+if (
+  ![sample, count].every(Number.isInteger) ||
+  count < 1 ||
+  (flags.sample === undefined && places.length === 0)
+)
+  throw new Error('Give the number of a sample (--sample 1 --count 100), or places (src/core/decide.ts:49).');
+
+const isNamed = (name: string, line: number): boolean => places.includes(`${name}:${line + 1}`);
+const random = new Random(sample);
+// Most lines have no mutant. Instrumenting all of them would take longer than the runs.
+const lines =
+  flags.sample === undefined
+    ? linesIn(folders).filter(({ name, line }) => isNamed(name, line))
+    : random.shuffled(linesIn(folders)).slice(0, 5 * count);
 
 let active = new Set<string>();
 const hits = new Map<string, number>();
-const planted = await plantMutants(folders, count, new Random(sample), (id) => {
+const byLine = await plantMutants(lines, (id) => {
   const hit = (hits.get(id) ?? 0) + 1;
   hits.set(id, hit);
   return active.has(id) && hit < hitsMax;
 });
+const drawn =
+  flags.sample === undefined
+    ? byLine.flat()
+    : byLine.flatMap((each) => (each.length === 0 ? [] : [random.pick(each)])).slice(0, count);
 const { fixedSeeds, randomFaults, simulate } = await import('../../test/simulation/run.ts');
 // The switch of a mutant in a constant is read only once, at the import.
-const mutants = planted
+const mutants = drawn
   .filter(({ id }) => !hits.has(id))
-  .filter(
-    ({ fileName, location }) =>
-      places.length === 0 || places.includes(`${fileName}:${location.start.line + 1}`),
-  );
+  .filter(({ fileName, location }) => places.length === 0 || isNamed(fileName, location.start.line));
+const missing = places.filter(
+  (place) => !mutants.some((each) => describeMutant(each).startsWith(`${place}:`)),
+);
+if (missing.length > 0) throw new Error(`There is no mutant to try at ${missing.join(', ')}.`);
+if (flags.list === true) {
+  for (const mutant of mutants) console.log(describeMutant(mutant));
+  process.exit();
+}
 const reached = new Set<string>();
 
-/** Resolves to the invariant that is broken, or null. */
+/** Resolves to the invariant that is broken and how, or null. */
 async function run(seed: number, group: readonly Mutant[]): Promise<string | null> {
   active = new Set(group.map(({ id }) => id));
   hits.clear();
   const result = await simulate(seed, randomFaults).catch(() => null);
   for (const { id } of group) if (hits.has(id)) reached.add(id);
   if (group.some(({ id }) => (hits.get(id) ?? 0) >= hitsMax)) return 'a run comes to an end';
-  return result === null ? 'no replica meets an unhandled error' : (result.violation?.invariant ?? null);
+  return result === null
+    ? 'no replica meets an unhandled error'
+    : result.violation && `${result.violation.invariant}: ${result.violation.detail.slice(0, 160)}`;
 }
 
 const soundness = new Map<number, boolean>();
