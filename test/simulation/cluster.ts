@@ -12,6 +12,7 @@ import { Invariants } from './invariants.ts';
 import { Network, type Peer } from './network.ts';
 import type { Pod } from './pod.ts';
 import { epochMs, type Machine } from './process.ts';
+import type { Intent } from './probes.ts';
 import type { Program } from './programs.ts';
 import { Protection } from './protection.ts';
 import { Random } from './random.ts';
@@ -26,6 +27,8 @@ export interface Actor extends Peer {
   readonly role: 'candidate' | 'thief' | 'lockwarden' | 'administrator';
   readonly identity: string;
   readonly pod?: Pod;
+  /** What a thief is trying. */
+  readonly intent?: Intent;
 }
 
 /** LIMIT: an API server keeps the history of a watch for 75 seconds. */
@@ -54,6 +57,8 @@ export class Cluster {
   /** One for each pod of lockwarden. Its process may have ended. */
   readonly replicas: Replica[] = [];
   readonly programs: Program[] = [];
+  /** The number of locks that belong to no workload, and not to lockwarden. */
+  otherLocks = 0;
   flags: Partial<ServeOptions> = {};
   /** How late the API server notices changes of its webhooks and admission policies. */
   configurationLagMs = 20;
@@ -153,10 +158,11 @@ export class Cluster {
   }
 
   /** lockwarden has admitted the write, and never learns of this refusal. */
-  #isRefusedByOther({ namespace, caller }: Attempt): boolean {
+  #isRefusedByOther({ namespace, caller, dryRun }: Attempt): boolean {
     const { now } = this.scheduler;
     const workload = this.workloads.find(({ lock }) => lock.namespace === namespace);
-    if (workload === undefined || now >= workload.otherWebhookUntil || this.random.chance(0.5)) return false;
+    if (workload === undefined || dryRun || now >= workload.otherWebhookUntil || this.random.chance(0.5))
+      return false;
     const { process } = caller as Actor;
     if ((caller as Actor).role === 'candidate') process.troubledAt = now;
     this.trace.note(process.name, 'is refused by another webhook');

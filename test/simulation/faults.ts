@@ -6,7 +6,7 @@ import { configurationName } from '../../src/cel/webhook-configuration.ts';
 import { authoritySecretName, rotateAnnotation } from '../../src/certificates/secret-store.ts';
 import { stopNameOf } from '../../src/failover/stop.ts';
 import { suspensionObject } from '../../src/judge/suspension.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { secondTime } from '../../src/locks/recorded-time.ts';
 import { standInNames } from '../../src/stand-in/policies.ts';
 import { electionName } from '../../src/stored/names.ts';
@@ -18,6 +18,7 @@ import type { Cluster } from './cluster.ts';
 import type { Mishap } from './network.ts';
 import type { Pod } from './pod.ts';
 import { randomPolicy, toleranceMsOf } from './policies.ts';
+import { probe } from './probes.ts';
 import { Process } from './process.ts';
 import type { Program } from './programs.ts';
 import { ownNamespace, type Replica } from './replica.ts';
@@ -154,6 +155,15 @@ export function isStandInEmptied(cluster: Cluster): boolean {
 /** Faults that weaken lockwarden. */
 export const disturbances = {
   'a replica is paused': onReplica((cluster, { process }, ms) => pause(cluster, process, ms)),
+  'a replica stands still for some seconds': onReplica((cluster, { process }) => {
+    const { random, scheduler, workloads, protection } = cluster;
+    // So briefly that it stays an endpoint, and reads the next reviews right after those that have waited.
+    const ms = random.between(3_000, 9_000);
+    protection.disturb(ms);
+    pause(cluster, process, ms);
+    for (const workload of [...workloads, ...workloads])
+      scheduler.after(ms + random.between(0, 300), () => void probe(cluster, workload));
+  }),
   'a replica is cut off': onReplica((cluster, { process }, ms) => cutOff(cluster, process, ms)),
   'a replica crashes': onReplica(crash),
   'the leading replica is paused': (cluster, ms) => {
@@ -264,9 +274,14 @@ export const disturbances = {
     return undefined;
   },
   'the Secret is damaged': (cluster) => {
-    const key = cluster.random.pick(['ca.key', 'tls.key', 'state.json']);
+    const { random, api } = cluster;
+    const key = random.pick(['ca.crt', 'ca.key', 'tls.crt', 'tls.key', 'state.json']);
+    const read = (name: string): string =>
+      atob(textAt(api.etcd.get('Secret', ownNamespace, authoritySecretName), 'data', name));
+    const counterpart = key.replace(/^(ca|tls)/, (name) => (name === 'ca' ? 'tls' : 'ca'));
+    const text = random.pick(['damaged', read(key).slice(0, -40), read(counterpart), read(counterpart)]);
     const path = `${collectionPath('Secret', ownNamespace)}/${authoritySecretName}`;
-    void kubectl(cluster, { method: 'PATCH', path, body: { data: { [key]: btoa('damaged') } } });
+    void kubectl(cluster, { method: 'PATCH', path, body: { data: { [key]: btoa(text) } } });
     cluster.aims.reached('the Secret is lost');
     return key;
   },
@@ -408,7 +423,7 @@ export const incidents = {
   'the clock of a program jumps': onProgram(({ random, scheduler }, program) => {
     // A leader renews early only once until its next regular renewal.
     if (scheduler.now - program.jumpedAt > 5_000)
-      program.jumpClock(random.pick([-1, 1]) * random.spread(5_000, 3_600_000));
+      program.jumpClock(random.pick([-1, 1]) * random.spread(11_000, 3_600_000));
   }),
   'a thief comes while pod lookups are slow': onWorkload((cluster, workload) => {
     const { scheduler, random } = cluster;

@@ -8,10 +8,15 @@ import type { Attempt } from './api-server/api-server.ts';
 import { Candidates } from './checks/candidates.ts';
 import { Certificates } from './checks/certificates.ts';
 import type { Check } from './checks/check.ts';
+import { Conditions } from './checks/conditions.ts';
 import { Election } from './checks/election.ts';
+import { Evidence } from './checks/evidence.ts';
 import { Fences } from './checks/fences.ts';
+import { Heartbeat } from './checks/heartbeat.ts';
 import { History } from './checks/history.ts';
 import { Library } from './checks/library.ts';
+import { Losses } from './checks/losses.ts';
+import { Records } from './checks/records.ts';
 import { Releases } from './checks/releases.ts';
 import { Reports } from './checks/reports.ts';
 import { Rotations } from './checks/rotations.ts';
@@ -20,21 +25,22 @@ import { Suspensions } from './checks/suspensions.ts';
 import { Thefts } from './checks/thefts.ts';
 import type { Actor, Cluster } from './cluster.ts';
 import { readingOf } from './dialects.ts';
+import type { LogLine, Replica } from './replica.ts';
 
 /** Each invariant, and how often the seeds of `npm test` must give it something to check. Any commit changes the runs, so that is a quarter of the usual count or less. */
 export const floors = {
-  'no honest write is refused': 700,
+  'no honest write is refused': 1_300,
   'renewals do not reach lockwarden': 1_000,
   'no write waits for more than two seconds': 100,
   'nothing is refused that the policy lets pass': 300,
-  'a takeover passes once the tolerance has begun': 2,
+  'a takeover passes once the tolerance has begun': 12,
   'the garbage collector may delete any lock': 2,
-  'a theft is refused while all is well': 60,
-  'each step of a theft is refused while all is well': 7,
+  'a theft is refused while all is well': 110,
+  'each step of a theft is refused while all is well': 80,
   'a theft is refused if lockwarden says so': 30,
-  'a theft passes if lockwarden says so': 2,
-  'a takeover is refused while a replica answers': 60,
-  'a takeover is refused while the stand-in is awake': 3,
+  'a theft passes if lockwarden says so': 5,
+  'a takeover is refused while a replica answers': 110,
+  'a takeover is refused while the stand-in is awake': 15,
   'a shortening is refused while the stand-in is awake': 1,
   'no living leader is released': 7,
   'a silent leader may miss two renewals': 2,
@@ -61,6 +67,22 @@ export const floors = {
   'an old CA stays trusted for as long as it may be needed': 1,
   'every served certificate is trusted': 2_000,
   'no incident gets a wrong cause': 100,
+  'no honest write gets a warning': 150,
+  'the age that a replica gives for a renewal is true': 900,
+  'a replica that has seen a renewal knows its age': 400,
+  'the evidence of a live lock is kept': 40,
+  'programs with unusual habits get the answers of the manual': 90,
+  'the state that lockwarden names fits a takeover': 25,
+  'the last replica that stops wakes the stand-in, and no other does': 2,
+  'protection that is there is reported': 200,
+  'the gauges are true': 2_000,
+  'no replica floods the API server': 1_500,
+  'each refusal and each change of holder is in the log': 2_000,
+  'refusals are counted once': 900,
+  'the summary claims no time that was not watched': 300,
+  'a lost leader gets an incident': 12,
+  'the death of a leader is named as the cause': 2,
+  'a replica serves only a certificate that it has the key of': 60,
   'everything converges after the faults': 4,
 } as const;
 
@@ -90,7 +112,12 @@ export class Invariants {
       Releases,
       SelfCheck,
       Fences,
+      Evidence,
       Reports,
+      Conditions,
+      Heartbeat,
+      Records,
+      Losses,
       Rotations,
       History,
     ];
@@ -109,7 +136,7 @@ export class Invariants {
     const { kind } = attempt.resource;
     const startedAt = scheduler.now;
     const workload = workloads.find(({ lock }) => lock.namespace === attempt.namespace);
-    const isLock = workload?.dialects.some((each) => each.kind === kind) === true && !attempt.dryRun;
+    const isLock = workload?.dialects.some((each) => each.kind === kind) === true;
     return (verdict) => {
       const write = { attempt, actor: attempt.caller as Actor, startedAt, verdict };
       const ofLock = isLock && {
@@ -126,6 +153,15 @@ export class Invariants {
         if (ofLock) for (const check of this.#checks) check.lockStored?.(ofLock);
       };
     };
+  }
+
+  logged(replica: Replica, line: LogLine): void {
+    for (const check of this.#checks) check.logged?.(replica, line);
+  }
+
+  /** Called once all is well after the last fault. */
+  converged(): void {
+    for (const check of this.#checks) check.converged?.();
   }
 
   /** etcd was restored, so lockwarden forgets what it knew. */

@@ -25,22 +25,40 @@ interface Tenure {
   isRegular: boolean;
 }
 
+/** The last renew time of a holder. A write is stamped when it is sent, and stored after admission. */
+interface StoredPromise {
+  readonly renewTime: unknown;
+  readonly sentAt: number;
+  readonly storedAt: number;
+}
+
 export class Ledger {
   tenure: Tenure = { since: 0, isWitnessed: false, isFound: false, wasSent: false, isRegular: false };
   /** The author of each stored write. */
   readonly writers: Actor[] = [];
   /** When a late renewal was last stored. */
   lateAt = -Infinity;
+  /** When a thief last changed the lock without taking it. */
+  editedAt = -Infinity;
   /** The commitment of the candidate that holds the lock by right. */
   latest: Commitment | null = null;
   /** Whether a thief or a restore has changed the lock unseen, since a candidate took it. */
   isTampered = false;
   /** The last commitment of each holder that has not released the lock. After a theft, several may be live. */
   readonly #commitments = new Map<string, Commitment>();
+  readonly #promises = new Map<string, StoredPromise>();
   readonly #waiting: (() => void)[] = [];
 
   nextRenewal(): Promise<void> {
     return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  promiseOf(holder: string): StoredPromise | undefined {
+    return this.#promises.get(holder);
+  }
+
+  promised(holder: string, promise: StoredPromise): void {
+    if (this.#promises.get(holder)?.renewTime !== promise.renewTime) this.#promises.set(holder, promise);
   }
 
   isPromisedByOtherThan(identity: string, time: number): boolean {

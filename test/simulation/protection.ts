@@ -18,6 +18,8 @@ export class Protection {
   resumedAt = -Infinity;
   /** When the webhook configuration was last deleted, and when it came back. */
   turnedOff = { from: Infinity, until: -Infinity };
+  /** The start of the replicas does not count. */
+  wasEverDisturbed = false;
   readonly #cluster: Cluster;
   #disturbedUntil = 0;
   #hinderedUntil = 0;
@@ -79,6 +81,7 @@ export class Protection {
 
   /** Called for each fault of lockwarden, the API server, or the way between them. */
   disturb(ms: number, { hitsOnlyCalls = false } = {}): void {
+    this.wasEverDisturbed ||= this.#cluster.replicas.length > 0;
     if (!hitsOnlyCalls) this.#hinderedUntil = Math.max(this.#hinderedUntil, this.#cluster.scheduler.now + ms);
     this.#disturbedUntil = Math.max(this.#disturbedUntil, this.#cluster.scheduler.now + ms);
   }
@@ -118,7 +121,10 @@ export class Protection {
     const complaints = replicas.flatMap(({ name, process, server: { readiness } }) => {
       if (process.state !== 'running') return `${name} is ${process.state}`;
       const lines = [
-        ...readiness.states().filter(({ ready }) => !ready),
+        // A replica gets ready without a list that takes too long, and says so.
+        ...readiness
+          .states()
+          .filter(({ ready, name: state, why }) => !ready || (state === 'caches' && why !== 'ok')),
         ...readiness.details().filter((detail) => !detail.fine && detail.name !== apartFrom),
       ];
       return lines.map((line) => `${name}: ${line.name} ${line.why}`);

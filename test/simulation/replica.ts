@@ -39,6 +39,7 @@ const flags: ServeOptions = {
 
 export interface LogLine {
   readonly at: number;
+  readonly level: string;
   readonly message: string;
   readonly fields: JsonObject;
 }
@@ -72,7 +73,7 @@ export class Replica {
   /** The chain that it serves; null: it turns connections away. */
   certPem: string | null = null;
   isListening = false;
-  isStopping = false;
+  stoppedAt = Infinity;
   readonly #cluster: Cluster;
   #judge: AppOptions['judge'] | null = null;
 
@@ -97,6 +98,10 @@ export class Replica {
     return this.server.readiness.details().some(({ why }) => why === 'this replica leads');
   }
 
+  get isStopping(): boolean {
+    return this.stoppedAt < Infinity;
+  }
+
   /** Whether it has started, and is not stopping. */
   get isAtWork(): boolean {
     return this.process.state === 'running' && !this.isStopping && this.server.readiness.ready;
@@ -105,6 +110,12 @@ export class Replica {
   /** Whether `/readyz?verbose` calls this detail fine. Undefined if it is not listed. */
   says(detail: ReadinessDetail): boolean | undefined {
     return this.server.readiness.details().find(({ name }) => name === detail)?.fine;
+  }
+
+  /** The value of a gauge. Of those with the label `kind`, that for Leases. */
+  async gauge(name: string): Promise<number> {
+    const { values } = await this.metrics.registry.getSingleMetric(name)!.get();
+    return values.find(({ labels }) => (labels['kind'] ?? 'Lease') === 'Lease')?.value ?? 0;
   }
 
   /** SIGTERM. */
@@ -116,7 +127,7 @@ export class Replica {
       this.process.end();
     };
     if (!this.isStopping) this.process.receive(1, () => void this.server.stop().then(end));
-    this.isStopping = true;
+    this.stoppedAt = Math.min(this.stoppedAt, startedAt);
   }
 
   async review(request: JsonObject): Promise<AdmissionReviewResponse['response']> {
@@ -154,7 +165,10 @@ export class Replica {
         readiness.set('serving', true);
         return Promise.resolve(port);
       },
-      reload: ({ certPem }) => void (this.certPem = certPem),
+      reload: ({ certPem, keyPem }) => {
+        this.#cluster.invariants.certificates.loaded(this, certPem, keyPem);
+        this.certPem = certPem;
+      },
       withhold: () => void (this.certPem = null),
       drain: async ({ settleMs }) => {
         readiness.set('serving', false, 'draining');
@@ -166,26 +180,30 @@ export class Replica {
 
   #logger(): Log {
     const { trace, scheduler } = this.#cluster;
-    const write = (fields: JsonObject, message: string): void => {
-      this.log.push({ at: scheduler.now, message, fields });
-      trace.count(`log: ${message}`);
-      const shown = shownFields.flatMap((key) =>
-        typeof fields[key] === 'string' ? `${key}: ${fields[key]}` : [],
-      );
-      trace.note(this.name, [message, ...shown].join('; '));
-      if (message === incidentMessage) this.#cluster.incidents.check(this, fields);
-      const error = at(fields, 'err');
-      const isDefect = error instanceof Error && !(error instanceof KubeError);
-      if (isDefect) trace.fail('no replica meets an unhandled error', `${message}: ${error.stack ?? ''}`);
-    };
+    const write =
+      (level: string) =>
+      (fields: JsonObject, message: string): void => {
+        const line = { at: scheduler.now, level, message, fields };
+        this.log.push(line);
+        trace.count(`log: ${message}`);
+        const shown = shownFields.flatMap((key) =>
+          typeof fields[key] === 'string' ? `${key}: ${fields[key]}` : [],
+        );
+        if (fields['dryRun'] !== true) trace.note(this.name, [message, ...shown].join('; '));
+        this.#cluster.invariants.logged(this, line);
+        if (message === incidentMessage) this.#cluster.incidents.check(this, fields);
+        const error = at(fields, 'err');
+        const isDefect = error instanceof Error && !(error instanceof KubeError);
+        if (isDefect) trace.fail('no replica meets an unhandled error', `${message}: ${error.stack ?? ''}`);
+      };
     const ignore = (): void => undefined;
     return {
       trace: ignore,
       debug: ignore,
-      info: write,
-      warn: write,
-      error: write,
-      fatal: write,
+      info: write('info'),
+      warn: write('warn'),
+      error: write('error'),
+      fatal: write('fatal'),
     } as unknown as Log;
   }
 }

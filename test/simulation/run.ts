@@ -3,6 +3,8 @@ import { describeLock } from '../../src/core/lock.ts';
 import { promisingTricks, stealAfterAsking } from './checks/claims.ts';
 import { Cluster } from './cluster.ts';
 import { disturbances, incidents, inject, isStandInEmptied, type FaultName } from './faults.ts';
+import { followHabits } from './habits/habits.ts';
+import { probe } from './probes.ts';
 import { Program } from './programs.ts';
 import { Random } from './random.ts';
 import { themes, type Stream, type Theme } from './themes.ts';
@@ -92,8 +94,13 @@ export async function randomFaults(cluster: Cluster): Promise<void> {
     const trick = random.chance(0.3) ? 'takes the lock' : random.pick(choice);
     void (random.chance(0.6) ? stealAfterAsking : steal)(cluster, workload, trick);
   });
+  const probes = repeat(
+    theme.probeEveryMs ?? 1_000,
+    () => void probe(cluster, random.pick(cluster.workloads), random.chance(0.25)),
+  );
+  const habits = theme.hasHabits === true ? followHabits(cluster) : [];
   cluster.aims.list = theme.aims;
-  await Promise.all([...streams, thefts]);
+  await Promise.all([...streams, thefts, probes, ...habits]);
   cluster.aims.list = [];
   await converge(cluster, endsAt + 2 * faultMaxMs);
 }
@@ -160,6 +167,7 @@ async function converge(cluster: Cluster, faultsEndAt: number): Promise<void> {
   }
   trace.check('everything converges after the faults', true, '');
   trace.note('cluster', 'has converged');
+  cluster.invariants.converged();
   await Promise.all(workloads.map((workload) => steal(cluster, workload, 'takes the lock')));
 }
 

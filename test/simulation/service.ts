@@ -15,6 +15,10 @@ export class Service {
   isBlocked = false;
   /** When a replica last answered a review. */
   answeredAt = -Infinity;
+  /** Whether each review was allowed, by its uid. This includes the answers that came too late. */
+  readonly answers = new Map<string, boolean>();
+  /** When the policy of each namespace has refused a write. */
+  readonly #refusals = new Map<string, number[]>();
   readonly #cluster: Cluster;
   /** The endpoints, and when each last passed its probe. */
   readonly #endpoints = new Map<Replica, number>();
@@ -50,7 +54,7 @@ export class Service {
         else
           void replica.review({ uid: `review-${(this.#reviews += 1)}`, ...review }).then((response) => {
             if (scheduler.now < timeout.at) this.answeredAt = scheduler.now;
-            this.#judges.set(response, replica);
+            this.#note(response, replica);
             answer(response);
           });
       });
@@ -61,6 +65,18 @@ export class Service {
   judgeOf({ calls }: Verdict): Replica | undefined {
     const response = calls.find((each) => typeof each !== 'string');
     return response && this.#judges.get(response);
+  }
+
+  refusalsIn(namespace: string): readonly number[] {
+    return this.#refusals.get(namespace) ?? [];
+  }
+
+  #note(response: Exclude<CallResult, string>, judge: Replica): void {
+    this.#judges.set(response, judge);
+    this.answers.set(response.uid, response.allowed);
+    const [, namespace] = /, lockpolicy\/([^/]+)\/policy]$/.exec(response.status?.message ?? '') ?? [];
+    if (namespace !== undefined)
+      this.#refusals.set(namespace, [...this.refusalsIn(namespace), this.#cluster.scheduler.now]);
   }
 
   #probe(): void {

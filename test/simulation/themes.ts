@@ -25,10 +25,14 @@ export interface Theme {
   };
   /** Two programs use `lockwarden/election`. */
   readonly hasPrograms?: boolean;
+  /** Programs with unusual habits use locks of their own. They expect that lockwarden answers. */
+  readonly hasHabits?: boolean;
   /** Each stream injects some of its faults, with this mean time between two. */
   readonly streams: readonly Stream[];
   readonly aims: readonly Aim[];
   readonly theftEveryMs: number;
+  /** The mean time between two dry runs. Default: a second. */
+  readonly probeEveryMs?: number;
 }
 
 export interface Stream {
@@ -114,6 +118,7 @@ export const themes: readonly Theme[] = [
     ],
     aims: [{ at: 'a deletion is refused', faults: ['the garbage collector deletes a lock'], chance: 1 }],
     theftEveryMs: 1_500,
+    probeEveryMs: 200,
   },
   {
     name: 'dead leaders',
@@ -151,7 +156,8 @@ export const themes: readonly Theme[] = [
         chance: 0.03,
       },
     ],
-    theftEveryMs: 2_000,
+    theftEveryMs: 6_000,
+    probeEveryMs: 200,
   },
   {
     name: 'leaders that only look dead',
@@ -255,6 +261,8 @@ export const themes: readonly Theme[] = [
           'watches lag',
           'etcd stalls',
           'requests time out',
+          'requests get 429',
+          'requests get 500',
         ],
         everyMs: 20_000,
         shortestMs: 5_000,
@@ -306,7 +314,29 @@ export const themes: readonly Theme[] = [
     theftEveryMs: 60_000,
   },
   {
+    name: 'locks without stamps, and clocks that cannot be trusted',
+    opening: { fault: 'the clock of the API server jumps', ms: 36_000 },
+    workloads: 4,
+    traits: (random) => ({ ...usualClient(random), isUntracked: random.chance(0.7) }),
+    streams: [
+      { faults: ['a replica stands still for some seconds'], everyMs: 12_000 },
+      { faults: ['a candidate crashes', 'a candidate is paused', 'a lock is labelled'], everyMs: 15_000 },
+    ],
+    aims: [],
+    theftEveryMs: 30_000,
+    probeEveryMs: 300,
+  },
+  {
+    name: 'programs with unusual habits',
+    workloads: 1,
+    hasHabits: true,
+    streams: [{ faults: ['a replica is replaced'], everyMs: 30_000 }],
+    aims: [],
+    theftEveryMs: 20_000,
+  },
+  {
     name: 'anything',
+    opening: { fault: 'the API server restarts', ms: 11_000 },
     workloads: 4,
     streams: [
       { faults: 'any disturbances', everyMs: 15_000 },

@@ -9,7 +9,8 @@ import { podUser } from './pod.ts';
 import { Process } from './process.ts';
 import type { Workload } from './workload.ts';
 
-interface Scene {
+/** A lock as its writer has read it. */
+export interface Target {
   readonly lock: LockClient;
   readonly object: JsonObject;
   readonly reading: Reading;
@@ -19,11 +20,14 @@ interface Scene {
 
 const without = (record: JsonObject, prefix: string): JsonObject =>
   Object.fromEntries(Object.entries(record).filter(([key]) => !key.startsWith(prefix)));
-const withStamps = ({ lock, object, reading }: Scene, managedFields: readonly unknown[]): Promise<unknown> =>
+export const withStamps = (
+  { lock, object, reading }: Target,
+  managedFields: readonly unknown[],
+): Promise<unknown> =>
   lock.write(withMetadata(object, { managedFields, labels: { cover: 'yes' } }), reading.record);
 
 /** A thief's steps before it takes the lock. */
-const preparations = {
+export const preparations = {
   'takes the lock': null,
   'releases it for the holder': ({ lock, object, reading }) =>
     lock.write(object, { ...reading.record, holderIdentity: '' }),
@@ -42,16 +46,16 @@ const preparations = {
   'deletes the lock': ({ lock }) => lock.delete(),
   'deletes it and creates it without a holder': async ({ lock }) =>
     (await lock.delete()) && lock.create({ holderIdentity: '' }),
-  'back-dates the stamps': (scene) => {
-    const time = secondTime(scene.nowMs - 3_600_000);
-    const stamps = listAt(scene.object, 'metadata', 'managedFields');
+  'back-dates the stamps': (target) => {
+    const time = secondTime(target.nowMs - 3_600_000);
+    const stamps = listAt(target.object, 'metadata', 'managedFields');
     return withStamps(
-      scene,
+      target,
       stamps.map((stamp) => ({ ...objectAt(stamp), time })),
     );
   },
-  'resets the stamps': (scene) => withStamps(scene, [{}]),
-} satisfies Record<string, ((scene: Scene) => Promise<unknown>) | null>;
+  'resets the stamps': (target) => withStamps(target, [{}]),
+} satisfies Record<string, ((target: Target) => Promise<unknown>) | null>;
 
 export type Trick = keyof typeof preparations;
 export const tricks = Object.keys(preparations) as Trick[];
@@ -73,7 +77,7 @@ export async function steal(
   const process = new Process(scheduler, name, { aheadMs: 0 });
   const pod = { name: manager === 'thief' ? name : workload.anotherPodName(), uid: random.uuid() };
   const userInfo = podUser(workload.lock.namespace, workload.lock.name, pod);
-  const actor = { role: 'thief', identity: name, process, userInfo, manager } as const;
+  const actor = { role: 'thief', identity: name, process, userInfo, manager, intent: trick } as const;
   const lock = new LockClient(network.clientFor(actor), { ...workload.lock, kind: dialect.kind }, 5_000);
   cluster.trace.note(name, `makes an attempt on ${workload.lock.name}: ${trick}`);
 

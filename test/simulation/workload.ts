@@ -3,7 +3,7 @@ import { suspendable } from '../../src/cel/suspension.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import type { LockFence } from '../../src/fence/api.ts';
 import { fenceObjects } from '../../src/fence/objects.ts';
-import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { Candidate, Timing } from './candidate.ts';
 import type { Cluster } from './cluster.ts';
 import { annotationDialects, leaseDialects, readingOf, dualDialects, type Dialect } from './dialects.ts';
@@ -27,6 +27,8 @@ export interface WorkloadSpec {
   /** Without `isFenced`, it may have a fence that stops nothing. */
   readonly uselessFence?: 'warns' | 'has another ServiceAccount' | undefined;
   readonly hasSidecar?: boolean;
+  /** A chart has created its Lease without any field, so that it never gets stamps. */
+  readonly isUntracked?: boolean;
   /** Its namespace has a lax policy for other locks. */
   readonly hasNeighbours?: boolean;
   /** A ClusterLockPolicy gives its namespace lax defaults. */
@@ -98,6 +100,7 @@ export function describeWorkload({
   isFenced,
   uselessFence,
   hasSidecar,
+  isUntracked,
   hasNeighbours,
   hasLaxNamespace,
   skewMs,
@@ -112,6 +115,7 @@ export function describeWorkload({
     identity,
     isFenced ? 'fenced' : uselessFence && `its fence ${uselessFence}`,
     hasSidecar === true && 'sidecar',
+    isUntracked === true && 'no stamps',
     hasNeighbours === true && 'lax neighbours',
     hasLaxNamespace === true && 'lax namespace',
     skewMs > 100 && 'skewed clocks',
@@ -123,6 +127,8 @@ export function describeWorkload({
 export class Workload {
   readonly spec: WorkloadSpec;
   readonly lock: LockRef;
+  /** One more pod of the workload, which sends dry runs. */
+  readonly probingPodName: string;
   pods: readonly Pod[] = [];
   policyChangedAt = 0;
   /** Whether its policy has ever had `failurePolicy: Fail`. That stays in effect until a replica has seen the change. */
@@ -146,6 +152,7 @@ export class Workload {
     this.#cluster = cluster;
     this.spec = spec;
     this.lock = spec.lock;
+    this.probingPodName = this.anotherPodName();
     cluster.api.store({ kind: 'Namespace', metadata: { name: namespace } });
     cluster.api.store({ kind: 'ServiceAccount', metadata: { namespace, name } });
     this.applyPolicy(spec.policy);
@@ -162,6 +169,7 @@ export class Workload {
         spec: policyOfNamespace(namespace),
       });
     cluster.api.store({ kind: 'Secret', metadata: { namespace, name, labels: { work: 'none' } } });
+    if (spec.isUntracked === true) cluster.api.store({ kind: 'Lease', metadata: { namespace, name } });
     this.applyFence();
     for (const ordinal of [0, 1]) this.#addPod(`${name}-${ordinal}`);
   }
@@ -178,6 +186,12 @@ export class Workload {
 
   storedAs(kind: string): JsonObject | null {
     return this.#cluster.api.etcd.get(kind, this.lock.namespace, this.lock.name);
+  }
+
+  get isStamped(): boolean {
+    return this.dialects.every(
+      ({ kind }) => listAt(this.storedAs(kind), 'metadata', 'managedFields').length > 0,
+    );
   }
 
   /** The spec of the stored LockPolicy. */

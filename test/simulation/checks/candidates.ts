@@ -4,6 +4,7 @@ import { refuses, toleranceMsOf } from '../policies.ts';
 import {
   garbageCollector,
   impreciseMs,
+  isAnswered,
   isCurrent,
   isLease,
   isStamped,
@@ -59,17 +60,46 @@ export class Candidates implements Check {
     const { actor, verdict, workload } = write;
     if (verdict.refusal === null) {
       if (verdict.calls.length > 0) trace.check('no honest write is refused', true, '');
+      if (isAnswered(write) && this.#isUnremarkable(write))
+        trace.check(
+          'no honest write gets a warning',
+          verdict.warnings.length === 0,
+          `${actor.identity} was told: ${verdict.warnings.join('; ')}`,
+        );
       return;
     }
-    incidents.happened(['BlockedByAdmission'], workload.lock.name);
+    if (!write.attempt.dryRun) incidents.happened(['BlockedByAdmission'], workload.lock.name);
     const excuse = isRenewal(write) ? null : this.#excuseFor(write);
     trace.check(
       'no honest write is refused',
       excuse !== null,
       `${actor.identity} was told: ${refusalOf(write)}`,
     );
+    if (write.attempt.dryRun) return;
     trace.note(actor.process.name, `is refused, since ${excuse ?? ''}`);
     trace.count(`honest writes refused since ${excuse ?? ''}`);
+  }
+
+  /** Whether a candidate with a right clock writes a lock that no thief has touched, and that nobody else may still hold. */
+  #isUnremarkable(write: LockWrite): boolean {
+    const { protection, invariants } = this.#cluster;
+    const { actor, ledger, workload, startedAt } = write;
+    const { skewMs, zoneMs, identity } = workload.spec;
+    const isPlain =
+      skewMs < 100 && zoneMs === 0 && identity !== 'shared name' && workload.dialects.length === 1;
+    const isUntouched = !ledger.isTampered && ledger.writers.slice(-3).every(({ role }) => role !== 'thief');
+    const isUndisturbed = !protection.wasDisturbedAfter(startedAt - 75_000) && invariants.clockJump.at < 0;
+    const isTimely = !ledger.isPromisedByOtherThan(actor.identity, startedAt) && actor.process.troubledAt < 0;
+    const isOrdinary = actor.role === 'candidate' && actor.pod?.isOrdinary !== false;
+    return (
+      isOrdinary &&
+      isPlain &&
+      isUntouched &&
+      isUndisturbed &&
+      isTimely &&
+      isStamped(write) &&
+      isCurrent(write)
+    );
   }
 
   #excuseFor(write: LockWrite): string | null {

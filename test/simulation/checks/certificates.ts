@@ -1,4 +1,5 @@
 /** The API server trusts every certificate that it is served, and rotations come to an end. */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { authoritySecretName, rotateAnnotation } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
@@ -18,6 +19,11 @@ export class Certificates {
     const { protection, trace } = this.#cluster;
     if (protection.calmAt > this.trustEditedAt)
       trace.check('every served certificate is trusted', problem === null, `${name}: ${problem ?? ''}`);
+  }
+
+  loaded({ name }: Replica, certPem: string, keyPem: string): void {
+    const hasKey = new X509Certificate(certPem).checkPrivateKey(createPrivateKey(keyPem));
+    this.#cluster.trace.check('a replica serves only a certificate that it has the key of', hasKey, name);
   }
 
   /** The work that a rotation has left. Only an old CA may wait for its retirement. */

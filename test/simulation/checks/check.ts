@@ -6,6 +6,7 @@ import type { Attempt } from '../api-server/api-server.ts';
 import type { Actor } from '../cluster.ts';
 import type { Reading } from '../dialects.ts';
 import type { Ledger } from '../ledger.ts';
+import type { LogLine, Replica } from '../replica.ts';
 import type { Workload } from '../workload.ts';
 
 /** A write, with the verdict of lockwarden's webhooks and admission policies. */
@@ -16,7 +17,7 @@ export interface Write {
   readonly verdict: Verdict;
 }
 
-/** A write to the lock of a workload. */
+/** A write to the lock of a workload. It may be a dry run. */
 export interface LockWrite extends Write {
   readonly workload: Workload;
   readonly ledger: Ledger;
@@ -30,7 +31,9 @@ export interface Check {
   stored?(write: Write): void;
   lockJudged?(write: LockWrite): void;
   lockStored?(write: LockWrite): void;
+  logged?(replica: Replica, line: LogLine): void;
   eachSecond?(): void;
+  converged?(): void;
 }
 
 /** The resolution of stamps, and a second for the two writes that are compared. This much is open besides the tolerance. */
@@ -50,6 +53,12 @@ export function isLease({ attempt }: Write): boolean {
 
 export function isAnswered({ verdict }: Write): boolean {
   return verdict.calls.some((each) => typeof each !== 'string');
+}
+
+/** Whether a webhook has refused the canary of a replica. */
+export function isProof({ attempt, actor, verdict }: Write): boolean {
+  const isCanary = attempt.dryRun && actor.role === 'lockwarden';
+  return isCanary && verdict.calls.some((each) => typeof each !== 'string' && !each.allowed);
 }
 
 /** Whether no other write was stored during admission. */

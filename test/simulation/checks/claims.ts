@@ -1,12 +1,14 @@
 /** lockwarden says what would happen to a theft, and then a thief tries it. The outcome must not differ, in either direction. */
-import type { Protection } from '../../../src/judge/protection.ts';
+import type { Protection, ProtectionState } from '../../../src/judge/protection.ts';
 import type { Way } from '../../../src/judge/thefts.ts';
 import type { Cluster } from '../cluster.ts';
+import type { Dialect } from '../dialects.ts';
 import { refuses } from '../policies.ts';
+import type { Intent } from '../probes.ts';
 import { steal, type Trick } from '../thief.ts';
 import type { Workload } from '../workload.ts';
 
-const ways: Partial<Record<Trick, Way>> = {
+const ways: Partial<Record<Intent, Way>> = {
   'takes the lock': 'Take',
   'releases it for the holder': 'EmptyAndTake',
   'cuts the lease to one second': 'ShortenAndTake',
@@ -17,6 +19,13 @@ const ways: Partial<Record<Trick, Way>> = {
 
 /** With these gaps, a theft may pass or not, depending on the replica and on the phase of the second. */
 const uncertain = ['NoStamps', 'ShortLease'];
+
+const refusingTakeovers: readonly ProtectionState[] = [
+  'Enforcing',
+  'Partial',
+  'StandInOnly',
+  'FailingClosed',
+];
 
 const patienceMs = 30_000;
 
@@ -38,46 +47,75 @@ export function promisingTricks({ policy, spec }: Workload): readonly Trick[] {
 
 /** The claim is about a pod of the holder's program that strikes right after a renewal, so this thief does just that. */
 export async function stealAfterAsking(cluster: Cluster, workload: Workload, trick: Trick): Promise<void> {
-  const { random, scheduler, replicas, trace } = cluster;
+  const { random, scheduler } = cluster;
   const dialect = random.pick(workload.dialects);
-  const ledger = workload.ledgerOf(dialect.kind);
   const cameAt = scheduler.now;
-  await ledger.nextRenewal();
+  await workload.ledgerOf(dialect.kind).nextRenewal();
   // A queue of thieves would keep an open lock without a leader long after the faults.
   if (scheduler.now - cameAt > patienceMs) return;
   await scheduler.wait(random.between(30, 200));
-  const leader = replicas.find(({ leads, isAtWork }) => leads && isAtWork);
-  const claim = leader?.server.protectionOf({ ...workload.lock, kind: dialect.kind });
-  const { latest: victim, tenure, writers } = ledger;
-  const [before, writes] = [circumstancesOf(cluster, workload), writers.length];
-  const isTaken = await steal(cluster, workload, trick, dialect, 'controller');
-
-  const isAlone =
-    new Set(writers.slice(writes)).size <= 1 && writers.slice(writes).every(({ role }) => role === 'thief');
-  const { pod, process } = victim?.actor ?? {};
-  const isLed =
-    pod?.isOrdinary === true && process?.state === 'running' && scheduler.now - tenure.since > 4_000;
-  if (
-    claim === undefined ||
-    before === null ||
-    before !== circumstancesOf(cluster, workload) ||
-    !isAlone ||
-    !isLed
-  )
-    return;
-  const passes = predicted(claim, trick, dialect.kind);
-  if (passes === null) return;
-  trace.count(`thefts that were predicted in the state ${claim.state}`);
-  trace.check(
-    passes ? 'a theft passes if lockwarden says so' : 'a theft is refused if lockwarden says so',
-    isTaken === passes,
-    `a thief ${trick} (${dialect.kind} ${workload.lock.name}), and ${leader?.name ?? ''} said ${JSON.stringify(claim)}`,
+  await compareWithClaim(cluster, { workload, dialect, intent: trick, isDryRun: false }, () =>
+    steal(cluster, workload, trick, dialect, 'controller'),
   );
 }
 
+interface Theft {
+  readonly workload: Workload;
+  readonly dialect: Dialect;
+  readonly intent: Intent;
+  /** Only its first write is tried. */
+  readonly isDryRun: boolean;
+}
+
+/** Asks the leading replica, and then makes the attempt, which resolves to whether it has passed. */
+export async function compareWithClaim(
+  cluster: Cluster,
+  theft: Theft,
+  attempt: () => Promise<boolean>,
+): Promise<void> {
+  const { scheduler, replicas } = cluster;
+  const { workload, dialect } = theft;
+  const { latest: victim, tenure, writers } = workload.ledgerOf(dialect.kind);
+  const [before, writes] = [circumstancesOf(cluster, workload), writers.length];
+  const leader = replicas.find(({ leads, isAtWork }) => leads && isAtWork);
+  const ageMs = scheduler.now - (victim?.at ?? -Infinity);
+  const isFresh = before !== null && ageMs > 29 && ageMs < 900 && writers.at(-1) === victim?.actor;
+  const claim = isFresh ? leader?.server.protectionOf({ ...workload.lock, kind: dialect.kind }) : undefined;
+  const hasPassed = await attempt();
+
+  const others = new Set(writers.slice(writes));
+  const isAlone =
+    others.size <= (theft.isDryRun ? 0 : 1) && [...others].every(({ role }) => role === 'thief');
+  const { pod, process } = victim?.actor ?? {};
+  const isLed =
+    pod?.isOrdinary === true && process?.state === 'running' && scheduler.now - tenure.since > 4_000;
+  if (claim !== undefined && before === circumstancesOf(cluster, workload) && isAlone && isLed)
+    check(cluster, theft, claim, hasPassed);
+}
+
+function check({ trace }: Cluster, theft: Theft, claim: Protection, hasPassed: boolean): void {
+  const passes = predicted(claim, theft);
+  if (passes === null) return;
+  const what = `a thief ${theft.intent} (${theft.dialect.kind} ${theft.workload.lock.name}), and the leader said ${JSON.stringify(claim)}`;
+  trace.count(`thefts that were predicted in the state ${claim.state}`);
+  trace.check(
+    passes ? 'a theft passes if lockwarden says so' : 'a theft is refused if lockwarden says so',
+    hasPassed === passes,
+    what,
+  );
+  if (theft.intent === 'takes the lock')
+    trace.check(
+      'the state that lockwarden names fits a takeover',
+      hasPassed !== refusingTakeovers.includes(claim.state),
+      what,
+    );
+}
+
 /** Whether the theft passes; null if the claim leaves that open. */
-function predicted({ state, gaps }: Protection, trick: Trick, kind: string): boolean | null {
-  const way = trick === 'removes the record' && kind === 'Lease' ? undefined : ways[trick];
+function predicted({ state, gaps }: Protection, { intent, dialect, isDryRun }: Theft): boolean | null {
+  const way = intent === 'removes the record' && dialect.kind === 'Lease' ? undefined : ways[intent];
+  // A deletion passes, and the write after it is refused. The other steps may do no harm by themselves.
+  if (isDryRun && (way === undefined || way === 'DeleteAndCreate')) return null;
   if (way === undefined) return state === 'Enforcing' || state === 'FailingClosed' ? false : null;
   const gap = gaps.find((each) => each.ways.includes(way));
   // If its first step is refused, the thief still tries a plain takeover.

@@ -23,7 +23,7 @@ export class History implements Check {
   }
 
   lockJudged({ attempt, verdict, workload }: LockWrite): void {
-    if (attempt.object === null && verdict.refusal !== null)
+    if (attempt.object === null && verdict.refusal !== null && !attempt.dryRun)
       this.#cluster.aims.reached('a deletion is refused', { workload });
   }
 
@@ -32,6 +32,12 @@ export class History implements Check {
     const { actor, before, after, ledger, workload, verdict } = write;
     const { now } = scheduler;
     ledger.writers.push(actor);
+    ledger.promised(after.holder, {
+      renewTime: after.record['renewTime'],
+      sentAt: write.startedAt,
+      storedAt: now,
+    });
+    if (actor.role === 'thief' && after.holder !== actor.identity) ledger.editedAt = now;
     if (write.attempt.object === null) incidents.happened(['LockDeleted', 'LockMissing'], workload.lock.name);
     if (actor.role === 'administrator' && write.attempt.object !== null) return;
     const isEarly = after.holder !== before.holder && ledger.isPromisedByOtherThan(actor.identity, now);

@@ -1,61 +1,79 @@
-/** lockwarden's reports about itself are true: the canary, the heartbeat, the conditions of policies and the metrics. */
-import { listAt, textAt } from '../../../src/locks/json.ts';
+/** lockwarden's reports about itself are true: the canary, readiness, the gauges and the log. Without a fault it is quiet. */
+import type { KubeRequest } from '../../../src/api-server/client.ts';
+import { rejectionMessage } from '../../../src/records/record.ts';
 import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
-import type { Cluster } from '../cluster.ts';
+import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
-import { refuses, refusesEveryTheft } from '../policies.ts';
 import type { Process } from '../process.ts';
-import { ownNamespace, type Replica } from '../replica.ts';
-import type { Workload } from '../workload.ts';
-import type { Check, Write } from './check.ts';
+import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
+import { isProof, type Check, type Write } from './check.ts';
 
 const withoutFault = 'nothing fails or is reported as failing without a fault';
-const overstated = 'no protection is reported that is not there';
 /** The canary notices a fault within ten seconds. */
 const noticesMs = 10_000;
-/** The conditions and the counts follow every five seconds. */
-const followsMs = 7_000;
+/** A replica's start takes about 70 requests. A loop without a pause makes hundreds. */
+const requestsPerSecondMax = 120;
+
+/** The warnings that are about what users do. */
+const ofUsers: readonly string[] = [
+  rejectionMessage,
+  'lockwarden suspended',
+  'lock in lockwarden’s namespace',
+  'lock policy invalid, its last good state stays in force',
+  'dead holder writes again: no lock is released early any more',
+];
 
 export class Reports implements Check {
   readonly #cluster: Cluster;
   /** When the canary of each replica was last refused by a webhook. */
   readonly #provenAt = new Map<Process, number>();
-  /** The latest proof of all, by the clock of the API server. */
-  #provenMs = 0;
+  /** The requests of each replica in this second. */
+  readonly #requests = new Map<Process, number>();
+  #leaseChangedAt = 0;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    cluster.api.etcd.listen(({ kind, before, object, isDeletion }) => {
+      if (
+        kind === 'Lease' &&
+        (isDeletion || before === null || readingOf(before).holder !== readingOf(object).holder)
+      )
+        this.#leaseChangedAt = cluster.scheduler.now;
+    });
   }
 
-  judged({ attempt, actor, verdict, startedAt }: Write): void {
-    const { scheduler, api, trace, protection } = this.#cluster;
-    const isCanary = attempt.dryRun && actor.role === 'lockwarden';
-    if (isCanary && verdict.calls.some((each) => typeof each !== 'string' && !each.allowed)) {
-      this.#provenAt.set(actor.process, scheduler.now);
-      this.#provenMs = Math.max(this.#provenMs, api.nowMs());
-    }
+  sent({ role, process }: Actor, { method, path }: KubeRequest): void {
+    if (role !== 'lockwarden') return;
+    const count = (this.#requests.get(process) ?? 0) + 1;
+    this.#requests.set(process, count);
+    if (count > requestsPerSecondMax)
+      this.#cluster.trace.fail('no replica floods the API server', `${process.name} sends ${method} ${path}`);
+  }
+
+  judged(write: Write): void {
+    const { scheduler, trace, protection } = this.#cluster;
+    const { actor, verdict, startedAt } = write;
+    if (isProof(write)) this.#provenAt.set(actor.process, scheduler.now);
     const failure = verdict.calls.find((each) => typeof each === 'string');
     if (failure !== undefined && protection.hasRecoveredBefore(startedAt))
       trace.fail(withoutFault, `a call for ${actor.identity} failed: ${failure}`);
   }
 
-  stored({ attempt, actor }: Write): void {
-    const { trace, protection, invariants, scheduler } = this.#cluster;
-    const { holder, renewedMs } = readingOf(attempt.object);
-    if (attempt.name !== heartbeatLeaseName || holder === '' || protection.wasEverOff) return;
-    if (scheduler.now - invariants.clockJump.at < 90_000) return;
-    const what = `${actor.identity} renewed it ${Math.round(renewedMs - this.#provenMs)} ms after the last one`;
-    trace.check('the heartbeat is renewed only after a proof', renewedMs <= this.#provenMs, what);
+  logged({ name }: Replica, { level, message, at }: LogLine): void {
+    const { trace, protection } = this.#cluster;
+    if (level !== 'info' && !ofUsers.includes(message) && protection.hasRecoveredBefore(at))
+      trace.fail(withoutFault, `${name} logs "${message}"`);
   }
 
   eachSecond(): void {
-    const { replicas, protection, scheduler } = this.#cluster;
+    const { replicas, protection, scheduler, trace } = this.#cluster;
+    if (this.#requests.size > 0) trace.check('no replica floods the API server', true, '');
+    this.#requests.clear();
     for (const replica of replicas) this.#checkCanary(replica);
-    if (protection.hasRecoveredBefore(scheduler.now)) this.#checkQuiet();
-    const leader = replicas.find(({ leads }) => leads);
-    const canReport = !protection.wasHinderedAfter(scheduler.now - 40_000);
-    if (leader !== undefined && canReport && Math.round(scheduler.now / 1000) % 3 === 0)
-      void this.#checkCounts(leader);
+    if (!protection.hasRecoveredBefore(scheduler.now)) return;
+    this.#checkQuiet();
+    const replica = replicas[Math.round(scheduler.now / 1000) % 6];
+    if (replica !== undefined && scheduler.now - this.#leaseChangedAt > 300) void this.#checkGauges(replica);
   }
 
   #checkCanary(replica: Replica): void {
@@ -64,12 +82,15 @@ export class Reports implements Check {
     const unprovenMs = Math.round(scheduler.now - (this.#provenAt.get(process) ?? -Infinity));
     const runsMs = scheduler.now - process.changedAt;
     const isNoticed = replica.isAtWork && unprovenMs > noticesMs && runsMs > noticesMs;
-    if (isNoticed || !this.#provenAt.has(process))
+    if (!isNoticed && this.#provenAt.has(process)) return;
+    const check = (saysSo: boolean): void =>
       trace.check(
         'a replica says that it is called only if it is',
-        replica.says('canary') !== true,
+        !saysSo,
         `the last proof of ${name} is ${unprovenMs} ms old`,
       );
+    check(replica.says('canary') === true);
+    void replica.gauge('lockwarden_canary_proven').then((value) => check(value === 1));
   }
 
   #checkQuiet(): void {
@@ -83,54 +104,25 @@ export class Reports implements Check {
     trace.check(withoutFault, problems.length === 0, problems.join('; '));
   }
 
-  async #checkCounts({ metrics }: Replica): Promise<void> {
-    const { workloads, trace } = this.#cluster;
-    for (const workload of workloads) this.#checkStandIn(workload);
-    const unprotected = workloads.filter((workload) => this.#whyUnprotected(workload) !== null);
-    if (unprotected.length === 0) return;
-    for (const workload of unprotected) {
-      const what = `the policy of ${workload.lock.name} is Enforcing, although ${this.#whyUnprotected(workload) ?? ''}`;
-      trace.check(overstated, !this.#says(workload, 'Enforcing'), what);
+  async #checkGauges(replica: Replica): Promise<void> {
+    const { trace, api } = this.#cluster;
+    const leases = api.etcd.list('Lease');
+    const expected = {
+      lockwarden_ready: 1,
+      lockwarden_canary_proven: 1,
+      lockwarden_watch_connected: 1,
+      lockwarden_suspended: Number(replica.says('suspension') === false),
+      leader_election_master_status: Number(replica.leads),
+      lockwarden_tracked_locks: leases.length,
+      lockwarden_held_locks: leases.filter((each) => readingOf(each).holder !== '').length,
+    };
+    for (const [name, value] of Object.entries(expected)) {
+      const found = await replica.gauge(name);
+      trace.check(
+        'the gauges are true',
+        found === value,
+        `${name} of ${replica.name} is ${found}, and not ${value}`,
+      );
     }
-    const atMost = workloads
-      .filter((each) => !unprotected.includes(each))
-      .flatMap(({ dialects }) => dialects).length;
-    const { values } = await metrics.registry.getSingleMetric('lockwarden_locks_by_protection')!.get();
-    const count = values.find(({ labels }) => labels['state'] === 'Enforcing')?.value ?? 0;
-    trace.check(
-      overstated,
-      count <= atMost,
-      `the metric counts ${count} protected locks, of at most ${atMost}`,
-    );
-  }
-
-  #checkStandIn(workload: Workload): void {
-    const { trace, protection, scheduler } = this.#cluster;
-    const { policy, policyChangedAt, lock } = workload;
-    const { now } = scheduler;
-    const isSuspended = now - (protection.suspendedAt ?? now) > followsMs;
-    const isLeftOut = lock.kind !== 'Lease' || !refuses({ ...policy, exempt: {} }, 'PrematureTakeover');
-    const isOpen = isLeftOut && policy.failurePolicy !== 'Fail' && now - policyChangedAt > followsMs;
-    if (isSuspended || isOpen)
-      trace.check(overstated, !this.#says(workload, 'StandIn'), `the policy of ${lock.name} has a stand-in`);
-  }
-
-  /** Whether a condition of the workload's policy is true. */
-  #says({ lock }: Workload, type: string): boolean {
-    const policy = this.#cluster.api.etcd.get('LockPolicy', lock.namespace, 'policy');
-    return listAt(policy, 'status', 'conditions').some(
-      (each) => textAt(each, 'type') === type && textAt(each, 'status') === 'True',
-    );
-  }
-
-  /** Why a theft has been passing for long enough to be reported. */
-  #whyUnprotected(workload: Workload): string | null {
-    const { protection, service, scheduler } = this.#cluster;
-    const { now } = scheduler;
-    if (now - (protection.suspendedAt ?? now) > followsMs) return 'lockwarden is suspended';
-    if (now - service.answeredAt > noticesMs + followsMs) return 'lockwarden is not called';
-    const isOpen = !refusesEveryTheft(workload.policy, ['PrematureTakeover', 'PrematureRecreation']);
-    const isLax = isOpen && workload.policy.deletion !== 'Deny';
-    return isLax && now - workload.policyChangedAt > followsMs ? 'it lets thefts pass' : null;
   }
 }

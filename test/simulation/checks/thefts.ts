@@ -3,6 +3,7 @@ import { textAt } from '../../../src/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Commitment } from '../ledger.ts';
 import { refuses, refusesEveryTheft, toleranceMsOf } from '../policies.ts';
+import type { Intent } from '../probes.ts';
 import {
   impreciseMs,
   isAnswered,
@@ -15,6 +16,14 @@ import {
 } from './check.ts';
 
 const fully = 'a theft is refused while all is well';
+
+const againstEvidence: readonly (Intent | undefined)[] = [
+  'strips the duration and adds a label',
+  'back-dates the stamps',
+  'plants stamps',
+  'floods the stamps',
+  'renames the stamps',
+];
 
 /** A stamp counts only if the renew time agrees with it. Python's times have no zone. */
 function isConfirmed({ before }: LockWrite, victim: Commitment): boolean {
@@ -45,7 +54,8 @@ export class Thefts implements Check {
       // A thief's step without protection may help it later.
       // After a late answer, the other replicas have only the stamps of the promise.
       const isInDoubt = isUnanswered(write) && !isConfirmed(write, victim);
-      if (verdict.refusal === null && (guarantee !== fully || isInDoubt)) ledger.tampered();
+      if (verdict.refusal === null && !write.attempt.dryRun && (guarantee !== fully || isInDoubt))
+        ledger.tampered();
     } else if (guarantee !== null && isCurrent(write)) {
       const what = [`${actor.identity} took the lock of ${victim.holder}`, ...verdict.warnings];
       trace.check(guarantee, verdict.refusal !== null, what.join('; '));
@@ -58,24 +68,48 @@ export class Thefts implements Check {
     const { actor, before, after, attempt, verdict, workload } = write;
     // The API server drops a write that changes only the times of stamps.
     const isEmpty = attempt.object === attempt.oldObject;
-    if (actor.manager !== 'thief' || before.holder !== victim.holder || isEmpty) return;
+    // It also stamps the writer's own entry anew.
+    const isUndone = actor.intent === 'back-dates the stamps' && actor.manager !== 'thief';
+    if (before.holder !== victim.holder || isEmpty || isUndone) return;
     const isRefused = verdict.refusal !== null;
-    const what = [`${actor.identity} changed the lock of ${victim.holder}`, ...verdict.warnings].join('; ');
+    const what = [
+      `${actor.identity} (${actor.manager}) ${actor.intent ?? ''} of ${victim.holder}`,
+      ...verdict.warnings,
+    ].join('; ');
     const isDeletion = attempt.object === null;
     // Without an answer about the holder's pod, a step passes. The takeover after it does not.
-    if (guarantee === fully && !isUnanswered(write) && (!isDeletion || workload.policy.deletion === 'Deny'))
+    // A pod that was only found may have a namesake, which has the holder's field manager.
+    const isStranger = actor.manager === 'thief' || write.ledger.tenure.isWitnessed;
+    if (
+      guarantee === fully &&
+      isStranger &&
+      !isUnanswered(write) &&
+      (!isDeletion || workload.policy.deletion === 'Deny')
+    )
       trace.check('each step of a theft is refused while all is well', isRefused, what);
     const isShortening = after.holder === before.holder && after.leaseMs === 1_000;
     const isEnforced = this.#isEnforced(write, victim) && refuses(workload.policy, 'ForeignRelease');
-    if (isShortening && isEnforced && this.#isBeforeStandIn(write))
+    if (isShortening && isEnforced && actor.manager === 'thief' && this.#isBeforeStandIn(write))
       trace.check('a shortening is refused while the stand-in is awake', isRefused, what);
+    if (this.#mustKeepEvidence(write, victim))
+      trace.check('the evidence of a live lock is kept', isRefused, what);
+  }
+
+  /** The stamps are enough to refuse these steps, so a replica needs no other knowledge, and the stand-in refuses them too. */
+  #mustKeepEvidence(write: LockWrite, victim: Commitment): boolean {
+    const isEnforced =
+      this.#isEnforced(write, victim) &&
+      refusesEveryTheft(write.workload.policy, ['StrippedTiming', 'EvidenceTampered']);
+    if (!isEnforced || !isStamped(write) || !isLease(write) || !againstEvidence.includes(write.actor.intent))
+      return false;
+    return isAnswered(write) ? isConfirmed(write, victim) : this.#isBeforeStandIn(write);
   }
 
   #isEnforced({ actor, workload, ledger, startedAt }: LockWrite, victim: Commitment): boolean {
     const { protection, scheduler, invariants } = this.#cluster;
     // A second thief may come before the late answer about the step of the first.
     const last = ledger.writers.at(-1);
-    if (last?.role === 'thief' && last !== actor) return false;
+    if (last?.role === 'thief' && last !== actor && startedAt - ledger.editedAt < 2_000) return false;
     return (
       refuses(workload.policy, 'PrematureTakeover') &&
       protection.knowsPolicyOf(workload) &&

@@ -1,0 +1,140 @@
+/** The conditions of policies and the count of protected locks are true, in both directions. */
+import { listAt, objectAt, textAt } from '../../../src/locks/json.ts';
+import type { Cluster } from '../cluster.ts';
+import { refuses, refusesEveryTheft, toleranceMsOf } from '../policies.ts';
+import type { Replica } from '../replica.ts';
+import type { Workload } from '../workload.ts';
+import type { Check } from './check.ts';
+
+const overstated = 'no protection is reported that is not there';
+/** The canary notices a fault within ten seconds. */
+const noticesMs = 10_000;
+/** The conditions and the counts follow every five seconds. */
+const followsMs = 7_000;
+
+export class Conditions implements Check {
+  readonly #cluster: Cluster;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  eachSecond(): void {
+    const { replicas, protection, scheduler, workloads } = this.#cluster;
+    const leader = replicas.find(({ leads }) => leads);
+    const canReport = !protection.wasHinderedAfter(scheduler.now - 40_000);
+    if (leader === undefined || !canReport || Math.round(scheduler.now / 1000) % 3 !== 0) return;
+    for (const workload of workloads) {
+      this.#checkStandIn(workload);
+      this.#checkEarlyRelease(workload);
+      this.#checkProtected(workload);
+    }
+    void this.#checkUnprotected(leader);
+  }
+
+  async #checkUnprotected({ metrics }: Replica): Promise<void> {
+    const { workloads, trace, otherLocks } = this.#cluster;
+    const unprotected = workloads.filter((workload) => this.#whyUnprotected(workload) !== null);
+    if (unprotected.length === 0) return;
+    for (const workload of unprotected) {
+      const what = `the policy of ${workload.lock.name} is Enforcing, although ${this.#whyUnprotected(workload) ?? ''}`;
+      trace.check(overstated, !this.#says(workload, 'Enforcing'), what);
+    }
+    const others = workloads.filter((each) => !unprotected.includes(each));
+    const atMost = others.flatMap(({ dialects }) => dialects).length + otherLocks;
+    const { values } = await metrics.registry.getSingleMetric('lockwarden_locks_by_protection')!.get();
+    const count = values.find(({ labels }) => labels['state'] === 'Enforcing')?.value ?? 0;
+    trace.check(
+      overstated,
+      count <= atMost,
+      `the metric counts ${count} protected locks, of at most ${atMost}`,
+    );
+  }
+
+  #checkProtected(workload: Workload): void {
+    const { trace, protection, scheduler } = this.#cluster;
+    const { policy, spec, lock, dialects } = workload;
+    const since = scheduler.now - followsMs;
+    const isKnown = dialects.every(({ kind }) => workload.ledgerOf(kind).tenure.isWitnessed);
+    const isGuarded =
+      refusesEveryTheft(policy) &&
+      spec.timing.leaseMs - toleranceMsOf(policy) >= 3_000 &&
+      spec.identity !== 'shared name';
+    const isSettled =
+      protection.hasRecoveredBefore(since) &&
+      !protection.mayBeStopped(since) &&
+      workload.policyChangedAt < since;
+    if (!isKnown || !isGuarded || !isSettled || !this.#isLed(workload) || !workload.isStamped) return;
+    const { locksMatched } = objectAt(this.#stored(workload), 'status');
+    const hasStandIn = lock.kind !== 'Lease' || dialects.length > 1 || this.#says(workload, 'StandIn');
+    trace.check(
+      'protection that is there is reported',
+      this.#says(workload, 'Enforcing') && hasStandIn && locksMatched === dialects.length,
+      `the policy of ${lock.name} says ${JSON.stringify(objectAt(this.#stored(workload), 'status')['conditions'])}`,
+    );
+  }
+
+  #checkStandIn(workload: Workload): void {
+    const { trace, protection, scheduler } = this.#cluster;
+    const { policy, policyChangedAt, lock } = workload;
+    const { now } = scheduler;
+    const isSuspended = now - (protection.suspendedAt ?? now) > followsMs;
+    const isLeftOut = lock.kind !== 'Lease' || !refuses({ ...policy, exempt: {} }, 'PrematureTakeover');
+    const isOpen = isLeftOut && policy.failurePolicy !== 'Fail' && now - policyChangedAt > followsMs;
+    if (isSuspended || isOpen || (this.#isLed(workload) && !workload.isStamped))
+      trace.check(overstated, !this.#says(workload, 'StandIn'), `the policy of ${lock.name} has a stand-in`);
+  }
+
+  #checkEarlyRelease(workload: Workload): void {
+    const { trace, scheduler } = this.#cluster;
+    const { policy, policyChangedAt, spec, lock } = workload;
+    const isWanted = policy.deadHolder?.action.startsWith('Release') === true;
+    const isOneLease = lock.kind === 'Lease' && workload.dialects.length === 1;
+    const isProvable = spec.identity !== 'shared name' || policy.deadHolder?.action === 'ReleaseSilent';
+    const isPossible = isWanted && isOneLease && isProvable;
+    if (!isPossible && scheduler.now - policyChangedAt > followsMs && this.#isLed(workload))
+      trace.check(
+        overstated,
+        !this.#says(workload, 'EarlyRelease'),
+        `${lock.name} is said to be released early`,
+      );
+  }
+
+  /** Why a theft has been passing for long enough to be reported. */
+  #whyUnprotected(workload: Workload): string | null {
+    const { protection, service, scheduler } = this.#cluster;
+    const { policy, spec } = workload;
+    const { now } = scheduler;
+    if (now - (protection.suspendedAt ?? now) > followsMs) return 'lockwarden is suspended';
+    if (now - service.answeredAt > noticesMs + followsMs) return 'lockwarden is not called';
+    if (now - workload.policyChangedAt <= followsMs) return null;
+    const needed = ['PrematureTakeover', 'ForeignRelease', 'StrippedTiming'];
+    if (!refusesEveryTheft(policy, policy.deletion === 'Deny' ? needed : [...needed, 'PrematureRecreation']))
+      return 'it lets thefts pass';
+    if (!this.#isLed(workload)) return null;
+    if (spec.identity === 'shared name') return 'any pod may release its lock';
+    if (toleranceMsOf(policy) >= spec.timing.leaseMs) return 'the tolerance covers the lease';
+    return workload.isStamped ? null : 'its lock has no stamps';
+  }
+
+  /** Whether one candidate has been renewing for long enough to be in the reports. They assume an ordinary holder for a vacant lock. */
+  #isLed(workload: Workload): boolean {
+    const { now } = this.#cluster.scheduler;
+    return workload.dialects.every(({ kind }) => {
+      const { latest, tenure } = workload.ledgerOf(kind);
+      const isLive = latest !== null && now - latest.at < latest.leaseMs - 2_000;
+      return isLive && tenure.isRegular && now - tenure.since > followsMs && workload.storedAs(kind) !== null;
+    });
+  }
+
+  /** Whether a condition of the workload's policy is true. */
+  #says(workload: Workload, type: string): boolean {
+    return listAt(this.#stored(workload), 'status', 'conditions').some(
+      (each) => textAt(each, 'type') === type && textAt(each, 'status') === 'True',
+    );
+  }
+
+  #stored({ lock }: Workload): unknown {
+    return this.#cluster.api.etcd.get('LockPolicy', lock.namespace, 'policy');
+  }
+}

@@ -1,0 +1,60 @@
+/** The heartbeat keeps the stand-in asleep for exactly as long as the API server calls lockwarden. */
+import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
+import type { Cluster } from '../cluster.ts';
+import { readingOf } from '../dialects.ts';
+import type { Process } from '../process.ts';
+import { ownNamespace } from '../replica.ts';
+import { isProof, type Check, type Write } from './check.ts';
+
+const wakes = 'the last replica that stops wakes the stand-in, and no other does';
+
+export class Heartbeat implements Check {
+  readonly #cluster: Cluster;
+  /** The latest proofs of each replica, by the clock of the API server. A slow renewal may be overtaken by the next proof. */
+  readonly #proofsMs = new Map<Process, readonly number[]>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  judged(write: Write): void {
+    const { process } = write.actor;
+    if (isProof(write))
+      this.#proofsMs.set(process, [
+        ...(this.#proofsMs.get(process) ?? []).slice(-1),
+        this.#cluster.api.nowMs(),
+      ]);
+  }
+
+  stored({ attempt, actor }: Write): void {
+    const { trace, protection, invariants, scheduler, replicas } = this.#cluster;
+    const { holder, renewedMs } = readingOf(attempt.object);
+    if (attempt.name !== heartbeatLeaseName || attempt.oldObject === null || protection.wasEverOff) return;
+    if (holder === '') {
+      const other = replicas.find((each) => each.isAtWork && each.process.isInReachFor(20_000));
+      trace.check(
+        wakes,
+        other === undefined || !actor.process.isInReachFor(20_000),
+        `${other?.name ?? ''} still answers`,
+      );
+      return;
+    }
+    const aheadMs = Math.round(renewedMs - Math.max(...(this.#proofsMs.get(actor.process) ?? [])));
+    // After a jump of the API server's clock, only the second of a proof is certain.
+    const isRight = aheadMs <= (scheduler.now - invariants.clockJump.at < 90_000 ? 1_000 : 0);
+    trace.check(
+      'the heartbeat is renewed only after a proof',
+      isRight,
+      `${actor.identity} is ${aheadMs} ms ahead of its last one`,
+    );
+  }
+
+  eachSecond(): void {
+    const { trace, replicas, api, scheduler, protection } = this.#cluster;
+    const stoppedMs = scheduler.now - Math.max(...replicas.map(({ stoppedAt }) => stoppedAt));
+    const areAlone = replicas.every(({ process }) => process.isInReachFor(30_000));
+    if (stoppedMs < 1_000 || stoppedMs > 3_000 || !areAlone || protection.wasEverOff) return;
+    const { holder } = readingOf(api.etcd.get('Lease', ownNamespace, heartbeatLeaseName));
+    trace.check(wakes, holder === '', `${holder} still holds the heartbeat`);
+  }
+}

@@ -1,0 +1,106 @@
+/** The log, the counts and the summary have what has happened, and nothing else (docs/review.md). */
+import { listAt, objectAt, parseJson, textAt } from '../../../src/locks/json.ts';
+import { changeMessage, recordMessages, rejectionMessage } from '../../../src/records/record.ts';
+import { summaryKey, summaryName } from '../../../src/stored/summary.ts';
+import type { Cluster } from '../cluster.ts';
+import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
+import { impreciseMs, reasonOf, type Check, type LockWrite, type Write } from './check.ts';
+
+const logged = 'each refusal and each change of holder is in the log';
+const counted = 'refusals are counted once';
+/** The log takes this many changes of one lock in a row. */
+const changesMax = 20;
+/** The canary notices a fault within ten seconds, and the summary follows each second. */
+const noticesMs = 12_000;
+
+export class Records implements Check {
+  readonly #cluster: Cluster;
+  /** The times at which no replica had answered for long, by the API server's clock. */
+  readonly #unwatchedMs: number[] = [];
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  lockJudged(write: LockWrite): void {
+    const { scheduler, service, trace } = this.#cluster;
+    const { attempt, actor, verdict, before, after } = write;
+    const judge = service.judgeOf(verdict);
+    const reason = reasonOf(write);
+    if (judge === undefined || attempt.dryRun || (verdict.refusal !== null && reason === undefined)) return;
+    if (reason === undefined && before.holder === after.holder) return;
+    const [pod = null] = listAt(actor.userInfo, 'extra', 'authentication.kubernetes.io/pod-name');
+    const message = reason === undefined ? changeMessage : rejectionMessage;
+    scheduler.after(100, () => {
+      if (!judge.process.isInReachFor(100)) return;
+      const lines = judge.log.filter(
+        (line) => line.message === message && line.fields['name'] === attempt.name,
+      );
+      // Repeated refusals share a line.
+      const isAbout = ({ fields, at }: LogLine): boolean =>
+        fields['pod'] === pod &&
+        (reason === undefined
+          ? at >= write.startedAt && (fields['newHolder'] ?? '') === after.holder
+          : fields['reason'] === reason);
+      const isFull = reason === undefined && lines.length >= changesMax;
+      trace.check(logged, isFull || lines.some(isAbout), `${judge.name} has no line about ${actor.identity}`);
+    });
+  }
+
+  logged({ name }: Replica, { message, fields }: LogLine): void {
+    const { service, trace } = this.#cluster;
+    if (message !== changeMessage && !Object.values(recordMessages).includes(message)) return;
+    this.#cluster.scheduler.after(0, () => {
+      const isAllowed = service.answers.get(textAt(fields, 'reviewUid'));
+      trace.check(logged, isAllowed === (message !== rejectionMessage), `${name} has made up "${message}"`);
+    });
+  }
+
+  stored({ attempt: { name, namespace, subresource, object } }: Write): void {
+    const { trace, service, invariants } = this.#cluster;
+    if (subresource === 'status' && name === 'policy') {
+      const [count, refusals] = [rejectionsIn(object), service.refusalsIn(namespace).length];
+      trace.check(counted, count <= refusals, `the policy in ${namespace} has ${count} of ${refusals}`);
+    }
+    if (name !== summaryName || invariants.clockJump.at > 0) return;
+    for (const period of listAt(summaryIn(object), 'watched')) {
+      const { fromMs, toMs } = objectAt(period) as { fromMs: number; toMs: number };
+      const missed = this.#unwatchedMs.find((ms) => ms > fromMs + impreciseMs && ms < toMs - impreciseMs);
+      trace.check(
+        'the summary claims no time that was not watched',
+        missed === undefined,
+        JSON.stringify(period),
+      );
+    }
+  }
+
+  eachSecond(): void {
+    const { scheduler, service, api } = this.#cluster;
+    if (scheduler.now - service.answeredAt > noticesMs && service.answeredAt > 0)
+      this.#unwatchedMs.push(api.nowMs());
+  }
+
+  /** Replicas that crash take their counts with them, so only a run without faults must have all. */
+  converged(): void {
+    const { trace, service, protection, workloads, api, scheduler } = this.#cluster;
+    if (protection.wasEverDisturbed) return;
+    const olderThan = (ms: number, namespace: string): number =>
+      service.refusalsIn(namespace).filter((at) => at < scheduler.now - ms).length;
+    for (const { lock } of workloads) {
+      const count = rejectionsIn(api.etcd.get('LockPolicy', lock.namespace, 'policy'));
+      const due = olderThan(noticesMs, lock.namespace);
+      trace.check(counted, count >= due, `the policy in ${lock.namespace} has ${count} of ${due}`);
+    }
+    const violations = listAt(summaryIn(api.etcd.get('ConfigMap', ownNamespace, summaryName)), 'violations');
+    if (workloads.some(({ lock }) => olderThan(70_000, lock.namespace) > 0))
+      trace.check(counted, violations.length > 0, 'the summary has none');
+  }
+}
+
+function rejectionsIn(policy: unknown): number {
+  return Number(objectAt(policy, 'status')['rejections'] ?? 0);
+}
+
+function summaryIn(configMap: unknown): unknown {
+  return parseJson(textAt(configMap, 'data', summaryKey));
+}

@@ -1,0 +1,111 @@
+/** Habits that differ in who the holder is. */
+import type { Habits } from './habits.ts';
+
+const early = 'refuses for PrematureTakeover';
+const foreign = 'refuses for ForeignRelease';
+const longer = { leaseDurationSeconds: 180 };
+
+export const ofHolders: Habits = {
+  'a pod keeps a lock for people': async (stage) => {
+    const [keeper, next] = [stage.pod(), stage.pod()];
+    await stage.hold(keeper, 'alice', 'passes');
+    await stage.hold(keeper, 'bob', 'warns of HandedOn');
+    await stage.hold(keeper, keeper.name, early);
+    await stage.hold(next, 'bob', 'passes');
+    await stage.hold(next, 'carol', early);
+    await stage.end(keeper, 1);
+    await stage.hold(next, 'bob', 'passes');
+    await stage.hold(next, '10.0.0.7', early);
+    await stage.hold(next, 'carol', 'warns of HandedOn');
+  },
+  'a process returns under a new identity': async (stage) => {
+    const pod = stage.pod();
+    const { random } = stage.cluster;
+    await stage.hold(pod, `host_${random.uuid()}`, 'passes');
+    await stage.hold(pod, `host_${random.uuid()}`, early);
+    await stage.hold(pod, random.uuid(), early);
+  },
+  'an operator appoints a pod': async (stage) => {
+    const [operator, worker, other] = [stage.pod(), stage.pod('worker-1'), stage.pod('worker-10')];
+    await stage.hold(operator, 'worker-1.workers.svc', 'passes');
+    await stage.hold(worker, 'worker-1.workers.svc', 'passes', longer);
+    await stage.release(other, foreign);
+    await stage.release(stage.cluster.random.pick([operator, worker]), 'passes');
+  },
+  'a candidate does not wait for a dead leader': async (stage) => {
+    const [first, second] = [stage.pod(), stage.pod()];
+    await stage.hold(first, first.name, 'passes');
+    await stage.hold(first, first.name, 'passes');
+    await stage.hold(second, second.name, early);
+    await stage.end(first, 137);
+    await stage.hold(second, second.name, 'warns of DeadHolderTakeover');
+  },
+  'a step of a pipeline locks for the later ones': async (stage) => {
+    const [first, last] = [stage.pod('lock-bcdfg'), stage.pod('unlock-bcdfg')];
+    await stage.hold(first, first.name, 'passes');
+    await stage.end(first, 0);
+    await stage.hold(last, last.name, early);
+    await stage.release(last, 'passes');
+  },
+  'the next pod of a StatefulSet goes on': async (stage) => {
+    const [old, other] = [stage.pod('db-0'), stage.pod('db-1')];
+    await stage.hold(old, 'db-0', 'passes');
+    stage.cluster.api.etcd.delete(old.pod!);
+    await stage.wait();
+    const next = stage.pod('db-0');
+    await stage.hold(next, 'db-0', 'passes');
+    await stage.release(other, foreign);
+    await stage.hold(next, 'db-0', 'passes', longer);
+    await stage.hold(old, 'db-0', 'refuses for DuplicateIdentity', {
+      leaseDurationSeconds: 180,
+      renewTime: stage.timeIn(-30_000),
+    });
+    await stage.release(next, 'passes');
+  },
+  'a former holder goes on writing': async (stage) => {
+    const [first, second] = [stage.pod(), stage.pod()];
+    await stage.hold(first, 'east', 'passes');
+    await stage.release(first, 'passes');
+    await stage.hold(second, 'west', 'passes');
+    await stage.release(first, foreign);
+    await stage.release(stage.pod(), 'passes');
+    await stage.hold(second, second.name, 'passes');
+    await stage.hold(first, second.name, 'refuses for ForeignRenewal', { renewTime: stage.timeIn(-30_000) });
+  },
+  'the holder is the UID of a resource': async (stage) => {
+    const [first, second, third] = [stage.pod(), stage.pod(), stage.pod()];
+    const uid = stage.cluster.random.uuid();
+    await stage.hold(first, uid, 'passes');
+    await stage.release(second, foreign);
+    await stage.end(first, 1);
+    await stage.hold(second, uid, 'passes', longer);
+    await stage.release(third, 'passes');
+  },
+  'the holder has a kubeconfig': async (stage) => {
+    const pod = stage.pod();
+    await stage.hold(stage.person('laptop'), 'laptop', 'passes');
+    await stage.hold(pod, pod.name, early);
+    await stage.release(pod, 'passes');
+  },
+  'a person frees a lock': async (stage) => {
+    const [pod, releaser] = [stage.pod(), stage.person('on-call', 'lockwarden:releasers')];
+    await stage.hold(pod, pod.name, 'passes');
+    await stage.release(stage.person('visitor'), foreign);
+    await stage.hold(releaser, 'on-call', early);
+    await stage.release(releaser, 'warns of ForeignRelease');
+  },
+  'known programs take live locks': async (stage) => {
+    const cases = [
+      ['istio-gateway-deployment-default', 'istiod', 'warns of PrematureTakeover'],
+      ['istio-operator-lock', 'istiod', early],
+      ['kyverno-health', 'kyverno', 'passes'],
+      ['pvc-1', 'longhorn-service-account', 'warns of HandedOn'],
+      ['driver-longhorn-io', 'longhorn-service-account', early],
+    ] as const;
+    for (const [index, [name, account, answer]] of cases.entries()) {
+      stage.name = name;
+      await stage.hold(stage.pod(`first-${index}`, account), 'node-1', 'passes');
+      await stage.hold(stage.pod(`second-${index}`, account), 'node-2', answer);
+    }
+  },
+};

@@ -1,0 +1,106 @@
+/** Habits of those who write policies. */
+import { lockoutsName } from '../../../src/judge/lockout.ts';
+import { listAt, textAt } from '../../../src/locks/json.ts';
+import { readingOf } from '../dialects.ts';
+import { ownNamespace } from '../replica.ts';
+import type { Habits } from './habits.ts';
+import type { Stage } from './stage.ts';
+
+function conditionOf({ cluster, namespace }: Stage, type: string): string {
+  const conditions = listAt(cluster.api.etcd.get('LockPolicy', namespace, 'rules'), 'status', 'conditions');
+  return textAt(
+    conditions.find((each) => textAt(each, 'type') === type),
+    'status',
+  );
+}
+
+export const ofPolicies: Habits = {
+  'a policy limits the candidates': async (stage) => {
+    const [pod, stranger] = [stage.pod(), stage.pod('job-bcdfg', 'other')];
+    await stage.applyPolicy({
+      candidates: { serviceAccounts: ['app'], holder: 'PodNamePrefix' },
+      leaseDuration: { min: '10s', max: '2m' },
+      conditions: [{ name: 'no-tests', expression: "!after.holder.endsWith('_test')" }],
+    });
+    await stage.hold(stranger, stranger.name, 'refuses for CandidateNotAllowed');
+    const lockouts = JSON.stringify(stage.cluster.api.etcd.get('ConfigMap', ownNamespace, lockoutsName));
+    stage.expect('the lockout is published', lockouts.includes(`lease/${stage.namespace}/work`), true);
+    await stage.hold(pod, `${pod.name}0`, 'refuses for HolderMismatch');
+    await stage.hold(pod, `${pod.name}_test`, 'refuses for ConditionNotMet');
+    await stage.hold(pod, pod.name, 'refuses for LeaseDurationOutOfBounds', { leaseDurationSeconds: 9 });
+    await stage.hold(pod, `${pod.name}_1`, 'passes');
+    await stage.hold(pod, `${pod.name}_1`, 'refuses for LeaseDurationOutOfBounds', {
+      leaseDurationSeconds: 121,
+    });
+    await stage.release(pod, 'passes');
+    await stage.applyPolicy(null);
+    await stage.hold(stranger, stranger.name, 'passes');
+  },
+  'a policy would lock the holder out': async (stage) => {
+    const pod = stage.pod();
+    await stage.hold(pod, pod.name, 'passes');
+    for (const [account, status] of [
+      ['other', 'True'],
+      ['app', 'False'],
+    ] as const) {
+      stage.cluster.api.store({
+        kind: 'ServiceAccount',
+        metadata: { namespace: stage.namespace, name: account },
+      });
+      await stage.applyPolicy({ candidates: { serviceAccounts: [account] } });
+      await stage.expectSoon('LocksOut', () => conditionOf(stage, 'LocksOut'), status);
+    }
+  },
+  'a policy is strict': async (stage) => {
+    const [first, second] = [stage.pod(), stage.pod()];
+    await stage.applyPolicy({ profile: 'Strict' });
+    await stage.hold(first, first.name, 'passes');
+    await stage.hold(first, first.name, 'passes');
+    await stage.end(first, 137);
+    await stage.hold(second, second.name, 'refuses for PrematureTakeover');
+    await stage.release(second, 'passes');
+    await stage.hold(second, second.name, 'refuses for TransitionsOdd', { leaseTransitions: 0 });
+  },
+  'a policy is made invalid': async (stage) => {
+    await stage.applyPolicy({ enforcement: 'Warn' });
+    await stage.hold(stage.pod(), 'first', 'passes');
+    await stage.expectSoon('Ready', () => conditionOf(stage, 'Ready'), 'True');
+    await stage.applyPolicy({ conditions: [{ name: 'broken', expression: '(' }] });
+    // For so long that some replicas know the last valid version only from the status.
+    for (let count = 0; count < 6; count += 1) {
+      await stage.hold(stage.pod(), `holder-${count}`, 'warns of PrematureTakeover');
+      await stage.wait(4_000);
+    }
+    stage.expect('Ready', conditionOf(stage, 'Ready'), 'False');
+  },
+  'a label selects a namespace': async (stage) => {
+    const { namespace } = stage;
+    const spec = { match: { namespaceSelector: { matchLabels: { trial: namespace } } }, enforcement: 'Warn' };
+    stage.cluster.api.store({ kind: 'ClusterLockPolicy', metadata: { name: namespace }, spec });
+    await stage.hold(stage.pod(), 'first', 'passes');
+    await stage.hold(stage.pod(), 'second', 'refuses for PrematureTakeover');
+    stage.createNamespace({ trial: namespace });
+    await stage.wait();
+    await stage.hold(stage.pod(), 'second', 'warns of PrematureTakeover');
+  },
+  'long leases are released early': async (stage) => {
+    await stage.applyPolicy({ deadHolder: { action: 'Release' } });
+    const cases = [
+      { name: 'crashed', exitCode: 137, isShared: false, isReleased: true },
+      { name: 'completed', exitCode: 0, isShared: false, isReleased: false },
+      { name: 'shared', exitCode: 137, isShared: true, isReleased: false },
+    ];
+    for (const { name, exitCode, isShared, isReleased } of cases) {
+      const pod = stage.pod();
+      stage.name = name;
+      await stage.hold(pod, isShared ? 'the-controller' : pod.name, 'passes');
+      await stage.end(pod, exitCode);
+      await stage.wait(5_000);
+      await stage.expectSoon(
+        `the lock ${name} is released`,
+        () => readingOf(stage.stored).holder === '',
+        isReleased,
+      );
+    }
+  },
+};

@@ -1,0 +1,85 @@
+/** Habits that differ in what is written. */
+import { listAt, objectAt } from '../../../src/locks/json.ts';
+import { secondTime } from '../../../src/locks/recorded-time.ts';
+import { annotationDialects, leaseDialects } from '../dialects.ts';
+import type { Habits } from './habits.ts';
+
+const noTimes = { acquireTime: undefined, renewTime: undefined };
+
+export const ofRecords: Habits = {
+  'a Lease is a register': async (stage) => {
+    await stage.hold(stage.pod(), 'first', 'passes', { ...noTimes, leaseDurationSeconds: undefined });
+    await stage.hold(stage.pod(), 'second', 'passes', {
+      ...noTimes,
+      leaseDurationSeconds: undefined,
+      leaseTransitions: 7,
+    });
+    await stage.hold(stage.pod(), 'third', 'passes', noTimes);
+    await stage.hold(stage.pod(), 'fourth', 'warns of UntimedRecord');
+  },
+  'a record has only an acquire time': async (stage) => {
+    stage.leaseMs = 6_000;
+    await stage.hold(stage.pod(), 'first', 'passes', { renewTime: undefined });
+    await stage.hold(stage.pod(), 'second', 'refuses for PrematureTakeover');
+    await stage.wait(5_000);
+    await stage.hold(stage.pod(), 'second', 'passes');
+  },
+  'the clock of the only candidate is behind': async (stage) => {
+    const late = stage.pod();
+    stage.leaseMs = 8_000;
+    await stage.hold(stage.pod(), 'first', 'passes');
+    await stage.wait(8_000);
+    await stage.hold(late, 'second', 'refuses for StaleRenewTime', { renewTime: stage.timeIn(-20_000) });
+    await stage.wait(8_000);
+    await stage.hold(late, 'second', 'warns of StaleRenewTime', { renewTime: stage.timeIn(-20_000) });
+  },
+  'a client is careless': async (stage) => {
+    const pod = stage.pod();
+    await stage.hold(pod, pod.name, 'passes');
+    await stage.hold(pod, pod.name, 'warns of RenewTimeSkewed', { renewTime: stage.timeIn(90_000) });
+    await stage.hold(pod, pod.name, 'warns of RenewTimeBackward');
+    await stage.hold(pod, pod.name, 'warns of AcquireTimeChanged', {
+      acquireTime: stage.timeIn(0),
+      leaseDurationSeconds: 121,
+    });
+    await stage.release(pod, 'passes');
+    await stage.hold(pod, pod.name, 'warns of TransitionsOdd', { leaseTransitions: 0 });
+  },
+  'a backup is restored': async (stage) => {
+    const tool = stage.pod('backup-0', 'backup');
+    const longAgo = stage.timeIn(-3_600_000);
+    await stage.hold(tool, 'first', 'warns of StaleRenewTime', { acquireTime: longAgo, renewTime: longAgo });
+    const stamps = listAt(stage.stored, 'metadata', 'managedFields').map((each) => ({
+      ...objectAt(each),
+      manager: 'controller',
+      time: secondTime(Date.parse(longAgo)),
+    }));
+    await stage.setStamps(stage.pod(), stamps, 'refuses for EvidenceTampered');
+    await stage.setStamps(tool, stamps, 'passes');
+  },
+  'a lock is deleted, and later its namespace': async (stage) => {
+    const { etcd } = stage.cluster.api;
+    const [holder, thief] = [stage.pod(), stage.pod()];
+    await stage.hold(holder, holder.name, 'passes');
+    await stage.delete(thief, 'passes');
+    // For so long that some replicas know the deletion only from the others.
+    for (let count = 0; count < 8; count += 1) {
+      await stage.hold(thief, count % 2 === 0 ? thief.name : holder.name, 'refuses for PrematureRecreation');
+      await stage.wait(4_000);
+    }
+    etcd.delete(etcd.get('Namespace', '', stage.namespace)!);
+    await stage.wait();
+    stage.createNamespace();
+    await stage.hold(thief, thief.name, 'passes');
+    await stage.delete(thief, 'passes');
+    await stage.hold(holder, holder.name, 'passes');
+  },
+  'an upgrade changes the kind of the lock': async (stage) => {
+    const [old, next] = [stage.pod(), stage.pod()];
+    stage.dialect = annotationDialects[0]!;
+    await stage.hold(old, old.name, 'passes');
+    await stage.hold(next, old.name, 'refuses for StrippedRecord', { leaseDurationSeconds: [] });
+    stage.dialect = leaseDialects[0]!;
+    await stage.hold(next, next.name, 'warns of LockOfAnotherKind');
+  },
+};
