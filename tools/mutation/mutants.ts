@@ -111,8 +111,17 @@ function loadInstead(files: readonly SourceFile[]): void {
   });
 }
 
-export function describeMutant({ fileName, location: { start, end }, replacement }: Mutant): string {
+export function placeOf({ fileName, location }: Mutant): string {
+  return `${fileName}:${location.start.line + 1}`;
+}
+
+export function describeMutant(mutant: Mutant): string {
+  const {
+    fileName,
+    location: { start, end },
+    replacement,
+  } = mutant;
   const original =
     readFileSync(fileName, 'utf8').split('\n')[start.line]?.slice(start.column, end.column) ?? '';
-  return `${fileName}:${start.line + 1}: \`${original}\` becomes \`${replacement.replaceAll('\n', ' ')}\``;
+  return `${placeOf(mutant)}: \`${original}\` becomes \`${replacement.replaceAll('\n', ' ')}\``;
 }

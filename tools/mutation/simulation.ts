@@ -7,7 +7,7 @@
  */
 import { parseArgs } from 'node:util';
 import { Random } from '../../test/simulation/random.ts';
-import { describeMutant, linesIn, plantMutants, type Mutant } from './mutants.ts';
+import { describeMutant, linesIn, placeOf, plantMutants, type Mutant } from './mutants.ts';
 
 const folders = ['core', 'judge', 'failover', 'stand-in', 'election', 'certificates', 'serve'];
 const groupSize = 40;
@@ -30,12 +30,11 @@ if (
 )
   throw new Error('Give the number of a sample (--sample 1 --count 100), or places (src/core/decide.ts:49).');
 
-const isNamed = (name: string, line: number): boolean => places.includes(`${name}:${line + 1}`);
 const random = new Random(sample);
 // Most lines have no mutant. Instrumenting all of them would take longer than the runs.
 const lines =
   flags.sample === undefined
-    ? linesIn(folders).filter(({ name, line }) => isNamed(name, line))
+    ? linesIn(folders).filter(({ name, line }) => places.includes(`${name}:${line + 1}`))
     : random.shuffled(linesIn(folders)).slice(0, 5 * count);
 
 let active = new Set<string>();
@@ -53,10 +52,8 @@ const { fixedSeeds, randomFaults, simulate } = await import('../../test/simulati
 // The switch of a mutant in a constant is read only once, at the import.
 const mutants = drawn
   .filter(({ id }) => !hits.has(id))
-  .filter(({ fileName, location }) => places.length === 0 || isNamed(fileName, location.start.line));
-const missing = places.filter(
-  (place) => !mutants.some((each) => describeMutant(each).startsWith(`${place}:`)),
-);
+  .filter((each) => places.length === 0 || places.includes(placeOf(each)));
+const missing = places.filter((place) => !mutants.some((each) => placeOf(each) === place));
 if (missing.length > 0) throw new Error(`There is no mutant to try at ${missing.join(', ')}.`);
 if (flags.list === true) {
   for (const mutant of mutants) console.log(describeMutant(mutant));
@@ -121,10 +118,23 @@ async function hunt(group: readonly Mutant[]): Promise<readonly Mutant[]> {
   return apart.length === 0 ? left : [...left, ...(await hunt(apart))];
 }
 
+/** Two mutants of one line would hide each other, so they get different groups. */
+function groupsOf(all: readonly Mutant[]): readonly (readonly Mutant[])[] {
+  const groups: Mutant[][] = [];
+  for (const mutant of all) {
+    const fits = (group: readonly Mutant[]): boolean =>
+      group.length < groupSize && group.every((each) => placeOf(each) !== placeOf(mutant));
+    const group = groups.find(fits);
+    if (group === undefined) groups.push([mutant]);
+    else group.push(mutant);
+  }
+  return groups;
+}
+
 Error.stackTraceLimit = 0;
 let missed = 0;
-for (let from = 0; from < mutants.length; from += groupSize)
-  for (const mutant of await hunt(mutants.slice(from, from + groupSize))) {
+for (const group of groupsOf(mutants))
+  for (const mutant of await hunt(group)) {
     missed += 1;
     console.log(`${reached.has(mutant.id) ? 'survived ' : 'unreached'} ${describeMutant(mutant)}`);
   }
