@@ -307,7 +307,11 @@ test('the commands of docs/first-steps.md work as shown', { timeout }, async (co
     );
   })();
   try {
-    await runPageCommands('docs/first-steps.md', controlPlane.kubeconfig);
+    // The leases of the load are too short to be protected, and `status` says so for as long as one may be live.
+    await load.between(async () => {
+      await sleep(3_000);
+      await runPageCommands('docs/first-steps.md', controlPlane.kubeconfig);
+    });
   } finally {
     stopping.abort();
     await running;
