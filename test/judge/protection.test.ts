@@ -254,11 +254,13 @@ describe('a cluster', () => {
     refs: readonly LockRef[],
     policyDoubt: string | null = null,
     written: Written = { holder: null },
+    laterMs = 0,
   ): Verdict {
     const locks = new LockStore();
+    locks.addClockSample({ sentAt: monotonicMs(0), receivedAt: monotonicMs(0), dateMs: listedAt });
     for (const ref of refs) locks.found(ref, lease(ref, written), monotonicMs(0));
     const reading = {
-      nowMs: listedAt,
+      nowMs: listedAt + laterMs,
       guard: called,
       obstacle: null,
       lastProof: null,
@@ -266,13 +268,19 @@ describe('a cluster', () => {
       standIn: 'Ready',
       doubt: null,
     } as const;
-    return verdictOf(reading, { store, locks, ownNamespace, policyDoubt });
+    return verdictOf(reading, { store, locks, ownNamespace, policyDoubt, listedAt: monotonicMs(laterMs) });
   }
 
   function answer(...given: Parameters<typeof verdict>): string {
     const { answer: word, sentence } = verdict(...given);
     return `${word}: ${sentence}`;
   }
+
+  it.each([0, 60_000])(
+    'is judged by the holders that were listed, if the other reads take %i ms',
+    (laterMs) =>
+      expect(verdict(storeWith(), [lock], null, { holder: 'laptop' }, laterMs).answer).toBe('partly'),
+  );
 
   it('is protected in spite of the built-in exceptions, which are counted', () =>
     expect(verdict(storeWith(), [lock, ...builtInExceptions])).toMatchObject({

@@ -4,14 +4,14 @@ import { requesterOf } from '../../api-server/holder-requester.ts';
 import { resolvePod } from '../../core/holder-pod.ts';
 import { emptyMemory } from '../../core/lock-memory.ts';
 import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
-import { secondOf } from '../../core/time.ts';
+import { monotonicMs, secondOf } from '../../core/time.ts';
 import { dependsOnHolder, protectionOf, type Protection } from '../../judge/protection.ts';
 import type { ClusterView } from '../locks/cluster-view.ts';
 import { readGuard, type GuardReading } from './guard.ts';
 import { readFacts } from './locks.ts';
 import { caveatIfDenied } from './read.ts';
 
-export type LocksInView = Pick<ClusterView, 'store' | 'locks'>;
+export type LocksInView = Pick<ClusterView, 'store' | 'locks' | 'listedAt'>;
 
 /** LIMIT: each is one request. For further locks, any exempt ServiceAccount of the namespace counts as the holder's. */
 const lookupsMax = 100;
@@ -51,10 +51,13 @@ async function doubtAboutHolders(
 /** The protection of a listed lock. Pure. */
 export function protectionIn(
   { guard, nowMs, holders }: GuardReading,
-  { store, locks }: LocksInView,
+  { store, locks, listedAt }: LocksInView,
   lock: LockRef,
 ): Protection {
   const memory = locks.get(lock)?.memory ?? emptyMemory;
-  const target = { lock, memory, now: secondOf(nowMs), holder: holders?.get(describeLock(lock)) ?? null };
+  // A lock that seemed to have run out during later reads would be judged by its next holder, which may be better protected.
+  const readAt = listedAt === null ? undefined : memory.stored?.since.max;
+  const now = (readAt === undefined ? null : locks.serverTimeAt(monotonicMs(readAt))) ?? secondOf(nowMs);
+  const target = { lock, memory, now, holder: holders?.get(describeLock(lock)) ?? null };
   return protectionOf(guard, target, store.effectiveFor(lock)?.settings ?? null);
 }
