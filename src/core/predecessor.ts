@@ -53,8 +53,8 @@ function deletedLockFor(memory: Known, write: LockWrite, at: MonotonicMs): Delet
 }
 
 /**
- * Whether the lock has had a holder since it was deleted, by a write that the watch has yet to show. A thief can create a lock with the
- * traces of a holder, so they count only if such a write was admitted here, or if the watch is certainly behind.
+ * Whether the lock may have had a holder since it was deleted, by a write that the watch has yet to show. The record cannot tell: a thief
+ * can make up the traces of a holder, and some releases leave none. So the watch must certainly be behind, or the write admitted here.
  */
 function mayBeTakenAgain(
   { pending, stored: shown }: Known,
@@ -62,10 +62,10 @@ function mayBeTakenAgain(
   now: LockState | null,
   serverNow: Interval | null,
 ): boolean {
-  if (now === null || now.uid === stored.state.uid || neverHeld(recordOf(now))) return false;
+  if (now === null || now.uid === stored.state.uid) return false;
   const existsMs = (serverNow?.min ?? -Infinity) - (now.createdAt ?? Infinity);
-  const isBehind = shown?.state.uid !== now.uid && existsMs > shownWithinMs;
-  return isBehind || pending.some((each) => !each.renews && each.at > stored.since.max);
+  if (shown?.state.uid !== now.uid && existsMs > shownWithinMs) return true;
+  return !neverHeld(recordOf(now)) && pending.some((each) => !each.renews && each.at > stored.since.max);
 }
 
 /** Whether `now` is a later version of the same object, in which the lock is released or its lease is shortened. */
