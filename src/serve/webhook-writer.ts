@@ -28,6 +28,7 @@ interface Certificates {
   readonly isServing: boolean;
   readonly serving: { caBundle(): string | null };
   observe(configuration: JsonObject | null): void;
+  refresh(): Promise<void>;
 }
 
 /** LIMIT: policies and certificates wake the writer; changes that depend only on time are noticed within a second. */
@@ -67,6 +68,8 @@ export class WebhookWriter implements LeaderTask {
     null;
   /** The bundle that was written last in this term; null: none yet. */
   #published: string | null = null;
+  /** Whether the Secret and the configuration were read in this term. */
+  #isFresh = false;
   /** Whether the missing configuration was already logged. */
   #isMissing = false;
 
@@ -121,6 +124,7 @@ export class WebhookWriter implements LeaderTask {
   async run(term: Term): Promise<void> {
     this.#kept = new KeptObject({ ...this.#context, ...place, drift });
     this.#published = null;
+    this.#isFresh = this.#context.isStandalone;
     this.#loop = new Loop({
       check: () => this.#check(term),
       onError: (error, retryInMs) => this.#failed(error, retryInMs),
@@ -181,6 +185,9 @@ export class WebhookWriter implements LeaderTask {
 
   async #check(term: Term): Promise<number> {
     const { sync } = this.#context;
+    // A replica that was cut off may lead before its watches have caught up. It would drop the CAs that it has not heard of.
+    if (!this.#isFresh) await Promise.all([this.#certificates.refresh(), this.#observed.refresh()]);
+    this.#isFresh = true;
     const caBundle = this.#certificates.serving.caBundle();
     if (caBundle === null || !sync.isDone) return tickMs;
     // The first registration waits for a certificate. An existing one is updated without waiting, because calls already arrive.

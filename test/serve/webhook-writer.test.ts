@@ -16,7 +16,12 @@ let term: AbortController;
 let running: Promise<void>;
 let writer: WebhookWriter;
 let caBundle: string | null;
-const certificates = { isServing: true, serving: { caBundle: () => caBundle }, observe: () => undefined };
+const certificates = {
+  isServing: true,
+  serving: { caBundle: () => caBundle },
+  observe: () => undefined,
+  refresh: () => Promise.resolve(),
+};
 
 beforeEach(async () => {
   store = new Store(server);

@@ -1,4 +1,5 @@
 /** Serves a certificate, and reports its state to readiness, metrics and the other replicas. As a leader's task, it rotates the CA. */
+import { nullIf } from '../../api-server/errors.ts';
 import type { EventRecorder } from '../../api-server/event-recorder.ts';
 import type { JsonObject } from '../../locks/json.ts';
 import { CaBundleRepair } from '../../certificates/ca-bundle-repair.ts';
@@ -96,6 +97,11 @@ export class ReplicaCertificates implements LeaderTask {
 
   wake(): void {
     this.#rotator?.wake();
+  }
+
+  /** Reads lockwarden's own Secret past its watch. Without the right to read it, the published CAs stay anyway. @throws KubeError */
+  async refresh(): Promise<void> {
+    if (this.#source instanceof SecretStore) await this.#source.refresh().catch(nullIf('forbidden'));
   }
 
   /** Reads from the stored webhook configuration which CAs the API servers trust. */
