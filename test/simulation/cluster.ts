@@ -7,6 +7,7 @@ import { Aims } from './aims.ts';
 import { admit, configurationIn, type Configuration } from './api-server/admission.ts';
 import { ApiServer, type Admitted, type Attempt } from './api-server/api-server.ts';
 import { failure } from './api-server/status.ts';
+import type { BroughtCertificates } from './brought-certificates.ts';
 import { Incidents } from './incidents.ts';
 import { Invariants } from './invariants.ts';
 import { Network, type Peer } from './network.ts';
@@ -59,10 +60,13 @@ export class Cluster {
   readonly programs: Program[] = [];
   /** The number of locks that belong to no workload, and not to lockwarden. */
   otherLocks = 0;
+  /** Null if lockwarden runs its own CA. */
+  brought: BroughtCertificates | null = null;
   flags: Partial<ServeOptions> = {};
   /** How late the API server notices changes of its webhooks and admission policies. */
   configurationLagMs = 20;
-  #configuration: Configuration = { webhooks: [], policies: [], bindings: [] };
+  /** The webhooks and admission policies that the API server has loaded. */
+  configuration: Configuration = { webhooks: [], policies: [], bindings: [] };
   #configuredAt = 0;
   #pods = 0;
 
@@ -137,7 +141,7 @@ export class Cluster {
     const { scheduler } = this;
     const configuration = configurationIn(this.api.etcd);
     this.#configuredAt = Math.max(this.#configuredAt + 0.001, scheduler.now + this.configurationLagMs);
-    scheduler.after(this.#configuredAt - scheduler.now, () => (this.#configuration = configuration));
+    scheduler.after(this.#configuredAt - scheduler.now, () => (this.configuration = configuration));
   }
 
   #lookupDelayMs({ path }: KubeRequest): number {
@@ -148,7 +152,7 @@ export class Cluster {
 
   async #admit(attempt: Attempt): Promise<Admitted> {
     const check = this.invariants.before(attempt);
-    const verdict = await admit(attempt, this.#configuration, {
+    const verdict = await admit(attempt, this.configuration, {
       etcd: this.api.etcd,
       call: this.service.call,
     });

@@ -285,6 +285,11 @@ export const disturbances = {
     cluster.aims.reached('the Secret is lost');
     return key;
   },
+  'a broken certificate is brought': ({ brought, scheduler }, ms) => {
+    void brought?.renew({ isBroken: true });
+    scheduler.after(ms, () => void brought?.renew());
+    return undefined;
+  },
   'lockwarden is turned off': (cluster, ms) => {
     const { api, scheduler, protection, invariants } = cluster;
     const stored = api.etcd.get('ValidatingWebhookConfiguration', '', configurationName);
@@ -471,6 +476,7 @@ export const incidents = {
     if (until === null) scheduler.after(2 * ms, resume);
     return until === null ? 'until somebody resumes' : 'for some time';
   },
+  'a new certificate is brought': ({ brought }) => void brought?.renew(),
   'a rotation is requested': (cluster) => {
     const what = cluster.random.pick(['leaf', 'authority']);
     const body = { metadata: { annotations: { [rotateAnnotation]: `${what}:${cluster.random.uuid()}` } } };

@@ -76,7 +76,10 @@ export class Incidents {
     const lagMs = this.#cluster.protection.wasDisturbedAfter(lostAt - timing.leaseMs) ? 60_000 : 0;
     // Without other leaders to compare with, a replica that was cut off cannot tell that from an outage (docs/diagnose.md).
     const isBlind = workloads.length === 1 && replica.process.cutOffUntil > lostAt - timing.leaseMs;
+    // A skewed clock dates the end of a container before its pod's deletion, and the holder of two locks exits if it loses either.
+    const mayLookCrashed = workload.spec.skewMs > 100 || workload.dialects.length > 1;
     const isRight =
+      (cause === 'Crashed' && mayLookCrashed && workload.leadingAs(holder).length === 0) ||
       (cause === 'ControlPlaneUnavailable' && isBlind) ||
       (cause === 'SharedIdentity' && identity === 'shared name') ||
       this.#happenings.some(

@@ -21,6 +21,7 @@ import { Releases } from './checks/releases.ts';
 import { Reports } from './checks/reports.ts';
 import { Rotations } from './checks/rotations.ts';
 import { SelfCheck } from './checks/self-check.ts';
+import { StandIn } from './checks/stand-in.ts';
 import { Suspensions } from './checks/suspensions.ts';
 import { Thefts } from './checks/thefts.ts';
 import type { Actor, Cluster } from './cluster.ts';
@@ -83,6 +84,9 @@ export const floors = {
   'a lost leader gets an incident': 12,
   'the death of a leader is named as the cause': 2,
   'a replica serves only a certificate that it has the key of': 60,
+  'the stand-in refuses no takeover that a replica allows': 90,
+  'the stand-in refuses the early takeovers that a replica refuses': 150,
+  'a replica that has stopped reporting stays in the roster for five minutes': 900,
   'everything converges after the faults': 4,
 } as const;
 
@@ -116,6 +120,7 @@ export class Invariants {
       Reports,
       Conditions,
       Heartbeat,
+      StandIn,
       Records,
       Losses,
       Rotations,

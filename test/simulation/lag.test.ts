@@ -1,12 +1,20 @@
 /** A replica whose watches are behind does not know what the others have judged. */
-import { test } from 'vitest';
+import { expect, test } from 'vitest';
+import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
+import { leaseDialects } from './dialects.ts';
+import { inject } from './faults.ts';
 import { Stage } from './habits/stage.ts';
 import { play } from './scenario.ts';
 
-test.for([1, 2, 3, 4])('seed %i: a lock that was deleted, taken back and released is free', (seed) =>
+const dialects = leaseDialects.filter(
+  ({ release }) => release === 'empty holder' || release === 'no holder and times',
+);
+
+test.for(dialects)('a lock of $recording that was deleted, taken back and released is free', (dialect) =>
   play(
     async ({ cluster }) => {
       const stage = new Stage(cluster, 'team', 'a handover after a deletion');
+      stage.dialect = dialect;
       const [holder, thief, next] = [stage.pod(), stage.pod(), stage.pod()];
       await stage.hold(holder, holder.name, 'passes');
       await stage.delete(thief, 'passes');
@@ -17,6 +25,32 @@ test.for([1, 2, 3, 4])('seed %i: a lock that was deleted, taken back and release
       await stage.release(holder, 'passes');
       await stage.hold(next, next.name, 'passes');
     },
-    { seed },
+    { seed: 1 + dialects.indexOf(dialect) },
   ),
 );
+
+test('a new leader whose watches are behind does not drop the CA that is in use', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const old = scenario.leader;
+      const follower = cluster.replicas.find((each) => each !== old)!;
+      const first = scenario.authority?.current?.certificate.pem;
+      cluster.protection.disturb(90_000);
+      for (const watch of cluster.network.watches) if (watch.process === follower.process) watch.hold(90_000);
+      inject(cluster, 'the Secret is lost', 0);
+      await scenario.within(
+        40_000,
+        'a new CA is in use',
+        () => ![first, undefined].includes(scenario.authority?.current?.certificate.pem),
+      );
+      const current = scenario.authority!.current!.certificate.pem;
+      const written: string[] = [];
+      cluster.api.etcd.listen(({ object }) => written.push(...(bundlesIn(object) ?? [])));
+      old.stop();
+      await scenario.within(10_000, 'the other replica leads', () => follower.leads);
+      await scenario.wait(2_000);
+      expect(written.filter((bundle) => !bundle.includes(current))).toHaveLength(0);
+    },
+    { replicas: 2 },
+  ));

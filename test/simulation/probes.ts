@@ -93,7 +93,7 @@ async function probeAsThief(cluster: Cluster, workload: Workload, dialect: Diale
   const name = manager === 'thief' ? 'thief-probe' : workload.probingPodName;
   const thief = {
     role: 'thief',
-    identity: 'thief-probe',
+    identity: manager === 'thief' ? name : `thief-${name}`,
     userInfo: userOf(workload, name),
     manager,
     intent,

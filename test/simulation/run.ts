@@ -1,5 +1,6 @@
 /** One run of the simulation. A seed determines the cluster, the faults and every delay. */
 import { describeLock } from '../../src/core/lock.ts';
+import { BroughtCertificates, broughtSecretName } from './brought-certificates.ts';
 import { promisingTricks, stealAfterAsking } from './checks/claims.ts';
 import { Cluster } from './cluster.ts';
 import { disturbances, incidents, inject, isStandInEmptied, type FaultName } from './faults.ts';
@@ -131,6 +132,11 @@ async function install(cluster: Cluster, theme: Theme): Promise<void> {
   // With the shorter lifetimes, the leaf and the CA run out within the run.
   const lifetimes = random.chance(0.4) && { caValidity: '4m', certificateValidity: '3m' };
   cluster.flags = { inspectRenewals: random.chance(0.1), ...lifetimes };
+  if (theme.bringsCertificates === true) {
+    cluster.flags = { tlsSecret: broughtSecretName };
+    cluster.brought = new BroughtCertificates(cluster);
+    await cluster.brought.renew();
+  }
   protection.disturb(0);
   for (let count = random.pick([2, 2, 3]); count > 0; count -= 1) cluster.addReplica();
   // lockwarden must see the victims of an opening take their locks.

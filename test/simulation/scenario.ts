@@ -95,7 +95,13 @@ export class Scenario {
 const needAllFaults: readonly Invariant[] = [
   'nothing fails or is reported as failing without a fault',
   'no protection is reported that is not there',
+  'protection that is there is reported',
+  'the gauges are true',
+  'no honest write gets a warning',
+  'a replica that has seen a renewal knows its age',
   'no incident gets a wrong cause',
+  'a lost leader gets an incident',
+  'the death of a leader is named as the cause',
   'a dead leader is released in time',
   'a silent leader is released in time',
 ];

@@ -13,6 +13,8 @@ const probesFailMs = { paused: 10_000, ended: 2_000 };
 export class Service {
   /** A NetworkPolicy drops the calls. */
   isBlocked = false;
+  /** The reviews of these namespaces go over one connection, to the oldest endpoint. */
+  readonly sticky = new Set<string>();
   /** When a replica last answered a review. */
   answeredAt = -Infinity;
   /** Whether each review was allowed, by its uid. This includes the answers that came too late. */
@@ -34,7 +36,8 @@ export class Service {
   readonly call = (webhook: JsonObject, review: JsonObject): Promise<CallResult> => {
     const { scheduler, network, random } = this.#cluster;
     if (this.#endpoints.size === 0) return Promise.resolve('no endpoints available for service "lockwarden"');
-    const replica = random.pick([...this.#endpoints.keys()]);
+    const endpoints = [...this.#endpoints.keys()];
+    const replica = this.sticky.has(textAt(review, 'namespace')) ? endpoints[0]! : random.pick(endpoints);
     const { process } = replica;
     if (process.state === 'ended' || !replica.isListening) return Promise.resolve('connection refused');
     return new Promise((resolve) => {

@@ -27,6 +27,7 @@ export interface Theme {
   readonly hasPrograms?: boolean;
   /** Programs with unusual habits use locks of their own. They expect that lockwarden answers. */
   readonly hasHabits?: boolean;
+  readonly bringsCertificates?: boolean;
   /** Each stream injects some of its faults, with this mean time between two. */
   readonly streams: readonly Stream[];
   readonly aims: readonly Aim[];
@@ -325,6 +326,25 @@ export const themes: readonly Theme[] = [
     aims: [],
     theftEveryMs: 30_000,
     probeEveryMs: 300,
+  },
+  {
+    name: 'certificates of another issuer',
+    workloads: 1,
+    bringsCertificates: true,
+    streams: [
+      { faults: ['a new certificate is brought'], everyMs: 25_000 },
+      {
+        faults: ['a broken certificate is brought', 'a replica is replaced', 'the CA bundle is emptied'],
+        everyMs: 70_000,
+      },
+    ],
+    aims: [
+      {
+        at: 'a replica writes the webhook configuration',
+        faults: ['the API server loads its webhooks late'],
+      },
+    ],
+    theftEveryMs: 10_000,
   },
   {
     name: 'programs with unusual habits',

@@ -73,9 +73,12 @@ export async function steal(
 ): Promise<boolean> {
   const { scheduler, network, random, api } = cluster;
   const { timing } = workload.spec;
-  const name = `thief-${random.text(5, 'bcdfghjklmnpqrstvwxz')}`;
+  const podName =
+    manager === 'thief' ? `thief-${random.text(5, 'bcdfghjklmnpqrstvwxz')}` : workload.anotherPodName();
+  // With an identity that does not name it, a pod of the holder's program may hand the lock on (U20).
+  const name = manager === 'thief' ? podName : `thief-${podName}-${random.text(3, 'bcdfg')}`;
   const process = new Process(scheduler, name, { aheadMs: 0 });
-  const pod = { name: manager === 'thief' ? name : workload.anotherPodName(), uid: random.uuid() };
+  const pod = { name: podName, uid: random.uuid() };
   const userInfo = podUser(workload.lock.namespace, workload.lock.name, pod);
   const actor = { role: 'thief', identity: name, process, userInfo, manager, intent: trick } as const;
   const lock = new LockClient(network.clientFor(actor), { ...workload.lock, kind: dialect.kind }, 5_000);

@@ -40,48 +40,73 @@ export async function admit(
   configuration: Configuration,
   { etcd, call }: { readonly etcd: Etcd; readonly call: CallWebhook },
 ): Promise<Verdict> {
+  const byPolicy = refusalByPolicies(attempt, configuration, etcd);
+  if (byPolicy !== null) return { refusal: byPolicy, warnings: [], calls: [] };
+
   const { object, oldObject } = attempt;
-  const request = requestOf(attempt);
-  // This stands for RBAC, which lockwarden's expressions ask about this one binding.
-  const isSuspended = etcd
-    .list('RoleBinding')
-    .some((each) => textAt(each, 'metadata', 'name') === suspensionName);
-  const scope = (): JsonObject => ({
-    request,
-    object: forCel(object),
-    oldObject: forCel(oldObject),
-    isSuspended,
-  });
-  const labels = labelsOf(etcd.get('Namespace', '', attempt.namespace));
-  const isSelected = (owner: unknown): boolean =>
-    attempt.namespace === '' || selects(objectAt(owner, 'namespaceSelector'), labels);
-  const covers = (owner: unknown, key: string): boolean =>
-    listAt(owner, key).some((rule) => isRuleFor(rule, attempt, request));
-  const matches = (match: unknown): boolean =>
-    (listAt(match, 'resourceRules').length === 0 || covers(match, 'resourceRules')) &&
-    !covers(match, 'excludeResourceRules') &&
-    isSelected(match);
-
-  for (const binding of configuration.bindings) {
-    const name = textAt(binding, 'spec', 'policyName');
-    const policy = configuration.policies.find((each) => textAt(each, 'metadata', 'name') === name);
-    if (policy === undefined || !listAt(binding, 'spec', 'validationActions').includes('Deny')) continue;
-    if (!matches(at(policy, 'spec', 'matchConstraints')) || !matches(at(binding, 'spec', 'matchResources')))
-      continue;
-    const params = paramsOf(policy, binding, etcd);
-    const message = params === undefined ? null : refusalBy(policy, { ...scope(), params: forCel(params) });
-    if (message === null) continue;
-    const by = `ValidatingAdmissionPolicy '${name}' with binding '${textAt(binding, 'metadata', 'name')}'`;
-    const text = `${describe(attempt.resource, attempt.name)} is forbidden: ${by} denied request: ${message}`;
-    return { refusal: failure(403, 'Forbidden', text), warnings: [], calls: [] };
-  }
-
+  const { request, scope, isSelected, covers } = matcherOf(attempt, etcd);
   const selected = configuration.webhooks.filter((each) => covers(each, 'rules') && isSelected(each));
   const webhooks = selected.filter((each) => meetsConditions(each, scope()));
   const calls = await Promise.all(webhooks.map((each) => call(each, { ...request, object, oldObject })));
   const refusal = webhooks.map((each, index) => refusalOf(each, calls[index]!)).find((each) => each !== null);
   const warnings = calls.flatMap((each) => (typeof each === 'string' ? [] : (each.warnings ?? [])));
   return { refusal: refusal ?? null, warnings, calls };
+}
+
+/** The first refusal of an admission policy. `instead` replaces the stored parameter of the same name. */
+export function refusalByPolicies(
+  attempt: Attempt,
+  configuration: Configuration,
+  etcd: Etcd,
+  instead?: JsonObject,
+): Answer | null {
+  const { scope, isSelected, covers } = matcherOf(attempt, etcd);
+  const matches = (match: unknown): boolean =>
+    (listAt(match, 'resourceRules').length === 0 || covers(match, 'resourceRules')) &&
+    !covers(match, 'excludeResourceRules') &&
+    isSelected(match);
+  for (const binding of configuration.bindings) {
+    const name = textAt(binding, 'spec', 'policyName');
+    const policy = configuration.policies.find((each) => textAt(each, 'metadata', 'name') === name);
+    if (policy === undefined || !listAt(binding, 'spec', 'validationActions').includes('Deny')) continue;
+    if (!matches(at(policy, 'spec', 'matchConstraints')) || !matches(at(binding, 'spec', 'matchResources')))
+      continue;
+    const isReplaced =
+      instead !== undefined && at(binding, 'spec', 'paramRef', 'name') === at(instead, 'metadata', 'name');
+    const params = isReplaced ? instead : paramsOf(policy, binding, etcd);
+    const message = params === undefined ? null : refusalBy(policy, { ...scope(), params: forCel(params) });
+    if (message === null) continue;
+    const by = `ValidatingAdmissionPolicy '${name}' with binding '${textAt(binding, 'metadata', 'name')}'`;
+    return failure(
+      403,
+      'Forbidden',
+      `${describe(attempt.resource, attempt.name)} is forbidden: ${by} denied request: ${message}`,
+    );
+  }
+  return null;
+}
+
+/** What rules, selectors and expressions are matched with. */
+function matcherOf(attempt: Attempt, etcd: Etcd) {
+  const request = requestOf(attempt);
+  // This stands for RBAC, which lockwarden's expressions ask about this one binding.
+  const isSuspended = etcd
+    .list('RoleBinding')
+    .some((each) => textAt(each, 'metadata', 'name') === suspensionName);
+  const labels = labelsOf(etcd.get('Namespace', '', attempt.namespace));
+  return {
+    request,
+    scope: (): JsonObject => ({
+      request,
+      object: forCel(attempt.object),
+      oldObject: forCel(attempt.oldObject),
+      isSuspended,
+    }),
+    isSelected: (owner: unknown): boolean =>
+      attempt.namespace === '' || selects(objectAt(owner, 'namespaceSelector'), labels),
+    covers: (owner: unknown, key: string): boolean =>
+      listAt(owner, key).some((rule) => isRuleFor(rule, attempt, request)),
+  };
 }
 
 function requestOf({

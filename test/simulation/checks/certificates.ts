@@ -28,7 +28,11 @@ export class Certificates {
 
   /** The work that a rotation has left. Only an old CA may wait for its retirement. */
   unfinished(): readonly string[] {
-    const { api, replicas } = this.#cluster;
+    const { api, replicas, brought } = this.#cluster;
+    if (brought !== null)
+      return replicas.some(({ certPem }) => certPem?.startsWith(brought.leafPem) !== true)
+        ? ['a replica serves another leaf']
+        : [];
     const secret = api.etcd.get('Secret', ownNamespace, authoritySecretName);
     const text = (key: string): string => atob(textAt(secret, 'data', key));
     const state = objectAt(parseJson(text('state.json')));

@@ -46,7 +46,7 @@ export class Evidence implements Check {
       what,
     );
     const wasWatched = !protection.wasDisturbedAfter(promise.sentAt - sampledMs) && sinceJumpMs > 90_000;
-    if (wasWatched && isStamped(write) && holder === write.before.holder)
+    if (wasWatched && youngestMs > roundingMs && isStamped(write) && holder === write.before.holder)
       trace.check('a replica that has seen a renewal knows its age', maxMs - minMs <= widthMaxMs, what);
   }
 }

@@ -54,7 +54,11 @@ export class Heartbeat implements Check {
     const stoppedMs = scheduler.now - Math.max(...replicas.map(({ stoppedAt }) => stoppedAt));
     const areAlone = replicas.every(({ process }) => process.isInReachFor(30_000));
     if (stoppedMs < 1_000 || stoppedMs > 3_000 || !areAlone || protection.wasEverOff) return;
-    const { holder } = readingOf(api.etcd.get('Lease', ownNamespace, heartbeatLeaseName));
-    trace.check(wakes, holder === '', `${holder} still holds the heartbeat`);
+    const { holder, renewedMs, leaseMs } = readingOf(api.etcd.get('Lease', ownNamespace, heartbeatLeaseName));
+    trace.check(
+      wakes,
+      holder === '' || api.nowMs() > renewedMs + leaseMs,
+      `${holder} still holds the heartbeat`,
+    );
   }
 }

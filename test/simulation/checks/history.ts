@@ -61,7 +61,10 @@ export class History implements Check {
     } else if (holder === '') ledger.released(before.holder);
     else {
       if (before.holder !== holder) this.#taken(write);
-      else if (now - (ledger.latest?.at ?? 0) > workload.spec.timing.renewMs + 250) {
+      else if (
+        now - (ledger.latest?.at ?? 0) > workload.spec.timing.renewMs + 250 ||
+        leaseMs !== before.leaseMs
+      ) {
         ledger.tenure.isRegular = false;
         ledger.lateAt = now;
       }

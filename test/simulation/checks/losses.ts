@@ -28,7 +28,7 @@ export class Losses implements Check {
     if (actor.role !== 'candidate' || latest?.holder !== before.holder || after.holder === before.holder)
       return;
     const isSteady = tenure.isRegular && latest.at - tenure.since > 3 * workload.spec.timing.renewMs;
-    const hasRunOut = scheduler.now - latest.at > latest.leaseMs;
+    const hasRunOut = scheduler.now - latest.at > workload.spec.timing.leaseMs;
     if (after.holder === '' || !isSteady || !hasRunOut || workload.spec.identity === 'shared name') return;
     const lock = describeLock({
       ...workload.lock,

@@ -1,5 +1,6 @@
 /** lockwarden's reports about itself are true: the canary, readiness, the gauges and the log. Without a fault it is quiet. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
+import { textAt } from '../../../src/locks/json.ts';
 import { rejectionMessage } from '../../../src/records/record.ts';
 import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
 import type { Actor, Cluster } from '../cluster.ts';
@@ -59,9 +60,11 @@ export class Reports implements Check {
       trace.fail(withoutFault, `a call for ${actor.identity} failed: ${failure}`);
   }
 
-  logged({ name }: Replica, { level, message, at }: LogLine): void {
+  logged({ name }: Replica, { level, message, fields, at }: LogLine): void {
     const { trace, protection } = this.#cluster;
-    if (level !== 'info' && !ofUsers.includes(message) && protection.hasRecoveredBefore(at))
+    // A watch that has connected again may learn only later that its history is gone.
+    const isExpired = textAt(fields, 'reason').includes('too old resource version');
+    if (level !== 'info' && !ofUsers.includes(message) && !isExpired && protection.hasRecoveredBefore(at))
       trace.fail(withoutFault, `${name} logs "${message}"`);
   }
 

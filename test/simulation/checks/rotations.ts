@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { configurationName } from '../../../src/cel/webhook-configuration.ts';
 import { readAuthority } from '../../../src/certificates/read-authority.ts';
 import { authoritySecretName } from '../../../src/certificates/secret-store.ts';
-import { listAt, objectAt, textAt } from '../../../src/locks/json.ts';
+import { listAt, objectAt, parseJson, textAt } from '../../../src/locks/json.ts';
 import { presenceName } from '../../../src/stored/presence.ts';
 import type { Cluster } from '../cluster.ts';
 import { ownNamespace } from '../replica.ts';
@@ -38,6 +38,7 @@ export class Rotations implements Check {
       for (const pem of trustedBy(object))
         if (!this.#publishedAt.has(pem)) this.#publishedAt.set(pem, scheduler.now);
     if (Math.max(invariants.clockJump.at, invariants.restoredAt) > scheduler.now - 200_000) return;
+    if (name === presenceName) this.#checkRoster(oldObject, object, actor.identity);
     if (isConfiguration)
       for (const pem of lacking(trustedBy(oldObject), trustedBy(object))) this.#dropped(pem);
     if (resource.kind !== 'Secret' || name !== authoritySecretName || isDamaged(oldObject, api.nowMs()))
@@ -48,6 +49,21 @@ export class Rotations implements Check {
     const [current] = authoritiesIn(object, 'ca.crt');
     if (old !== undefined && current !== undefined && current !== old && this.#isValid(old))
       this.#switchedTo(current);
+  }
+
+  /** The leader waits for a replica that is cut off only as long as it has a line. */
+  #checkRoster(before: unknown, after: unknown, writer: string): void {
+    const { trace, api } = this.#cluster;
+    const isDropped = ([name, line]: [string, unknown]): boolean =>
+      name !== writer &&
+      textAt(after, 'data', name) === '' &&
+      api.nowMs() - Number(objectAt(parseJson(String(line)))['saidAtMs']) < 300_000;
+    const [name] = Object.entries(objectAt(before, 'data')).find(isDropped) ?? [];
+    trace.check(
+      'a replica that has stopped reporting stays in the roster for five minutes',
+      name === undefined,
+      `${writer} has removed ${name ?? ''}`,
+    );
   }
 
   #switchedTo(pem: string): void {

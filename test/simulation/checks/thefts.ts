@@ -73,7 +73,7 @@ export class Thefts implements Check {
     if (before.holder !== victim.holder || isEmpty || isUndone) return;
     const isRefused = verdict.refusal !== null;
     const what = [
-      `${actor.identity} (${actor.manager}) ${actor.intent ?? ''} of ${victim.holder}`,
+      `${actor.identity} (${actor.manager}) ${actor.intent ?? ''}: ${JSON.stringify(before.record)}`,
       ...verdict.warnings,
     ].join('; ');
     const isDeletion = attempt.object === null;
@@ -102,14 +102,19 @@ export class Thefts implements Check {
       refusesEveryTheft(write.workload.policy, ['StrippedTiming', 'EvidenceTampered']);
     if (!isEnforced || !isStamped(write) || !isLease(write) || !againstEvidence.includes(write.actor.intent))
       return false;
-    return isAnswered(write) ? isConfirmed(write, victim) : this.#isBeforeStandIn(write);
+    // Within the second of a renewal, a write under the same field manager gets no stamp of its own, and the stand-in needs one.
+    return isAnswered(write)
+      ? isConfirmed(write, victim)
+      : write.actor.manager === 'thief' && this.#isBeforeStandIn(write);
   }
 
-  #isEnforced({ actor, workload, ledger, startedAt }: LockWrite, victim: Commitment): boolean {
+  #isEnforced({ actor, after, workload, ledger, startedAt }: LockWrite, victim: Commitment): boolean {
     const { protection, scheduler, invariants } = this.#cluster;
-    // A second thief may come before the late answer about the step of the first.
-    const last = ledger.writers.at(-1);
-    if (last?.role === 'thief' && last !== actor && startedAt - ledger.editedAt < 2_000) return false;
+    // A late answer about a thief's step helps only against a takeover right after that step, and another thief may come before it.
+    const steps = ledger.writers.slice(ledger.writers.findLastIndex(({ role }) => role !== 'thief') + 1);
+    const isNext =
+      steps.length === 1 && after.holder === actor.identity && startedAt - ledger.editedAt > 2_000;
+    if (steps.some((each) => each !== actor) && !isNext) return false;
     return (
       refuses(workload.policy, 'PrematureTakeover') &&
       protection.knowsPolicyOf(workload) &&

@@ -81,9 +81,20 @@ export const ofHolders: Habits = {
     await stage.hold(second, uid, 'passes', longer);
     await stage.release(third, 'passes');
   },
+  'all pods are given the same UUID': async (stage) => {
+    const value = stage.cluster.random.uuid();
+    const first = stage.pod(undefined, 'app', [{ name: 'CLUSTER_ID', value }]);
+    await stage.applyPolicy({ deadHolder: { action: 'Release' } });
+    await stage.hold(first, value, 'passes');
+    await stage.hold(first, value, 'passes');
+    await stage.end(first, 137);
+    await stage.hold(stage.pod(), 'another', early);
+    await stage.release(stage.pod(), 'warns of ForeignRelease');
+  },
   'the holder has a kubeconfig': async (stage) => {
     const pod = stage.pod();
     await stage.hold(stage.person('laptop'), 'laptop', 'passes');
+    stage.expectState('Partial');
     await stage.hold(pod, pod.name, early);
     await stage.release(pod, 'passes');
   },
@@ -104,7 +115,11 @@ export const ofHolders: Habits = {
     ] as const;
     for (const [index, [name, account, answer]] of cases.entries()) {
       stage.name = name;
-      await stage.hold(stage.pod(`first-${index}`, account), 'node-1', 'passes');
+      await stage.hold(
+        stage.pod(`first-${index}`, account),
+        answer === early ? `host_${stage.cluster.random.uuid()}` : 'node-1',
+        'passes',
+      );
       await stage.hold(stage.pod(`second-${index}`, account), 'node-2', answer);
     }
   },

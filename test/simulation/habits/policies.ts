@@ -73,6 +73,39 @@ export const ofPolicies: Habits = {
     }
     stage.expect('Ready', conditionOf(stage, 'Ready'), 'False');
   },
+  'a namespace has policies for several names': async (stage) => {
+    const exempt = { users: [`system:serviceaccount:${stage.namespace}:app`] };
+    const rest = stage.cluster.random.pick(['Deny', 'Warn']);
+    await stage.applyPolicy({ enforcement: rest });
+    await stage.applyPolicy(
+      { match: { names: ['db-*'], excludeNames: ['db-test'] }, enforcement: 'Deny' },
+      'databases',
+    );
+    await stage.applyPolicy({ match: { names: ['db-cache-*'] }, exempt }, 'caches');
+    await stage.applyPolicy({ match: { names: ['db-cache-main'] }, exempt: { users: ['admin'] } }, 'main');
+    await stage.applyPolicy({ match: { names: ['batch.v1'] }, enforcement: 'Warn' }, 'batch');
+    const refused = { 'db-1': true, 'db-cache-1': false, 'db-cache-main': true, 'batch.v1': false };
+    const others = ['db-test', 'batch-v1', 'web'].map((name) => [name, rest === 'Deny'] as const);
+    for (const [name, isRefused] of [...Object.entries(refused), ...others]) {
+      stage.name = name;
+      await stage.hold(stage.pod(), 'first', 'passes');
+      await stage.hold(stage.pod(), 'second', `${isRefused ? 'refuses for' : 'warns of'} PrematureTakeover`);
+    }
+  },
+  'many namespaces only warn': async (stage) => {
+    const { api } = stage.cluster;
+    // More than the stand-in's binding can leave out by name.
+    const namespaces = [...Array.from({ length: 50 }, (_, index) => `crowd-${index}`), stage.namespace];
+    for (const name of namespaces.slice(0, -1)) api.store({ kind: 'Namespace', metadata: { name } });
+    api.store({
+      kind: 'ClusterLockPolicy',
+      metadata: { name: stage.namespace },
+      spec: { match: { namespaces }, enforcement: 'Warn' },
+    });
+    await stage.wait(5_000);
+    await stage.hold(stage.pod(), 'first', 'passes');
+    await stage.hold(stage.pod(), 'second', 'warns of PrematureTakeover');
+  },
   'a label selects a namespace': async (stage) => {
     const { namespace } = stage;
     const spec = { match: { namespaceSelector: { matchLabels: { trial: namespace } } }, enforcement: 'Warn' };

@@ -45,6 +45,27 @@ export const ofRecords: Habits = {
     await stage.release(pod, 'passes');
     await stage.hold(pod, pod.name, 'warns of TransitionsOdd', { leaseTransitions: 0 });
   },
+  'the holder changes its lease': async (stage) => {
+    const pod = stage.pod();
+    await stage.hold(pod, pod.name, 'passes');
+    stage.expectState('Enforcing');
+    await stage.applyPolicy({ tolerance: '10s' });
+    stage.expectState('Enforcing');
+    await stage.hold(pod, pod.name, 'passes', { leaseDurationSeconds: 9 });
+    stage.expectState('Nothing');
+    await stage.hold(stage.pod(), 'thief', 'passes');
+  },
+  'a thief is faster than the watch': async (stage) => {
+    const { network, service } = stage.cluster;
+    const [holder, thief] = [stage.pod(), stage.pod()];
+    service.sticky.add(stage.namespace);
+    for (const watch of network.watches) if (watch.path.endsWith('v1/leases')) watch.hold(500);
+    stage.betweenStepsMs = 0;
+    await stage.hold(holder, holder.name, 'passes');
+    stage.betweenStepsMs = 1_300;
+    await stage.delete(thief, 'passes');
+    await stage.hold(thief, thief.name, 'refuses for PrematureRecreation');
+  },
   'a backup is restored': async (stage) => {
     const tool = stage.pod('backup-0', 'backup');
     const longAgo = stage.timeIn(-3_600_000);

@@ -1,6 +1,7 @@
 /** A namespace in which the pods of one program write one lock, and compare each answer with the manual. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
 import type { KubeError } from '../../../src/api-server/errors.ts';
+import type { ProtectionState } from '../../../src/judge/protection.ts';
 import { textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { secondTime } from '../../../src/locks/recorded-time.ts';
 import { withMetadata } from '../../../src/policy-tests/model/json.ts';
@@ -21,8 +22,6 @@ export interface Writer {
 }
 
 const invariant = 'programs with unusual habits get the answers of the manual';
-/** Other replicas know of a write by then. */
-const betweenStepsMs = 1_300;
 
 export class Stage {
   readonly cluster: Cluster;
@@ -31,6 +30,8 @@ export class Stage {
   dialect = leaseDialects[0]!;
   /** So long that the lock stays live without renewals. */
   leaseMs = 120_000;
+  /** By default, other replicas know of a write before the next one comes. */
+  betweenStepsMs = 1_300;
   readonly #habit: string;
 
   constructor(cluster: Cluster, namespace: string, habit: string) {
@@ -49,15 +50,19 @@ export class Stage {
   }
 
   /** Null deletes the policy. */
-  async applyPolicy(spec: JsonObject | null): Promise<void> {
+  async applyPolicy(spec: JsonObject | null, name = 'rules'): Promise<void> {
     const { api } = this.cluster;
-    if (spec === null) api.etcd.delete(api.etcd.get('LockPolicy', this.namespace, 'rules')!);
-    else api.store({ kind: 'LockPolicy', metadata: { namespace: this.namespace, name: 'rules' }, spec });
+    if (spec === null) api.etcd.delete(api.etcd.get('LockPolicy', this.namespace, name)!);
+    else api.store({ kind: 'LockPolicy', metadata: { namespace: this.namespace, name }, spec });
     await this.wait();
   }
 
   /** Starts a pod. By default it is one more replica of a Deployment. */
-  pod(name = `app-7d4b9c6f8d-${this.cluster.random.text(5, 'bcdfghjk')}`, account = 'app'): Writer {
+  pod(
+    name = `app-7d4b9c6f8d-${this.cluster.random.text(5, 'bcdfghjk')}`,
+    account = 'app',
+    env: readonly object[] = [],
+  ): Writer {
     const { namespace } = this;
     const uid = this.cluster.random.uuid();
     const pod = this.cluster.api.etcd.put({
@@ -68,7 +73,7 @@ export class Stage {
         nodeName: 'node',
         serviceAccountName: account,
         restartPolicy: 'Never',
-        containers: [{ name: 'main' }],
+        containers: [{ name: 'main', env }],
       },
       status: {
         phase: 'Running',
@@ -131,13 +136,25 @@ export class Stage {
     return this.dialect.time(Math.floor(this.cluster.api.nowMs()) + ms);
   }
 
-  wait(ms = betweenStepsMs): Promise<void> {
+  wait(ms = this.betweenStepsMs): Promise<void> {
     return this.cluster.scheduler.wait(ms);
   }
 
   expect(what: string, found: unknown, wanted: unknown): void {
     const detail = `${this.#habit}: ${what}: ${String(found)}, and not: ${String(wanted)}`;
     this.cluster.trace.check(invariant, found === wanted, detail);
+  }
+
+  /** What any replica says of the lock's protection. */
+  expectState(wanted: ProtectionState): void {
+    const { namespace, name, dialect } = this;
+    const replica = this.cluster.replicas.find((each) => each.isAtWork && each.says('canary') === true);
+    if (replica !== undefined)
+      this.expect(
+        'its state',
+        replica.server.protectionOf({ kind: dialect.kind, namespace, name }).state,
+        wanted,
+      );
   }
 
   /** For the work of the replicas' leader, which may have to be elected first. */

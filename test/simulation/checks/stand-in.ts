@@ -1,0 +1,84 @@
+/**
+ * The stand-in is awake only in outages, which few writes meet. So each write that a replica judges is also shown to the installed
+ * stand-in, as if the heartbeat had run out. They may differ only as docs/semantics.md says.
+ */
+import { objectAt, textAt } from '../../../src/locks/json.ts';
+import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
+import { refusalByPolicies } from '../api-server/admission.ts';
+import type { Cluster } from '../cluster.ts';
+import { readingOf } from '../dialects.ts';
+import { ownNamespace } from '../replica.ts';
+import { isAnswered, isLease, isStamped, reasonOf, refusalOf, type Check, type Write } from './check.ts';
+
+/** The stand-in knows neither pods nor processes, and refuses these. */
+const unknownToIt = /HandedOn|DeadHolderTakeover|UncertainExpiry/;
+/** A leader has written a change of policies by then. */
+const writesMs = 1_200;
+
+export class StandIn implements Check {
+  readonly #cluster: Cluster;
+  /** By namespace. The simulation names each ClusterLockPolicy after the one that it is for. */
+  readonly #changedAt = new Map<string, number>();
+  /** Since when a leader has been able to write the stand-in. */
+  #ledSince = Infinity;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    cluster.api.etcd.listen(({ kind, before, object, isDeletion }) => {
+      const generationOf = (each: unknown): string =>
+        JSON.stringify(objectAt(each, 'metadata')['generation']);
+      const isPolicy =
+        kind.endsWith('LockPolicy') && (isDeletion || generationOf(before) !== generationOf(object));
+      const namespace = textAt(object, 'metadata', 'namespace') || textAt(object, 'metadata', 'name');
+      if (isPolicy || kind === 'Namespace') this.#changedAt.set(namespace, cluster.scheduler.now);
+    });
+  }
+
+  judged(write: Write): void {
+    const { trace, api, configuration } = this.#cluster;
+    const { attempt, verdict } = write;
+    const [before, after] = [readingOf(attempt.oldObject), readingOf(attempt.object)];
+    const isTakeover = before.holder !== '' && after.holder !== '' && after.holder !== before.holder;
+    if (!isTakeover || !isLease(write) || !isAnswered(write) || !this.#isCurrent(attempt.namespace)) return;
+    const heartbeat = { metadata: { name: heartbeatLeaseName }, spec: {} };
+    const refusal = refusalByPolicies(attempt, configuration, api.etcd, heartbeat);
+    const said = refusalOf(write) || verdict.warnings.join('; ');
+    if (verdict.refusal === null && !unknownToIt.test(said) && this.#isUntouched(write))
+      trace.check(
+        'the stand-in refuses no takeover that a replica allows',
+        refusal === null,
+        `${said}; but: ${textAt(refusal?.body, 'message')}`,
+      );
+    const ageMs = api.nowMs() - before.renewedMs;
+    const isYoung = ageMs > 0 && ageMs < 3_000 && before.leaseMs >= 15_000;
+    if (reasonOf(write) === 'PrematureTakeover' && isYoung && isStamped(write) && this.#isUntouched(write))
+      trace.check('the stand-in refuses the early takeovers that a replica refuses', refusal !== null, said);
+  }
+
+  eachSecond(): void {
+    const { replicas, protection, scheduler, otherLocks } = this.#cluster;
+    // Only planned replacements of replicas meet the programs with habits.
+    const isWell = protection.isCalm || otherLocks > 0;
+    const hasLeader = replicas.some(({ leads, isAtWork }) => leads && isAtWork);
+    this.#ledSince = isWell && hasLeader ? Math.min(this.#ledSince, scheduler.now) : Infinity;
+  }
+
+  #isCurrent(namespace: string): boolean {
+    const { scheduler, protection, invariants, otherLocks } = this.#cluster;
+    const changedAt = Math.max(this.#changedAt.get(namespace) ?? 0, this.#ledSince);
+    const isWell = otherLocks > 0 || (protection.isCalm && !protection.mayBeStopped(scheduler.now));
+    return (
+      isWell &&
+      scheduler.now - changedAt > writesMs &&
+      invariants.clockJump.at < 0 &&
+      namespace !== ownNamespace
+    );
+  }
+
+  /** A thief's step may have moved the stamp. */
+  #isUntouched({ attempt }: Write): boolean {
+    const workload = this.#cluster.workloads.find(({ lock }) => lock.namespace === attempt.namespace);
+    const ledger = workload?.ledgerOf('Lease');
+    return ledger === undefined || (!ledger.isTampered && ledger.editedAt < ledger.tenure.since);
+  }
+}
