@@ -35,10 +35,15 @@ export class BroughtCertificates {
   /** Stores a new leaf, in half of the cases under a new CA. With `isBroken`, the key does not fit. */
   async renew({ isBroken = false } = {}): Promise<void> {
     const { random, api } = this.#cluster;
-    const isAuthority = new BasicConstraintsExtension(true, undefined, true);
     if (this.#authorities.length === 0 || random.chance(0.5)) {
-      const root = await this.#issue(null, [isAuthority]);
-      this.#authorities = random.chance(0.5) ? [root] : [root, await this.#issue(root, [isAuthority])];
+      const depth = random.pick([0, 1]);
+      // A company's CAs often allow exactly the chain that they have.
+      const isLimited = random.chance(0.5);
+      const allowing = (below: number): Extension[] => [
+        new BasicConstraintsExtension(true, isLimited ? below : undefined, true),
+      ];
+      const root = await this.#issue(null, allowing(depth));
+      this.#authorities = depth === 0 ? [root] : [root, await this.#issue(root, allowing(0))];
     }
     const [root, ...intermediates] = this.#authorities as [Issued, ...Issued[]];
     const names = new SubjectAlternativeNameExtension([{ type: 'dns', value: webhookHost }]);

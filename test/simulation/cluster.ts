@@ -62,6 +62,8 @@ export class Cluster {
   otherLocks = 0;
   /** Null if lockwarden runs its own CA. */
   brought: BroughtCertificates | null = null;
+  /** The resources that lockwarden has no right to read. */
+  readonly unreadable = new Set<string>();
   flags: Partial<ServeOptions> = {};
   /** How late the API server notices changes of its webhooks and admission policies. */
   configurationLagMs = 20;
@@ -81,7 +83,8 @@ export class Cluster {
       admit: (attempt) => this.#admit(attempt),
       // As in the manifests, lockwarden may not create what an administrator has deleted to turn it off.
       isForbidden: (caller, verb, { plural }) =>
-        (caller as Actor).role === 'lockwarden' && verb === 'create' && plural.startsWith('validating'),
+        (caller as Actor).role === 'lockwarden' &&
+        (verb === 'create' ? plural.startsWith('validating') : this.unreadable.has(plural)),
     });
     this.network = new Network(scheduler, this.random, this.api);
     this.service = new Service(this);

@@ -201,6 +201,15 @@ export const disturbances = {
     cluster.protection.disturb(10_000);
     replica.stop();
   }),
+  'a replica starts without a right': (cluster, ms) => {
+    const plural = cluster.random.pick(['endpoints', 'serviceaccounts']);
+    cluster.unreadable.add(plural);
+    cluster.scheduler.after(ms, () => cluster.unreadable.delete(plural));
+    // A watch that was refused waits for up to a minute before it tries again.
+    cluster.protection.disturb(ms + 60_000);
+    inject(cluster, 'a replica is replaced', 0);
+    return plural;
+  },
   'the clock of a replica jumps': onReplica(({ random }, { machine }) => {
     machine.aheadMs = random.pick([-1, 1]) * random.spread(1_000, 86_400_000);
   }),

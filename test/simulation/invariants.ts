@@ -87,6 +87,7 @@ export const floors = {
   'the stand-in refuses no takeover that a replica allows': 90,
   'the stand-in refuses the early takeovers that a replica refuses': 150,
   'a replica that has stopped reporting stays in the roster for five minutes': 900,
+  'a replica waits for its lists only at its start, and not for long': 4_000,
   'everything converges after the faults': 4,
 } as const;
 

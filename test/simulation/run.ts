@@ -70,8 +70,10 @@ export async function randomFaults(cluster: Cluster): Promise<void> {
   await install(cluster, theme);
   if (theme.opening !== undefined) {
     await scheduler.wait(8_000);
-    cluster.aims.list = theme.aims.filter(({ at }) => at === theme.opening?.fault);
-    inject(cluster, theme.opening.fault, theme.opening.ms, { workload: cluster.workloads.at(-1) });
+    const { faults, ms } = theme.opening;
+    const fault = faults[Math.floor(cluster.seed / themes.length) % faults.length]!;
+    cluster.aims.list = theme.aims.filter(({ at }) => at === fault);
+    inject(cluster, fault, ms, { workload: cluster.workloads.at(-1) });
     await scheduler.wait(12_000);
   }
 

@@ -18,7 +18,8 @@ export interface Theme {
   readonly policy?: (random: Random) => Policy;
   /** The run begins with one fault that meets an ordinary workload while all is well. lockwarden promises most for that case. */
   readonly opening?: {
-    readonly fault: FaultName;
+    /** The seeds of a theme take turns with these. */
+    readonly faults: readonly FaultName[];
     readonly ms: number;
     readonly action?: string;
     readonly victims?: number;
@@ -123,7 +124,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'dead leaders',
-    opening: { fault: 'a candidate crashes', ms: 0, action: 'Release' },
+    opening: { faults: ['a candidate crashes'], ms: 0, action: 'Release' },
     workloads: 5,
     traits: usualClient,
     policy: releasing,
@@ -139,7 +140,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'outages',
-    opening: { fault: 'calls of the webhook are dropped', ms: 40_000 },
+    opening: { faults: ['calls of the webhook are dropped'], ms: 40_000 },
     workloads: 5,
     streams: [
       { faults: outages, everyMs: 45_000, shortestMs: 20_000 },
@@ -162,7 +163,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'leaders that only look dead',
-    opening: { fault: 'a candidate is paused', ms: 14_000, action: 'ReleaseSilent' },
+    opening: { faults: ['a candidate is paused'], ms: 14_000, action: 'ReleaseSilent' },
     workloads: 5,
     traits: (random) => ({ ...usualClient(random), isFenced: random.chance(0.8) }),
     policy: releasingSilent,
@@ -179,7 +180,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'rotations',
-    opening: { fault: 'the Secret is lost', ms: 0 },
+    opening: { faults: ['the Secret is lost', 'the Secret is damaged'], ms: 0 },
     workloads: 1,
     streams: [
       { faults: ['a rotation is requested'], everyMs: 25_000 },
@@ -210,7 +211,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'suspensions',
-    opening: { fault: 'lockwarden is suspended', ms: 5_000 },
+    opening: { faults: ['lockwarden is suspended'], ms: 5_000 },
     workloads: 4,
     traits: usualClient,
     policy: (random) => ({ ...releasing(random), failurePolicy: random.pick(['Ignore', 'Fail']) }),
@@ -228,7 +229,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'lagging watches and another webhook',
-    opening: { fault: 'etcd will be restored', ms: 3_000 },
+    opening: { faults: ['etcd will be restored'], ms: 3_000 },
     workloads: 5,
     streams: [
       { faults: ['watches lag', 'watches stand still'], everyMs: 6_000 },
@@ -248,7 +249,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'releases by a troubled lockwarden',
-    opening: { fault: 'a candidate is paused', ms: 14_000, action: 'ReleaseSilent' },
+    opening: { faults: ['a candidate is paused'], ms: 14_000, action: 'ReleaseSilent' },
     workloads: 4,
     traits: (random) => ({ ...usualClient(random), isFenced: true }),
     policy: releasingSilent,
@@ -277,7 +278,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'replicas come and go',
-    opening: { fault: 'a replica is replaced', ms: 0 },
+    opening: { faults: ['a replica is replaced', 'a replica starts without a right'], ms: 30_000 },
     workloads: 3,
     hasPrograms: true,
     streams: [
@@ -303,7 +304,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'safeguards of releases',
-    opening: { fault: 'all leaders are paused', ms: 22_000, action: 'ReleaseSilent', victims: 3 },
+    opening: { faults: ['all leaders are paused'], ms: 22_000, action: 'ReleaseSilent', victims: 3 },
     workloads: 5,
     traits: (random) => ({ ...usualClient(random), identity: 'pod name and UUID', hasSidecar: true }),
     policy: () => ({ deadHolder: { action: 'Release', container: sidecarName } }),
@@ -316,7 +317,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'locks without stamps, and clocks that cannot be trusted',
-    opening: { fault: 'the clock of the API server jumps', ms: 36_000 },
+    opening: { faults: ['the clock of the API server jumps'], ms: 36_000 },
     workloads: 4,
     traits: (random) => ({ ...usualClient(random), isUntracked: random.chance(0.7) }),
     streams: [
@@ -356,7 +357,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'anything',
-    opening: { fault: 'the API server restarts', ms: 11_000 },
+    opening: { faults: ['the API server restarts', 'etcd stalls', 'requests get 429'], ms: 11_000 },
     workloads: 4,
     streams: [
       { faults: 'any disturbances', everyMs: 15_000 },

@@ -12,6 +12,8 @@ import { isProof, type Check, type Write } from './check.ts';
 const withoutFault = 'nothing fails or is reported as failing without a fault';
 /** The canary notices a fault within ten seconds. */
 const noticesMs = 10_000;
+/** A replica goes on without the locks after ten seconds. */
+const loadsMs = 12_000;
 /** A replica's start takes about 70 requests. A loop without a pause makes hundreds. */
 const requestsPerSecondMax = 120;
 
@@ -20,6 +22,7 @@ const ofUsers: readonly string[] = [
   rejectionMessage,
   'lockwarden suspended',
   'lock in lockwarden’s namespace',
+  'lock policy over the limit',
   'lock policy invalid, its last good state stays in force',
   'dead holder writes again: no lock is released early any more',
 ];
@@ -30,6 +33,7 @@ export class Reports implements Check {
   readonly #provenAt = new Map<Process, number>();
   /** The requests of each replica in this second. */
   readonly #requests = new Map<Process, number>();
+  readonly #loaded = new Set<Process>();
   #leaseChangedAt = 0;
 
   constructor(cluster: Cluster) {
@@ -73,10 +77,28 @@ export class Reports implements Check {
     if (this.#requests.size > 0) trace.check('no replica floods the API server', true, '');
     this.#requests.clear();
     for (const replica of replicas) this.#checkCanary(replica);
+    for (const replica of replicas) this.#checkCaches(replica);
     if (!protection.hasRecoveredBefore(scheduler.now)) return;
     this.#checkQuiet();
     const replica = replicas[Math.round(scheduler.now / 1000) % 6];
     if (replica !== undefined && scheduler.now - this.#leaseChangedAt > 300) void this.#checkGauges(replica);
+  }
+
+  /** Without this, no replica might be left after a rollout, or after a policy has added a watch. */
+  #checkCaches({ name, process, server }: Replica): void {
+    const isLoaded = server.readiness.states().some((each) => each.name === 'caches' && each.ready);
+    if (isLoaded) this.#loaded.add(process);
+    const hasStartedWell =
+      process.isInReachFor(loadsMs) && process.troubledAt < 0 && process.unansweredAt < 0;
+    const isWatching = ![...this.#cluster.network.watches].some(
+      (each) => each.process === process && each.isSilent,
+    );
+    if (this.#loaded.has(process) || (hasStartedWell && isWatching))
+      this.#cluster.trace.check(
+        'a replica waits for its lists only at its start, and not for long',
+        isLoaded,
+        name,
+      );
   }
 
   #checkCanary(replica: Replica): void {
@@ -108,7 +130,7 @@ export class Reports implements Check {
   }
 
   async #checkGauges(replica: Replica): Promise<void> {
-    const { trace, api } = this.#cluster;
+    const { trace, api, otherLocks } = this.#cluster;
     const leases = api.etcd.list('Lease');
     const expected = {
       lockwarden_ready: 1,
@@ -116,8 +138,11 @@ export class Reports implements Check {
       lockwarden_watch_connected: 1,
       lockwarden_suspended: Number(replica.says('suspension') === false),
       leader_election_master_status: Number(replica.leads),
-      lockwarden_tracked_locks: leases.length,
-      lockwarden_held_locks: leases.filter((each) => readingOf(each).holder !== '').length,
+      // Programs with habits also use Leases that are not watched.
+      ...(otherLocks === 0 && {
+        lockwarden_tracked_locks: leases.length,
+        lockwarden_held_locks: leases.filter((each) => readingOf(each).holder !== '').length,
+      }),
     };
     for (const [name, value] of Object.entries(expected)) {
       const found = await replica.gauge(name);

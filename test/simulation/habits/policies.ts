@@ -4,7 +4,7 @@ import { listAt, textAt } from '../../../src/locks/json.ts';
 import { readingOf } from '../dialects.ts';
 import { ownNamespace } from '../replica.ts';
 import type { Habits } from './habits.ts';
-import type { Stage } from './stage.ts';
+import { Stage } from './stage.ts';
 
 function conditionOf({ cluster, namespace }: Stage, type: string): string {
   const conditions = listAt(cluster.api.etcd.get('LockPolicy', namespace, 'rules'), 'status', 'conditions');
@@ -106,6 +106,34 @@ export const ofPolicies: Habits = {
     await stage.hold(stage.pod(), 'first', 'passes');
     await stage.hold(stage.pod(), 'second', 'warns of PrematureTakeover');
   },
+  'a namespace has more policies than it may': async (stage) => {
+    const { api } = stage.cluster;
+    // Together they have the 512 names that a namespace may have.
+    for (let index = 0; index < 8; index += 1) {
+      const names = Array.from({ length: 64 }, (_, each) => `old-${index}-${each}`);
+      api.store({
+        kind: 'LockPolicy',
+        metadata: { namespace: stage.namespace, name: `old-${index}` },
+        spec: { match: { names } },
+      });
+    }
+    await stage.wait();
+    await stage.applyPolicy({ match: { names: ['work'] }, enforcement: 'Warn' });
+    await stage.hold(stage.pod(), 'first', 'passes');
+    await stage.hold(stage.pod(), 'second', 'refuses for PrematureTakeover');
+    await stage.applyPolicy(null, 'old-0');
+    await stage.hold(stage.pod(), 'second', 'warns of PrematureTakeover');
+  },
+  'a policy names the Leases of nodes': async ({ cluster }) => {
+    const stage = new Stage(cluster, 'kube-node-lease', 'a policy names the Leases of nodes');
+    await stage.hold(stage.pod(), 'first', 'passes');
+    await stage.hold(stage.pod(), 'second', 'passes');
+    const spec = { match: { namespaces: [stage.namespace] } };
+    cluster.api.store({ kind: 'ClusterLockPolicy', metadata: { name: stage.namespace }, spec });
+    // The leader must add the namespace to the webhook configuration.
+    await stage.wait(25_000);
+    await stage.hold(stage.pod(), 'third', 'refuses for PrematureTakeover');
+  },
   'a label selects a namespace': async (stage) => {
     const { namespace } = stage;
     const spec = { match: { namespaceSelector: { matchLabels: { trial: namespace } } }, enforcement: 'Warn' };
@@ -129,11 +157,10 @@ export const ofPolicies: Habits = {
       await stage.hold(pod, isShared ? 'the-controller' : pod.name, 'passes');
       await stage.end(pod, exitCode);
       await stage.wait(5_000);
-      await stage.expectSoon(
-        `the lock ${name} is released`,
-        () => readingOf(stage.stored).holder === '',
-        isReleased,
-      );
+      // A new replica may list a lock before its policy, and then follows it only from the next renewal on.
+      const isFollowed = stage.cluster.replicas.every(({ process }) => process.isInReachFor(12_000));
+      if (isFollowed)
+        stage.expect(`the lock ${name} is released`, readingOf(stage.stored).holder === '', isReleased);
     }
   },
 };
