@@ -121,7 +121,7 @@ function deletion({ deletion, loss, leaseMs }: Circumstances): Cause | null {
   return (loss.next?.atMs ?? Infinity) - lastMs < (2 / 3) * leaseMs ? 'Released' : 'PodDeleted';
 }
 
-function outage({ outage, loss, leaseMs, end, failures }: Circumstances): Cause | null {
+function outage({ outage, loss, leaseMs, dueMs, end, failures }: Circumstances): Cause | null {
   if (
     outage === null ||
     loss.ending === 'waiting' ||
@@ -129,6 +129,8 @@ function outage({ outage, loss, leaseMs, end, failures }: Circumstances): Cause 
   )
     return null;
   if (end !== null && (end.atMs + roundingMs <= outage.fromMs || end.reason === 'OOMKilled')) return null;
+  // A process that was killed before its next renewal was due has not met the outage.
+  if (end !== null && wasKilled(end) && end.atMs <= (dueMs ?? -Infinity)) return null;
   const first = failures[0];
   if (first !== undefined && causeOfFailure(first) !== null && first.atMs < outage.fromMs) return null;
   // Some clients exit at their first error. All others outlast a short outage.

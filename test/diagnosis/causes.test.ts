@@ -73,6 +73,37 @@ it.each([
   expect(causesOf(evidence)).toEqual([cause]);
 });
 
+it.each([
+  ['Crashed', 137],
+  ['ControlPlaneUnavailable', 1],
+])('gives %s for a leader that ends with %i during an outage, before its next renewal', (cause, exitCode) => {
+  const evidence = noEvidence();
+  const known = {
+    lock: 'lease/team/orders',
+    holder: 'a',
+    pod: 'team/a',
+    isElection: true,
+    isLastRenewal: true,
+  };
+  const times = { leaseMs: 6_000, everyMs: 1_000, atMs: ms(103), heldMs: ms(103) };
+  evidence.losses.push(
+    lossOf({ ...known, ...times, ending: 'expired', next: { holder: 'b', atMs: ms(110) } }),
+  );
+  const end = {
+    pod: 'team/a',
+    container: 'main',
+    isOnly: true,
+    reason: 'Error',
+    restarts: 0,
+    memoryLimit: null,
+  };
+  evidence.facts.push(
+    { kind: 'outage', isAudited: false, fromMs: ms(101), toMs: ms(107) },
+    { kind: 'ended', atMs: ms(104), exitCode, ...end },
+  );
+  expect(causesOf(evidence)).toEqual([cause]);
+});
+
 describe('lockwarden’s records', () => {
   const [a, b] = ['orders-7d4b9c8f6d-bbbbb', 'orders-7d4b9c8f6d-ccccc'];
   const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders' };
