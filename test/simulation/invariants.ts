@@ -65,6 +65,7 @@ export const floors = {
   'a healthy program leads, and may work': 40,
   'each term has a greater token': 6,
   'a new CA is used only after API servers had time to load it': 3,
+  'a CA is given up only if its Secret is lost or damaged': 10,
   'an old CA stays trusted for as long as it may be needed': 1,
   'every served certificate is trusted': 2_000,
   'no incident gets a wrong cause': 100,

@@ -332,6 +332,7 @@ export const themes: readonly Theme[] = [
     name: 'certificates of another issuer',
     workloads: 1,
     bringsCertificates: true,
+    opening: { faults: ['the CA bundle is emptied', 'a broken certificate is brought'], ms: 5_000 },
     streams: [
       { faults: ['a new certificate is brought'], everyMs: 25_000 },
       {

@@ -1,12 +1,13 @@
 /** A rotation keeps its waits (docs/certificates.md). They protect API servers and replicas that are behind, which few runs have. */
 import { X509Certificate } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import { configurationName } from '../../../src/cel/webhook-configuration.ts';
 import { readAuthority } from '../../../src/certificates/read-authority.ts';
 import { authoritySecretName } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/locks/json.ts';
 import { presenceName } from '../../../src/stored/presence.ts';
 import type { Cluster } from '../cluster.ts';
-import { ownNamespace } from '../replica.ts';
+import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
 import { pemsIn } from './certificates.ts';
 import { impreciseMs, type Check, type Write } from './check.ts';
 
@@ -18,6 +19,8 @@ export class Rotations implements Check {
   readonly #usedAt = new Map<string, number>();
   /** When no replica had a certificate. The leader does not wait then, and the roster tells it of the end a moment later. */
   #unservedAt = -Infinity;
+  /** Whether the Secret has yet to be created, or somebody has deleted or edited it since. */
+  #isSecretHurt = true;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -30,8 +33,25 @@ export class Rotations implements Check {
       this.#usedAt.set(pem, scheduler.now);
   }
 
+  logged(replica: Replica, { message, fields }: LogLine): void {
+    const { trace, replicas, invariants, scheduler } = this.#cluster;
+    if (message !== 'authority step' || !['create', 'replaceBroken'].includes(textAt(fields, 'step'))) return;
+    trace.check(
+      'a CA is given up only if its Secret is lost or damaged',
+      this.#isSecretHurt,
+      textAt(fields, 'reason'),
+    );
+    this.#isSecretHurt = invariants.restoredAt > 0;
+    // With nobody known to serve the lost CA, the leader does not wait for API servers to load the new one.
+    if (replicas.every((each) => each === replica || !each.process.isInReachFor(15_000)))
+      invariants.certificates.trustEditedAt = scheduler.now;
+  }
+
   stored({ attempt: { name, resource, oldObject, object }, actor }: Write): void {
     const { invariants, scheduler, api } = this.#cluster;
+    const isOfData =
+      object === null || !isDeepStrictEqual(objectAt(object, 'data'), objectAt(oldObject, 'data'));
+    this.#isSecretHurt ||= actor.role === 'administrator' && name === authoritySecretName && isOfData;
     if (actor.role !== 'lockwarden') return;
     const isConfiguration = resource.kind === 'ValidatingWebhookConfiguration' && name === configurationName;
     if (isConfiguration)

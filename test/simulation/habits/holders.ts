@@ -1,5 +1,7 @@
 /** Habits that differ in who the holder is. */
+import { textAt } from '../../../src/locks/json.ts';
 import type { Habits } from './habits.ts';
+import type { Answer } from './stage.ts';
 
 const early = 'refuses for PrematureTakeover';
 const foreign = 'refuses for ForeignRelease';
@@ -39,6 +41,29 @@ export const ofHolders: Habits = {
     await stage.hold(second, second.name, early);
     await stage.end(first, 137);
     await stage.hold(second, second.name, 'warns of DeadHolderTakeover');
+  },
+  'a container restarts': async (stage) => {
+    const [first, second] = [stage.pod(), stage.pod()];
+    const ofProcess = stage.cluster.random.uuid();
+    const cases = {
+      [ofProcess]: 'warns of DeadHolderTakeover',
+      [textAt(first.pod, 'metadata', 'uid')]: early,
+    } as const;
+    for (const [uuid, answer] of Object.entries<Answer>(cases)) {
+      stage.name = uuid;
+      await stage.hold(first, `${first.name}_${uuid}`, 'passes');
+      await stage.wait(7_000);
+      await stage.restart(first);
+      await stage.hold(second, second.name, answer);
+    }
+  },
+  'a leader was there before lockwarden': async (stage) => {
+    const [leader, operator] = [stage.pod(), stage.pod('operator-0')];
+    await stage.holdUnseen(leader, leader.name);
+    await stage.release(stage.person('kubectl'), foreign);
+    await stage.release(stage.pod(), foreign);
+    await stage.release({ ...operator, manager: 'another' }, foreign);
+    await stage.release(operator, 'passes');
   },
   'a step of a pipeline locks for the later ones': async (stage) => {
     const [first, last] = [stage.pod('lock-bcdfg'), stage.pod('unlock-bcdfg')];

@@ -1,6 +1,6 @@
 /** Habits of those who write policies. */
 import { lockoutsName } from '../../../src/judge/lockout.ts';
-import { listAt, textAt } from '../../../src/locks/json.ts';
+import { at, listAt, textAt } from '../../../src/locks/json.ts';
 import { readingOf } from '../dialects.ts';
 import { ownNamespace } from '../replica.ts';
 import type { Habits } from './habits.ts';
@@ -51,6 +51,28 @@ export const ofPolicies: Habits = {
       await stage.expectSoon('LocksOut', () => conditionOf(stage, 'LocksOut'), status);
     }
   },
+  'a policy exempts one of the candidates': async (stage) => {
+    const [pod, backup] = [stage.pod(), stage.pod('backup-0', 'backup')];
+    await stage.applyPolicy({
+      candidates: { serviceAccounts: stage.cluster.random.shuffled(['app', 'backup', 'batch']) },
+      exempt: { users: [`system:serviceaccount:${stage.namespace}:backup`] },
+    });
+    await stage.hold(pod, pod.name, 'passes');
+    stage.expectState('WarningOnly');
+    await stage.hold(backup, backup.name, 'warns of PrematureTakeover');
+  },
+  'name patterns cross': async (stage) => {
+    const { random } = stage.cluster;
+    const milder = random.pick([
+      { exempt: { groups: ['on-call'] } },
+      { exempt: { users: ['admin'] } },
+      { tolerance: '5s' },
+    ]);
+    await stage.applyPolicy({ match: { names: ['wor*'] }, tolerance: '1s', exempt: { users: ['root'] } });
+    await stage.applyPolicy({ match: { names: ['*s'] }, ...milder }, 'plurals');
+    await stage.hold(stage.pod(), 'first', 'passes');
+    await stage.expectSoon('StandIn', () => conditionOf(stage, 'StandIn'), 'False');
+  },
   'a policy is strict': async (stage) => {
     const [first, second] = [stage.pod(), stage.pod()];
     await stage.applyPolicy({ profile: 'Strict' });
@@ -62,9 +84,13 @@ export const ofPolicies: Habits = {
     await stage.hold(second, second.name, 'refuses for TransitionsOdd', { leaseTransitions: 0 });
   },
   'a policy is made invalid': async (stage) => {
-    await stage.applyPolicy({ enforcement: 'Warn' });
+    const observed = () =>
+      at(stage.cluster.api.etcd.get('LockPolicy', stage.namespace, 'rules'), 'status', 'observedGeneration');
+    for (const [index, enforcement] of ['Deny', 'Warn'].entries()) {
+      await stage.applyPolicy({ enforcement });
+      await stage.expectSoon('the observed generation', observed, index + 1);
+    }
     await stage.hold(stage.pod(), 'first', 'passes');
-    await stage.expectSoon('Ready', () => conditionOf(stage, 'Ready'), 'True');
     await stage.applyPolicy({ conditions: [{ name: 'broken', expression: '(' }] });
     // For so long that some replicas know the last valid version only from the status.
     for (let count = 0; count < 6; count += 1) {

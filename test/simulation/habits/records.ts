@@ -66,6 +66,13 @@ export const ofRecords: Habits = {
     await stage.delete(thief, 'passes');
     await stage.hold(thief, thief.name, 'refuses for PrematureRecreation');
   },
+  'a lock carries a large document': async (stage) => {
+    const pod = stage.pod();
+    const document = JSON.stringify(Array.from({ length: 2_000 }, () => ({ path: `${'a,'.repeat(45)}\\` })));
+    await stage.holdUnseen(pod, pod.name, { document });
+    await stage.hold(stage.pod(), 'thief', 'refuses for PrematureTakeover');
+    await stage.release(pod, 'passes');
+  },
   'a backup is restored': async (stage) => {
     const tool = stage.pod('backup-0', 'backup');
     const longAgo = stage.timeIn(-3_600_000);

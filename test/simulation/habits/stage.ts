@@ -105,6 +105,38 @@ export class Stage {
     await this.wait(2_500);
   }
 
+  /** The kubelet reports that the container has crashed, and runs again. */
+  async restart({ pod }: Writer): Promise<void> {
+    const startedAt = textAt(pod, 'metadata', 'creationTimestamp');
+    const terminated = {
+      exitCode: 137,
+      reason: 'Error',
+      startedAt,
+      finishedAt: this.#time,
+      containerID: 'containerd://1',
+    };
+    const container = {
+      name: 'main',
+      state: { running: { startedAt: this.#time } },
+      lastState: { terminated },
+      restartCount: 1,
+    };
+    this.cluster.api.etcd.put({ ...pod, status: { phase: 'Running', containerStatuses: [container] } });
+    await this.wait();
+  }
+
+  /** Stores a held lock that no replica has seen being taken, and waits until they have looked for its pod. */
+  async holdUnseen({ manager }: Writer, holder: string, annotations = {}): Promise<void> {
+    const { cluster, namespace, name, dialect, leaseMs } = this;
+    const record = heldRecord(dialect, null, { holder, leaseMs, nowMs: Math.floor(cluster.api.nowMs()) });
+    cluster.otherLocks += 1;
+    cluster.api.store(
+      withRecord(dialect.kind, { kind: dialect.kind, metadata: { namespace, name, annotations } }, record),
+      manager,
+    );
+    await this.wait(3_000);
+  }
+
   /** Takes or renews the lock as client-go would. `changes` replaces fields of that record, and undefined removes one. */
   hold(writer: Writer, holder: string, answer: Answer, changes: JsonObject = {}): Promise<void> {
     const { stored, dialect, leaseMs } = this;
