@@ -1,5 +1,6 @@
 /** The canary, the heartbeat and the stand-in keep the times that docs/concepts.md gives. */
 import { expect, test } from 'vitest';
+import { objectAt } from '../../src/locks/json.ts';
 import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
 import { readingOf } from './dialects.ts';
 import { crash, inject } from './faults.ts';
@@ -124,4 +125,23 @@ test('a leader whose clock is ahead keeps its lock while lockwarden is down and 
     for (const replica of cluster.replicas) crash(cluster, replica, 60_000);
     await scenario.wait(40_000);
     expect([workload.leaders, readingOf(workload.stored).holder]).toEqual([leaders, holder]);
+  }));
+
+test('the last replica releases the heartbeat although a report of another one is still under way', () =>
+  play(async (scenario) => {
+    const { network, replicas } = scenario.cluster;
+    const { onSend } = network;
+    let isUnderWay = false;
+    network.onSend = (peer, request) => {
+      const isReport = request.path.endsWith('/lockwarden-replicas') && request.method === 'PATCH';
+      const isSlow = isReport && !isUnderWay;
+      isUnderWay ||= isSlow;
+      return onSend(peer, request) + (isSlow ? 200 : 0);
+    };
+    await scenario.within(6_000, 'a replica reports', () => isUnderWay);
+    for (const replica of replicas) replica.stop();
+    await scenario.wait(1_000);
+    const roster = Object.values(objectAt(scenario.own('ConfigMap', 'lockwarden-replicas'), 'data'));
+    expect(roster.filter((line) => !String(line).includes('"leaves":true'))).toEqual([]);
+    expect(readingOf(scenario.own('Lease', heartbeatLeaseName)).holder).toBe('');
   }));

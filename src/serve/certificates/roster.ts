@@ -3,7 +3,7 @@ import { patchConfigMap } from '../../api-server/patch-config-map.ts';
 import { objectAt, type JsonObject } from '../../locks/json.ts';
 import { Loop } from '../../api-server/loop.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
-import { abortAfter } from '../../api-server/ports.ts';
+import { abortAfter, untilAborted } from '../../api-server/ports.ts';
 import { messageOf } from '../../errors.ts';
 import type { Context } from '../context.ts';
 import type { Leadership } from '../leadership.ts';
@@ -42,6 +42,8 @@ export class Roster {
   /** The lines of a list that was deleted. A replica that is cut off cannot write its own again. */
   #lost: readonly Replica[] = [];
   #reports: OwnReports | null = null;
+  /** The last regular write of this replica's line. */
+  #reporting: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
   /** Whether the current failure was already logged. */
   #isFailing = false;
@@ -60,7 +62,7 @@ export class Roster {
       check: async (signal) => {
         const line = this.#line();
         if (line !== null) {
-          await this.#write({ [this.#name]: line }, signal);
+          await (this.#reporting = this.#write({ [this.#name]: line }, signal));
           this.#reports = afterReport(this.#reports, this.#nowMs);
         }
         this.#isFailing = false;
@@ -132,6 +134,8 @@ export class Roster {
   async leave(signal: AbortSignal): Promise<boolean> {
     if (this.#context.isStandalone) return true;
     this.#isLeaving = true;
+    // A write that is under way would overtake this one, and take the announcement back.
+    await Promise.race([this.#reporting.catch(() => undefined), untilAborted(signal)]);
     let list = this.#observed.object;
     try {
       // The response has the list right after this write. If several replicas leave at once, the last writer sees all others leaving.
