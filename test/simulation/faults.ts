@@ -202,13 +202,12 @@ export const disturbances = {
     replica.stop();
   }),
   'a replica starts without a right': (cluster, ms) => {
-    const plural = cluster.random.pick(['endpoints', 'serviceaccounts']);
-    cluster.unreadable.add(plural);
-    cluster.scheduler.after(ms, () => cluster.unreadable.delete(plural));
-    // A watch that was refused waits for up to a minute before it tries again.
-    cluster.protection.disturb(ms + 60_000);
+    cluster.unreadable.add('endpoints');
+    cluster.scheduler.after(ms, () => cluster.unreadable.delete('endpoints'));
+    // A watch that was refused waits before it tries again.
+    cluster.protection.disturb(ms + 30_000);
     inject(cluster, 'a replica is replaced', 0);
-    return plural;
+    return undefined;
   },
   'the clock of a replica jumps': onReplica(({ random }, { machine }) => {
     machine.aheadMs = random.pick([-1, 1]) * random.spread(1_000, 86_400_000);

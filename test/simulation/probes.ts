@@ -66,8 +66,9 @@ const ownSteps: readonly Step[] = [
       ({ lock, object, reading, dialect, nowMs }) =>
         lock.write(object, releasedRecord({ ...dialect, release }, reading, nowMs)),
   ),
-  // Policies allow leases of up to a minute.
-  (target) => (target.reading.leaseMs < 60_000 ? lengthen(target) : Promise.resolve()),
+  // Policies allow leases of six seconds to a minute.
+  (target) =>
+    target.reading.leaseMs >= 6_000 && target.reading.leaseMs < 60_000 ? lengthen(target) : Promise.resolve(),
 ];
 
 /** Tries one write of a thief. With `isHonest`, the holder or its rightful successor writes instead. */

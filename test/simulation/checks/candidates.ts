@@ -34,6 +34,9 @@ export class Candidates implements Check {
         waitedMs <= waitMaxMs,
         `${actor.identity} waited for ${waitedMs} ms`,
       );
+    // A renewal that waits for a webhook which hangs comes too late for a short deadline (docs/guarantees.md).
+    if (actor.role === 'candidate' && waitedMs >= 2_000 && !write.attempt.dryRun)
+      this.#cluster.incidents.happened(['HolderStalled', 'BlockedByAdmission'], write.workload.lock.name);
     if (actor.role === 'candidate') this.#checkRenewal(write);
     if (actor.identity === garbageCollector)
       trace.check('the garbage collector may delete any lock', verdict.refusal === null, refusalOf(write));

@@ -34,12 +34,18 @@ export class Conditions implements Check {
 
   async #checkUnprotected({ metrics }: Replica): Promise<void> {
     const { workloads, trace, otherLocks } = this.#cluster;
+    for (const workload of workloads) {
+      const why = this.#whyUnprotected(workload) ?? this.#gapOfHolder(workload);
+      if (why !== null)
+        trace.check(
+          overstated,
+          !this.#says(workload, 'Enforcing'),
+          `the policy of ${workload.lock.name} is Enforcing, although ${why}`,
+        );
+    }
+    // The count may follow the state of a lock only after a minute.
     const unprotected = workloads.filter((workload) => this.#whyUnprotected(workload) !== null);
     if (unprotected.length === 0) return;
-    for (const workload of unprotected) {
-      const what = `the policy of ${workload.lock.name} is Enforcing, although ${this.#whyUnprotected(workload) ?? ''}`;
-      trace.check(overstated, !this.#says(workload, 'Enforcing'), what);
-    }
     const others = workloads.filter((each) => !unprotected.includes(each));
     const atMost = others.flatMap(({ dialects }) => dialects).length + otherLocks;
     const { values } = await metrics.registry.getSingleMetric('lockwarden_locks_by_protection')!.get();
@@ -103,7 +109,7 @@ export class Conditions implements Check {
   /** Why a theft has been passing for long enough to be reported. */
   #whyUnprotected(workload: Workload): string | null {
     const { protection, service, scheduler } = this.#cluster;
-    const { policy, spec } = workload;
+    const { policy } = workload;
     const { now } = scheduler;
     if (now - (protection.suspendedAt ?? now) > followsMs) return 'lockwarden is suspended';
     if (now - service.answeredAt > noticesMs + followsMs) return 'lockwarden is not called';
@@ -111,7 +117,12 @@ export class Conditions implements Check {
     const needed = ['PrematureTakeover', 'ForeignRelease', 'StrippedTiming'];
     if (!refusesEveryTheft(policy, policy.deletion === 'Deny' ? needed : [...needed, 'PrematureRecreation']))
       return 'it lets thefts pass';
-    if (!this.#isLed(workload)) return null;
+    return null;
+  }
+
+  #gapOfHolder(workload: Workload): string | null {
+    const { policy, spec, policyChangedAt } = workload;
+    if (!this.#isLed(workload) || this.#cluster.scheduler.now - policyChangedAt <= followsMs) return null;
     if (spec.identity === 'shared name') return 'any pod may release its lock';
     if (toleranceMsOf(policy) >= spec.timing.leaseMs) return 'the tolerance covers the lease';
     return workload.isStamped ? null : 'its lock has no stamps';

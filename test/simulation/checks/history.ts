@@ -74,9 +74,13 @@ export class History implements Check {
   }
 
   #taken(write: LockWrite): void {
-    const { scheduler, protection, aims } = this.#cluster;
+    const { scheduler, protection, aims, api } = this.#cluster;
     const { now } = scheduler;
     const tenure = write.ledger.taken(now);
+    // A candidate that was paused in its attempt writes an old time, and its next renewal looks like jitter.
+    tenure.isRegular =
+      write.workload.spec.skewMs > 100 ||
+      !(api.nowMs() + write.workload.spec.zoneMs - write.after.renewedMs > 500);
     // The replica that judged the write needs a moment to tell the others which pod it came from.
     scheduler.after(2_000, () => {
       tenure.isWitnessed = isAnswered(write) && !protection.wasDisturbedAfter(now - 12_000);

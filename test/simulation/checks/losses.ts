@@ -9,8 +9,8 @@ import type { Workload } from '../workload.ts';
 import { impreciseMs, type Check, type LockWrite } from './check.ts';
 
 const reported = 'a lost leader gets an incident';
-/** A replica looks at the pod every three seconds until the cause is settled. */
-const reportsMs = 12_000;
+/** A replica looks at the pod every three seconds until the cause is settled, but at most twelve times. */
+const reportsMs = 40_000;
 /** The log takes this many incidents of one lock in a row. */
 const linesMax = 10;
 

@@ -43,10 +43,11 @@ export const ofHolders: Habits = {
     await stage.hold(second, second.name, 'warns of DeadHolderTakeover');
   },
   'a container restarts': async (stage) => {
-    const [first, second] = [stage.pod(), stage.pod()];
-    const ofProcess = stage.cluster.random.uuid();
+    const [ofProcess, value] = [stage.cluster.random.uuid(), stage.cluster.random.uuid()];
+    const [first, second] = [stage.pod(undefined, 'app', [{ name: 'ID', value }]), stage.pod()];
     const cases = {
       [ofProcess]: 'warns of DeadHolderTakeover',
+      [value]: early,
       [textAt(first.pod, 'metadata', 'uid')]: early,
     } as const;
     for (const [uuid, answer] of Object.entries<Answer>(cases)) {
