@@ -9,6 +9,7 @@ import { createKubeClient } from '../../src/api-server/client.ts';
 import { processIo } from '../../src/cli/io.ts';
 import type { LockKind } from '../../src/core/lock.ts';
 import type { Reason } from '../../src/core/reasons.ts';
+import { findLock } from '../../src/inspect/cluster/one-lock.ts';
 import type { Explanation } from '../../src/inspect/explain/explanation.ts';
 import { readExplanation } from '../../src/inspect/explain/read-explanation.ts';
 import { readStatus } from '../../src/inspect/status/read-status.ts';
@@ -126,6 +127,7 @@ class Lock {
   readonly #holder: Actor;
   readonly #plural: (typeof plurals)[LockKind];
   readonly ref: { readonly kind: LockKind; readonly namespace: string; readonly name: string };
+  #held: JsonObject = {};
 
   constructor(name: string, each: Case) {
     this.#case = each;
@@ -143,14 +145,25 @@ class Lock {
   }
 
   renew(): Promise<unknown> {
-    return this.#write(this.#holder, this.#claimOf(this.#holder, this.#case.clockMs));
+    this.#held = this.#claimOf(this.#holder, this.#case.clockMs);
+    return this.#write(this.#holder, this.#held);
+  }
+
+  /** Waits until the replica's watch has shown the lock, and the replica has shared the pod of its holder, if there is one. */
+  untilShared(): Promise<void> {
+    return vi.waitFor(
+      async () => {
+        const { memory } = await findLock(scope(), this.ref);
+        expect(memory.known.asserted).not.toEqual([]);
+      },
+      { ...patience, interval: 20 },
+    );
   }
 
   /** Resolves to whether the theft passes. */
   async steal(way: Way): Promise<boolean> {
     const thief = actors[this.#case.thief ?? 'peer'];
-    const held = this.#claimOf(this.#holder, this.#case.clockMs);
-    await this.#write(this.#holder, held);
+    const held = this.#held;
     const take = () => this.#write(thief, this.#claimOf(thief));
     const strip = (object: JsonObject) => withMetadata(object, { annotations: {} });
     const steps: Record<Way, readonly (() => Promise<unknown>)[]> = {
@@ -205,9 +218,9 @@ const scope = () => ({
   ownNamespace,
 });
 
-/** Waits for `expected`, because replicas share who holds a lock a moment after the write. Then tries every theft. */
-async function compare(name: string, each: Case, expected: Partial<Explanation>): Promise<void> {
-  const first = await new Lock(name, each).hold();
+/** Waits for `expected`, because the canary and the heartbeat take their time. Then tries every theft, each on a lock that `hold` makes. */
+async function compare(hold: () => Promise<Lock>, expected: Partial<Explanation>): Promise<void> {
+  const first = await hold();
   const { gaps } = await vi.waitFor(async () => {
     await first.renew();
     const explanation = await readExplanation(scope(), first.ref);
@@ -215,9 +228,18 @@ async function compare(name: string, each: Case, expected: Partial<Explanation>)
     return explanation;
   }, patience);
   const passed: Way[] = [];
-  for (const way of waysFor(first.ref))
-    if (await (await new Lock(name, each).hold()).steal(way)) passed.push(way);
+  for (const way of waysFor(first.ref)) if (await (await hold()).steal(way)) passed.push(way);
   expect(passed.toSorted()).toEqual(gaps.flatMap(({ ways }) => ways).sort());
+}
+
+/** Until the holder's pod is shared, `explain` says `Partial` of any lock. And only the watch can date a renewal by a wrong clock. */
+async function holdWatched(name: string, each: Case): Promise<Lock> {
+  const lock = await new Lock(name, each).hold();
+  await lock.untilShared();
+  // A watch keeps the order, so it shows the renewal before a later Lease.
+  if (each.clockMs !== undefined)
+    await (await new Lock('later', { state: 'Enforcing' }).hold()).untilShared();
+  return lock;
 }
 
 function untilCondition(policy: string, type: string, expected: RegExp): Promise<void> {
@@ -238,7 +260,7 @@ describe('while a replica runs', () => {
   });
 
   test.for(Object.entries(cases))('exactly the thefts that explain names pass: %s', ([name, each]) =>
-    compare(name, each, { protection: each.state, whileDown: each.whileDown ?? 'Switch' }),
+    compare(() => holdWatched(name, each), { protection: each.state, whileDown: each.whileDown ?? 'Switch' }),
   );
 
   test('explain names the exempt, although no candidate is among them', async () => {
@@ -300,7 +322,7 @@ describe('while lockwarden is down', () => {
     'exactly the thefts that explain names pass: %s',
     ([name, each]) => {
       const { whileDown = 'Switch' } = each;
-      return compare(name, each, {
+      return compare(() => new Lock(name, each).hold(), {
         protection: whileDown === 'Switch' ? 'StandInOnly' : 'Nothing',
         whileDown,
       });
