@@ -9,7 +9,8 @@
  *
  * - observed: this replica saw the write in admission (maximum age) and stored (minimum age), or saw the stamp of that write.
  * - stamped: the managedFields entry that owns the renew time gives a minimum age. It gives a maximum age only if the recorded
- *   renew time agrees with the stamp, because the same manager may have written another field later.
+ *   renew time agrees with the stamp, because the same manager may have written another field later. The promise is also
+ *   younger than the last one that the watch has shown.
  * - recorded: there is only the holder's own claim, which gives no bound.
  *
  * The verdicts `live` and `expired` are proven. Anything else is `doubt`, which never causes a refusal. Every candidate gets the same
@@ -73,12 +74,13 @@ export function expiryOf(
   if (record.leaseDurationMs === null || time === null) return { verdict: 'untimed' };
   const leaseDurationMs = Math.min(record.leaseDurationMs, guardedMsMax);
 
-  const bounds: Interval[] = [];
   // An observation cannot tell a new holder without a renew time from an old one whose renew time was removed.
-  if (observation !== null && renewTime !== null) bounds.push(...observedBounds(observation, now));
-  const source: EvidenceSource =
-    bounds.length > 0 ? 'observed' : stamp !== null && now !== null ? 'stamped' : 'recorded';
-  if (stamp !== null && now !== null) bounds.push(stampedBounds(stamp, time.at, now, toleranceMs));
+  const seen = renewTime === null ? null : observation;
+  const isStamped = stamp !== null && now !== null;
+  const isObserved = seen !== null && seen.isOfEarlierPair !== true;
+  const source: EvidenceSource = isObserved ? 'observed' : isStamped ? 'stamped' : 'recorded';
+  const bounds = seen !== null && source !== 'recorded' ? observedBounds(seen, now) : [];
+  if (isStamped) bounds.push(stampedBounds(stamp, time.at, now, toleranceMs));
 
   const ageMs = narrow(bounds, toleranceMs);
   const dueMs = leaseDurationMs - toleranceMs;
@@ -103,7 +105,7 @@ export function timeOfWrite(stamp: ServerMs | null, serverNow: Interval | null):
 function observedBounds(observation: Observation, now: Interval | null): Interval[] {
   const bounds = [observation.ageMs];
   if (observation.stampedAt !== null && now !== null) bounds.push(ageSince(observation.stampedAt, now));
-  return bounds;
+  return observation.isOfEarlierPair === true ? bounds.map(({ max }) => ({ min: 0, max })) : bounds;
 }
 
 function stampedBounds(

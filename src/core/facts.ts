@@ -14,6 +14,8 @@ import type { Interval, ServerMs } from './time.ts';
 export interface Observation {
   readonly ageMs: Interval;
   readonly stampedAt: ServerMs | null;
+  /** The watch has yet to show the current pair, and this is about the one before it. The current pair is younger. */
+  readonly isOfEarlierPair?: true;
 }
 
 /** A pod, as bound tokens and the API server identify it. */

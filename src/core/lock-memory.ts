@@ -259,7 +259,7 @@ export function factsFor(
     deletedLock === null ? null : tombstoneOf(deletedLock, { asserted, at, serverNow, voidBefore });
   return {
     serverNow,
-    observation: observationFor(memory, pair, at, voidBefore),
+    observation: observationFor(memory, write.before, at, voidBefore),
     tombstone,
     bindings: bindingsFor(memory, write, pair, deletedLock),
     storedRenewTimes: memory.promised.filter((each) => each.holder === holder).map((each) => each.renewTime),
@@ -472,14 +472,19 @@ function storedAs(memory: LockMemory, state: LockState, at: MonotonicMs, live: b
 /** A pair in a write's `oldObject` has been stored, even if the watch has not shown it yet. */
 function observationFor(
   memory: LockMemory,
-  pair: Pair,
+  before: LockState | null,
   at: MonotonicMs,
   voidBefore: MonotonicMs | null,
 ): Observation | null {
-  if (memory.stored !== null && samePair(memory.stored, pair))
-    return observationOf(memory.stored, at, voidBefore);
+  const { stored } = memory;
+  const pair = pairOf(before);
+  if (stored !== null && samePair(stored, pair)) return observationOf(stored, at, voidBefore);
   const admittedAt = pendingSince(memory, pair);
-  if (admittedAt === null) return null;
+  if (admittedAt === null) {
+    if (stored === null || stored.state.uid !== before?.uid || (before.version ?? 0) <= stored.version)
+      return null;
+    return { ...observationOf(stored, at, voidBefore), isOfEarlierPair: true };
+  }
   return {
     ageMs: { min: 0, max: isMeasurable(admittedAt, voidBefore) ? at - admittedAt : Infinity },
     stampedAt: null,

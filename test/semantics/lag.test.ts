@@ -77,6 +77,33 @@ it('D3: the pod that the identity names deletes its own lock, also if nobody saw
   await expectQuiet(world, b, { holder: 'b' });
 });
 
+describe('E2: a holder whose clock is behind, and whose last renewal the watch has yet to show', () => {
+  async function takeoverAfter(waitMs: number) {
+    const world = new World({ watching: false });
+    world.livingPods.add('a');
+    const renewal = () => ({ holder: 'a', renewed: t0 + world.nowMs - 900_000 });
+    await world.write(a, renewal());
+    world.advance(60_000);
+    world.renew('a', renewal());
+    world.deliver();
+    world.advance(5_000);
+    world.renew('a', renewal());
+    world.advance(waitMs);
+    const { decision } = await world.write(b, { holder: 'b' });
+    return [decision.outcome, decision.expiry.verdict];
+  }
+
+  it('is protected while the renewal before it would be live', async () => {
+    expect(await takeoverAfter(0)).toEqual(['Deny', 'live']);
+    expect(await takeoverAfter(8_000)).toEqual(['Deny', 'live']);
+  });
+
+  it('is not taken for dead by the age of the renewal before it', async () => {
+    expect(await takeoverAfter(11_000)).toEqual(['Allow', 'doubt']);
+    expect(await takeoverAfter(15_000)).toEqual(['Allow', 'expired']);
+  });
+});
+
 it('E11: an acquire time promises the duration only if the stamp agrees with it', () => {
   const verdict = (acquired: number, nowMs: number) =>
     expiryOf(stored(record({ renewed: null, acquired }), t0), null, at(t0 + nowMs), 1000).verdict;

@@ -95,14 +95,13 @@ export class World {
     const renewed = options.renewed === undefined ? t0 + this.nowMs : options.renewed;
     const next = more.state ?? stored(record({ ...options, renewed }), t0 + this.nowMs, manager, this.state);
     const decision = await this.#replica.judge({ before: this.state, after: next, requester }, more.dryRun);
-    if (decision.outcome === 'Allow' && more.dryRun !== true) {
-      const uid = this.state?.uid ?? `uid-${++this.#uids}`;
-      const createdAt = this.state?.createdAt ?? wholeSecond(t0 + this.nowMs);
-      const state = { ...next, uid, createdAt, version: ++this.#version };
-      this.state = state;
-      this.#event(() => this.#replica.memories.stored(lock, state, monotonicMs(this.nowMs), true));
-    }
+    if (decision.outcome === 'Allow' && more.dryRun !== true) this.#store(next);
     return { decision, allowed: decision.outcome === 'Allow' };
+  }
+
+  /** Stores a plain renewal, which the API server does not send to the webhook. */
+  renew(manager: string, options: RecordOptions): void {
+    this.#store(stored(record(options), t0 + this.nowMs, manager, this.state));
   }
 
   /** Judges a deletion that another webhook then refuses. */
@@ -126,6 +125,14 @@ export class World {
       this.#event(() => this.#replica.memories.deleted(lock, last, monotonicMs(this.nowMs)));
     }
     return { decision, allowed: decision.outcome === 'Allow' };
+  }
+
+  #store(next: LockState): void {
+    const uid = this.state?.uid ?? `uid-${++this.#uids}`;
+    const createdAt = this.state?.createdAt ?? wholeSecond(t0 + this.nowMs);
+    const state = { ...next, uid, createdAt, version: ++this.#version };
+    this.state = state;
+    this.#event(() => this.#replica.memories.stored(lock, state, monotonicMs(this.nowMs), true));
   }
 
   #event(event: () => void): void {
