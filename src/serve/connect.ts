@@ -1,5 +1,5 @@
 /** The first contact with the API server, before any watch starts. */
-import { isKind, KubeError, nullIf } from '../api-server/errors.ts';
+import { isKind, isUnanswered, KubeError, nullIf } from '../api-server/errors.ts';
 import { listAt, objectAt, textAt } from '../locks/json.ts';
 import { heartbeatLeaseName } from '../stand-in/policies.ts';
 import { configurationPath } from '../cel/webhook-configuration.ts';
@@ -50,8 +50,11 @@ async function connectOnce(context: Context, signal: AbortSignal): Promise<void>
   if (context.isStandalone) await createNamespace(context, signal);
   identity.cluster = await clusterIdentity(client, signal);
   await serverTime.sampleOnce(signal);
-  // An old API server cannot report the user name. The webhook then judges lockwarden's early releases like anybody else's.
-  identity.username = await ownName(client, signal).catch(() => null);
+  identity.username = await ownName(client, signal).catch((error: unknown) => {
+    if (isUnanswered(error) || isKind(error, 'throttled')) throw error;
+    // An old API server cannot report the user name. The webhook then judges lockwarden's early releases like anybody else's.
+    return null;
+  });
 }
 
 /** A standalone process is not installed from manifests, so it creates its namespace itself. */

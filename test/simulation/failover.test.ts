@@ -1,9 +1,10 @@
 /** The moments at which a living leader looks dead. Random faults rarely hit them, and the invariants refuse any wrong release. */
 import { expect, test } from 'vitest';
 import { readingOf, dualDialects } from './dialects.ts';
-import { inject, pause } from './faults.ts';
+import { crash, inject, pause } from './faults.ts';
 import { play, type Scenario } from './scenario.ts';
 import { steal } from './thief.ts';
+import { controller } from './workload.ts';
 
 const deadHolder = (action: string) => ({ enforcement: 'Deny', deadHolder: { action } });
 
@@ -31,6 +32,33 @@ test.for(Object.entries(faults))('a healthy leader is not taken for silent after
     { replicas: 2 },
   ),
 );
+
+test('every replica lets a release pass, although its first question for its own user name got no answer', () =>
+  play(async (scenario) => {
+    const { cluster } = scenario;
+    const { onSend } = cluster.network;
+    const asked = new Set<unknown>();
+    cluster.network.onSend = (peer, request) => {
+      const isFirst = request.path.endsWith('/selfsubjectreviews') && !asked.has(peer);
+      if (isFirst) asked.add(peer);
+      return onSend(peer, request) + (isFirst ? 60_000 : 0);
+    };
+    for (const replica of cluster.replicas) crash(cluster, replica, 1_000);
+    await scenario.wait(60_000);
+    for (const name of ['orders', 'billing', 'search']) {
+      const { lock } = controller(name);
+      const workload = await scenario.addWorkload({
+        lock,
+        isFenced: true,
+        policy: deadHolder('ReleaseSilent'),
+      });
+      const { holder } = readingOf(workload.stored);
+      await scenario.wait(20_000);
+      pause(cluster, workload.leaders[0]!.candidate!.process, 30_000);
+      await scenario.within(9_000, 'the release', () => readingOf(workload.stored).holder !== holder);
+    }
+    expect(scenario.logged('lock write rejected')).toEqual([]);
+  }));
 
 test('the end of the pod that took a lock proves nothing if another pod has the same identity', () =>
   play(
