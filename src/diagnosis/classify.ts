@@ -113,9 +113,11 @@ function handover({ loss, leaseMs, deletion, probeKill }: Circumstances): Cause 
   return isPrompt || deletion !== null ? 'Released' : null;
 }
 
-function deletion({ deletion, loss, leaseMs }: Circumstances): Cause | null {
+function deletion({ deletion, loss, leaseMs, end }: Circumstances): Cause | null {
   if (deletion === null) return null;
   if (loss.ending !== 'replaced' && loss.ending !== 'silent') return 'PodDeleted';
+  // The process that was seen to lead had ended before.
+  if (loss.heldMs !== null && end?.isOnly === true && end.atMs + roundingMs < deletion.fromMs) return null;
   // The end of the term was not seen. But a successor that did not wait for a whole lease has found the lock released.
   const lastMs = loss.isLastRenewal ? loss.atMs : deletion.fromMs;
   return (loss.next?.atMs ?? Infinity) - lastMs < (2 / 3) * leaseMs ? 'Released' : 'PodDeleted';
@@ -135,7 +137,8 @@ function outage({ outage, loss, leaseMs, dueMs, end, failures }: Circumstances):
   if (first !== undefined && causeOfFailure(first) !== null && first.atMs < outage.fromMs) return null;
   // Some clients exit at their first error. All others outlast a short outage.
   const endedInIt = end !== null && !wasKilled(end) && end.atMs <= outage.toMs;
-  const isLong = outage.toMs - Math.max(outage.fromMs, loss.heldMs ?? 0) >= leaseMs / 2;
+  const metUntilMs = Math.min(outage.toMs, loss.next?.atMs ?? Infinity);
+  const isLong = metUntilMs - Math.max(outage.fromMs, loss.heldMs ?? 0) >= leaseMs / 2;
   return isLong || endedInIt || failures.length > 0 ? 'ControlPlaneUnavailable' : null;
 }
 

@@ -63,6 +63,7 @@ describe('Events', () => {
 it.each([
   ['ControlPlaneUnavailable', 130],
   ['Unknown', 100],
+  ['Unknown', 103],
 ])('gives %s for an outage from second 101 on, if the successor came at %i', (cause, second) => {
   const evidence = noEvidence();
   const known = { lock: 'lease/team/orders', holder: 'a', isElection: true, leaseMs: 15_000 };
@@ -72,6 +73,38 @@ it.each([
   evidence.facts.push({ kind: 'outage', isAudited: false, fromMs: ms(101), toMs: ms(128) });
   expect(causesOf(evidence)).toEqual([cause]);
 });
+
+it.each([
+  ['Released', 116],
+  ['Unknown', 110],
+])(
+  'gives %s for an unseen end of a term whose pod was deleted at 115, if its process ended at %i',
+  (cause, second) => {
+    const evidence = noEvidence();
+    const known = {
+      lock: 'lease/team/orders',
+      holder: 'a',
+      pod: 'team/a',
+      isElection: true,
+      leaseMs: 15_000,
+    };
+    const next = { holder: 'b', atMs: ms(119) };
+    evidence.losses.push(lossOf({ ...known, ending: 'replaced', atMs: ms(70), heldMs: ms(70), next }));
+    const end = {
+      container: 'main',
+      isOnly: true,
+      exitCode: 1,
+      reason: 'Error',
+      restarts: 0,
+      memoryLimit: null,
+    };
+    evidence.facts.push(
+      { kind: 'ended', pod: 'team/a', atMs: ms(second), ...end },
+      { kind: 'deleted', pod: 'team/a', reason: '', fromMs: ms(115), toMs: ms(145) },
+    );
+    expect(causesOf(evidence)).toEqual([cause]);
+  },
+);
 
 it.each([
   ['Crashed', 137],
