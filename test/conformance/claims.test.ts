@@ -9,7 +9,6 @@ import { createKubeClient } from '../../src/api-server/client.ts';
 import { processIo } from '../../src/cli/io.ts';
 import type { LockKind } from '../../src/core/lock.ts';
 import type { Reason } from '../../src/core/reasons.ts';
-import { findLock } from '../../src/inspect/cluster/one-lock.ts';
 import type { Explanation } from '../../src/inspect/explain/explanation.ts';
 import { readExplanation } from '../../src/inspect/explain/read-explanation.ts';
 import { readStatus } from '../../src/inspect/status/read-status.ts';
@@ -21,6 +20,7 @@ import { failureOf, microTime, Namespace, withMetadata, withRecord } from '../ap
 import { createTestNamespace } from '../support/identities.ts';
 import { Installation, patience } from './support/installation.ts';
 import { createPolicy, getObject, ownNamespace } from './support/requests.ts';
+import { untilShared } from './support/shared-lock.ts';
 
 vi.setConfig({ testTimeout: 180_000 });
 
@@ -149,17 +149,6 @@ class Lock {
     return this.#write(this.#holder, this.#held);
   }
 
-  /** Waits until the replica's watch has shown the lock, and the replica has shared the pod of its holder, if there is one. */
-  untilShared(): Promise<void> {
-    return vi.waitFor(
-      async () => {
-        const { memory } = await findLock(scope(), this.ref);
-        expect(memory.known.asserted).not.toEqual([]);
-      },
-      { ...patience, interval: 20 },
-    );
-  }
-
   /** Resolves to whether the theft passes. */
   async steal(way: Way): Promise<boolean> {
     const thief = actors[this.#case.thief ?? 'peer'];
@@ -234,11 +223,12 @@ async function compare(hold: () => Promise<Lock>, expected: Partial<Explanation>
 
 /** Until the holder's pod is shared, `explain` says `Partial` of any lock. And only the watch can date a renewal by a wrong clock. */
 async function holdWatched(name: string, each: Case): Promise<Lock> {
+  const { client } = installation.cluster;
   const lock = await new Lock(name, each).hold();
-  await lock.untilShared();
+  await untilShared(client, lock.ref);
   // A watch keeps the order, so it shows the renewal before a later Lease.
   if (each.clockMs !== undefined)
-    await (await new Lock('later', { state: 'Enforcing' }).hold()).untilShared();
+    await untilShared(client, (await new Lock('later', { state: 'Enforcing' }).hold()).ref);
   return lock;
 }
 

@@ -215,6 +215,7 @@ describe('records in annotations: plain renewals are not sent', () => {
         await ns.post(plural, lock, setRecord(json(time(-1))));
         // The first server-side apply takes the record over from another manager's entry: not a plain renewal.
         await write(plural, lock, json(time(0)));
+        await ns.untilCached(plural, lock);
         const calls = await callsOf(async () => {
           for (let each = 1; each <= renewals; each += 1) await write(plural, lock, json(time(each)));
         });
@@ -285,7 +286,10 @@ const planted = (count: number): readonly JsonObject[] =>
     fieldsV1: { 'f:spec': { 'f:leaseTransitions': {} } },
   }));
 
-const spec = (change: JsonObject) => (lock: string) => ns.patch('leases', lock, 'merge', { spec: change });
+const spec = (change: JsonObject) => async (lock: string) => {
+  await ns.untilCached('leases', lock);
+  return ns.patch('leases', lock, 'merge', { spec: change });
+};
 
 const putLease = (change: (object: JsonObject) => JsonObject, manager?: string) => (lock: string) =>
   ns.put('leases', lock, change, manager);

@@ -174,15 +174,17 @@ describe('enforcement', () => {
       candidates: { holder: 'PodName' },
       conditions: [{ name: 'not-c', expression: 'after.holder != "c"', message: 'c is retired' }],
     });
-    const attempt = async (holder: string, durationS: number): Promise<string> =>
+    const attempt = async (holder: string, durationS: number, name = 'only-1'): Promise<string> =>
       messageOf(
-        await clientGo(holder === 'c' ? cluster.c : cluster.a).create(cluster.lock('only-1'), {
+        await clientGo(holder === 'c' ? cluster.c : cluster.a).create(cluster.lock(name), {
           holder,
           durationS,
         }),
       );
+    // Until the policy is in force, this creates its lock.
     await vi.waitFor(
-      async () => expect(await attempt('a', 60)).toContain(`[lockwarden P1 LeaseDurationOutOfBounds, ${p}]`),
+      async () =>
+        expect(await attempt('a', 60, 'only-0')).toContain(`[lockwarden P1 LeaseDurationOutOfBounds, ${p}]`),
       inForce,
     );
     expect(await attempt('somebody', 15)).toContain('P3 HolderMismatch');

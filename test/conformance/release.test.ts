@@ -18,6 +18,7 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
+import { untilShared } from './support/shared-lock.ts';
 import { installSwitch, ownNamespace } from './support/switch.ts';
 import { testIo } from '../cli/support/io.ts';
 
@@ -196,6 +197,7 @@ describe('with lockwarden', () => {
 
   test('a lock that a non-holder deleted stays protected, and `explain` does not call it free', async () => {
     expect(await leader.create('deleted', longSeconds)).toBeNull();
+    await untilShared(admin, { kind: 'Lease', namespace: namespace.name, name: 'deleted' });
     await next.locks.delete('leases', 'deleted');
     expect((await next.create('deleted', 15))?.message).toContain('[lockwarden C3 PrematureRecreation');
     await vi.waitFor(async () => {

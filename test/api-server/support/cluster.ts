@@ -5,7 +5,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { KubeError } from '../../../src/api-server/errors.ts';
-import { isObject, objectAt, type JsonObject } from '../../../src/locks/json.ts';
+import { isObject, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 
 export const leaderAnnotation = 'control-plane.alpha.kubernetes.io/leader';
 
@@ -49,6 +49,12 @@ export class Namespace {
 
   async get(plural: Plural, name: string): Promise<JsonObject> {
     return bodyOf(await this.client.request({ method: 'GET', path: this.path(plural, name) }));
+  }
+
+  /** The API server first tries a patch on the object in its cache, and sends that attempt through admission too. This makes it catch up. */
+  async untilCached(plural: Plural, name: string): Promise<void> {
+    const query = { resourceVersion: textAt(await this.get(plural, name), 'metadata', 'resourceVersion') };
+    await this.client.request({ method: 'GET', path: this.path(plural, name), query });
   }
 
   async post(plural: Plural, name: string, rest: JsonObject = {}, manager = 'elector'): Promise<JsonObject> {

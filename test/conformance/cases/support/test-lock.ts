@@ -134,10 +134,8 @@ export class TestLock implements Place {
   async seen(): Promise<void> {
     const deadline = AbortSignal.timeout(timeoutMs);
     for (;;) {
-      const logged = this.#lines().length;
       const answer = await this.#ports.admin.patch(this, 'merge', this.#takeoverPatch(), { dryRun: true });
-      const line = this.#lines().slice(logged).at(-1);
-      if (line === undefined ? !rulesIn(answer).includes('U13 UncertainExpiry') : isObserved(line)) break;
+      if (isObserved(answer)) break;
       if (deadline.aborted) throw new Error(`the server has not seen ${this.name}: ${messageOf(answer)}`);
       await sleep(pollMs);
     }
@@ -195,9 +193,11 @@ export function isRefusedBySwitch(answer: Answer, reason: Reason): boolean {
   return new RegExp(`\\[lockwarden U\\d+ ${reason}, switch\\]$`, 'u').test(messageOf(answer));
 }
 
-/** Whether the server has observed a lower bound of the lease's age. */
-function isObserved({ evidence, elapsedMinMs }: RejectionRecord): boolean {
-  return evidence === 'observed' && (elapsedMinMs ?? 0) > 0;
+/** Whether the server has observed a lower bound of the lease's age, or no longer needs one. The log cannot tell: it leaves out repeats. */
+function isObserved(answer: Answer): boolean {
+  const text = [messageOf(answer), ...answer.warnings].join();
+  const [, leastS, evidence] = /last renewed (?:at least )?([\d.]+) s[^(]+\(([^)]+)\)/u.exec(text) ?? [];
+  return leastS === undefined || (evidence === 'as lockwarden observed' && Number(leastS) > 0);
 }
 
 /** The rules in a response's warnings. Ignores the API server's own warnings, such as the deprecation of Endpoints. */
