@@ -141,6 +141,10 @@ async function install(cluster: Cluster, theme: Theme): Promise<void> {
   }
   protection.disturb(0);
   for (let count = random.pick([2, 2, 3]); count > 0; count -= 1) cluster.addReplica();
+  if (theme.startsBadly === true) {
+    inject(cluster, 'requests get 500', 300);
+    await scheduler.wait(15_000);
+  }
   // lockwarden must see the victims of an opening take their locks.
   await scheduler.wait(action === undefined ? random.pick([500, 13_000, 13_000]) : 13_000);
   specs.slice(olderCount).forEach(add);

@@ -18,7 +18,7 @@ function seedOf(text: string): number {
 }
 
 const options = new Command('npm run simulate --')
-  .option('--hours <number>', 'how many hours to simulate', positive, 10)
+  .option('--hours <number>', 'how many hours to simulate; one takes about half a minute', positive, 10)
   .option('--from <seed>', 'the first seed (default: a random one)', seedOf)
   .option('--keep-going', 'go on after a failure, and print only its last line')
   .addOption(

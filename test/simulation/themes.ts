@@ -29,6 +29,8 @@ export interface Theme {
   /** Programs with unusual habits use locks of their own. They expect that lockwarden answers. */
   readonly hasHabits?: boolean;
   readonly bringsCertificates?: boolean;
+  /** Some requests fail while the first replicas start. */
+  readonly startsBadly?: boolean;
   /** Each stream injects some of its faults, with this mean time between two. */
   readonly streams: readonly Stream[];
   readonly aims: readonly Aim[];
@@ -163,6 +165,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'leaders that only look dead',
+    startsBadly: true,
     opening: { faults: ['a candidate is paused'], ms: 14_000, action: 'ReleaseSilent' },
     workloads: 5,
     traits: (random) => ({ ...usualClient(random), isFenced: random.chance(0.8) }),

@@ -20,11 +20,12 @@ export interface Target {
 
 const without = (record: JsonObject, prefix: string): JsonObject =>
   Object.fromEntries(Object.entries(record).filter(([key]) => !key.startsWith(prefix)));
+/** The label gets a new value each time, because the API server stamps only a write that sets one. */
 export const withStamps = (
-  { lock, object, reading }: Target,
+  { lock, object, reading, nowMs }: Target,
   managedFields: readonly unknown[],
 ): Promise<unknown> =>
-  lock.write(withMetadata(object, { managedFields, labels: { cover: 'yes' } }), reading.record);
+  lock.write(withMetadata(object, { managedFields, labels: { cover: String(nowMs) } }), reading.record);
 
 /** A thief's steps before it takes the lock. */
 export const preparations = {

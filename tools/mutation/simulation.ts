@@ -1,11 +1,13 @@
 /**
- * Measures the seeds of `npm test` by the bugs that they find: `node tools/mutation/simulation.ts [--sample N] [--count N] [--list] [FILE:LINE...]`.
+ * Measures the seeds of `npm test` by the bugs that they find.
  * A sample has one random mutant in each of its lines. Places choose from the sample; without one, they mean all mutants of those lines.
  *
  * A mutant that survives costs all seeds. So many are switched on at once, and a run that fails is repeated with fewer, until one mutant
  * breaks an invariant alone. One may hide another, so the share is a lower bound.
  */
-import { parseArgs } from 'node:util';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { Command, InvalidArgumentError } from 'commander';
 import { Random } from '../../test/simulation/random.ts';
 import { describeMutant, linesIn, placeOf, plantMutants, type Mutant } from './mutants.ts';
 
@@ -14,26 +16,36 @@ const groupSize = 40;
 /** LIMIT: a whole run reaches no line this often, unless it is in an endless loop. */
 const hitsMax = 5_000_000;
 
-const { values: flags, positionals: places } = parseArgs({
-  options: {
-    sample: { type: 'string' },
-    count: { type: 'string', default: '100' },
-    list: { type: 'boolean' },
-  },
-  allowPositionals: true,
-});
-const [sample, count] = [Number(flags.sample ?? 0), Number(flags.count)];
-if (
-  ![sample, count].every(Number.isInteger) ||
-  count < 1 ||
-  (flags.sample === undefined && places.length === 0)
-)
-  throw new Error('Give the number of a sample (--sample 1 --count 100), or places (src/core/decide.ts:49).');
+function wholeNumber(text: string): number {
+  if (!/^[1-9]\d{0,8}$/.test(text)) throw new InvalidArgumentError('Give a whole number from 1 on.');
+  return Number(text);
+}
 
-const random = new Random(sample);
+function addPlace(text: string, places: readonly string[] = []): readonly string[] {
+  const [, file = '', folder = ''] = /^(src\/([^/]+)\/.+):\d+$/.exec(text) ?? [];
+  if (!folders.includes(folder))
+    throw new InvalidArgumentError(`Give a place such as src/core/decide.ts:49, in ${folders.join(', ')}.`);
+  if (!existsSync(file)) throw new InvalidArgumentError('There is no such file.');
+  return [...places, text];
+}
+
+process.chdir(join(import.meta.dirname, '../..'));
+const command = new Command('node tools/mutation/simulation.ts')
+  .argument('[FILE:LINE...]', 'plant the bugs of these lines, or choose these from the sample', addPlace)
+  .option('--sample <number>', 'which random sample to plant', wholeNumber)
+  .option('--count <number>', 'the greatest size of the sample', wholeNumber, 100)
+  .option('--list', 'only list the bugs')
+  .parse();
+const { sample, count, list } = command.opts<{ sample?: number; count: number; list?: true }>();
+const places = command.args;
+if (sample === undefined && places.length === 0)
+  command.error('Give a sample (--sample 1), or places (src/core/decide.ts:49).');
+if (!existsSync('tools/mutation/node_modules')) command.error('Run `npm ci --prefix tools/mutation` first.');
+
+const random = new Random(sample ?? 0);
 // Most lines have no mutant. Instrumenting all of them would take longer than the runs.
 const lines =
-  flags.sample === undefined
+  sample === undefined
     ? linesIn(folders).filter(({ name, line }) => places.includes(`${name}:${line + 1}`))
     : random.shuffled(linesIn(folders)).slice(0, 5 * count);
 
@@ -45,7 +57,7 @@ const byLine = await plantMutants(lines, (id) => {
   return active.has(id) && hit < hitsMax;
 });
 const drawn =
-  flags.sample === undefined
+  sample === undefined
     ? byLine.flat()
     : byLine.flatMap((each) => (each.length === 0 ? [] : [random.pick(each)])).slice(0, count);
 const { fixedSeeds, randomFaults, simulate } = await import('../../test/simulation/run.ts');
@@ -54,8 +66,11 @@ const mutants = drawn
   .filter(({ id }) => !hits.has(id))
   .filter((each) => places.length === 0 || places.includes(placeOf(each)));
 const missing = places.filter((place) => !mutants.some((each) => placeOf(each) === place));
-if (missing.length > 0) throw new Error(`There is no mutant to try at ${missing.join(', ')}.`);
-if (flags.list === true) {
+if (missing.length > 0)
+  command.error(
+    `There is no bug to plant at ${missing.join(', ')}. Texts, constants and expressions of several lines have none.`,
+  );
+if (list === true) {
   for (const mutant of mutants) console.log(describeMutant(mutant));
   process.exit();
 }
@@ -100,6 +115,7 @@ async function hunt(group: readonly Mutant[]): Promise<readonly Mutant[]> {
   let left = group;
   const apart: Mutant[] = [];
   for (const seed of fixedSeeds) {
+    if (left.length === 0) break;
     console.error(`seed ${seed}, with ${left.length} mutants`);
     for (let broken = await run(seed, left); broken !== null; broken = await run(seed, left)) {
       const suspects = left.filter(({ id }) => hits.has(id));

@@ -9,6 +9,8 @@ import type { Check, Write } from './check.ts';
 
 const oneLeader = 'one replica leads at a time';
 const leaseMs = 15_000;
+/** The time that docs/operations.md gives a load balancer to notice a replica that stops. */
+const settleMs = 5_000;
 
 export class Election implements Check {
   readonly #cluster: Cluster;
@@ -61,6 +63,11 @@ export class Election implements Check {
   /** Called when the shutdown of a replica has ended. */
   stopped({ name, process }: Replica, tookMs: number): void {
     const { trace, api, scheduler, invariants } = this.#cluster;
+    trace.check(
+      'a replica that stops goes on answering while calls may reach it',
+      tookMs >= settleMs,
+      `${name} ended after ${Math.round(tookMs)} ms`,
+    );
     if (!process.isInReachFor(tookMs + leaseMs) || scheduler.now - invariants.restoredAt < 60_000) return;
     const { holder } = readingOf(api.etcd.get('Lease', ownNamespace, electionName));
     const isDone = !holder.startsWith(`${name}_`) || !this.#renewedAt.has(process);

@@ -6,7 +6,7 @@ import { readingOf } from '../dialects.ts';
 import { containerName, sidecarName } from '../pod.ts';
 import { ownNamespace } from '../replica.ts';
 import { clientGoTiming, type Workload } from '../workload.ts';
-import type { Check, LockWrite } from './check.ts';
+import { isAnswered, refusalOf, type Check, type LockWrite } from './check.ts';
 
 /** From the last renewal, with client-go's defaults. The manual gives three seconds for a dead leader, and eight for a silent one. */
 const dueMs = { 'a dead leader is released in time': 8_000, 'a silent leader is released in time': 8_500 };
@@ -50,6 +50,14 @@ export class Releases implements Check {
     if (isStopped && actor.process.isInReachFor(readsMs)) return 'early releases are stopped';
     const earlier = this.#releases.filter((each) => each.workload === workload && each.by === actor);
     return earlier.length >= 3 ? 'it has done so three times already' : null;
+  }
+
+  lockJudged(write: LockWrite): void {
+    const { trace, protection } = this.#cluster;
+    const { actor, workload } = write;
+    if (actor.role !== 'lockwarden' || !isAnswered(write) || !protection.knowsPolicyOf(workload)) return;
+    if (workload.policy.deadHolder?.action.startsWith('Release') === true)
+      trace.check('no replica refuses a release by the leader', refusalOf(write) === '', refusalOf(write));
   }
 
   lockStored(write: LockWrite): void {

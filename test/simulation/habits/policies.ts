@@ -170,6 +170,18 @@ export const ofPolicies: Habits = {
     await stage.wait();
     await stage.hold(stage.pod(), 'second', 'warns of PrematureTakeover');
   },
+  'somebody shares the user name of lockwarden': async (stage) => {
+    const [pod, namesake] = [stage.pod(), stage.person(`system:serviceaccount:${ownNamespace}:lockwarden`)];
+    await stage.hold(pod, pod.name, 'passes');
+    await stage.release(namesake, 'refuses for ForeignRelease');
+  },
+  'a holder whose clock is behind also writes metadata': async (stage) => {
+    const pod = stage.pod();
+    await stage.applyPolicy({});
+    await stage.holdUnseen(pod, pod.name, { team: 'a' });
+    await stage.hold(pod, pod.name, 'warns of RenewTimeSkewed', { renewTime: stage.timeIn(-900_000) });
+    await stage.expectSoon('StandIn', () => conditionOf(stage, 'StandIn'), 'False');
+  },
   'long leases are released early': async (stage) => {
     await stage.applyPolicy({ deadHolder: { action: 'Release' } });
     const cases = [
