@@ -2,6 +2,7 @@
 import { uuidsIn } from '../core/pod-names.ts';
 import { processEnd, type PodReport, type Tenancy } from '../core/process.ts';
 import type { ResourceVersion } from '../core/resource-version.ts';
+import { stampResolutionMs } from '../core/time.ts';
 
 /** A stored state of a held lock. */
 interface Held {
@@ -34,7 +35,9 @@ export function isRefuted(declaration: DeathDeclaration, later: LaterWrite): boo
   );
   const isReacquired = acquireTimeOf(later) !== acquireTimeOf(declaration) && later.podUid === report.uid;
   if (!isUniqueIdentity && !isReacquired) return false;
-  // A renewal from before the process ended may be seen later, and proves nothing.
+  // A renewal from before the process ended may be seen later, and proves nothing. The node's clock may date the end too early.
+  if ((later.tenancy.renewedAt ?? Infinity) < (report.reportedAt ?? -Infinity) + stampResolutionMs)
+    return false;
   return processEnd(report, { ...later.tenancy, container }).proof === null;
 }
 

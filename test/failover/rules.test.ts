@@ -216,6 +216,20 @@ describe('a declaration of death', () => {
       { tenancy: { ...unique, renewedAt: 30_500 }, podUid: 'uid-1', version: 8 },
       false,
     ],
+    [
+      'a renewal from before the report is shown late, and the clock of the node is behind',
+      unique,
+      { ...report, reportedAt: 33_000 },
+      { tenancy: { ...unique, renewedAt: 33_000 }, podUid: 'uid-1', version: 8 },
+      false,
+    ],
+    [
+      'the holder renews after the report',
+      unique,
+      { ...report, reportedAt: 33_000 },
+      { tenancy: { ...unique, renewedAt: 34_000 }, podUid: 'uid-1', version: 8 },
+      true,
+    ],
   ])('when %s', (_, tenancy, proof, write, isWrong) =>
     expect(isRefuted({ tenancy, version: 7, report: proof }, write)).toBe(isWrong),
   );
