@@ -64,7 +64,7 @@ export class Incidents {
 
   /** Called with the fields of each incident that a replica logs. */
   check(replica: Replica, fields: JsonObject): void {
-    const { trace, workloads, api, scheduler } = this.#cluster;
+    const { trace, workloads, api, scheduler, service } = this.#cluster;
     const [lock, cause, holder] = [textAt(fields, 'lock'), textAt(fields, 'cause'), textAt(fields, 'holder')];
     const workload = workloads.find((each) => lock.endsWith(`/${each.lock.name}`));
     if (workload === undefined || holder.startsWith('thief-')) return;
@@ -77,7 +77,8 @@ export class Incidents {
     // Without other leaders to compare with, a replica that was cut off cannot tell that from an outage (docs/diagnose.md).
     const isBlind = workloads.length === 1 && replica.process.cutOffUntil > lostAt - timing.leaseMs;
     // A skewed clock dates the end of a container before its pod's deletion, and the holder of two locks exits if it loses either.
-    const mayLookCrashed = workload.spec.skewMs > 100 || workload.dialects.length > 1;
+    // Some clients also exit before their next renewal is due, if the last one had to wait for the webhook.
+    const mayLookCrashed = workload.spec.skewMs > 100 || workload.dialects.length > 1 || service.isBlocked;
     const isRight =
       (cause === 'Crashed' && mayLookCrashed && workload.leadingAs(holder).length === 0) ||
       (cause === 'ControlPlaneUnavailable' && isBlind) ||

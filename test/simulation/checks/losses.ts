@@ -30,6 +30,7 @@ export class Losses implements Check {
     const isSteady = tenure.isRegular && latest.at - tenure.since > 3 * workload.spec.timing.renewMs;
     const hasRunOut = scheduler.now - latest.at > workload.spec.timing.leaseMs;
     if (after.holder === '' || !isSteady || !hasRunOut || workload.spec.identity === 'shared name') return;
+    if (!workload.isStamped) return;
     const lock = describeLock({
       ...workload.lock,
       kind: workload.dialects.find(({ kind }) => kind === attempt.resource.kind)!.kind,

@@ -14,8 +14,8 @@ const withoutFault = 'nothing fails or is reported as failing without a fault';
 const noticesMs = 10_000;
 /** A replica goes on without the locks after ten seconds. */
 const loadsMs = 12_000;
-/** A replica's start takes about 70 requests. A loop without a pause makes hundreds. */
-const requestsPerSecondMax = 120;
+/** A replica's start takes about 70 requests, and a new leader one for each policy. A loop without a pause makes hundreds. */
+const requestsPerSecondMax = 160;
 
 /** The warnings that are about what users do. */
 const ofUsers: readonly string[] = [

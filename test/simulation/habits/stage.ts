@@ -58,11 +58,7 @@ export class Stage {
   }
 
   /** Starts a pod. By default it is one more replica of a Deployment. */
-  pod(
-    name = `app-7d4b9c6f8d-${this.cluster.random.text(5, 'bcdfghjk')}`,
-    account = 'app',
-    env: readonly object[] = [],
-  ): Writer {
+  pod(name = this.#newName(), account = 'app', env: readonly object[] = []): Writer {
     const { namespace } = this;
     const uid = this.cluster.random.uuid();
     const pod = this.cluster.api.etcd.put({
@@ -193,6 +189,12 @@ export class Stage {
   async expectSoon(what: string, read: () => unknown, wanted: unknown): Promise<void> {
     for (let second = 0; second < 25 && read() !== wanted; second += 1) await this.wait(1_000);
     this.expect(what, read(), wanted);
+  }
+
+  #newName(): string {
+    const { random, api } = this.cluster;
+    const name = `app-7d4b9c6f8d-${random.text(5, 'bcdfghjk')}`;
+    return api.etcd.get('Pod', this.namespace, name) === null ? name : this.#newName();
   }
 
   get #path(): string {
