@@ -176,6 +176,7 @@ export class Releases implements Check {
     const isUsual =
       timing === clientGoTiming &&
       dialect.older === undefined &&
+      workload.isStamped &&
       identity !== 'shared name' &&
       skewMs < 100 &&
       zoneMs === 0;
