@@ -196,3 +196,8 @@ const transportSentences: Readonly<Partial<Record<string, string>>> = {
 export function isUnanswered(error: unknown): error is KubeError {
   return error instanceof KubeError && ['unreachable', 'timeout', 'server-error'].includes(error.kind);
 }
+
+/** Whether the same request may succeed later. */
+export function isTransient(error: unknown): error is KubeError {
+  return isUnanswered(error) || isKind(error, 'throttled');
+}

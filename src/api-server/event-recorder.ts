@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { Backoff } from './backoff.ts';
 import type { KubeClient } from './client.ts';
-import { KubeError, nullIf, type KubeErrorKind } from './errors.ts';
+import { isTransient, KubeError, nullIf } from './errors.ts';
 import { eventName, eventOf, eventsPath, keyOf, seriesOf, type EventContent, type Series } from './event.ts';
 import { Loop } from './loop.ts';
 import type { Logger, MonotonicClock, Sleep } from './ports.ts';
@@ -32,7 +32,6 @@ const attemptsMax = 4;
 const timeoutMs = 5_000;
 /** LIMIT: flushing the last Events must not delay shutdown noticeably. */
 const flushMs = 1_000;
-const transientErrors: readonly KubeErrorKind[] = ['unreachable', 'timeout', 'throttled', 'server-error'];
 
 interface QueuedSeries extends Series {
   count: number;
@@ -153,7 +152,7 @@ export class EventRecorder {
         return true;
       } catch (error) {
         if (!(error instanceof KubeError) || error.kind === 'aborted') return false;
-        if (!transientErrors.includes(error.kind) || attempt === attemptsMax) {
+        if (!isTransient(error) || attempt === attemptsMax) {
           if (!this.#isFailing) this.#options.logger.warn({ reason: error.message }, 'events not written');
           this.#isFailing = true;
           return false;

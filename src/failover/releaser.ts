@@ -1,5 +1,5 @@
 /** Carries out a release, reports it, and checks afterwards that the holder stays dead. */
-import { isKind, isUnanswered } from '../api-server/errors.ts';
+import { isKind, isTransient, isUnanswered } from '../api-server/errors.ts';
 import type { EventContent } from '../api-server/event.ts';
 import type { Sleep } from '../api-server/ports.ts';
 import type { PodRef } from '../core/facts.ts';
@@ -69,7 +69,7 @@ export class Releaser {
       if (isKind(error, 'conflict')) {
         holding.outdated = version;
         count('conflict');
-      } else if (isUnanswered(error) || isKind(error, 'throttled')) {
+      } else if (isTransient(error)) {
         holding.why = error.message;
         // The holder's renewals may have failed in the same way.
         holding.evidence = { ...holding.evidence, reads: null };

@@ -1,5 +1,5 @@
 /** The first contact with the API server, before any watch starts. */
-import { isKind, isUnanswered, KubeError, nullIf } from '../api-server/errors.ts';
+import { isKind, isTransient, KubeError, nullIf } from '../api-server/errors.ts';
 import { listAt, objectAt, textAt } from '../locks/json.ts';
 import { heartbeatLeaseName } from '../stand-in/policies.ts';
 import { configurationPath } from '../cel/webhook-configuration.ts';
@@ -51,7 +51,7 @@ async function connectOnce(context: Context, signal: AbortSignal): Promise<void>
   identity.cluster = await clusterIdentity(client, signal);
   await serverTime.sampleOnce(signal);
   identity.username = await ownName(client, signal).catch((error: unknown) => {
-    if (isUnanswered(error) || isKind(error, 'throttled')) throw error;
+    if (isTransient(error)) throw error;
     // An old API server cannot report the user name. The webhook then judges lockwarden's early releases like anybody else's.
     return null;
   });
