@@ -259,7 +259,7 @@ export function factsFor(
     deletedLock === null ? null : tombstoneOf(deletedLock, { asserted, at, serverNow, voidBefore });
   return {
     serverNow,
-    observation: observationFor(memory, write.before, at, voidBefore),
+    observation: observationFor(memory, write.before, pair, at, voidBefore),
     tombstone,
     bindings: bindingsFor(memory, write, pair, deletedLock),
     storedRenewTimes: memory.promised.filter((each) => each.holder === holder).map((each) => each.renewTime),
@@ -473,11 +473,11 @@ function storedAs(memory: LockMemory, state: LockState, at: MonotonicMs, live: b
 function observationFor(
   memory: LockMemory,
   before: LockState | null,
+  pair: Pair,
   at: MonotonicMs,
   voidBefore: MonotonicMs | null,
 ): Observation | null {
   const { stored } = memory;
-  const pair = pairOf(before);
   if (stored !== null && samePair(stored, pair)) return observationOf(stored, at, voidBefore);
   const admittedAt = pendingSince(memory, pair);
   if (admittedAt === null) {
