@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { AuditedLocks, type AuditedWrite } from '../../src/diagnosis/audited-locks.ts';
 import { addEvent } from '../../src/diagnosis/event-facts.ts';
-import { lossOf, noEvidence, type Evidence } from '../../src/diagnosis/evidence.ts';
+import { lossOf, noEvidence, type Evidence, type FactOf } from '../../src/diagnosis/evidence.ts';
 import { incidentsIn } from '../../src/diagnosis/incident.ts';
 import { addChange, addViolation } from '../../src/diagnosis/judged-writes.ts';
 import { recordOf } from '../../src/core/stamps.ts';
@@ -74,67 +74,60 @@ it.each([
   expect(causesOf(evidence)).toEqual([cause]);
 });
 
-it.each([
-  ['Released', 116],
-  ['Unknown', 110],
-])(
-  'gives %s for an unseen end of a term whose pod was deleted at 115, if its process ended at %i',
-  (cause, second) => {
-    const evidence = noEvidence();
-    const known = {
-      lock: 'lease/team/orders',
-      holder: 'a',
-      pod: 'team/a',
-      isElection: true,
-      leaseMs: 15_000,
-    };
-    const next = { holder: 'b', atMs: ms(119) };
-    evidence.losses.push(lossOf({ ...known, ending: 'replaced', atMs: ms(70), heldMs: ms(70), next }));
-    const end = {
-      container: 'main',
-      isOnly: true,
-      exitCode: 1,
-      reason: 'Error',
-      restarts: 0,
-      memoryLimit: null,
-    };
-    evidence.facts.push(
-      { kind: 'ended', pod: 'team/a', atMs: ms(second), ...end },
-      { kind: 'deleted', pod: 'team/a', reason: '', fromMs: ms(115), toMs: ms(145) },
-    );
-    expect(causesOf(evidence)).toEqual([cause]);
-  },
-);
-
-it.each([
-  ['Crashed', 137],
-  ['ControlPlaneUnavailable', 1],
-])('gives %s for a leader that ends with %i during an outage, before its next renewal', (cause, exitCode) => {
-  const evidence = noEvidence();
-  const known = {
-    lock: 'lease/team/orders',
-    holder: 'a',
-    pod: 'team/a',
-    isElection: true,
-    isLastRenewal: true,
-  };
-  const times = { leaseMs: 6_000, everyMs: 1_000, atMs: ms(103), heldMs: ms(103) };
-  evidence.losses.push(
-    lossOf({ ...known, ...times, ending: 'expired', next: { holder: 'b', atMs: ms(110) } }),
-  );
-  const end = {
+describe('the end of the leader’s process', () => {
+  const known = { lock: 'lease/team/orders', holder: 'a', pod: 'team/a', isElection: true };
+  const endedAt = (second: number, exitCode: number): FactOf<'ended'> => ({
+    kind: 'ended',
     pod: 'team/a',
     container: 'main',
     isOnly: true,
+    atMs: ms(second),
+    exitCode,
     reason: 'Error',
     restarts: 0,
     memoryLimit: null,
-  };
-  evidence.facts.push(
-    { kind: 'outage', isAudited: false, fromMs: ms(101), toMs: ms(107) },
-    { kind: 'ended', atMs: ms(104), exitCode, ...end },
+  });
+
+  it.each([
+    ['Released', 116],
+    ['Unknown', 110],
+  ])(
+    'gives %s for an unseen end of a term whose pod was deleted at 115, if its process ended at %i',
+    (cause, second) => {
+      const evidence = noEvidence();
+      const times = { leaseMs: 15_000, atMs: ms(70), heldMs: ms(70) };
+      evidence.losses.push(
+        lossOf({ ...known, ...times, ending: 'replaced', next: { holder: 'b', atMs: ms(119) } }),
+      );
+      evidence.facts.push(endedAt(second, 1), {
+        kind: 'deleted',
+        pod: 'team/a',
+        reason: '',
+        fromMs: ms(115),
+        toMs: ms(145),
+      });
+      expect(causesOf(evidence)).toEqual([cause]);
+    },
   );
-  expect(causesOf(evidence)).toEqual([cause]);
+
+  it.each([
+    ['Crashed', 137],
+    ['ControlPlaneUnavailable', 1],
+  ])(
+    'gives %s for a leader that ends with %i during an outage, before its next renewal',
+    (cause, exitCode) => {
+      const evidence = noEvidence();
+      const times = { leaseMs: 6_000, everyMs: 1_000, atMs: ms(103), heldMs: ms(103), isLastRenewal: true };
+      evidence.losses.push(
+        lossOf({ ...known, ...times, ending: 'expired', next: { holder: 'b', atMs: ms(110) } }),
+      );
+      evidence.facts.push(
+        { kind: 'outage', isAudited: false, fromMs: ms(101), toMs: ms(107) },
+        endedAt(104, exitCode),
+      );
+      expect(causesOf(evidence)).toEqual([cause]);
+    },
+  );
 });
 
 describe('lockwarden’s records', () => {

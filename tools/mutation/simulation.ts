@@ -21,17 +21,16 @@ function wholeNumber(text: string): number {
   return Number(text);
 }
 
-function addPlace(text: string, places: readonly string[] = []): readonly string[] {
+function checkPlace(text: string): void {
   const [, file = '', folder = ''] = /^(src\/([^/]+)\/.+):\d+$/.exec(text) ?? [];
   if (!folders.includes(folder))
     throw new InvalidArgumentError(`Give a place such as src/core/decide.ts:49, in ${folders.join(', ')}.`);
   if (!existsSync(file)) throw new InvalidArgumentError('There is no such file.');
-  return [...places, text];
 }
 
 process.chdir(join(import.meta.dirname, '../..'));
 const command = new Command('node tools/mutation/simulation.ts')
-  .argument('[FILE:LINE...]', 'plant the bugs of these lines, or choose these from the sample', addPlace)
+  .argument('[FILE:LINE...]', 'plant the bugs of these lines, or choose these from the sample', checkPlace)
   .option('--sample <number>', 'which random sample to plant', wholeNumber)
   .option('--count <number>', 'the greatest size of the sample', wholeNumber, 100)
   .option('--list', 'only list the bugs')
