@@ -11,3 +11,8 @@ export interface PolicyRef {
 export function describePolicy({ kind, namespace, name }: PolicyRef): string {
   return kind === 'LockPolicy' ? `lockpolicy/${namespace}/${name}` : `clusterlockpolicy/${name}`;
 }
+
+/** Whether `source`, as records name the source of their rules, is a policy and not one of the built-in defaults. */
+export function isPolicyKey(source: string): boolean {
+  return /^(?:cluster)?lockpolicy\//.test(source);
+}

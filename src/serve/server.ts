@@ -25,7 +25,7 @@ import { Canary } from './canary/canary.ts';
 import { connect } from './connect.ts';
 import { createContext, type Context } from './context.ts';
 import { Heartbeat } from '../stand-in/heartbeat.ts';
-import { DeletionWatch } from './facts/deletion-watch.ts';
+import { TurnOffWatch } from './turn-off-watch.ts';
 import { HolderSearch } from './facts/holder-search.ts';
 import { IncidentRecorder } from './incidents/recorder.ts';
 import { IncidentReporter } from './incidents/reporter.ts';
@@ -80,8 +80,8 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     leadership.wakeTasks();
     void statuses.refresh();
   };
-  const deletionWatch = new DeletionWatch(context, { webhookWriter, heartbeat, onChange });
-  const stops = [new SuspensionWatch(context, events, onChange), deletionWatch];
+  const turnOffWatch = new TurnOffWatch(context, { webhookWriter, heartbeat, onChange });
+  const stops = [new SuspensionWatch(context, events, onChange), turnOffWatch];
 
   context.memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
   context.memories.onShown((lock, before, after) => {
@@ -112,7 +112,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     incidents,
   ];
   const background = [...watchers, webhookWriter, statuses, events, lockEvents, summary];
-  return { ...listeners, ...tasks, context, summary, deletionWatch, watchers, background };
+  return { ...listeners, ...tasks, context, summary, turnOffWatch, watchers, background };
 }
 
 type State = ReturnType<typeof createState>;

@@ -15,7 +15,7 @@ export interface ShutdownComponents {
   readonly context: Context;
   readonly canary: Stoppable;
   /** Stopped first, or it would take the process's own removal of the webhook for an administrator's. */
-  readonly deletionWatch?: Stoppable;
+  readonly turnOffWatch?: Stoppable;
   /** Null if the switch is off, or startup did not get far enough to announce this replica. */
   readonly heartbeat: (Stoppable & { release(signal: AbortSignal): Promise<void> }) | null;
   readonly roster: { leave(signal: AbortSignal): Promise<boolean> };
@@ -55,7 +55,7 @@ export async function shutDown(components: ShutdownComponents, hurry: AbortSigna
 /** May take long if the API server hangs. */
 async function stopInOrder(components: ShutdownComponents, hurry: AbortSignal): Promise<void> {
   const { context, canary, leadership, reporter, background } = components;
-  await Promise.all([canary.stop(), components.deletionWatch?.stop()]);
+  await Promise.all([canary.stop(), components.turnOffWatch?.stop()]);
   // The switch must wake before the answers stop: before a standalone process unregisters, and long before a replica has drained.
   if (context.isStandalone) {
     await wakeStandIn(components, hurry);

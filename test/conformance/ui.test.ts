@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { processReviewIo } from '../../src/cli/shared/review-io.ts';
 import { serveUi } from '../../src/cli/shared/ui/server.ts';
-import { refusalLine } from '../cli/review/support/log-lines.ts';
+import { refusalLine } from '../inspect/support/log-lines.ts';
 import { startChromium } from '../support/chromium.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';

@@ -61,6 +61,19 @@ describe('the source', () => {
     expect(crossings).toEqual([]);
   });
 
+  it('keeps the folders of inspect apart, except for those that they share', () => {
+    const sharedByAll = ['cluster', 'logs', 'certs'];
+    const folderOf = (path: string): string => /^src\/inspect\/([^/]+)\//.exec(path)?.[1] ?? '';
+    const crossings = files('src/inspect/**/*.ts').flatMap((path) => {
+      const own = folderOf(path);
+      const inside = sharedByAll.includes(own) ? sharedByAll.slice(0, sharedByAll.indexOf(own)) : sharedByAll;
+      return imports(path)
+        .filter((next) => !['', own, ...inside].includes(folderOf(next)))
+        .map((next) => `${path} -> ${next}`);
+    });
+    expect(crossings).toEqual([]);
+  });
+
   it('has no import cycles, not even of types', () => {
     const state = new Map<string, 'open' | 'done'>();
     const cycles: string[] = [];

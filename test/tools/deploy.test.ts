@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { bindingPath } from '../../src/inspect/cluster/own-namespace.ts';
 import { deployOptionsOf } from '../../tools/deploy/flags.ts';
 import { chooseNamespace } from '../../tools/deploy/namespace.ts';
-import { clusterPerTest, type Cluster } from '../cli/support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../inspect/support/cluster.ts';
 
 describe('the flags of `npm run deploy`', () => {
   it('name the repository in a registry, and order the components', () =>

@@ -7,8 +7,8 @@ import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/clust
 import { isNamespaceMissing } from '../../inspect/cluster/read.ts';
 import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
-import { ClusterView } from '../../inspect/locks/cluster-view.ts';
-import { LiveClusterView } from '../../inspect/locks/live-cluster-view.ts';
+import { ClusterView } from '../../inspect/cluster/cluster-view.ts';
+import { LiveClusterView } from '../../inspect/cluster/live-cluster-view.ts';
 import { LockListing } from '../../inspect/locks/lock-listing.ts';
 import { LocksPrinter, type PrintOptions } from './table.ts';
 

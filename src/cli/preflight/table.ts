@@ -12,7 +12,7 @@ import { painter, type Paint } from '../../print/terminal.ts';
 import type { WatchReport } from '../../inspect/preflight/watch-cluster.ts';
 import { findingLines, unguardedLine } from '../shared/finding-text.ts';
 import { lostLeaders } from '../shared/incident-text.ts';
-import { shortUsername } from '../../inspect/review/rejections.ts';
+import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
 
 export interface Layout {

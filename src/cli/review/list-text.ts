@@ -1,7 +1,7 @@
 /** Prints the result of `lockwarden review` for people. Pure. */
-import type { Rejection } from '../../inspect/review/entry.ts';
+import type { Rejection } from '../../inspect/logs/entry.ts';
 import type { PeriodReading } from '../../inspect/review/read-period.ts';
-import { countWrites, outcomeOf } from '../../inspect/review/rejections.ts';
+import { countWrites, outcomeOf } from '../../inspect/logs/rejections.ts';
 import { counted } from '../../print/words.ts';
 import { coverageLines, isComplete } from '../../records/coverage.ts';
 import { rejectionTable, type TableLayout } from '../shared/rejection-table.ts';

@@ -8,7 +8,7 @@ import {
   type HeldBack,
   type WouldBeRefused,
 } from '../../inspect/review/may-enforce.ts';
-import { shortUsername } from '../../inspect/review/rejections.ts';
+import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { enforcementLabel, isUnguardedNamespace } from '../../policy/built-in.ts';
 import { Table, type Column } from '../../print/table.ts';
 import { painter } from '../../print/terminal.ts';

@@ -1,7 +1,7 @@
 /** `lockwarden review show`: explains one rejection. */
 import { LockwardenError, usageError } from '../../errors.ts';
-import { explainRejection, type ExplainedRejection } from '../../inspect/review/find-rejection.ts';
-import type { Story } from '../../inspect/review/story.ts';
+import { findRejection, type FoundRejection } from '../../inspect/review/find-rejection.ts';
+import { storyOf, type Story } from '../shared/story.ts';
 import { printData } from '../../print/data.ts';
 import { painter, takesColour } from '../../print/terminal.ts';
 import { capitalised } from '../../print/words.ts';
@@ -38,7 +38,8 @@ export async function reviewShow(options: ShowOptions, io: ReviewIo = processRev
     const advice = `give at least its first ${uidLengthMin} characters (-o wide shows them)`;
     throw usageError(`\`${uid}\` is too short for a uid: ${advice}`);
   }
-  const found = await explainRejection(uid, sourcesOf(options), sourceIoOf(io));
+  const { rejection, ofLock, ...wayOut } = await findRejection(uid, sourcesOf(options), sourceIoOf(io));
+  const found = { ...storyOf(rejection, ofLock), ...wayOut };
   if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
   else if (output !== 'policies') io.stdout.write(printData(found, output));
   else if (found.wayOut === 'policy') io.stdout.write(found.policy);
@@ -47,7 +48,7 @@ export async function reviewShow(options: ShowOptions, io: ReviewIo = processRev
 }
 
 /** The text around the policy is in comments, so that all of it can be pasted into a file. */
-function wayOutText({ wayOut, policy }: ExplainedRejection): string {
+function wayOutText({ wayOut, policy }: Pick<FoundRejection, 'wayOut' | 'policy'>): string {
   if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
   return `${policy}# If the write was right, repeat this command with \`-o policies | kubectl apply -f -\`.\n`;
 }

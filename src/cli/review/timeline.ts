@@ -10,9 +10,9 @@ import { drawText } from '../shared/drawing/text.ts';
 import { processReviewIo, sourceIoOf, sourcesOf, type ReviewSourceOptions } from '../shared/review-io.ts';
 import type { Observed } from '../../diagnosis/incident-record.ts';
 import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
-import { lockKey } from '../../inspect/review/entry.ts';
-import { NewestEntries } from '../../inspect/review/newest.ts';
-import { timelineOf, type Timeline } from '../../inspect/review/timeline.ts';
+import { lockKey } from '../../inspect/logs/entry.ts';
+import { NewestEntries } from '../../inspect/logs/newest.ts';
+import { timelineOf, type Timeline } from '../../inspect/logs/timeline.ts';
 import { readPeriod } from '../../inspect/review/read-period.ts';
 import { coverageData, lengthOf, type Coverage } from '../../records/coverage.ts';
 

@@ -1,7 +1,7 @@
 /** Prints a diagnosis for people. Pure. */
 import type { OtherFailures } from '../../diagnosis/incident.ts';
 import { lockInWords } from '../../diagnosis/lock-names.ts';
-import type { Source } from '../../inspect/diagnose/logs.ts';
+import type { Source } from '../../inspect/logs/log-evidence.ts';
 import type { DiagnosisReport } from '../../inspect/diagnose/report.ts';
 import { printable } from '../../print/text.ts';
 import { counted, instant } from '../../print/words.ts';

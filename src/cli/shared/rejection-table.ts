@@ -4,8 +4,8 @@ import { printItem } from '../../print/data.ts';
 import { instant } from '../../print/words.ts';
 import { cellMax, durationCell, nothing } from '../../print/cells.ts';
 import { Table, type Column, type TableOptions } from '../../print/table.ts';
-import type { Rejection } from '../../inspect/review/entry.ts';
-import { outcomeOf, outcomeStyles, writerOf } from '../../inspect/review/rejections.ts';
+import type { Rejection } from '../../inspect/logs/entry.ts';
+import { outcomeOf, outcomeStyles, writerOf } from '../../inspect/logs/rejections.ts';
 import { printable } from '../../print/text.ts';
 import { painter, type Style } from '../../print/terminal.ts';
 

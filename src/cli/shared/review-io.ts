@@ -2,7 +2,7 @@
 import { addAbortSignal } from 'node:stream';
 import { namespaceOf } from '../../config.ts';
 import { usageError } from '../../errors.ts';
-import type { LogSources, SourceIo } from '../../inspect/review/sources/options.ts';
+import type { LogSources, SourceIo } from '../../inspect/logs/sources/options.ts';
 import { durationMs } from '../../policy/duration.ts';
 import { printable } from '../../print/text.ts';
 import { processIo, type Io } from '../io.ts';

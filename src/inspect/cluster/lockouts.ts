@@ -2,7 +2,7 @@
 import { describeLock } from '../../core/lock.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
 import { lockoutsName, readLockouts } from '../../judge/lockout.ts';
-import type { ClusterView } from '../locks/cluster-view.ts';
+import type { ClusterView } from './cluster-view.ts';
 import type { GuardReading } from './guard.ts';
 import { readObject, type ObjectReadResult } from './installation.ts';
 import { protectionIn, type LocksInView } from './protection.ts';

@@ -6,7 +6,7 @@ import { emptyMemory } from '../../core/lock-memory.ts';
 import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
 import { monotonicMs, secondOf } from '../../core/time.ts';
 import { dependsOnHolder, protectionOf, type Protection } from '../../judge/protection.ts';
-import type { ClusterView } from '../locks/cluster-view.ts';
+import type { ClusterView } from './cluster-view.ts';
 import { readGuard, type GuardReading } from './guard.ts';
 import { readFacts } from './locks.ts';
 import { caveatIfDenied } from './read.ts';

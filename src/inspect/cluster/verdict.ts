@@ -15,7 +15,7 @@ import { describeSuspension } from '../../judge/suspension.ts';
 import { mayBeLock } from '../../locks/registry.ts';
 import { builtInSettings, enforcementLabel } from '../../policy/built-in.ts';
 import { counted } from '../../print/words.ts';
-import type { ClusterView } from '../locks/cluster-view.ts';
+import type { ClusterView } from './cluster-view.ts';
 import type { GuardReading } from './guard.ts';
 import { protectionIn, type LocksInView } from './protection.ts';
 

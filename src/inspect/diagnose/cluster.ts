@@ -21,8 +21,8 @@ import {
   readNodeLease,
   type ClusterScope,
 } from '../cluster/read.ts';
-import { readKeptIncidents } from '../review/summary.ts';
-import { readLogInto, type Source } from './logs.ts';
+import { readKeptIncidents } from '../logs/summary.ts';
+import { readLogInto, type Source } from '../logs/log-evidence.ts';
 
 export interface Question extends ClusterScope {
   readonly isWanted: (lock: string) => boolean;

@@ -9,7 +9,7 @@ import { IncidentAudit } from '../../history/incident-audit.ts';
 import { nameOf, readLog } from '../../input/files.ts';
 import { counted } from '../../print/words.ts';
 import type { Period } from '../../records/coverage.ts';
-import { readLogInto, type Source } from './logs.ts';
+import { readLogInto, type Source } from '../logs/log-evidence.ts';
 
 export interface FileQuestion {
   readonly logs: readonly string[];

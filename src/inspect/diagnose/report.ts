@@ -12,7 +12,7 @@ import { counted } from '../../print/words.ts';
 import { coverageOf, extentOf, without, type Coverage } from '../../records/coverage.ts';
 import { ClusterEvidence } from './cluster.ts';
 import { readFiles } from './files.ts';
-import type { Source } from './logs.ts';
+import type { Source } from '../logs/log-evidence.ts';
 
 export interface DiagnosisQuestion {
   /** The locks that are asked about. A part that is `unnamed` matches all. */

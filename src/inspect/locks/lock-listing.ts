@@ -6,7 +6,7 @@ import type { Gap } from '../../judge/gaps.ts';
 import type { ProtectionState } from '../../judge/protection.ts';
 import type { GuardReading } from '../cluster/guard.ts';
 import { protectionIn, readProtection } from '../cluster/protection.ts';
-import type { ClusterView } from './cluster-view.ts';
+import type { ClusterView } from '../cluster/cluster-view.ts';
 
 export interface ListedLock extends LockRow {
   /** Null if the user may not read something that it depends on. */

@@ -14,9 +14,9 @@ import { readObject } from '../cluster/installation.ts';
 import { readFacts, watchLocks } from '../cluster/locks.ts';
 import { readPolicies } from '../cluster/policies.ts';
 import type { ClusterScope } from '../cluster/read.ts';
-import { briefOf } from '../diagnose/brief.ts';
-import { readHazards, type FoundHazards } from '../locks/hazards.ts';
-import { caveatIfUnlisted, listRunningPods, type RunningPods } from '../locks/running-pods.ts';
+import { briefOf } from '../cluster/brief-diagnosis.ts';
+import { readHazards, type FoundHazards } from '../cluster/hazards.ts';
+import { caveatIfUnlisted, listRunningPods, type RunningPods } from '../cluster/running-pods.ts';
 
 const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was refused, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';

@@ -16,7 +16,7 @@ import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { resolve } from '../../policy/resolve.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import type { Rejection } from './entry.ts';
+import type { Rejection } from '../logs/entry.ts';
 
 type Violation = Rejection['record'];
 

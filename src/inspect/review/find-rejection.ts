@@ -1,16 +1,17 @@
-/** Finds one rejection by its uid, with its story and the policy that would let it pass. */
+/** Finds one rejection by its uid, with the other log entries about its lock and the policy that would let it pass. */
 import { LockwardenError, usageError } from '../../errors.ts';
 import { policyDocument } from '../../history/exception.ts';
 import { ByPolicies, byRecords } from './enforcing.ts';
-import { lockKey, type Entry, type Rejection } from './entry.ts';
+import { lockKey, type Entry, type Rejection } from '../logs/entry.ts';
 import { readAllPolicies } from './may-enforce.ts';
-import { NewestEntries } from './newest.ts';
+import { NewestEntries } from '../logs/newest.ts';
 import { readPeriod } from './read-period.ts';
-import { groupRejections } from './rejections.ts';
-import { startTimeOf, type LogSources, type SourceIo } from './sources/options.ts';
-import { storyOf, type Story } from './story.ts';
+import { groupRejections } from '../logs/rejections.ts';
+import { startTimeOf, type LogSources, type SourceIo } from '../logs/sources/options.ts';
 
-export interface ExplainedRejection extends Story {
+export interface FoundRejection {
+  readonly rejection: Rejection;
+  readonly ofLock: readonly Entry[];
   /** `passes`: enforcing the present policies would not refuse the write. `none`: only a change of another policy can help. */
   readonly wayOut: 'policy' | 'passes' | 'none';
   /** The smallest policy that lets this writer pass on this lock, as YAML; empty unless `wayOut` is `policy`. */
@@ -18,11 +19,7 @@ export interface ExplainedRejection extends Story {
 }
 
 /** @throws LockwardenError unless exactly one review's uid starts with `uid` */
-export async function explainRejection(
-  uid: string,
-  sources: LogSources,
-  io: SourceIo,
-): Promise<ExplainedRejection> {
+export async function findRejection(uid: string, sources: LogSources, io: SourceIo): Promise<FoundRejection> {
   const { namespace } = sources;
   const startMs = startTimeOf(sources, io) ?? -Infinity;
   const isAsked = ({ lastMs, record }: Entry): boolean =>
@@ -45,11 +42,11 @@ export async function explainRejection(
     ? ((await readAllPolicies({ ...sources, namespace: record.namespace }, io))?.store ?? null)
     : null;
   const enforcing = store === null ? byRecords : new ByPolicies(store, sources.lockwardenNamespace);
-  const story = storyOf(rejection, ofLock);
-  if (enforcing.refusalsOf(record).length === 0) return { ...story, wayOut: 'passes', policy: '' };
+  const found = { rejection, ofLock };
+  if (enforcing.refusalsOf(record).length === 0) return { ...found, wayOut: 'passes', policy: '' };
   const exception = enforcing.exceptionFor([record]);
-  if (exception === null) return { ...story, wayOut: 'none', policy: '' };
-  return { ...story, wayOut: 'policy', policy: policyDocument(exception) };
+  if (exception === null) return { ...found, wayOut: 'none', policy: '' };
+  return { ...found, wayOut: 'policy', policy: policyDocument(exception) };
 }
 
 function singleMatch(uid: string, matches: readonly Rejection[]): Rejection {

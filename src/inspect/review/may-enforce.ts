@@ -8,11 +8,11 @@ import { coverageOf, lengthOf, within, type Coverage } from '../../records/cover
 import { kubeconfigOf, withClient } from '../cluster/connect.ts';
 import { readPolicies, type ReportedStatus } from '../cluster/policies.ts';
 import { ByPolicies, byRecords, holdsBack, type Enforcing } from './enforcing.ts';
-import { lockKey, type Entry, type Rejection } from './entry.ts';
-import { NewestEntries } from './newest.ts';
+import { lockKey, type Entry, type Rejection } from '../logs/entry.ts';
+import { NewestEntries } from '../logs/newest.ts';
 import { readPeriod } from './read-period.ts';
-import { countWrites } from './rejections.ts';
-import { startTimeOf, type LogSources, type SourceIo } from './sources/options.ts';
+import { countWrites } from '../logs/rejections.ts';
+import { startTimeOf, type LogSources, type SourceIo } from '../logs/sources/options.ts';
 
 export interface EnforcementAnswer {
   /** `yes` only if the period was seen, locks changed hands in it, and none of its writes would be refused. */

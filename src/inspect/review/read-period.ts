@@ -4,12 +4,12 @@ import { namespaceOf } from '../../config.ts';
 import type { Coverage } from '../../records/coverage.ts';
 import { kubeconfigOf, withClient } from '../cluster/connect.ts';
 import { isNamespaceMissing } from '../cluster/read.ts';
-import type { Entry, LoggedIncident, Rejection } from './entry.ts';
-import { Collector } from './sources/collector.ts';
-import { startTimeOf, type LogSources, type SourceIo } from './sources/options.ts';
-import { checkSources, readEntries } from './sources/read-entries.ts';
-import { Cluster, NoReplicas } from './sources/replicas.ts';
-import { noSummary, readSummary, SummaryBeyondLogs } from './summary.ts';
+import type { Entry, LoggedIncident, Rejection } from '../logs/entry.ts';
+import { Collector } from '../logs/sources/collector.ts';
+import { startTimeOf, type LogSources, type SourceIo } from '../logs/sources/options.ts';
+import { checkSources, readEntries } from '../logs/sources/read-entries.ts';
+import { Cluster, NoReplicas } from '../logs/sources/replicas.ts';
+import { noSummary, readSummary, SummaryBeyondLogs } from '../logs/summary.ts';
 
 export interface Listeners {
   /** Gets every entry of the logs, also those before the period and from other namespaces. */

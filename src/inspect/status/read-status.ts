@@ -5,7 +5,7 @@ import { readInstallation } from '../cluster/installation.ts';
 import { readLockoutReports } from '../cluster/lockouts.ts';
 import { readProtection } from '../cluster/protection.ts';
 import { caveatIfDenied, type ClusterScope } from '../cluster/read.ts';
-import { ClusterView } from '../locks/cluster-view.ts';
+import { ClusterView } from '../cluster/cluster-view.ts';
 import { clusterStatus, type ClusterStatus } from './report.ts';
 
 /** @throws KubeError */

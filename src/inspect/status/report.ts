@@ -11,7 +11,7 @@ import type { Installation, ObjectReadResult } from '../cluster/installation.ts'
 import { lockedOut, type LockedOut } from '../cluster/lockouts.ts';
 import type { RiskyPolicy } from '../cluster/policies.ts';
 import { verdictOf, type Verdict } from '../cluster/verdict.ts';
-import type { ClusterView } from '../locks/cluster-view.ts';
+import type { ClusterView } from '../cluster/cluster-view.ts';
 
 /** Instants as `2026-01-02T03:04:05Z`, in the API server's time. Null: it is not known. */
 export interface ClusterStatus {

@@ -17,14 +17,14 @@ import { lockedOut, readLockoutReports, type LockedOut } from '../cluster/lockou
 import { verdictOf, type Verdict } from '../cluster/verdict.ts';
 import type { Observed } from '../../diagnosis/incident-record.ts';
 import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
-import { LiveClusterView } from '../locks/live-cluster-view.ts';
-import { ClusterView } from '../locks/cluster-view.ts';
-import { Collector } from '../review/sources/collector.ts';
-import type { LogSources, SourceIo } from '../review/sources/options.ts';
-import { lockKey, parseChange, type Change, type Entry, type LockName } from '../review/entry.ts';
-import { NewestEntries } from '../review/newest.ts';
-import type { CurrentHolder } from '../review/timeline.ts';
-import { followEntries } from '../review/sources/read-entries.ts';
+import { LiveClusterView } from '../cluster/live-cluster-view.ts';
+import { ClusterView } from '../cluster/cluster-view.ts';
+import { Collector } from '../logs/sources/collector.ts';
+import type { LogSources, SourceIo } from '../logs/sources/options.ts';
+import { lockKey, parseChange, type Change, type Entry, type LockName } from '../logs/entry.ts';
+import { NewestEntries } from '../logs/newest.ts';
+import type { CurrentHolder } from '../logs/timeline.ts';
+import { followEntries } from '../logs/sources/read-entries.ts';
 
 /** A lock that exists, or that appears in the logs. */
 export interface ShownLock extends LockName {

@@ -16,7 +16,7 @@ import {
   type PodState,
 } from '../../diagnosis/objects.ts';
 import { orders, t0 } from '../../history/support/leases.ts';
-import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { temporaryFiles } from '../support/files.ts';
 import { resultOf } from '../support/io.ts';
 

@@ -7,7 +7,7 @@ import type { LockFence } from '../../../src/fence/api.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
 import { overLimit } from '../../../src/fence/status.ts';
 import { fence, manifestWith } from '../../fence/support/fence.ts';
-import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf } from '../support/io.ts';
 
 const pod = 'operator-7d4b9c8f6d-x2x4z';

@@ -2,14 +2,14 @@
 import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
-import { ClusterView } from '../../../src/inspect/locks/cluster-view.ts';
+import { ClusterView } from '../../../src/inspect/cluster/cluster-view.ts';
 import { locks, type LocksOptions } from '../../../src/cli/locks/locks.ts';
 import { buildProgram } from '../../../src/cli/program.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
 import { lease, orders } from '../../history/support/leases.ts';
-import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf, testIo, type Result, type Surroundings } from '../support/io.ts';
 
 const deployed = 'web-7d4b9c6f5d-x2b4k';

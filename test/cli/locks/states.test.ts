@@ -18,7 +18,7 @@ import { standInObjects } from '../../../src/stand-in/policies.ts';
 import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { lease, orders, t0 } from '../../history/support/leases.ts';
-import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { testIo } from '../support/io.ts';
 
 const ownNamespace = 'lockwarden-system';

@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { preflight, type PreflightOptions } from '../../../src/cli/preflight/preflight.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from '../../history/support/audit-events.ts';
-import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { temporaryFiles } from '../support/files.ts';
 import { resultOf, type Result, type Surroundings } from '../support/io.ts';
 

@@ -6,7 +6,7 @@ import { monotonicMs } from '../../../src/core/time.ts';
 import { objectAt } from '../../../src/locks/json.ts';
 import { failure, type Asked } from '../../api-server/support/fake-api-server.ts';
 import { lease, orders, type Written } from '../../history/support/leases.ts';
-import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf, type Result } from '../support/io.ts';
 
 const live: Written = { holder: 'a-0', transitions: 4 };

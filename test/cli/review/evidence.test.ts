@@ -18,7 +18,7 @@ import {
   week,
   type Installation,
 } from './support/installation.ts';
-import { changeLine } from './support/log-lines.ts';
+import { changeLine } from '../../inspect/support/log-lines.ts';
 
 interface Report {
   readonly rejections: readonly RejectionRecord[];

@@ -9,7 +9,7 @@ import { pino } from 'pino';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { ReviewOptions } from '../../../src/cli/review/review.ts';
 import { reviewShow } from '../../../src/cli/review/show.ts';
-import { newWrites } from '../../../src/inspect/review/sources/read-api.ts';
+import { newWrites } from '../../../src/inspect/logs/sources/read-api.ts';
 import { systemClock } from '../../../src/clock.ts';
 import { createMetrics } from '../../../src/metrics/metrics.ts';
 import { ReadApi } from '../../../src/read-api/read-api.ts';

@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { failure, kubeconfigText, startFakeApiServer } from '../../api-server/support/fake-api-server.ts';
 import { follow, list, run, tempFile } from './support/commands.ts';
-import { at, refusalLine } from './support/log-lines.ts';
+import { at, refusalLine } from '../../inspect/support/log-lines.ts';
 
 const first = refusalLine('03:01:00', { reviewUid: 'first' });
 const second = refusalLine('03:02:00', { reviewUid: 'second' });

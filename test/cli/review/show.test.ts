@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { clauses } from '../../../src/inspect/review/clauses.ts';
-import type { Story } from '../../../src/inspect/review/story.ts';
+import { clauses } from '../../../src/cli/shared/clauses.ts';
+import type { Story } from '../../../src/cli/shared/story.ts';
 import { reviewShow, type ShowOptions } from '../../../src/cli/review/show.ts';
 import { read } from '../../style/tree.ts';
 import { fakeIo, sources } from './support/commands.ts';
-import { at, changeLine, refusalLine } from './support/log-lines.ts';
+import { at, changeLine, refusalLine } from '../../inspect/support/log-lines.ts';
 
 const refusal = (fields = {}): string => refusalLine('03:12:03', fields);
 const night = [

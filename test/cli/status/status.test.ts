@@ -10,7 +10,7 @@ import type { ClusterStatus } from '../../../src/inspect/status/report.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { t0 } from '../../history/support/leases.ts';
-import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf, type Result } from '../support/io.ts';
 
 const own = '/api/v1/namespaces/lockwarden-system';

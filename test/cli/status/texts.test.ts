@@ -27,7 +27,7 @@ import { failure, type Asked } from '../../api-server/support/fake-api-server.ts
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { day, stable } from '../../certificates/support/rotation.ts';
 import { t0 } from '../../history/support/leases.ts';
-import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { testIo } from '../support/io.ts';
 
 const namespace = 'lockwarden-system';

@@ -14,8 +14,8 @@ import { serveUi, type ServedUi } from '../../../src/cli/shared/ui/server.ts';
 import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';
 import { lease, t0 } from '../../history/support/leases.ts';
 import { fakeIo } from '../review/support/commands.ts';
-import { changeLine, refusalLine } from '../review/support/log-lines.ts';
-import { Cluster } from '../support/cluster.ts';
+import { changeLine, refusalLine } from '../../inspect/support/log-lines.ts';
+import { Cluster } from '../../inspect/support/cluster.ts';
 import { recordMessages } from '../../../src/records/record.ts';
 
 const leases = '/apis/coordination.k8s.io/v1/leases';

@@ -7,9 +7,9 @@
 import { instant } from '../../../print/words.ts';
 import { printable } from '../../../print/text.ts';
 import { coverageLines, type Coverage } from '../../../records/coverage.ts';
-import { lockTitle, type Rejection } from '../../../inspect/review/entry.ts';
-import { outcomeOf, outcomes, shortUsername, writerOf } from '../../../inspect/review/rejections.ts';
-import type { Span, Timeline } from '../../../inspect/review/timeline.ts';
+import { lockTitle, type Rejection } from '../../../inspect/logs/entry.ts';
+import { outcomeOf, outcomes, shortUsername, writerOf } from '../../../inspect/logs/rejections.ts';
+import type { Span, Timeline } from '../../../inspect/logs/timeline.ts';
 import { holderOf, lanesOf, positionOf, summaryOf, ticksOf, timesOf, visibleRejections } from './layout.ts';
 
 const width = 1160;

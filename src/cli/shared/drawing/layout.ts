@@ -1,10 +1,10 @@
 /** The layout of both the text and the HTML timeline: lanes for holders, ticks at round times, and captions. */
 import { span as duration } from '../../../core/span.ts';
 import { counted, instant } from '../../../print/words.ts';
-import type { Rejection } from '../../../inspect/review/entry.ts';
-import { countWrites, isReplayed } from '../../../inspect/review/rejections.ts';
+import type { Rejection } from '../../../inspect/logs/entry.ts';
+import { countWrites, isReplayed } from '../../../inspect/logs/rejections.ts';
 import { lengthOf, type Period } from '../../../records/coverage.ts';
-import type { Span, Timeline } from '../../../inspect/review/timeline.ts';
+import type { Span, Timeline } from '../../../inspect/logs/timeline.ts';
 
 interface Lane {
   readonly label: string;

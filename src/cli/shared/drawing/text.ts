@@ -9,9 +9,9 @@ import { instant } from '../../../print/words.ts';
 import { coverageLines, type Coverage } from '../../../records/coverage.ts';
 import { incidentParagraphs } from '../incident-text.ts';
 import type { ReviewIo } from '../review-io.ts';
-import { lockTitle } from '../../../inspect/review/entry.ts';
-import { outcomes, outcomeStyles, shortUsername } from '../../../inspect/review/rejections.ts';
-import type { Span, Timeline } from '../../../inspect/review/timeline.ts';
+import { lockTitle } from '../../../inspect/logs/entry.ts';
+import { outcomes, outcomeStyles, shortUsername } from '../../../inspect/logs/rejections.ts';
+import type { Span, Timeline } from '../../../inspect/logs/timeline.ts';
 import { rejectionTable } from '../rejection-table.ts';
 import { holderOf, lanesOf, positionOf, summaryOf, ticksOf, timesOf, visibleRejections } from './layout.ts';
 

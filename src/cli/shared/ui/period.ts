@@ -1,5 +1,5 @@
 /** The time range that a page draws. Pure. */
-import { timelineOf, type Timeline } from '../../../inspect/review/timeline.ts';
+import { timelineOf, type Timeline } from '../../../inspect/logs/timeline.ts';
 import type { Period } from '../../../records/coverage.ts';
 import { pastMs, type ShownLock } from '../../../inspect/ui/live-locks.ts';
 

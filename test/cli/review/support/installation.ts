@@ -18,7 +18,7 @@ import {
 import { kubeconfigText } from '../../../api-server/support/fake-api-server.ts';
 import { t0 } from '../../../history/support/leases.ts';
 import { record } from '../../../records/support/records.ts';
-import { Cluster } from '../../support/cluster.ts';
+import { Cluster } from '../../../inspect/support/cluster.ts';
 import { fakeIo, sources, tempFile } from './commands.ts';
 
 export const podsPath = '/api/v1/namespaces/lockwarden-system/pods';

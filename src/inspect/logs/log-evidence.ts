@@ -5,8 +5,8 @@ import { addObserved } from '../../diagnosis/incident-record.ts';
 import { addChange, addViolation } from '../../diagnosis/judged-writes.ts';
 import { piecesByChunk } from '../../input/log-pieces.ts';
 import type { Period } from '../../records/coverage.ts';
-import { FilePeriods } from '../review/log-periods.ts';
-import { parseLine, type ParsedRecord } from '../review/entry.ts';
+import { FilePeriods } from './log-periods.ts';
+import { parseLine, type ParsedRecord } from './entry.ts';
 
 /** How much evidence one source had. docs/diagnose.md describes the keys. */
 export interface Source {

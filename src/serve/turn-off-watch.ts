@@ -2,11 +2,11 @@
  * Notices that an administrator has turned lockwarden off by deleting its webhook configuration. Without this, the missing canary proofs
  * would look like an outage, and wake the stand-in.
  */
-import { Loop } from '../../api-server/loop.ts';
-import { messageOf } from '../../errors.ts';
-import type { Heartbeat } from '../../stand-in/heartbeat.ts';
-import type { Context } from '../context.ts';
-import type { WebhookWriter } from '../webhook-writer.ts';
+import { Loop } from '../api-server/loop.ts';
+import { messageOf } from '../errors.ts';
+import type { Heartbeat } from '../stand-in/heartbeat.ts';
+import type { Context } from './context.ts';
+import type { WebhookWriter } from './webhook-writer.ts';
 
 interface Sources {
   readonly webhookWriter: Pick<WebhookWriter, 'isDeleted'>;
@@ -17,7 +17,7 @@ interface Sources {
 /** LIMIT: the heartbeat keeps the stand-in asleep for at least seven seconds after the deletion. Two checks must fit into that. */
 const intervalMs = 1_500;
 
-export class DeletionWatch {
+export class TurnOffWatch {
   readonly #context: Context;
   readonly #sources: Sources;
   readonly #loop: Loop;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { parseLine } from '../../../src/inspect/review/entry.ts';
+import { parseLine } from '../../../src/inspect/logs/entry.ts';
 import { record } from '../../records/support/records.ts';
-import { at, refusalLine } from './support/log-lines.ts';
+import { at, refusalLine } from '../support/log-lines.ts';
 
 const lineWith = (fields = {}): string => refusalLine('03:12:00', { reviewUid: 'review-1', ...fields });
 const line = lineWith();

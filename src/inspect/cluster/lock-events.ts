@@ -6,7 +6,7 @@ import { textAt } from '../../locks/json.ts';
 import { printable } from '../../print/text.ts';
 import { instant } from '../../print/words.ts';
 import { nearMissReason } from '../../records/near-miss.ts';
-import { listEach, type ClusterScope } from '../cluster/read.ts';
+import { listEach, type ClusterScope } from './read.ts';
 
 /** By lock. */
 export interface LockEvents {

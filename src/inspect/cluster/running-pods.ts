@@ -3,7 +3,7 @@ import type { KubeClient } from '../../api-server/client.ts';
 import { scopedToNamespace, type WatchedResource } from '../../api-server/resource.ts';
 import { Workloads } from '../../history/lock-workloads.ts';
 import { PodIndex } from '../../history/pods.ts';
-import { caveatIfDenied, listEach } from '../cluster/read.ts';
+import { caveatIfDenied, listEach } from './read.ts';
 
 /**
  * Excludes finished pods. Their objects remain, but they hold no locks.

@@ -5,7 +5,7 @@ import type { VanishedObject, WatchedObject } from '../../api-server/resource.ts
 import { Watch, type WatchSink } from '../../api-server/watch.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { SeenWrite } from '../../history/seen-write.ts';
-import { silent, watchLocks } from '../cluster/locks.ts';
+import { silent, watchLocks } from './locks.ts';
 import type { ClusterView } from './cluster-view.ts';
 
 /** LIMIT: a few small requests every ten seconds. Policies and shared facts rarely change. */

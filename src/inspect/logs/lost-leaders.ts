@@ -2,7 +2,7 @@
 import { noEvidence } from '../../diagnosis/evidence.ts';
 import { addObserved, type Observed } from '../../diagnosis/incident-record.ts';
 import { incidentsIn, type Incident } from '../../diagnosis/incident.ts';
-import { addOwnRecord } from '../diagnose/logs.ts';
+import { addOwnRecord } from './log-evidence.ts';
 import { parseChange, type Entry, type LockName } from './entry.ts';
 
 /** The incidents of one lock, without orderly handovers. */

@@ -15,7 +15,7 @@ import { nodeFacts, podFacts, podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { restartsOf } from '../../diagnosis/restarts.ts';
 import type { LockStore } from '../../history/lock-store.ts';
 import type { JsonObject } from '../../locks/json.ts';
-import { listEach, readNodeLease, type ClusterScope } from '../cluster/read.ts';
+import { listEach, readNodeLease, type ClusterScope } from './read.ts';
 
 export interface Brief {
   /** Without orderly handovers, and without old locks that a program has left behind. */

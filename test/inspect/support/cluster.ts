@@ -10,7 +10,7 @@ import {
 } from '../../api-server/support/fake-api-server.ts';
 import { lease, orders, t0, type Written } from '../../history/support/leases.ts';
 import { ServedModel } from '../../simulation/api-server/http.ts';
-import { temporaryFiles } from './files.ts';
+import { temporaryFiles } from '../../cli/support/files.ts';
 
 export type { Stream } from '../../simulation/api-server/http.ts';
 

@@ -23,7 +23,7 @@ import type { PodIndex } from '../../history/pods.ts';
 import { isObject, listAt, textAt } from '../../locks/json.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { counted } from '../../print/words.ts';
-import { listEach, type ClusterScope } from '../cluster/read.ts';
+import { listEach, type ClusterScope } from './read.ts';
 import { readLockEvents, type LockEvents } from './lock-events.ts';
 
 export interface HazardSources {

@@ -3,11 +3,18 @@ import { textAt } from '../../locks/json.ts';
 import { quote, seconds } from '../../core/message.ts';
 import { reasons } from '../../core/reasons.ts';
 import { span as duration } from '../../core/span.ts';
+import { isPolicyKey } from '../../policy/policy-ref.ts';
 import { counted, instant } from '../../print/words.ts';
 import { clauses } from './clauses.ts';
-import { lockTitle, type Change, type Entry, type Rejection } from './entry.ts';
-import { countWrites, groupKey, isReplayed, outcomeOf, shortUsername } from './rejections.ts';
-import { timelineOf, type Timeline } from './timeline.ts';
+import { lockTitle, type Change, type Entry, type Rejection } from '../../inspect/logs/entry.ts';
+import {
+  countWrites,
+  groupKey,
+  isReplayed,
+  outcomeOf,
+  shortUsername,
+} from '../../inspect/logs/rejections.ts';
+import { timelineOf, type Timeline } from '../../inspect/logs/timeline.ts';
 
 /** The output of `review show -o json`. */
 export interface Story {
@@ -34,7 +41,7 @@ export function storyOf(rejection: Rejection, entries: readonly Entry[]): Story 
     record.holder === null
       ? ['Nobody held the lock, as far as the record tells.']
       : [heldSince(record.holder, atMs, timeline), nextChange(atMs, changes)];
-  const policy = hasPolicy(rejection)
+  const policy = isPolicyKey(record.policy)
     ? `It was judged by ${record.policy}.`
     : 'No policy covered the lock: the built-in defaults held.';
   return {
@@ -51,10 +58,6 @@ export function storyOf(rejection: Rejection, entries: readonly Entry[]): Story 
     ],
     record,
   };
-}
-
-function hasPolicy({ record }: Rejection): boolean {
-  return record.policy !== '' && record.policy !== 'built-in defaults';
 }
 
 function* writer({ record }: Rejection): Iterable<string> {
@@ -185,7 +188,7 @@ function* advice(rejection: Rejection): Iterable<string> {
   const { reason, policy } = rejection.record;
   if (Object.hasOwn(fieldAdvice, reason)) yield textAt(fieldAdvice, reason);
   const setting = `rules: [{ reason: ${/^\w+$/.test(reason) ? reason : 'REASON'}, enforcement: Warn }]`;
-  const target = hasPolicy(rejection) ? `\`${policy}\`` : 'a LockPolicy for this lock';
+  const target = isPolicyKey(policy) ? `\`${policy}\`` : 'a LockPolicy for this lock';
   yield `To let such writes through while you look, say \`${setting}\` in ${target}.`;
   if (thefts.includes(reason))
     yield 'A taker that may cut in (a failover tool, an operator’s script) belongs in `exempt` instead.';
