@@ -18,6 +18,7 @@ import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.
 import { parsePolicy } from '../../src/policy/policy.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { readReplicas } from '../../src/stored/presence.ts';
+import { parseSummary } from '../../src/stored/summary.ts';
 import { files, read } from '../style/tree.ts';
 import { releases } from '../support/releases.ts';
 
@@ -153,7 +154,22 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     expect(object('log-incident')['msg']).toBe(incidentMessage);
     expect(parseObserved(JSON.parse(observed))).toMatchObject({
       loss: { holder: 'billing-1', ending: 'expired', leaseMs: 4_000, next: { holder: 'billing-2' } },
-      facts: [{ kind: 'served' }],
+      facts: [...(format < 4 ? [] : [{ kind: 'meanwhile' }]), { kind: 'served' }],
     });
+  });
+
+  if (format < 4) return;
+
+  it('the summary, with its theft, its incident and the time that was watched', () => {
+    const summary = parseSummary(object('ConfigMap-lockwarden-summary'));
+    expect(summary?.runs.map(({ replica }) => replica).sort()).toEqual(['replica-1', 'replica-2']);
+    expect(summary?.watched.length).toBeGreaterThan(0);
+    expect(summary?.changes.length).toBeGreaterThan(0);
+    expect(summary?.violations.find(({ record }) => record.name === 'mail')).toMatchObject({
+      record: { pod: 'mail-2', reason: 'PrematureTakeover', enforcement: 'Warn' },
+      tally: [[expect.any(Number), expect.any(Number), 1]],
+    });
+    const incident = summary?.incidents.find(({ holder }) => holder === 'billing-1');
+    expect(parseObserved(incident?.observed)).toMatchObject({ loss: { ending: 'expired', leaseMs: 4_000 } });
   });
 });

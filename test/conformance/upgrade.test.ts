@@ -8,9 +8,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, textAt } from '../../src/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { parseSummary, summaryPlace } from '../../src/stored/summary.ts';
 import { textOf } from '../api-server/support/cluster.ts';
 import { read, root } from '../style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -21,7 +22,7 @@ import { LiveLocks } from './support/live-locks.ts';
 import { Load } from './support/load.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
-import { ReplicaSet } from './support/replica-set.ts';
+import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import { createPolicy } from './support/requests.ts';
 import { ownProgram, sumOf, untilCalled } from './support/serve-process.ts';
 
@@ -180,6 +181,10 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
       await rollTo(previous);
       expect(await Promise.all(exits)).toEqual([0, 0, 0, 0]);
       await expectHealthy();
+      // A version that could not read the summary would have started a new one.
+      const stored = await client.request({ method: 'GET', path: summaryPlace(ownNamespace).path });
+      const ended = parseSummary(objectAt(stored, 'body'))?.runs.filter(({ hasEnded }) => hasEnded);
+      expect(ended).toHaveLength(exits.length);
     });
 
   test('causes no errors in the logs or in the API server’s metrics', { timeout }, async () => {
