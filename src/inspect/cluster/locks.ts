@@ -8,9 +8,13 @@ import { Watch, type WatchSink } from '../../api-server/watch.ts';
 import { lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import type { LockStore } from '../../history/lock-store.ts';
 import { watchedWrite, type SeenWrite } from '../../history/seen-write.ts';
+import type { JsonObject } from '../../locks/json.ts';
+import { mayBeLock } from '../../locks/registry.ts';
+import { mayBeLeaseless } from '../../locks/leaseless.ts';
 import { counted } from '../../print/words.ts';
 import { factsSelector, readShard, shardOf, type FactsOfLock } from '../../stored/fact-shard.ts';
 import { lockResources } from '../../api-server/lock-resources.ts';
+import type { LeaselessLocks } from './leaseless-locks.ts';
 import { listEach, type ClusterScope } from './read.ts';
 
 export const silent: Logger = { info: () => undefined, warn: () => undefined, error: () => undefined };
@@ -25,8 +29,9 @@ function leftOut(kind: LockKind, why: string): string {
 export async function listLocks(
   scope: ClusterScope,
   locks: LockStore,
+  leaseless?: LeaselessLocks,
 ): Promise<ReadonlyMap<LockKind, string>> {
-  const results = await Promise.all(lockKinds.map((kind) => listKind(kind, scope, locks)));
+  const results = await Promise.all(lockKinds.map((kind) => listKind(kind, scope, locks, leaseless)));
   const failures = results.filter((failure) => failure !== null);
   if (failures[0] !== undefined && failures.length === lockKinds.length) throw failures[0].error;
   const sample = await sampleServerTime(scope.client, scope.clock);
@@ -38,16 +43,19 @@ async function listKind(
   kind: LockKind,
   scope: ClusterScope,
   locks: LockStore,
+  leaseless?: LeaselessLocks,
 ): Promise<{ kind: LockKind; error: KubeError } | null> {
   const { client, clock } = scope;
   const resource = scopedToNamespace(lockResources[kind], scope.namespace);
   const add = ({ namespace, name, object }: WatchedObject): void => {
+    leaseless?.saw({ kind, namespace, name }, object);
     if (resource.passes?.(object) !== false)
       locks.found({ kind, namespace, name }, object, clock.monotonicMs());
   };
   try {
     await listPages(client, resource, (page) => page.forEach(add), new AbortController().signal);
     locks.listed(kind, clock.monotonicMs());
+    leaseless?.listed(kind);
     return null;
   } catch (error) {
     if (error instanceof KubeError) return { kind, error };
@@ -73,6 +81,8 @@ export async function readFacts(scope: ClusterScope, only?: LockRef): Promise<re
 export interface LockReceiver {
   /** Receives the lists and the API server's time. */
   readonly locks: LockStore;
+  /** Receives the locks without lease semantics, if they are wanted. */
+  readonly leaseless?: LeaselessLocks;
   /** Receives each write, and must pass it on to `locks`. */
   wrote(seen: SeenWrite): void;
   /** Called as soon as a kind can no longer be watched. */
@@ -116,7 +126,9 @@ class KindWatch {
 
   constructor(kind: LockKind, { client, clock, namespace }: ClusterScope, receiver: LockReceiver) {
     this.kind = kind;
-    const resource = scopedToNamespace(lockResources[kind], namespace);
+    const passes = (object: JsonObject): boolean =>
+      mayBeLock(kind, object) || (receiver.leaseless !== undefined && mayBeLeaseless(kind, object));
+    const resource = { ...scopedToNamespace(lockResources[kind], namespace), passes };
     this.watch = new Watch(client, resource, this.#sink(kind, clock, receiver), {
       clock,
       sleep: timerSleep,
@@ -132,22 +144,37 @@ class KindWatch {
   }
 
   #sink(kind: LockKind, clock: ClusterScope['clock'], receiver: LockReceiver): WatchSink {
-    const { locks } = receiver;
-    const wrote = (operation: SeenWrite['operation'], { namespace, name, object }: WatchedObject): void =>
-      receiver.wrote(watchedWrite({ kind, namespace, name }, operation, object, clock.monotonicMs()));
+    const { locks, leaseless } = receiver;
+    /** An object that has lost its record is still known as a lock, so the store must hear of it. */
+    const isForStore = (lock: LockRef, object: JsonObject): boolean =>
+      mayBeLock(kind, object) || locks.get(lock) !== null;
+    const wrote = (operation: SeenWrite['operation'], { namespace, name, object }: WatchedObject): void => {
+      const lock = { kind, namespace, name };
+      if (operation === 'DELETE') leaseless?.gone(lock);
+      else leaseless?.saw(lock, object);
+      if (isForStore(lock, object))
+        receiver.wrote(watchedWrite(lock, operation, object, clock.monotonicMs()));
+    };
     return {
       listed: (page) => {
-        for (const { namespace, name, object } of page)
-          locks.found({ kind, namespace, name }, object, clock.monotonicMs());
+        for (const { namespace, name, object } of page) {
+          const lock = { kind, namespace, name };
+          leaseless?.saw(lock, object);
+          if (isForStore(lock, object)) locks.found(lock, object, clock.monotonicMs());
+        }
       },
       synced: () => {
         this.whyLeftOut = null;
         locks.listed(kind, clock.monotonicMs());
+        leaseless?.listed(kind);
       },
       added: (object) => wrote('CREATE', object),
       modified: (object) => wrote('UPDATE', object),
       deleted: (object) => wrote('DELETE', object),
-      deletedUnseen: ({ namespace, name }) => locks.vanished({ kind, namespace, name }, clock.monotonicMs()),
+      deletedUnseen: ({ namespace, name }) => {
+        leaseless?.gone({ kind, namespace, name });
+        locks.vanished({ kind, namespace, name }, clock.monotonicMs());
+      },
       connected: () => undefined,
       disconnected: (error) => {
         this.#interruptions += 1;
