@@ -1233,11 +1233,6 @@ rules:
   verbs:
   - get
   - watch
-- nonResourceURLs:
-  - /debug/api_priority_and_fairness/dump_priority_levels
-  - /debug/api_priority_and_fairness/dump_requests
-  verbs:
-  - get
 - apiGroups:
   - ""
   resources:
@@ -1429,12 +1424,7 @@ spec:
   priorityLevelConfiguration:
     name: lockwarden
   rules:
-  - nonResourceRules:
-    - nonResourceURLs:
-      - /debug/api_priority_and_fairness/*
-      verbs:
-      - get
-    resourceRules:
+  - resourceRules:
     - apiGroups:
       - ""
       namespaces:

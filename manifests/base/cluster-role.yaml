@@ -31,12 +31,6 @@ rules:
   - apiGroups: ['']
     resources: [pods]
     verbs: [get, watch]
-  # While a renewal is late: whether the holder's request waits in a queue of the API server, or in admission. The tables have the users and
-  # paths of running requests, and no objects. Without this rule, `diagnose` leaves more timeouts unexplained.
-  - nonResourceURLs:
-      - /debug/api_priority_and_fairness/dump_priority_levels
-      - /debug/api_priority_and_fairness/dump_requests
-    verbs: [get]
   # Policies select namespaces by name and label. The uid of kube-system identifies the cluster.
   - apiGroups: ['']
     resources: [namespaces]

@@ -56,10 +56,6 @@ spec:
           resources: [pods]
           verbs: [get, watch]
           namespaces: ['*']
-      # These show which level is full, so they must not wait in it.
-      nonResourceRules:
-        - nonResourceURLs: [/debug/api_priority_and_fairness/*]
-          verbs: [get]
 ---
 # What replicas tell each other. A replica can refuse a foreign release only if it knows which pod took the lock.
 apiVersion: flowcontrol.apiserver.k8s.io/v1

@@ -159,11 +159,11 @@ export class FactIndex {
           10 * nearMax,
         )
         .filter(isOfCluster),
-      // Each replica asks one API server, and only one of those had the holder's request.
+      // Each replica asks one API server. One fast answer shows that the control plane as a whole was not slow.
       meanwhile:
         seen.find(({ server }) => server !== null && isHeldUp(server)) ??
         seen.find(({ server }) => server !== null) ??
-        seen[0] ??
+        seen.toSorted((a, b) => a.answerMs - b.answerMs)[0] ??
         null,
     };
   }

@@ -155,18 +155,20 @@ function failedProbe({ probeKill, failures, meanwhile }: Circumstances): Cause |
   return probeKill === null || hadFailed ? null : 'ProbeFailed';
 }
 
-/** Where the API server had the holder's request, according to its own account. */
+/** Where the holder's requests were delayed, judged by the reads of a replica at the same time. */
 function heldUp({ meanwhile, failures, loss, end }: Circumstances): Cause | null {
-  if (meanwhile?.server == null) return null;
+  if (meanwhile === null) return null;
   const { answerMs, peers, server } = meanwhile;
   const hasTimedOut = failures.some(isTimeout) || (!loss.isLogged && end !== null && !wasKilled(end));
-  // The API server gave its account at once, so it was etcd that delayed the replica's reads.
-  if (answerMs >= slowAnswerMs)
-    return hasTimedOut || isHeldUp(server) || peers.late > peers.onTime ? 'ControlPlaneUnavailable' : null;
+  if (answerMs >= slowAnswerMs) {
+    // Slow reads alone may be the replica's own trouble, unless the API server answered other requests at once.
+    const isShared = hasTimedOut || (server !== null && (isHeldUp(server) || peers.late > peers.onTime));
+    return isShared ? 'ControlPlaneUnavailable' : null;
+  }
+  if (server !== null && server.writeMs > 0) return 'BlockedByAdmission';
+  if (server !== null && (server.queuedIn !== null || (server.fullLevel !== null && hasTimedOut)))
+    return 'Throttled';
   // Reads wait for a slow disk of etcd too. Only admission delays writes alone.
-  if (server.writeMs > 0) return 'BlockedByAdmission';
-  if (server.queuedIn !== null || (server.fullLevel !== null && hasTimedOut)) return 'Throttled';
-  // Another API server may have had the request.
   const timeouts = failures.filter(isTimeout);
   const isOfWrites =
     timeouts.some(({ isAfterRead }) => isAfterRead) && !timeouts.some(({ isRead }) => isRead);

@@ -7,8 +7,6 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { suspensionObject, suspensionPlace } from '../../src/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { IncidentLookups } from '../../src/serve/incidents/lookups.ts';
-import { timerSleep } from '../../src/api-server/ports.ts';
 import { failureOf, Namespace, withMetadata } from '../api-server/support/cluster.ts';
 import { secretsOf } from '../../src/certificates/secret-store.ts';
 import { createTestNamespace } from '../support/identities.ts';
@@ -140,16 +138,6 @@ test('replicas look up the pod of a lock’s holder', { timeout: 120_000 }, asyn
     expect((await uses()).some(isWatch)).toBe(true);
   }, patience);
   for (const each of [holder, thief]) each?.close();
-});
-
-test('replicas may ask the API server where requests wait', async () => {
-  const own = clientFor(await kubeconfigOfServiceAccount(controlPlane, client));
-  const lookups = new IncidentLookups({ client: own, sleep: timerSleep, nowMs: Date.now });
-  const tables = await lookups.flowControl(new AbortController().signal).finally(() => own.close());
-  // The request finds itself, in lockwarden's own level.
-  expect(tables).toMatchObject({
-    requests: expect.stringMatching(/^lockwarden, +lockwarden-lookups,/m) as string,
-  });
 });
 
 test('replicas record refusals as Events in any namespace', { timeout: 120_000 }, async () => {

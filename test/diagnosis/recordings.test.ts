@@ -4,14 +4,21 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { diagnose } from '../../src/cli/diagnose/diagnose.ts';
 import type { Incident } from '../../src/diagnosis/incident.ts';
+import { temporaryFiles } from '../cli/support/files.ts';
 import { resultOf } from '../cli/support/io.ts';
 import { scoreOf, type Truth } from './recording/score.ts';
 
 const [own, candidates, audit] = ['lockwarden.log', 'candidates.log', 'audit.log.gz'];
 
+const { fileOf } = temporaryFiles();
+/** The log of replicas without the API server's tables of requests, which 3e52074d read when these recordings were made. */
+const withoutTables = 'without-tables.log';
+
 async function diagnosisOf(recording: string, files: readonly string[]) {
   const pathOf = (file: string): string =>
-    fileURLToPath(new URL(`../fixtures/diagnosis/${recording}/${file}`, import.meta.url));
+    file === withoutTables
+      ? fileOf(readFileSync(pathOf(own), 'utf8').replaceAll(/(\\"server\\":)\{[^}]*\}/g, '$1null'), file)
+      : fileURLToPath(new URL(`../fixtures/diagnosis/${recording}/${file}`, import.meta.url));
   const log = files.filter((file) => file !== audit).map(pathOf);
   const auditLog = files.includes(audit) ? [pathOf(audit)] : [];
   const options = { log, auditLog, allNamespaces: false, lockwardenNamespace: 'lockwarden-system' };
@@ -54,6 +61,17 @@ it.each(['timeouts', 'slow-etcd'])(
       expect(await diagnosisOf(recording, files)).toMatchObject({ unknown: [], wrong: [] });
   },
 );
+
+it.each([
+  ['slow-etcd', ['exits.controller-runtime', 'exits.client-go', 'retries.client-go']],
+  ['timeouts', ['webhook-slow.controller-runtime', 'frozen.controller-runtime', 'frozen.client-go']],
+])('explains `%s` without the tables of requests, as far as it can', async (recording, explained) => {
+  const { right, wrong } = await diagnosisOf(recording, [withoutTables, candidates]);
+  expect({ right: right.map((each) => each.split(':')[0]), wrong }).toEqual({ right: explained, wrong: [] });
+  expect((await diagnosisOf(recording, [withoutTables])).wrong).toEqual([]);
+  const audited = await diagnosisOf(recording, [withoutTables, candidates, audit]);
+  expect(audited).toMatchObject({ unknown: [], wrong: [] });
+});
 
 it('shows the leaders that one outage has cost together, with a renew deadline that outlasts it', async () => {
   const { incidents } = await diagnosisOf('etcd', [own]);

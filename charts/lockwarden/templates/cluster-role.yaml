@@ -57,11 +57,6 @@ rules:
     verbs:
       - get
       - watch
-  - nonResourceURLs:
-      - /debug/api_priority_and_fairness/dump_priority_levels
-      - /debug/api_priority_and_fairness/dump_requests
-    verbs:
-      - get
   - apiGroups:
       - ""
     resources:

@@ -53,12 +53,7 @@ spec:
   priorityLevelConfiguration:
     name: lockwarden
   rules:
-    - nonResourceRules:
-        - nonResourceURLs:
-            - /debug/api_priority_and_fairness/*
-          verbs:
-            - get
-      resourceRules:
+    - resourceRules:
         - apiGroups:
             - ""
           namespaces:

@@ -19,14 +19,11 @@ export interface LookupOptions {
   readonly nowMs: () => number;
 }
 
-/** Where a pod runs, and as which user. */
+/** Where a pod runs. */
 export interface PodPlace {
   readonly node: string;
-  readonly user: string;
 }
 
-/** LIMIT: about 5,000 requests, which is eight times as many as an API server works on by default. */
-const tableBytesMax = 2 * 2 ** 20;
 /** LIMIT: client-go gives a request for its lock at least a second, and five by default. */
 const timeoutMs = 2_000;
 /** LIMIT: the API server replays past watch events at once. */
@@ -98,49 +95,6 @@ export class IncidentLookups {
     return placeOf(await this.#get(`/api/v1/namespaces/${namespace}/pods/${name}`, signal));
   }
 
-  /** The API server's tables of its priority levels and of the requests in them. They need no etcd. Null if it did not answer. */
-  async flowControl(signal: AbortSignal): Promise<Record<'levels' | 'requests', string> | 'refused' | null> {
-    try {
-      const [levels, requests] = await Promise.all([
-        this.#table('dump_priority_levels', signal),
-        this.#table('dump_requests', signal),
-      ]);
-      return { levels, requests };
-    } catch (error) {
-      if (!(error instanceof KubeError)) throw error;
-      return error.kind === 'forbidden' || error.kind === 'not-found' ? 'refused' : null;
-    }
-  }
-
-  async #table(name: string, signal: AbortSignal): Promise<string> {
-    const { client, sleep } = this.#options;
-    const [path, query] = [`/debug/api_priority_and_fairness/${name}`, { includeRequestDetails: '1' }];
-    const stream = await client.stream({
-      method: 'GET',
-      path,
-      query,
-      accept: '*/*',
-      timeoutMs,
-      signal,
-      isRepeated: false,
-    });
-    const over = new AbortController();
-    void sleep(timeoutMs, over.signal).then(() => stream.close());
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    try {
-      for await (const chunk of stream.chunks) {
-        bytes += chunk.length;
-        if (bytes > tableBytesMax) throw new KubeError('too-large', `the table ${name} is too large`);
-        chunks.push(chunk);
-      }
-    } finally {
-      over.abort();
-      stream.close();
-    }
-    return Buffer.concat(chunks).toString('utf8');
-  }
-
   /** The API server keeps the history of a watch for a minute or more. If it has less, the pod's end stays unknown. */
   async #pastStates(path: string, name: string, version: string, signal: AbortSignal): Promise<unknown[]> {
     const { client, sleep } = this.#options;
@@ -179,6 +133,5 @@ export class IncidentLookups {
 const youngMs = 300_000;
 
 function placeOf(pod: unknown): PodPlace | null {
-  const user = `system:serviceaccount:${textAt(pod, 'metadata', 'namespace')}:${textAt(pod, 'spec', 'serviceAccountName')}`;
-  return pod === null ? null : { node: textAt(pod, 'spec', 'nodeName'), user };
+  return pod === null ? null : { node: textAt(pod, 'spec', 'nodeName') };
 }

@@ -260,7 +260,7 @@ export class IncidentRecorder {
     if (!isQuiet && late !== 'inLease') return;
     const read = this.#lookups.isServed(ownNamespace, signal);
     const isServed = await (late === 'inLease'
-      ? this.#surroundings.sample(this.#peers(nowMs()), read, signal)
+      ? this.#surroundings.sample(this.#peers(nowMs()), read)
       : read);
     if (isQuiet && isServed === true) this.#contact.served(nowMs());
     else if (isQuiet && isServed === false) this.#contact.failed(nowMs());
