@@ -22,6 +22,16 @@ spec:
               unjudged. Look for `canary not proven` in its log, whose `remedy` says what to do. Electors go
               on working, so nothing of yours is down because of it.'
             runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennotcalled
+        - alert: LockwardenBypassed
+          expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
+          labels:
+            severity: warning
+          annotations:
+            summary: A live lease was ended by a write that lockwarden had not allowed.
+            description:
+              An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden
+              status` names the lock. Check that every API server reaches lockwarden's pods.
+            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenbypassed
         - alert: LockwardenLockedOut
           expr: max by (cluster) (lockwarden_locked_out_locks) > 0
           for: 2m

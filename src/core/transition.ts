@@ -20,7 +20,7 @@ export type Transition =
   | 'delete';
 
 /** Classifies a write. Never throws: a missing `before` or `after` counts as an object without a record. */
-export function transitionOf(write: LockWrite): Transition {
+export function transitionOf(write: Pick<LockWrite, 'operation' | 'before' | 'after'>): Transition {
   if (write.operation === 'DELETE') return 'delete';
   if (write.operation === 'CREATE')
     return recordOf(write.after)?.holder == null ? 'create-free' : 'create-held';
@@ -37,7 +37,7 @@ function recordTransition(before: LockRecord, after: LockRecord): Transition {
   return samePromise(before, after) ? 'unchanged' : 'renew';
 }
 
-function losesRecord(write: LockWrite): boolean {
+function losesRecord(write: Pick<LockWrite, 'before' | 'after'>): boolean {
   const after = write.after?.reading.kind ?? 'none';
   const before = write.before?.reading.kind ?? 'none';
   return after === 'unreadable' || (after === 'none' && before !== 'none');

@@ -23,6 +23,8 @@ export interface Circumstances {
   readonly signs: readonly FactOf<'sign'>[];
   /** A replica's observations while the renewal was late. */
   readonly meanwhile: FactOf<'meanwhile'> | null;
+  /** The write that ended the term, if it bypassed lockwarden. */
+  readonly bypass: FactOf<'bypass'> | null;
   /** A kill of one of the holder's containers by its probe, before the next holder came. */
   readonly probeKill: FactOf<'probeKill'> | null;
   /** Whether the holder's process still wrote as the leader a whole lease after another one had begun to lead. */
@@ -116,6 +118,7 @@ export class FactIndex {
       dueMs,
       failures,
       ...this.#surroundingsOf(loss, fromMs, toMs),
+      bypass: bypassOf(loss, leaseMs, this.#of('bypass', loss.lock)),
       hasLedOn: hasLedOn(loss, leaseMs, ofLock),
       lastFailure: ofLock.near(Infinity, nearMax).findLast(({ error }) => error !== 'conflict') ?? null,
       end,
@@ -303,4 +306,10 @@ function nodeOf(
     nodeSilence: silences.sort((a, b) => a.toMs - b.toMs).at(-1) ?? null,
     hasNodeReported: reports.length === 0 ? null : reports.some(({ fromMs }) => fromMs > sinceMs),
   };
+}
+
+function bypassOf(loss: Loss, leaseMs: number, all: Timeline<FactOf<'bypass'>>): FactOf<'bypass'> | null {
+  const untilMs = Math.min(loss.atMs + leaseMs, loss.next?.atMs ?? Infinity) + togetherMs;
+  const inTerm = all.between(loss.atMs - togetherMs, untilMs);
+  return inTerm.find(({ holder }) => holder === (loss.holder ?? holder)) ?? null;
 }

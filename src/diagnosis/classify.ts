@@ -23,6 +23,7 @@ import { roundingMs } from './timing.ts';
 const rules: readonly ((around: Circumstances) => Cause | null)[] = [
   sharedIdentity,
   takeover,
+  bypassedRelease,
   handover,
   deletion,
   outage,
@@ -46,7 +47,8 @@ export function causesOf(around: Circumstances): readonly Cause[] {
   if (loss.ending === 'paused' && loss.gaveUpMs === null && end?.isOnly !== true) return [];
   const cause = firstCause(around);
   const isFinished = cause === 'Crashed' && end?.exitCode === 0;
-  if (!loss.isElection) return weakCauses.includes(cause) || isFinished ? [] : [cause];
+  if (!loss.isElection && around.bypass === null)
+    return weakCauses.includes(cause) || isFinished ? [] : [cause];
   const later = whyVacant(around);
   if (later === null || later === cause) return [cause];
   return ['Released', 'HolderStalled', 'Unknown'].includes(cause) ? [later] : [cause, later];
@@ -103,6 +105,12 @@ function wasEmptiedAndTaken({ loss, leaseMs, dueMs, deletion }: Circumstances): 
     releasedMs <= (dueMs ?? Infinity) &&
     next.atMs < atMs + leaseMs - toleranceMs
   );
+}
+
+/** lockwarden did not see who released the lock. A holder that went on until it found the lock taken has not stepped down. */
+function bypassedRelease({ bypass, loss, deletion }: Circumstances): Cause | null {
+  if (bypass === null || loss.ending !== 'released' || deletion !== null) return null;
+  return loss.gaveUpMs !== null && loss.gaveUpMs > (loss.next?.atMs ?? Infinity) ? 'TakenEarly' : 'Unknown';
 }
 
 function handover({ loss, leaseMs, deletion, probeKill }: Circumstances): Cause | null {

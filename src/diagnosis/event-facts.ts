@@ -1,6 +1,7 @@
 /** Reads evidence from core Events: lockwarden's incidents, client-go's elections, and the kubelet's stops. */
 import { parseJson, textAt } from '../locks/json.ts';
 import { printable } from '../print/text.ts';
+import { bypassAnnotation, parseBypass } from '../records/bypass.ts';
 import { textMax, type Evidence } from './evidence.ts';
 import { addObserved, incidentAnnotation, parseObserved } from './incident-record.ts';
 import { podOfHolder, timeAt, usualGraceMs } from './pod-facts.ts';
@@ -19,6 +20,8 @@ export function addEvent(
   const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
   const observed = parseObserved(parseJson(textAt(event, 'metadata', 'annotations', incidentAnnotation)));
   if (observed?.loss.lock === lock) addObserved(evidence, observed);
+  const bypass = parseBypass(parseJson(textAt(event, 'metadata', 'annotations', bypassAnnotation)));
+  if (bypass?.lock === lock) evidence.facts.push({ kind: 'bypass', ...bypass });
 
   const [reason, message] = [textAt(event, 'reason'), textAt(event, 'message')];
   const atMs = timeAt(event, 'lastTimestamp') ?? timeAt(event, 'eventTime');

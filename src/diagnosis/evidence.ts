@@ -7,6 +7,7 @@
  */
 import { z } from 'zod';
 import { printable } from '../print/text.ts';
+import { bypassSchema } from '../records/bypass.ts';
 
 export const causes = [
   'Released',
@@ -177,6 +178,8 @@ export const factSchema = z.discriminatedUnion('kind', [
     pod: text.nullable(),
     message: text,
   }),
+  /** A write ended a live lease, and no replica had allowed it. Only commands add this: older ones could not read it in an incident. */
+  bypassSchema.extend({ kind: z.literal('bypass') }),
   /** The kubelet began to kill a container, because its probe had failed. */
   z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
   /** A replica's observations while the renewal of `lock` was late. meanwhile.ts explains the keys. */

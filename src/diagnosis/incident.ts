@@ -1,4 +1,5 @@
 /** Turns evidence into incidents: a loss with its cause, in words. Pure. */
+import { bypassRemedy } from '../records/bypass.ts';
 import { admitterOf, advice } from './advice.ts';
 import { FactIndex, type Circumstances } from './circumstances.ts';
 import { causesOf } from './classify.ts';
@@ -115,7 +116,7 @@ function wordsOf(cause: Cause, whole: Circumstances): Pick<Incident, 'group' | '
   return {
     group: groupOf(cause, around),
     evidence: evidenceOf(cause, around),
-    advice: advice[cause](around),
+    advice: around.bypass === null ? advice[cause](around) : bypassRemedy,
   };
 }
 

@@ -2,6 +2,7 @@
 import { seconds } from '../core/message.ts';
 import { span } from '../core/span.ts';
 import { counted, instant } from '../print/words.ts';
+import { describeBypass } from '../records/bypass.ts';
 import type { Circumstances } from './circumstances.ts';
 import type { Cause, FactOf, Loss } from './evidence.ts';
 import { laterFailure, tellingFailure, tellingSign } from './failed-requests.ts';
@@ -32,6 +33,7 @@ export function evidenceOf(cause: Cause, around: Circumstances): readonly string
     cause === 'SharedIdentity' && loss.ending !== 'shared'
       ? `${candidateOf(loss)} went on leading after another process had begun to.`
       : endings[loss.ending](loss),
+    around.bypass && `At ${clockTime(around.bypass.atMs)}, ${describeBypass(around.bypass)}.`,
     deletion &&
       `The pod was ${deletion.reason === '' ? 'deleted' : `removed (${deletion.reason})`} at ${clockTime(deletion.fromMs)}.`,
     failuresOf(around),

@@ -135,6 +135,11 @@ export class Metrics {
       'reason',
       'until',
     ),
+    bypasses: this.registry.counter(
+      'lockwarden_bypasses_total',
+      'Stored writes that ended a live lease, and that no replica had allowed. One replica counts each.',
+      'kind',
+    ),
     lockedOut: this.registry.computed(
       'lockwarden_locked_out_locks',
       'Locks that have no leader, and whose candidates this replica refuses.',

@@ -13,6 +13,7 @@ const causes = {
   ReplicaLost: 'the records of a replica are lost',
   NotSaved: 'a replica has not saved it, and its log was not read',
   Overflow: 'there were too many records to keep',
+  Bypassed: 'an API server stored writes that lockwarden had not judged',
 } as const;
 
 export interface Gap extends Period {
@@ -27,8 +28,11 @@ export interface Coverage extends Period {
 
 /** `seen` may overlap, in any order. `lost` counts as not seen even where `seen` covers it: each replica knows only its own calls. */
 export function coverageOf(asked: Period, seen: readonly Period[], lost: readonly Gap[] = []): Coverage {
-  const gaps: Gap[] = without([asked], seen).map((period) => ({ ...period, cause: 'NoRecord' }));
-  for (const [cause, periods] of Map.groupBy(lost, (gap) => gap.cause))
+  const unseen: Gap[] = without([asked], seen).map((period) => ({ ...period, cause: 'NoRecord' }));
+  const gaps: Gap[] = [];
+  // A gate tolerates a short time without records, so a bypass must not be hidden in one.
+  const inOrder = [...lost.filter(({ cause }) => cause === 'Bypassed'), ...unseen, ...lost];
+  for (const [cause, periods] of Map.groupBy(inOrder, (gap) => gap.cause))
     for (const period of without(within(asked, periods), gaps)) gaps.push({ ...period, cause });
   gaps.sort((a, b) => a.fromMs - b.fromMs);
   return { fromMs: asked.fromMs, toMs: asked.toMs, seen: without([asked], gaps), gaps };

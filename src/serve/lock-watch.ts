@@ -8,7 +8,7 @@ import { lockResources } from '../api-server/lock-resources.ts';
 import type { Logger } from '../api-server/ports.ts';
 import { scopedToNamespace, type WatchedObject, type WatchedResource } from '../api-server/resource.ts';
 import { Watch, type WatchSink } from '../api-server/watch.ts';
-import { describeLock, lockKinds, type LockKind, type LockRef } from '../core/lock.ts';
+import { describeLock, lockKinds, type LockKind, type LockRef, type LockState } from '../core/lock.ts';
 import { isNeighbour, neighbourAdvice } from '../core/neighbours.ts';
 import { parseVersion } from '../core/resource-version.ts';
 import { readLock } from '../locks/registry.ts';
@@ -30,6 +30,9 @@ const neighboursMax = 10;
 const limitAdvice =
   'the quietest locks are forgotten, and judged only by their stamps: a higher memory limit makes room for more (docs/performance.md)';
 
+/** `state` is the object's last one if it `isDeleted`. */
+export type LockEventListener = (lock: LockRef, state: LockState, isDeleted: boolean) => void;
+
 export class LockWatches {
   readonly #context: Context;
   readonly #watches = new Map<WatchName, Watch>();
@@ -37,11 +40,17 @@ export class LockWatches {
   readonly #problems = new Map<WatchName, string>();
   /** The locks of other programs in lockwarden's namespace that were logged. */
   readonly #neighbours = new Set<string>();
+  #onEvent: LockEventListener = () => undefined;
   #hasWarnedOfLimit = false;
   #isStopped = false;
 
   constructor(context: Context) {
     this.#context = context;
+  }
+
+  /** `listener` gets each watch event while the memory still has the state before it. It does not get the items of a list. */
+  onEvent(listener: LockEventListener): void {
+    this.#onEvent = listener;
   }
 
   start(): void {
@@ -82,7 +91,9 @@ export class LockWatches {
     const kind = watchName === 'NodeLease' ? 'Lease' : watchName;
     const store = ({ namespace, name, object }: WatchedObject, isEvent: boolean): void => {
       const lock = { kind, namespace, name };
-      memories.stored(lock, readLock(kind, object), clock.monotonicMs(), isEvent);
+      const state = readLock(kind, object);
+      if (isEvent) this.#onEvent(lock, state, false);
+      memories.stored(lock, state, clock.monotonicMs(), isEvent);
       this.#warnOfNeighbour(lock);
       this.#warnOfLimit();
     };
@@ -96,8 +107,11 @@ export class LockWatches {
       },
       added: (object) => store(object, true),
       modified: (object) => store(object, true),
-      deleted: ({ namespace, name, object }) =>
-        memories.deleted({ kind, namespace, name }, readLock(kind, object), clock.monotonicMs()),
+      deleted: ({ namespace, name, object }) => {
+        const [lock, state] = [{ kind, namespace, name }, readLock(kind, object)];
+        this.#onEvent(lock, state, true);
+        memories.deleted(lock, state, clock.monotonicMs());
+      },
       deletedUnseen: ({ namespace, name }) =>
         memories.deleted({ kind, namespace, name }, null, clock.monotonicMs()),
       connected: () => {

@@ -3,7 +3,8 @@ import { EventRecorder } from '../api-server/event-recorder.ts';
 import { repeat, untilAborted } from '../api-server/ports.ts';
 import type { Clock } from '../clock.ts';
 import type { ServeConfig } from '../config.ts';
-import type { LockRef } from '../core/lock.ts';
+import type { Decision } from '../core/decision.ts';
+import type { LockRef, LockWrite } from '../core/lock.ts';
 import { olderKindOf } from '../failover/dual-lock.ts';
 import { Failover } from '../failover/failover.ts';
 import { FenceKeeper, type FenceStop } from '../fence/keeper.ts';
@@ -21,6 +22,7 @@ import type { Log } from '../records/logger.ts';
 import { RecentRejections } from '../records/recent-rejections.ts';
 import { startMessage } from '../records/record.ts';
 import type { Readiness } from '../webhook/readiness.ts';
+import { createBypassCheck } from './bypasses/create.ts';
 import { Canary } from './canary/canary.ts';
 import { connect } from './connect.ts';
 import { createContext, type Context } from './context.ts';
@@ -69,11 +71,16 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
   );
   const state = createState(context);
   const incidents = createIncidentRecorder(context, state);
-  const listeners = createListeners(context, platform, state, incidents);
+  const listeners = createListeners(context, platform, state, (write, decision) => {
+    incidents.judged(write, decision);
+    bypasses.decided(write, decision);
+  });
   const tasks = createTasks(context, platform, state, listeners.servers);
   const { events, lockEvents, locks, facts, policies, checks, statistics, lockouts, failover, summary } =
     state;
   const { leadership, roster, certificates, webhookWriter, heartbeat, protection, statuses } = tasks;
+  const bypasses = createBypassCheck(context, { ...state, ...tasks });
+  locks.onEvent((lock, stored, isDeleted) => bypasses.event(lock, stored, isDeleted));
 
   // The two ways to stop lockwarden.
   const onChange = (): void => {
@@ -110,6 +117,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     roster,
     lockouts,
     incidents,
+    bypasses,
   ];
   const background = [...watchers, webhookWriter, statuses, events, lockEvents, summary];
   return { ...listeners, ...tasks, context, summary, turnOffWatch, watchers, background };
@@ -145,14 +153,14 @@ function createListeners(
   context: Context,
   platform: Platform,
   { policies, checks, lockouts, lockEvents, summary, recent }: State,
-  incidents: IncidentRecorder,
+  onDecision: (write: LockWrite, decision: Decision) => void,
 ) {
   const { config, readiness, metrics } = context;
   const reporter = createReporter(context, policies, recent, lockEvents, summary);
   const report: Report = (write, decision, reviewUid) => {
     reporter.report(write, decision, reviewUid);
     lockouts.decided(write, decision);
-    incidents.judged(write, decision);
+    onDecision(write, decision);
   };
   const webhook = createWebhookServer(
     context,

@@ -77,7 +77,7 @@ const summarySchema = z.looseObject({
       observed: z.looseObject({ facts: z.array(z.unknown()) }),
     }),
   ),
-  /** The times of rows that had no room. An empty namespace stands for any. */
+  /** The times of rows that had no room, and of writes that bypassed the replicas. An empty namespace stands for any. */
   dropped: z.array(z.looseObject({ of: z.string(), namespace: z.string(), ...period })),
 });
 

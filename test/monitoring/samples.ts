@@ -61,6 +61,7 @@ export const healthy: Samples = {
   'lockwarden_near_misses_total{kind="Lease", instance="a"}': steady(0),
   'lockwarden_leaderless_locks{instance="a"}': steady(0),
   'lockwarden_locked_out_locks{instance="a"}': steady(0),
+  'lockwarden_bypasses_total{kind="Lease", instance="a"}': steady(0),
   'lockwarden_watch_connected{kind="Lease", instance="a"}': steady(1),
   'lockwarden_watch_last_event_age_seconds{kind="Lease", instance="a"}': steady(55),
   'lockwarden_admission_unjudged_total{cause="late", instance="a"}': steady(0),
@@ -91,6 +92,15 @@ export const cases: readonly Case[] = [
     moments: [
       { at: 31, fires: [] },
       { at: 33, fires: ['LockwardenLockedOut'] },
+    ],
+  },
+  {
+    title: 'one write that bypassed lockwarden',
+    changed: { 'lockwarden_bypasses_total{kind="Lease", instance="a"}': then(0, 60, 1) },
+    moments: [
+      { at: 29, fires: [] },
+      { at: 31, fires: ['LockwardenBypassed'] },
+      { at: 45, fires: [] },
     ],
   },
   {

@@ -191,6 +191,7 @@ const rows: readonly Row[] = [
         query(`max by (kind) (lockwarden_held_locks{${selector}})`, '{{kind}}: held'),
         query(`max by (kind) (lockwarden_lock_holders{${selector}})`, '{{kind}}: holders'),
         query(`max by (state) (lockwarden_locks_by_protection{${selector}}) > 0`, 'protection: {{state}}'),
+        query(`sum(increase(lockwarden_bypasses_total{${selector}}[$__rate_interval])) > 0`, 'bypasses'),
       ),
       graph(
         'Watch lag',

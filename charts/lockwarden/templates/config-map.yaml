@@ -506,6 +506,12 @@ data:
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
               "expr": "max by (state) (lockwarden_locks_by_protection{job=~\"$job\", instance=~\"$instance\"}) > 0",
               "legendFormat": "protection: {{ "{{" }}state}}"
+            },
+            {
+              "refId": "E",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "sum(increase(lockwarden_bypasses_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
+              "legendFormat": "bypasses"
             }
           ]
         },

@@ -25,6 +25,14 @@ spec:
           for: 2m
           labels:
             severity: critical
+        - alert: LockwardenBypassed
+          annotations:
+            description: An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden status` names the lock. Check that every API server reaches lockwarden's pods.
+            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenbypassed
+            summary: A live lease was ended by a write that lockwarden had not allowed.
+          expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
+          labels:
+            severity: warning
         - alert: LockwardenLockedOut
           annotations:
             description: The programs of {{ "{{" }} $value }} locks do no work. The first line of `lockwarden status` names the lock and the policy. Correct the policy, or run `lockwarden suspend`.

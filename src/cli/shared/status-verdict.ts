@@ -5,6 +5,7 @@ import type { ClusterStatus } from '../../inspect/status/report.ts';
 import { protectionStates } from '../../judge/protection.ts';
 import type { Style } from '../../print/terminal.ts';
 import { counted } from '../../print/words.ts';
+import { bypassRemedy } from '../../records/bypass.ts';
 
 export interface StatusVerdict {
   readonly headline: string;
@@ -109,6 +110,8 @@ function whileRunning(status: ClusterStatus): StatusVerdict {
     };
   }
   const stealable = [...new Set(exposed.flatMap((each) => each.locks))];
+  if (stealable.length === 0 && status.bypasses.length > 0)
+    return { headline: `${word} protected: ${status.protection.sentence}.`, style, next: bypassRemedy };
   const next = `To see what would close the gap: lockwarden explain ${stealable[0] ?? ''}`;
   return { headline: `${word} protected: ${counted(stealable.length, 'lock')} can be stolen.`, style, next };
 }
@@ -117,6 +120,7 @@ function nextWhileProtected(status: ClusterStatus): string {
   const { invalidPolicies, riskyPolicies, certificates } = status;
   const [policy] = [...riskyPolicies, ...invalidPolicies];
   if (policy !== undefined) return `Correct ${policy.policy}.`;
+  if (status.bypasses.length > 0) return bypassRemedy;
   if (status.switch === 'Missing')
     return 'To restore the stand-in, apply lockwarden’s manifests or its chart again.';
   if (certificates.isKnown && !certificates.ok)

@@ -57,6 +57,11 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
   return [
     ['No leader', firstOf(lockedOut.map(({ lock, message }) => `${lock}: ${message}`)), 'red'],
     cause,
+    [
+      'Bypassed',
+      firstOf(status.bypasses.map(({ lock, at, message }) => `${lock}: at ${at}, ${message}`)),
+      'red',
+    ],
     ['Locks', lockLines(status)],
     ['Exposed', exposureLines(status), 'yellow'],
     ['Problems', firstOf(problemsOf(status).map(({ lock, message }) => `${lock}: ${message}`)), 'yellow'],

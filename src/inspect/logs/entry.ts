@@ -13,6 +13,7 @@ import { listAt, parseJson, textAt, type JsonObject } from '../../locks/json.ts'
 import type { Enforcement } from '../../core/reasons.ts';
 import { recordsIn } from '../../input/log-records.ts';
 import { printable } from '../../print/text.ts';
+import { bypassMessage, parseBypass, type Bypass } from '../../records/bypass.ts';
 import { logLevels } from '../../records/log-level.ts';
 import { changeMessage, recordMessages, startMessage } from '../../records/record.ts';
 
@@ -32,10 +33,14 @@ export interface LoggedIncident {
   readonly kind: 'incident';
   readonly observed: Observed;
 }
+export interface LoggedBypass {
+  readonly kind: 'bypass';
+  readonly bypass: Bypass;
+}
 export type LockName = Pick<Entry['record'], 'lockKind' | 'namespace' | 'name'>;
 
 /** `other`: from lockwarden, but not about a lock. `incomplete`: truncated, or without required keys. `foreign`: from another program. */
-export type ParsedRecord = Entry | LoggedIncident | 'other' | 'incomplete' | 'foreign';
+export type ParsedRecord = Entry | LoggedIncident | LoggedBypass | 'other' | 'incomplete' | 'foreign';
 
 /** The last two messages are from version 0.1.0, whose lines have fewer keys. */
 const enforcementByMessage = new Map<unknown, Enforcement>([
@@ -79,6 +84,10 @@ function parseRecord(value: JsonObject, loggedMs: number | null): ParsedRecord {
   if (value['msg'] === incidentMessage || value['msg'] === recoveryMessage) {
     const observed = parseObserved(parseJson(textAt(value, 'observed')) ?? value['observed']);
     return observed === null ? 'incomplete' : { kind: 'incident', observed };
+  }
+  if (value['msg'] === bypassMessage) {
+    const bypass = parseBypass({ newHolder: null, ...value, atMs: numberOf(value['atMs']) });
+    return bypass === null ? 'incomplete' : { kind: 'bypass', bypass };
   }
   return loggedMs !== null && logLevels.some((level) => level === textAt(value, 'level').toLowerCase())
     ? 'other'

@@ -60,6 +60,7 @@ export async function readLogInto(
 export function addOwnRecord(evidence: Evidence, record: ParsedRecord): boolean {
   if (typeof record === 'string') return false;
   if (record.kind === 'incident') addObserved(evidence, record.observed);
+  else if (record.kind === 'bypass') evidence.facts.push({ kind: 'bypass', ...record.bypass });
   else if (record.kind === 'change') addChange(evidence, record.record, record.atMs);
   else addViolation(evidence, record.record);
   return true;

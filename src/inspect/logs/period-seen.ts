@@ -30,13 +30,20 @@ export interface PeriodQuestion {
 /** LIMIT: a failed save is repeated after 15 s, and a replica reports to the roster every five. */
 const lateMs = 20_000;
 
-export function periodSeen(records: ClusterRecords, question: PeriodQuestion): Coverage {
+/** `gaps` are those that lines of the logs show. */
+export function periodSeen(
+  records: ClusterRecords,
+  question: PeriodQuestion,
+  gaps: readonly Gap[] = [],
+): Coverage {
   const { summary, logs } = records;
   const { nowMs, namespace, of } = question;
   const seen = [...summary.watched, ...seenByLogsAlone(records)];
   const lost: Gap[] = summary.dropped
     .filter((each) => each.of === of && (namespace === null || ['', namespace].includes(each.namespace)))
     .map(({ fromMs, toMs }) => ({ fromMs, toMs, cause: 'Overflow' }));
+  for (const { fromMs, toMs, of: kind } of summary.dropped)
+    if (kind === 'bypasses' && of === 'violations') lost.push({ fromMs, toMs, cause: 'Bypassed' });
 
   for (const run of summary.runs.filter(({ hasEnded }) => !hasEnded)) {
     const log = logs.find(({ replica }) => replica === run.replica);
@@ -52,7 +59,7 @@ export function periodSeen(records: ClusterRecords, question: PeriodQuestion): C
     }
   }
   const fromMs = question.fromMs ?? Math.min(nowMs, extentOf(seen)?.fromMs ?? nowMs);
-  return coverageOf({ fromMs, toMs: nowMs }, seen, lost);
+  return coverageOf({ fromMs, toMs: nowMs }, seen, [...lost, ...gaps]);
 }
 
 /** The latest time at which a process that did not say goodbye may have answered a call. */

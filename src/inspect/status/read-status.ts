@@ -1,7 +1,8 @@
 /** Reads what `status` reports from a cluster. */
 import { PolicyStore } from '../../policy/store.ts';
+import { bypassesName } from '../../stored/bypasses.ts';
 import { readGuard } from '../cluster/guard.ts';
-import { readInstallation } from '../cluster/installation.ts';
+import { readInstallation, readObject } from '../cluster/installation.ts';
 import { readLockoutReports } from '../cluster/lockouts.ts';
 import { readProtection } from '../cluster/protection.ts';
 import { caveatIfDenied, type ClusterScope } from '../cluster/read.ts';
@@ -15,14 +16,17 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   const unlisted = await caveatIfDenied('locks are left out', view.load());
   if (unlisted.length > 0) await view.reloadContext();
   // Read last, because a proof is out of date after ten seconds.
-  const [installation, reading, lockouts] = await Promise.all([
+  const [installation, reading, lockouts, bypasses] = await Promise.all([
     readInstallation(client, ownNamespace),
     readProtection(view),
     readLockoutReports(view),
+    readObject(client, `/api/v1/namespaces/${ownNamespace}/configmaps/${bypassesName}`),
   ]);
-  const unread = lockouts.kind === 'refused' ? [`lockouts are not known: ${lockouts.why}`] : [];
+  const unread = Object.entries({ lockouts, bypasses }).flatMap(([name, read]) =>
+    read.kind === 'refused' ? [`${name} are not known: ${read.why}`] : [],
+  );
   return {
-    ...clusterStatus({ installation, reading, lockouts, view, isComplete: unlisted.length === 0 }),
+    ...clusterStatus({ installation, reading, lockouts, bypasses, view, isComplete: unlisted.length === 0 }),
     limits: [...view.caveats, ...unlisted, ...unread],
   };
 }

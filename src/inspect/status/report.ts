@@ -4,6 +4,8 @@ import { problemsOf } from '../../history/lock-rows.ts';
 import type { Suspension } from '../../judge/suspension.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { instant } from '../../print/words.ts';
+import { describeBypass, type Bypass } from '../../records/bypass.ts';
+import { recentBypasses } from '../../stored/bypasses.ts';
 import { factsOf } from '../certs/facts.ts';
 import { statusOf } from '../certs/report.ts';
 import type { GuardReading, Obstacle, Proof, StandInState } from '../cluster/guard.ts';
@@ -28,6 +30,8 @@ export interface ClusterStatus {
   readonly suspension: Suspension | null;
   /** The locks that have no leader because of lockwarden. */
   readonly lockedOut: readonly LockedOut[];
+  /** The last writes of the past hour that ended a live lease although no replica had allowed them, newest first. */
+  readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
   readonly lastProof: Proof | null;
   readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
   readonly certificates: {
@@ -55,6 +59,7 @@ export interface StatusSources {
   readonly installation: Installation;
   readonly reading: GuardReading;
   readonly lockouts: ObjectReadResult;
+  readonly bypasses: ObjectReadResult;
   readonly view: ClusterView;
   readonly isComplete: boolean;
 }
@@ -64,12 +69,14 @@ export function clusterStatus({
   installation,
   reading,
   lockouts,
+  bypasses: bypassReports,
   view,
   isComplete,
 }: StatusSources): Omit<ClusterStatus, 'limits'> {
   const rows = view.rows();
   const certs = statusOf(factsOf(installation));
-  const protection = verdictOf(reading, view);
+  const bypasses = bypassReports.kind === 'found' ? recentBypasses(bypassReports.object, reading.nowMs) : [];
+  const protection = afterBypass(verdictOf(reading, view), bypasses[0], reading.nowMs);
   const called = reading.obstacle === null;
   const running = (certs.replicas ?? []).filter(({ lives }) => lives);
   // A replica that runs alone keeps its certificates in memory. The proof shows that they work.
@@ -85,6 +92,11 @@ export function clusterStatus({
     called,
     suspension: reading.suspension,
     lockedOut: lockedOut(lockouts, reading, view, rows),
+    bypasses: bypasses.map((each) => ({
+      lock: each.lock,
+      at: instant(each.atMs),
+      message: describeBypass(each),
+    })),
     lastProof: reading.lastProof,
     replicas: running.map(({ name, version, leads }) => ({ name, version, leads })),
     certificates: {
@@ -107,4 +119,15 @@ export function clusterStatus({
       problems: rows.flatMap((row) => problemsOf(row).map((each) => ({ lock: describeLock(row), ...each }))),
     },
   };
+}
+
+/** LIMIT: long enough for the person whom the alert has called to look. */
+const distrustMs = 600_000;
+
+/** A stored write outweighs the canary, whose own writes may take another way. */
+function afterBypass(verdict: Verdict, last: Bypass | undefined, nowMs: number): Verdict {
+  if (last === undefined || nowMs - last.atMs > distrustMs) return verdict;
+  if (verdict.answer !== 'yes') return { ...verdict, isEnforced: false };
+  const sentence = `a write to ${last.lock} bypassed lockwarden at ${instant(last.atMs)}`;
+  return { ...verdict, answer: 'partly', sentence, isEnforced: false };
 }

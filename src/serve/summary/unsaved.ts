@@ -1,5 +1,6 @@
 /** Collects what a replica has seen since its last save, in bounded memory. Time is passed in. */
 import type { Observed } from '../../diagnosis/incident-record.ts';
+import { unseenBefore } from '../../records/bypass.ts';
 import type { Period } from '../../records/coverage.ts';
 import type { RejectionRecord } from '../../records/record-schema.ts';
 import { emptySummary, violationKey } from '../../stored/summary.ts';
@@ -55,6 +56,12 @@ export class Unsaved {
     this.#incidents.push({ lock, holder, atMs, isOrderly, isOver: next !== null, observed });
     this.hasNews ||= !isOrderly;
     this.#limit();
+  }
+
+  addBypass(atMs: number): void {
+    const dropped = [{ of: 'bypasses', namespace: '', ...unseenBefore(atMs) }];
+    this.#rows = mergeRows([this.#rows, { ...emptySummary(), dropped }]);
+    this.hasNews = true;
   }
 
   addWatched(period: Period): void {

@@ -97,6 +97,10 @@ export class SummaryWriter {
     this.#unsaved.addChange(namespace, Math.floor(atMs));
   }
 
+  bypassed(atMs: number): void {
+    this.#unsaved.addBypass(atMs);
+  }
+
   observed(incident: Observed): void {
     this.#unsaved.addIncident(incident);
   }

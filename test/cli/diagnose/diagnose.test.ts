@@ -17,6 +17,7 @@ import {
 } from '../../diagnosis/objects.ts';
 import { orders, t0 } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
+import { at, bypassLine } from '../../inspect/support/log-lines.ts';
 import { temporaryFiles } from '../support/files.ts';
 import { resultOf } from '../support/io.ts';
 
@@ -359,4 +360,39 @@ describe('lockwarden locks', () => {
     const { text } = await resultOf((io) => locks({ ...options, sortBy: 'name', output: 'json' }, io));
     expect([...text.matchAll(/"code": "([a-z-]+)"/g)].map(([, code]) => code)).toEqual(codes);
   });
+});
+
+describe('a release that bypassed lockwarden', () => {
+  const atMs = Date.parse(at('03:00:00'));
+  const term = {
+    lock: 'lease/team/orders',
+    holder: 'a-0',
+    leaseMs: 15_000,
+    isLastRenewal: true,
+    isElection: true,
+  };
+  const end = {
+    ending: 'released',
+    releasedMs: atMs + 1_000,
+    next: { holder: 'b-0', atMs: atMs + 2_000 },
+  } as const;
+  const observed = JSON.stringify({ loss: lossOf({ ...term, ...end, atMs }), facts: [] });
+  const handover = JSON.stringify({ time: at('03:00:03'), msg: 'lock lost its leader', observed });
+  const diagnosed = (...lines: readonly string[]) =>
+    incidentsOf({ log: [fileOf(lines.join('\n'), 'own.log')] });
+
+  it('is no orderly handover, and the advice is about the way to lockwarden', async () => {
+    const [incident] = await diagnosed(handover, bypassLine(at('03:00:01')));
+    expect(incident?.cause).toBe('Unknown');
+    expect(incident?.evidence.join()).toContain('no replica of lockwarden had allowed that write');
+    expect(incident?.advice).toContain('every API server reaches its pods');
+  });
+
+  it.each([{ lock: 'lease/team/other' }, { holder: 'b-0' }, { atMs: atMs - 60_000 }])(
+    'does not concern another term: %j',
+    async (fields) =>
+      expect(await diagnosed(handover, bypassLine(at('03:00:01'), fields))).toMatchObject([
+        { cause: 'Released' },
+      ]),
+  );
 });

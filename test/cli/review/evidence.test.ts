@@ -18,7 +18,7 @@ import {
   week,
   type Installation,
 } from './support/installation.ts';
-import { changeLine } from '../../inspect/support/log-lines.ts';
+import { bypassLine, changeLine } from '../../inspect/support/log-lines.ts';
 
 interface Report {
   readonly rejections: readonly RejectionRecord[];
@@ -175,6 +175,19 @@ describe('--may-enforce', () => {
       { fromMs: ago(100), toMs: ago(2) },
     ];
     expect((await report(afterRollout({ watched }), { mayEnforce: true })).answer).toBe(answer);
+  });
+
+  it('is not known after a bypass, however short, from the summary or from the log', async () => {
+    const dropped = [{ of: 'bypasses', namespace: '', fromMs: ago(101), toMs: ago(100) }];
+    const watched = [
+      { fromMs: 0, toMs: ago(102) },
+      { fromMs: ago(100), toMs: ago(2) },
+    ];
+    const saved = await report(afterRollout({ dropped, watched }), { mayEnforce: true, namespace: 'team' });
+    expect([saved.answer, ...gapsOf(saved)]).toEqual(['not known', 'NoRecord 102-101', 'Bypassed 101-100']);
+    const line = JSON.parse(bypassLine(new Date(ago(1)).toISOString())) as object;
+    const logged = await report(afterRollout({}, [line]), { mayEnforce: true });
+    expect([logged.answer, ...gapsOf(logged)]).toEqual(['not known', 'Bypassed 1-1']);
   });
 
   it('has seen kube-system only since a policy names it', async () => {

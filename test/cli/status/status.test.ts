@@ -65,6 +65,30 @@ async function data(): Promise<ClusterStatus> {
   return JSON.parse((await run({ output: 'json' })).text) as ClusterStatus;
 }
 
+describe('a write that bypassed lockwarden', () => {
+  function reportBypass(agoMs: number): void {
+    const bypass = { lock: 'lease/team/orders', change: 'takeover', holder: 'a', newHolder: 'b\u001b[2J' };
+    const entry = { atMs: t0, notAllowed: [], found: [{ ...bypass, atMs: t0 - agoMs }] };
+    objects.set(`${own}/configmaps/lockwarden-bypasses`, { data: { a: JSON.stringify(entry), b: '{' } });
+  }
+
+  it('outweighs the canary for ten minutes', async () => {
+    reportBypass(20_000);
+    const { exitCode, text } = await run({ enforcing: true });
+    expect(exitCode).toBe(1);
+    expect(text).toMatch(/^Partly protected: a write to lease\/team\/orders bypassed lockwarden at /);
+    expect(text).not.toContain('\u001b');
+    expect(await data()).toMatchObject({ protected: false, bypasses: [{ lock: 'lease/team/orders' }] });
+  });
+
+  it('is shown for an hour', async () => {
+    reportBypass(3_000_000);
+    expect(await data()).toMatchObject({ protected: true, bypasses: [{ lock: 'lease/team/orders' }] });
+    reportBypass(4_000_000);
+    expect((await data()).bypasses).toEqual([]);
+  });
+});
+
 describe('lockwarden status', () => {
   it('ends with 0 if an API server has just asked lockwarden', async () => {
     const { exitCode, text } = await run();

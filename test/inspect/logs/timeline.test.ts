@@ -8,7 +8,7 @@ import { at, changeLine, refusalLine } from '../support/log-lines.ts';
 /** Square brackets mark exact times. */
 function spansOf(...lines: readonly string[]): string {
   const records = lines.flatMap((line) => parseLine(line)).filter((each) => typeof each !== 'string');
-  const entries = records.filter((each) => each.kind !== 'incident');
+  const entries = records.filter((each) => each.kind === 'change' || each.kind === 'rejection');
   const observed = records.flatMap((each) => (each.kind === 'incident' ? [each.observed] : []));
   const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders' } as const;
   const { spans } = timelineOf(lock, entries, undefined, undefined, observed);

@@ -22,3 +22,9 @@ export function changeLine(
   const line = { time: at(clock), lockKind, namespace, name, holder, newHolder, requester, pod: newHolder };
   return JSON.stringify({ ...line, reviewUid: `change-${clock}`, msg: 'lock changed hands', ...fields });
 }
+
+export function bypassLine(time: string, fields = {}): string {
+  const bypass = { lock: 'lease/team/orders', change: 'release', holder: 'a-0', newHolder: null };
+  const msg = 'lock write bypassed lockwarden';
+  return JSON.stringify({ level: 'warn', time, ...bypass, atMs: Date.parse(time), msg, ...fields });
+}

@@ -1,7 +1,8 @@
 import { piecesByChunk } from '../../../input/log-pieces.ts';
 import { FormatDetector } from '../../../input/looks-like.ts';
 import { counted } from '../../../print/words.ts';
-import { coverageOf, extentOf, type Coverage } from '../../../records/coverage.ts';
+import { unseenBefore } from '../../../records/bypass.ts';
+import { coverageOf, extentOf, type Coverage, type Gap } from '../../../records/coverage.ts';
 import type { Summary } from '../../../stored/summary.ts';
 import { FilePeriods, type ReplicaLog } from '../log-periods.ts';
 import { periodSeen, type PeriodQuestion } from '../period-seen.ts';
@@ -16,6 +17,7 @@ export class Collector {
   readonly #replicaLogs = new Map<string, ReplicaLog>();
   #incomplete = 0;
   readonly #filePeriods: FilePeriods[] = [];
+  readonly #bypassed: Gap[] = [];
   readonly #onEntry: (entry: Entry) => void;
   readonly #onIncident: (incident: LoggedIncident) => void;
 
@@ -52,10 +54,14 @@ export class Collector {
   coverage(summary: Summary, question: Omit<PeriodQuestion, 'of'>): Coverage {
     const { fromMs, nowMs } = question;
     if (this.#filePeriods.length === 0)
-      return periodSeen({ summary, logs: this.replicaLogs }, { ...question, of: 'violations' });
+      return periodSeen(
+        { summary, logs: this.replicaLogs },
+        { ...question, of: 'violations' },
+        this.#bypassed,
+      );
     const periods = this.#filePeriods.flatMap((file) => file.periods);
     const asked = fromMs === null ? extentOf(periods) : { fromMs, toMs: nowMs };
-    return coverageOf(asked ?? { fromMs: nowMs, toMs: nowMs }, periods);
+    return coverageOf(asked ?? { fromMs: nowMs, toMs: nowMs }, periods, this.#bypassed);
   }
 
   add(entry: Entry): void {
@@ -84,6 +90,8 @@ export class Collector {
     this.lines += 1;
     for (const record of parseLine(line, (own) => periods.add(own))) {
       if (typeof record === 'object' && record.kind === 'incident') this.#onIncident(record);
+      else if (typeof record === 'object' && record.kind === 'bypass')
+        this.#bypassed.push({ ...unseenBefore(record.bypass.atMs), cause: 'Bypassed' });
       else if (typeof record === 'object') this.add(record);
       if (record === 'incomplete') this.#incomplete += 1;
       if (record === 'incomplete' || record === 'foreign') detector.foundNothingIn(line);
