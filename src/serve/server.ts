@@ -10,6 +10,7 @@ import { Failover } from '../failover/failover.ts';
 import { FenceKeeper, type FenceStop } from '../fence/keeper.ts';
 import type { Report } from '../judge/handler.ts';
 import { unlimitedLabel } from '../fence/limits.ts';
+import type { Shown } from '../judge/lock-memories.ts';
 import { lockViewOf } from '../judge/lock-view.ts';
 import { pulseMs } from '../judge/pauses.ts';
 import type { Protection } from '../judge/protection.ts';
@@ -254,6 +255,12 @@ export class Server {
   /** What a theft of a lock would meet now, as this replica sees it. */
   protectionOf(lock: LockRef): Protection {
     return this.#components.protection.of(lock).now;
+  }
+
+  /** The state of a lock that this replica's watch has shown last; null if it knows no such lock. */
+  shown(lock: LockRef): Shown | null {
+    const { memories, clock } = this.#components.context;
+    return memories.shown(lock, clock.monotonicMs());
   }
 
   /** Resigns, unregisters a standalone process, and drains the connections. A second call cuts the shutdown short. */

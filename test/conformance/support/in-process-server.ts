@@ -23,6 +23,7 @@ export interface InProcessServer {
   lines(): readonly LogLine[];
   /** The refusals in its log so far. */
   rejections(): readonly RejectionRecord[];
+  readonly shown: Server['shown'];
   stop(): Promise<void>;
 }
 
@@ -47,6 +48,7 @@ export async function startInProcessServer(
   return {
     lines: () => lines,
     rejections: () => lines.filter(isRejection),
+    shown: (lock) => server.shown(lock),
     stop: () => server.stop(),
   };
 }

@@ -37,6 +37,7 @@ async function startSwitch(kubeconfig: string): Promise<InProcessServer> {
   return {
     lines: () => [],
     rejections: () => [],
+    shown: () => null,
     stop: () => {
       client.close();
       return Promise.resolve();

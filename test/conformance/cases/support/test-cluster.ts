@@ -94,7 +94,10 @@ export async function startTestCluster(
         await core.deleteNamespacedPod({ namespace: namespace.name, name, gracePeriodSeconds: 0 });
       },
       lock: (name, { plural = 'leases', namespace: where = namespace.name } = {}) =>
-        createLock({ plural, namespace: where, name }, { admin, rejections }),
+        createLock(
+          { plural, namespace: where, name },
+          { admin, rejections, shown: (lock) => server?.shown(lock) ?? null },
+        ),
       openNamespace: async (name) => {
         const metadata = { name: serviceAccount, namespace: name };
         const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${name}`;

@@ -1,15 +1,19 @@
 /** One lock, with assertions on the response to a write, the stored object and the log. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 
 import type { Clause } from '../../../../src/core/decision.ts';
+import type { LockKind, LockRef } from '../../../../src/core/lock.ts';
 import { reasons, type Reason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
+import { recordOf } from '../../../../src/core/stamps.ts';
+import type { Shown } from '../../../../src/judge/lock-memories.ts';
+import { readLock } from '../../../../src/locks/registry.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/locks/json.ts';
 import type { RejectionRecord } from '../../../../src/records/record-schema.ts';
 import { requestLimits } from '../../../../src/webhook/limits.ts';
-import { leaderAnnotation, microTime, type Plural } from '../../../api-server/support/cluster.ts';
+import { leaderAnnotation, type Plural } from '../../../api-server/support/cluster.ts';
 import { messageOf, type Answer, type Place, type Writer } from './writer.ts';
 
 /** A rule as messages name it: clause and reason. */
@@ -26,6 +30,7 @@ export interface Expected {
 export interface TestLockPorts {
   readonly admin: Writer;
   readonly rejections: () => readonly RejectionRecord[];
+  readonly shown: (lock: LockRef) => Shown | null;
 }
 
 /** LIMIT: the watch delivers within milliseconds, but takes much longer on a busy machine. */
@@ -40,7 +45,7 @@ const absent = {
   leaseTransitions: null,
 };
 
-const kinds: Readonly<Record<Plural, string>> = {
+const kinds: Readonly<Record<Plural, LockKind>> = {
   leases: 'Lease',
   configmaps: 'ConfigMap',
   endpoints: 'Endpoints',
@@ -127,18 +132,13 @@ export class TestLock implements Place {
     return this.#lines().filter((line) => !line.dryRun);
   }
 
-  /**
-   * Waits until the server's watch has delivered the stored lease. It probes with dry runs: only after the watch
-   * event does a refusal have an observed lower bound of the age.
-   */
+  /** Waits until the server's watch has delivered the stored lease, if somebody holds it. */
   async seen(): Promise<void> {
-    const deadline = AbortSignal.timeout(timeoutMs);
-    for (;;) {
-      const answer = await this.#ports.admin.patch(this, 'merge', this.#takeoverPatch(), { dryRun: true });
-      if (isObserved(answer)) break;
-      if (deadline.aborted) throw new Error(`the server has not seen ${this.name}: ${messageOf(answer)}`);
-      await sleep(pollMs);
-    }
+    const lock = { kind: kinds[this.plural], namespace: this.namespace, name: this.name };
+    const stored = readLock(lock.kind, (await this.stored()) ?? {});
+    const isShown = (): boolean => (this.#ports.shown(lock)?.state.version ?? 0) >= (stored.version ?? 0);
+    if (recordOf(stored)?.holder != null)
+      await vi.waitUntil(isShown, { timeout: timeoutMs, interval: pollMs });
     this.#knownAt = performance.now();
   }
 
@@ -167,12 +167,6 @@ export class TestLock implements Place {
       );
   }
 
-  #takeoverPatch(): JsonObject {
-    const record = { holderIdentity: 'thief', leaseDurationSeconds: 15, renewTime: microTime() };
-    if (this.plural === 'leases') return { spec: record };
-    return { metadata: { annotations: { [leaderAnnotation]: JSON.stringify(record) } } };
-  }
-
   /**
    * The API server may first judge a write by an object from its cache, and again by the one that is stored. Reading
    * "not older than" makes the cache catch up, so that what is refused is refused once.
@@ -191,13 +185,6 @@ export class TestLock implements Place {
  */
 export function isRefusedBySwitch(answer: Answer, reason: Reason): boolean {
   return new RegExp(`\\[lockwarden U\\d+ ${reason}, switch\\]$`, 'u').test(messageOf(answer));
-}
-
-/** Whether the server has observed a lower bound of the lease's age, or no longer needs one. The log cannot tell: it leaves out repeats. */
-function isObserved(answer: Answer): boolean {
-  const text = [messageOf(answer), ...answer.warnings].join();
-  const [, leastS, evidence] = /last renewed (?:at least )?([\d.]+) s[^(]+\(([^)]+)\)/u.exec(text) ?? [];
-  return leastS === undefined || (evidence === 'as lockwarden observed' && Number(leastS) > 0);
 }
 
 /** The rules in a response's warnings. Ignores the API server's own warnings, such as the deprecation of Endpoints. */
