@@ -79,7 +79,7 @@ export interface Plan {
 }
 
 /** An action that is due now, or when it will be due. Null if the step does not apply. */
-type Step = SecretAction | Next | null;
+type RotationStep = SecretAction | Next | null;
 
 /** In order of priority: steps that protect callers now come before those that prepare for later. */
 const allSteps = [switchStep, renewStep, prepareStep, confirmStep, retireStep, narrowStep];
@@ -143,7 +143,7 @@ function createStep(facts: AuthorityFacts): SecretAction {
   return { ...action, serveAtOnce: !isServing || extraAuthorities('', facts).length === 0 };
 }
 
-function switchStep(state: AuthorityState, facts: AuthorityFacts): Step {
+function switchStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
   const { bundles, bundleSinceMs, nowMs, lifetimes } = facts;
   const next = state.next?.certificate;
   if (next === undefined) return null;
@@ -167,7 +167,7 @@ function reasonToSkipWait(state: AuthorityState, { bundles, replicas, nowMs }: C
   return null;
 }
 
-function renewStep(state: AuthorityState, facts: AuthorityFacts): Step {
+function renewStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
   const { hosts, nowMs, lifetimes } = facts;
   const current = state.current?.certificate;
   const leaf = state.leaf?.certificate;
@@ -183,11 +183,11 @@ function renewStep(state: AuthorityState, facts: AuthorityFacts): Step {
   return due('renewLeaf', leaf.isExpiredAt(nowMs) ? 'the leaf has expired' : 'the leaf is near its end');
 }
 
-function prepareStep(state: AuthorityState, facts: AuthorityFacts): Step {
+function prepareStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
   const { nowMs, lifetimes } = facts;
   const { current, next, retired } = state;
   const token = pendingToken('authority', state, facts);
-  const prepare = (why: string): Step => due('prepare', why, token);
+  const prepare = (why: string): RotationStep => due('prepare', why, token);
   const newest = (next ?? current)?.certificate;
   if (newest === undefined) return prepare('there is no authority in use');
   const atMs = renewalMs(newest, lifetimes.caValidityMs);
@@ -198,7 +198,7 @@ function prepareStep(state: AuthorityState, facts: AuthorityFacts): Step {
   return waiting('prepare', atMs, 'the authority is renewed before it comes near its end');
 }
 
-function confirmStep(state: AuthorityState, facts: AuthorityFacts): Step {
+function confirmStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
   if (state.leaf === null || state.confirmedAtMs !== null) return null;
   const wait = waitForReplicas('confirm', state, facts) ?? waitForUnheard(state, facts);
   return wait ?? due('confirm', 'every live replica serves a leaf of the authority in use');
@@ -224,7 +224,7 @@ function waitForUnheard(state: AuthorityState, facts: ClusterFacts): Next | null
   );
 }
 
-function retireStep(state: AuthorityState, facts: AuthorityFacts): Step {
+function retireStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
   const { nowMs, lifetimes } = facts;
   const { retired, confirmedAtMs } = state;
   if (retired.length === 0) return null;
@@ -243,7 +243,7 @@ function retireStep(state: AuthorityState, facts: AuthorityFacts): Step {
 }
 
 /** Waits while entries trust extra CAs that a replica may still need. Afterwards `bundleAction` removes them. */
-function narrowStep(state: AuthorityState, facts: AuthorityFacts): Step {
+function narrowStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
   const extra = extraAuthorities(bundleFor(state, facts.nowMs), facts);
   return extra.length === 0 ? null : waitForReplicas('narrow', state, facts);
 }

@@ -23,22 +23,22 @@ import {
 } from './state.ts';
 import { jitterFactor, type Rules } from './timing.ts';
 
-export interface Step {
+export interface StateChange {
   readonly state: State;
   readonly effects: readonly Effect[];
 }
 
 /** One step of the election. It accepts any event in any state. */
-export function step(rules: Rules, before: State, event: Event): Step {
+export function step(rules: Rules, before: State, event: Event): StateChange {
   const lost = isOver(rules, before, event.at);
-  const first: Step = lost ? lose(before) : { state: before, effects: [] };
+  const first: StateChange = lost ? lose(before) : { state: before, effects: [] };
   const then = handleEvent(rules, first.state, event);
   const { state, effects: reports } = report(then.state);
   const wake: Effect = { type: 'wake', afterMs: wakeAfterMs(rules, state, event.at) };
   return { state, effects: [...first.effects, ...reports, ...then.effects, wake] };
 }
 
-function handleEvent(rules: Rules, state: State, event: Event): Step {
+function handleEvent(rules: Rules, state: State, event: Event): StateChange {
   switch (event.type) {
     case 'started':
       return attempt(rules, state, event.at);
@@ -60,7 +60,7 @@ function handleEvent(rules: Rules, state: State, event: Event): Step {
   }
 }
 
-function woken(rules: Rules, state: State, event: Event): Step {
+function woken(rules: Rules, state: State, event: Event): StateChange {
   const { request, phase } = state;
   const now = event.at.monotonicMs;
   if (phase.name === 'releasing' && now >= phase.until) return finish(state);
@@ -73,7 +73,7 @@ function woken(rules: Rules, state: State, event: Event): Step {
   return tries && now >= state.tryAt ? attempt(rules, state, event.at) : { state, effects: [] };
 }
 
-function stop(state: State): Step {
+function stop(state: State): StateChange {
   const { phase } = state;
   if (phase.name === 'acquiring') return end(state, 'stopped');
   if (phase.name !== 'leading' || phase.closing) return { state, effects: [] };
@@ -84,7 +84,7 @@ function stop(state: State): Step {
   };
 }
 
-function renewEarly(rules: Rules, state: State, at: Instant): Step {
+function renewEarly(rules: Rules, state: State, at: Instant): StateChange {
   const { phase, request } = state;
   const mayAct = phase.name === 'leading' && !phase.closing;
   // At most one early renewal until one succeeds in time: a wall clock that keeps jumping must not cause a flood of requests.
@@ -94,7 +94,7 @@ function renewEarly(rules: Rules, state: State, at: Instant): Step {
   return attempt(rules, { ...state, phase: { ...phase, hurried: true } }, at);
 }
 
-function conclude(rules: Rules, state: State, at: Instant): Step {
+function conclude(rules: Rules, state: State, at: Instant): StateChange {
   const { phase } = state;
   if (phase.name !== 'ended' && !(phase.name === 'leading' && phase.closing)) return { state, effects: [] };
   if (!rules.releases || !state.mayHold) return finish(state);
@@ -105,14 +105,14 @@ function conclude(rules: Rules, state: State, at: Instant): Step {
 }
 
 /** One attempt to acquire or renew. Writes directly if the last seen Lease is ours and live; otherwise reads first. */
-function attempt(rules: Rules, state: State, at: Instant): Step {
+function attempt(rules: Rules, state: State, at: Instant): StateChange {
   const { observed } = state;
   if (observed?.stored.record.holder !== rules.identity || !isLive(state, at))
     return sendRead(rules, state, at, at);
   return replace(rules, state, { stored: observed.stored, at, triedAt: at, fast: true });
 }
 
-function sendRead(rules: Rules, state: State, at: Instant, triedAt: Instant): Step {
+function sendRead(rules: Rules, state: State, at: Instant, triedAt: Instant): StateChange {
   const request = { kind: 'read', sent: at, triedAt, fast: false } as const;
   const { next, id, timeoutMs } = send(rules, state, request);
   return { state: next, effects: [{ type: 'read', id, timeoutMs }] };
@@ -126,7 +126,7 @@ interface Replacement {
 }
 
 /** Renews the Lease if it is ours, and otherwise takes it. */
-function replace(rules: Rules, state: State, { stored, at, triedAt, fast }: Replacement): Step {
+function replace(rules: Rules, state: State, { stored, at, triedAt, fast }: Replacement): StateChange {
   const { acquireTime, transitions } = stored.record;
   const isOurs = stored.record.holder === rules.identity;
   const kept = isOurs ? { acquireTime, transitions } : { transitions: transitions + 1 };
@@ -138,7 +138,7 @@ function replace(rules: Rules, state: State, { stored, at, triedAt, fast }: Repl
 }
 
 /** Creates a missing Lease. A known transition count is continued, because it is the leader's `fence`. */
-function create(rules: Rules, state: State, at: Instant, triedAt: Instant): Step {
+function create(rules: Rules, state: State, at: Instant, triedAt: Instant): StateChange {
   const last = state.observed?.stored.record;
   const isOurs = last?.holder === rules.identity;
   const kept =
@@ -180,7 +180,7 @@ function send(
 
 type Answer = Extract<Event, { readonly id: number }>;
 
-function answer(rules: Rules, before: State, request: Request, event: Answer): Step {
+function answer(rules: Rules, before: State, request: Request, event: Answer): StateChange {
   const state = { ...before, request: null };
   if (event.type === 'failed') return failed(rules, before, request, event);
   if (event.type === 'written') return written(rules, state, request, event);
@@ -217,11 +217,11 @@ function versionOf({ object }: StoredLease): string {
   return textAt(objectAt(object, 'metadata'), 'resourceVersion');
 }
 
-function missing(rules: Rules, state: State, request: Request, at: Instant): Step {
+function missing(rules: Rules, state: State, request: Request, at: Instant): StateChange {
   return state.phase.name === 'releasing' ? finish(state) : create(rules, state, at, request.triedAt);
 }
 
-function found(rules: Rules, state: State, request: Request, event: Event, stored: StoredLease): Step {
+function found(rules: Rules, state: State, request: Request, event: Event, stored: StoredLease): StateChange {
   const { holder, transitions } = stored.record;
   const isOurs = holder === rules.identity;
   const { phase } = state;
@@ -234,7 +234,12 @@ function found(rules: Rules, state: State, request: Request, event: Event, store
   return replace(rules, state, { stored, at: event.at, triedAt: request.triedAt, fast: false });
 }
 
-function written(rules: Rules, state: State, request: Request, event: Answer & { type: 'written' }): Step {
+function written(
+  rules: Rules,
+  state: State,
+  request: Request,
+  event: Answer & { type: 'written' },
+): StateChange {
   const { stored } = event;
   const { sent } = request;
   const seen = { ...state, observed: { stored, sinceMs: sent.monotonicMs, seenMs: sent.monotonicMs } };
@@ -264,7 +269,7 @@ function failed(
   before: State,
   request: Request,
   event: { readonly at: Instant; readonly random: number; readonly conflict: boolean },
-): Step {
+): StateChange {
   const state = { ...before, request: null };
   const { name } = state.phase;
   if (name === 'releasing') {
@@ -279,7 +284,7 @@ function failed(
 }
 
 /** Releases only if the Lease just read is still ours. client-go uses its last observation, and may release another's lease. */
-function sendRelease(rules: Rules, state: State, stored: StoredLease, at: Instant): Step {
+function sendRelease(rules: Rules, state: State, stored: StoredLease, at: Instant): StateChange {
   if (stored.record.holder !== rules.identity) return finish(state);
   const { transitions } = stored.record;
   const record = { ...claim(rules, at), holder: '', durationSeconds: 1, transitions };
@@ -293,7 +298,7 @@ function scheduleRetry(
   rules: Rules,
   state: State,
   event: { readonly at: Instant; readonly random: number },
-): Step {
+): StateChange {
   const { retryPeriodMs } = rules;
   const spreadMs = state.phase.name === 'acquiring' ? retryPeriodMs * jitterFactor * event.random : 0;
   return {
@@ -302,13 +307,13 @@ function scheduleRetry(
   };
 }
 
-function lose(state: State): Step {
+function lose(state: State): StateChange {
   const isClosing = state.phase.name === 'leading' && state.phase.closing;
   const { state: next, effects } = end(state, 'lost');
   return { state: next, effects: isClosing ? effects.filter(({ type }) => type !== 'end') : effects };
 }
 
-function end(state: State, why: 'stopped' | 'lost'): Step {
+function end(state: State, why: 'stopped' | 'lost'): StateChange {
   const cancel: readonly Effect[] = state.request === null ? [] : [{ type: 'cancel' }];
   return {
     state: { ...state, phase: { name: 'ended' }, request: null },
@@ -316,7 +321,7 @@ function end(state: State, why: 'stopped' | 'lost'): Step {
   };
 }
 
-function finish(state: State): Step {
+function finish(state: State): StateChange {
   const cancel: readonly Effect[] = state.request === null ? [] : [{ type: 'cancel' }];
   return {
     state: { ...state, phase: { name: 'done' }, request: null },
@@ -325,7 +330,7 @@ function finish(state: State): Step {
 }
 
 /** Reports a new leader only between attempts, as client-go does. Holders seen in the middle of an attempt are not reported. */
-function report(state: State): Step {
+function report(state: State): StateChange {
   const leader = state.observed?.stored.record.holder ?? '';
   if (state.request !== null || leader === state.reported) return { state, effects: [] };
   return { state: { ...state, reported: leader }, effects: [{ type: 'leader', identity: leader }] };

@@ -8,7 +8,7 @@ import { identityPattern, isIdentityOf, workloadNameMax } from './pods.ts';
 import { describeResource, isProtectable, protectedBy } from './resources.ts';
 import type { Served } from './served.ts';
 
-export interface Gap {
+export interface FenceGap {
   /** Also the reason of the fence's condition. */
   readonly kind: 'HolderNotRecognised' | 'LongWorkloadName' | 'UnknownResource' | 'UnlabelledWrites';
   /** The writes that pass: every write, all writes of a resource, or only those of a subresource. */
@@ -41,7 +41,7 @@ export interface FenceFacts {
 export type Recognising = LockFence & { readonly identities?: string };
 
 /** The widest gaps come first. */
-export function gapsOf(fence: Recognising, { served, holder }: FenceFacts): readonly Gap[] {
+export function gapsOf(fence: Recognising, { served, holder }: FenceFacts): readonly FenceGap[] {
   const pathOf = (index: number): Path => ['spec', 'writes', index];
   return [
     ...(holder === null ? nameGaps(fence) : holderGaps(fence, holder)),
@@ -50,14 +50,14 @@ export function gapsOf(fence: Recognising, { served, holder }: FenceFacts): read
   ];
 }
 
-function nameGaps(fence: LockFence): readonly Gap[] {
+function nameGaps(fence: LockFence): readonly FenceGap[] {
   if (workloadOf(fence).length <= workloadNameMax) return [];
   const why = `it refuses nobody if its workload is a Deployment: after a name of more than ${workloadNameMax} characters, Kubernetes shortens the names of pods until they cannot be told from those of other workloads`;
   const suggestion = 'give the Deployment a shorter name';
   return [{ kind: 'LongWorkloadName', extent: 'whole', path: ['spec', 'candidates'], why, suggestion }];
 }
 
-function holderGaps(fence: Recognising, { identity, username }: FenceHolder): readonly Gap[] {
+function holderGaps(fence: Recognising, { identity, username }: FenceHolder): readonly FenceGap[] {
   const { namespace, candidates, identities = identityPattern(workloadOf(fence)) } = fence;
   const gap = { kind: 'HolderNotRecognised', extent: 'whole', path: ['spec', 'candidates'] } as const;
   if (!new RegExp(identities).test(identity)) {
@@ -78,7 +78,7 @@ function holderGaps(fence: Recognising, { identity, username }: FenceHolder): re
   return [{ ...gap, why, suggestion: 'correct `candidates.serviceAccount`' }];
 }
 
-function resourceGaps({ apiGroups = [''], resources }: FenceEntry, served: Served, entry: Path): Gap[] {
+function resourceGaps({ apiGroups = [''], resources }: FenceEntry, served: Served, entry: Path): FenceGap[] {
   const gap = { kind: 'UnknownResource', extent: 'entry' } as const;
   const missingGroups = apiGroups.flatMap((group, index) => {
     if (served.get(group)?.size !== 0) return [];
@@ -111,7 +111,7 @@ function resourceGaps({ apiGroups = [''], resources }: FenceEntry, served: Serve
 /** The API server shows admission a Scale, an Eviction or a Binding for these, without the labels of the object. */
 const unlabelled = ['scale', 'eviction', 'binding'];
 
-function labelGaps(entry: FenceEntry, served: Served, path: Path): readonly Gap[] {
+function labelGaps(entry: FenceEntry, served: Served, path: Path): readonly FenceGap[] {
   if (Object.keys(entry.objects ?? {}).length === 0) return [];
   const missed = protectedBy(entry, served).flatMap(({ name, subresources }) =>
     subresources.filter((each) => unlabelled.includes(each)).map((each) => `${name}/${each}`),

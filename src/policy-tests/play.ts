@@ -13,7 +13,7 @@ import {
 import type { LockRequest } from './model/api-server.ts';
 import { mapScalars } from './model/json.ts';
 import { allowed, failed, meets, outcomeOf, type Answer, type Outcome } from './outcome.ts';
-import type { Actor, Step, Test } from './test-case.ts';
+import type { Actor, TestStep, Test } from './test-case.ts';
 
 /** The cluster of one test, with its one lock: a model with a virtual clock, or a real cluster. */
 export interface TestCluster {
@@ -31,7 +31,7 @@ export interface TestCluster {
   crash(actor: Actor): Promise<void> | void;
 }
 
-export interface StepResult extends Step {
+export interface StepResult extends TestStep {
   readonly outcome: Outcome;
   readonly passed: boolean;
 }
@@ -95,7 +95,7 @@ export class Player {
     return outcomeOf(await this.#cluster.write(actor, { method: 'POST', body }));
   }
 
-  async #act(step: Step): Promise<Outcome> {
+  async #act(step: TestStep): Promise<Outcome> {
     const { action, actor } = step;
     if (action === 'crash') await this.#cluster.crash(actor);
     // A frozen process is not reported to anyone. It just stops writing.
@@ -110,7 +110,10 @@ export class Player {
     return outcomeOf(await this.#cluster.write(actor, this.#requestFor(step, object)));
   }
 
-  #whyImpossible({ action, actor, holder = actor.identity }: Step, object: JsonObject | null): string | null {
+  #whyImpossible(
+    { action, actor, holder = actor.identity }: TestStep,
+    object: JsonObject | null,
+  ): string | null {
     if (action === 'recreate') {
       if (object !== null) return 'the lock exists';
       return this.#wasDeleted ? null : 'the lock was not deleted before: `acquire` creates it';
@@ -128,7 +131,7 @@ export class Player {
   }
 
   /** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (tryAcquireOrRenew) */
-  #requestFor(step: Step, object: JsonObject | null): LockRequest {
+  #requestFor(step: TestStep, object: JsonObject | null): LockRequest {
     const { lock } = this.#test;
     const { action, actor, holder = actor.identity } = step;
     const nowMs = this.#clockOf(actor);
@@ -160,7 +163,7 @@ export class Player {
 }
 
 /** Replaces `$(now)`, `$(now-1h)` and the like with timestamps in all strings of a patch. */
-function withTimes(patch: Step['patch'], nowMs: number): JsonObject {
+function withTimes(patch: TestStep['patch'], nowMs: number): JsonObject {
   const time = (_: string, offset: string): string => microTime(nowMs + signedMs(offset));
   return mapScalars(patch, (value) =>
     typeof value === 'string' ? value.replaceAll(timePlaceholder, time) : value,

@@ -24,7 +24,7 @@ export interface Actor {
   readonly fieldManager: string;
 }
 
-export interface Step extends Omit<StepEntry, 'actor'> {
+export interface TestStep extends Omit<StepEntry, 'actor'> {
   readonly line: number;
   readonly at: number;
   readonly actor: Actor;
@@ -46,7 +46,7 @@ export interface Test extends Pick<TestEntry, 'name' | 'coveredBy'> {
   readonly lock: LockRef;
   /** Null: the lock does not exist at the beginning. */
   readonly start: Start | null;
-  readonly steps: readonly Step[];
+  readonly steps: readonly TestStep[];
 }
 
 /** The test's place in its file. Paths are relative to the test. */
@@ -89,7 +89,7 @@ export function resolveTest(suite: SuiteFile, test: TestEntry, { lineOf, report 
 
   const start = lock.start == null ? null : resolveStart(lock.start);
   let at = 0;
-  const steps = test.steps.map((step, index): Step => {
+  const steps = test.steps.map((step, index): TestStep => {
     const path = ['steps', index];
     for (const [field, message] of stepFaults(step, at)) report([...path, field], message);
     at = Math.max(at, step.at ?? 0);

@@ -22,7 +22,7 @@ export interface StoredPolicy {
   readonly overLimit?: string | undefined;
 }
 
-type Entry = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field] } & {
+type GroupMember = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field] } & {
   /** Sorts by age, then by name. */
   readonly order: string;
   weight: Weight;
@@ -30,9 +30,9 @@ type Entry = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field] } & 
 
 export class PolicyGroup {
   readonly #isLimited: boolean;
-  readonly #byName = new Map<string, Entry>();
+  readonly #byName = new Map<string, GroupMember>();
   /** Oldest first. */
-  readonly #entries: Entry[] = [];
+  readonly #entries: GroupMember[] = [];
 
   constructor(isLimited: boolean) {
     this.#isLimited = isLimited;
@@ -85,16 +85,16 @@ export class PolicyGroup {
     return exceededBy(counted.reduce((sum, { weight }) => combine(sum, weight), weigh(spec)));
   }
 
-  #insert({ ref, generation, createdAt = '' }: PolicyObject): Entry {
+  #insert({ ref, generation, createdAt = '' }: PolicyObject): GroupMember {
     const order = `${createdAt} ${ref.name}`;
-    const entry: Entry = { ref, generation, inForce: null, faults: [], order, weight: noWeight };
+    const entry: GroupMember = { ref, generation, inForce: null, faults: [], order, weight: noWeight };
     this.#byName.set(ref.name, entry);
     this.#entries.splice(this.#entries.findLastIndex((other) => other.order < order) + 1, 0, entry);
     return entry;
   }
 
   /** Looks only at the policies that fit or did fit, and at `changed`, so the work does not grow with the others. */
-  #applyLimits(changed?: Entry): void {
+  #applyLimits(changed?: GroupMember): void {
     if (!this.#isLimited) return;
     let total = noWeight;
     let limit: string | undefined;
@@ -111,7 +111,7 @@ export class PolicyGroup {
   }
 }
 
-function leaveOut(entry: Entry, limit: string): void {
+function leaveOut(entry: GroupMember, limit: string): void {
   entry.overLimit = limit;
   entry.inForce = null;
   entry.faults = [];

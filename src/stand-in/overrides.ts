@@ -11,7 +11,7 @@ export interface PatternSettings {
   readonly settings: Settings;
 }
 
-interface Entry {
+interface StandInPattern {
   readonly pattern: string;
   readonly settings: StandInSettings;
 }
@@ -29,16 +29,17 @@ export function settingsByName(
   const entries = [...Map.groupBy(given, ({ settings }) => settings)]
     .flatMap(([configured, patterns]) => {
       const settings = intern(convert(configured));
-      return patterns.map(({ pattern }): Entry => ({ pattern, settings }));
+      return patterns.map(({ pattern }): StandInPattern => ({ pattern, settings }));
     })
     .sort((a, b) => narrownessOf(b.pattern) - narrownessOf(a.pattern) || (a.pattern < b.pattern ? -1 : 1));
   const usual = entries.at(-1)?.settings ?? convert(builtInDefaults);
   const overrides: { names: string[]; settings: StandInSettings }[] = [];
-  const kept: Entry[] = [];
+  const kept: StandInPattern[] = [];
   for (const [index, entry] of [...entries.entries()].reverse()) {
     const settings = intern(mildestWith(entry, entries.slice(index + 1)));
     // An entry with the usual settings is needed only to hide a wider one.
-    const hides = (later: Entry): boolean => intersectPatterns(entry.pattern, later.pattern) !== null;
+    const hides = (later: StandInPattern): boolean =>
+      intersectPatterns(entry.pattern, later.pattern) !== null;
     if (settings !== usual || kept.some(hides)) kept.unshift({ ...entry, settings });
   }
   for (const { pattern, settings } of kept) {
@@ -49,7 +50,10 @@ export function settingsByName(
   return overrides.length === 0 ? usual : { ...usual, overrides };
 }
 
-function mildestWith({ pattern, settings }: Entry, later: readonly Entry[]): StandInSettings {
+function mildestWith(
+  { pattern, settings }: StandInPattern,
+  later: readonly StandInPattern[],
+): StandInSettings {
   if (!pattern.includes('*')) return settings;
   const crossing = later.filter(
     (each) =>

@@ -31,13 +31,13 @@ export interface FactsOfLock {
 }
 
 /** A line of a ConfigMap, and when this replica first saw it. */
-interface Entry {
+interface ShardLine {
   readonly line: string;
   readonly seenAt: MonotonicMs;
 }
 
 /** The lines of one ConfigMap, by the lock that they are about. */
-export type Lines = ReadonlyMap<string, Entry>;
+export type Lines = ReadonlyMap<string, ShardLine>;
 
 /** The name of the ConfigMap for a lock: the FNV-1a hash of its key. It must be the same in every version of lockwarden. */
 export function shardOf(lock: LockRef): string {
@@ -53,7 +53,7 @@ export function readShard(
   known: Lines,
   seenAt: MonotonicMs,
 ): { readonly lines: Lines; readonly changed: readonly FactsOfLock[]; readonly broken: number } {
-  const lines = new Map<string, Entry>();
+  const lines = new Map<string, ShardLine>();
   const changed: FactsOfLock[] = [];
   let broken = 0;
   for (const piece of textAt(objectAt(object, 'data'), 'facts').split('\n')) {
@@ -122,7 +122,7 @@ export function withoutObsolete(
   at: MonotonicMs,
   serverMs: number,
 ): Lines {
-  const isNeeded = (key: string, { line, seenAt }: Entry): boolean => {
+  const isNeeded = (key: string, { line, seenAt }: ShardLine): boolean => {
     if (at - seenAt < unknownLockGraceMs || !isGone(describedLock(key))) return true;
     const read = readLine(line);
     return typeof read === 'string' || serverMs < (read.facts.deleted?.spentBy ?? 0);

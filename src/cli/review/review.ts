@@ -3,7 +3,7 @@ import { enforcements, reasons } from '../../core/reasons.ts';
 import { LockwardenError, usageError } from '../../errors.ts';
 import { suggestion } from '../../input/nearest.ts';
 import { clauses } from '../shared/clauses.ts';
-import { entryKey, type Entry, type Rejection } from '../../inspect/logs/entry.ts';
+import { entryKey, type LockLogEntry, type Rejection } from '../../inspect/logs/entry.ts';
 import { mayEnforce } from '../../inspect/review/may-enforce.ts';
 import { entriesMax, NewestEntries } from '../../inspect/logs/newest.ts';
 import { missingNamespaceOf, readPeriod } from '../../inspect/review/read-period.ts';
@@ -146,7 +146,7 @@ async function follow(options: ListOptions, matches: Filter, io: ReviewIo): Prom
     const sorted = batch.splice(0).sort((a, b) => a.lastMs - b.lastMs);
     if (sorted.length > 0) io.stdout.write(sorted.map(row).join(''));
   };
-  const onEntry = (entry: Entry): void => {
+  const onEntry = (entry: LockLogEntry): void => {
     const key = entryKey(entry);
     if (entry.kind !== 'rejection' || !matches(entry) || seen.has(key)) return;
     setNewest(seen, key, true, seenMax);

@@ -6,7 +6,7 @@ import { span as duration } from '../../core/span.ts';
 import { isPolicyKey } from '../../policy/policy-ref.ts';
 import { counted, instant } from '../../print/words.ts';
 import { clauses } from './clauses.ts';
-import { lockTitle, type Change, type Entry, type Rejection } from '../../inspect/logs/entry.ts';
+import { lockTitle, type Change, type LockLogEntry, type Rejection } from '../../inspect/logs/entry.ts';
 import {
   countWrites,
   groupKey,
@@ -31,7 +31,7 @@ interface Chapter {
 }
 
 /** All `entries` must be about the lock of the rejection. */
-export function storyOf(rejection: Rejection, entries: readonly Entry[]): Story {
+export function storyOf(rejection: Rejection, entries: readonly LockLogEntry[]): Story {
   const { record, atMs } = rejection;
   const key = groupKey(rejection);
   const isIncluded = entries.some((entry) => entry.kind === 'rejection' && groupKey(entry) === key);

@@ -9,13 +9,13 @@ import { living, readReplicas, type Replica } from '../../stored/presence.ts';
 import type { Installation, ObjectReadResult } from '../cluster/installation.ts';
 
 /** A webhook entry, with its CA bundle (PEM) and the host name that it calls. */
-export type Entry = Readonly<Record<'name' | 'bundle' | 'host', string>>;
+export type WebhookEntry = Readonly<Record<'name' | 'bundle' | 'host', string>>;
 
 /** Null means that a value does not exist or may not be read. */
 export interface CertsFacts extends Pick<Installation, 'namespace' | 'namespaceExists' | 'nowMs'> {
   /** One message for each read that RBAC denied. */
   readonly refusals: readonly string[];
-  readonly entries: readonly Entry[] | null;
+  readonly entries: readonly WebhookEntry[] | null;
   /** The source of an external certificate. If there is one, `authority`, `state` and `phase` are null. */
   readonly external: string | null;
   readonly authority: AuthorityReading | null;
@@ -67,7 +67,7 @@ function parse<T>(result: ObjectReadResult, parser: (object: JsonObject | null) 
   return parser(result.kind === 'found' ? result.object : null);
 }
 
-function storedPhase(authority: AuthorityReading | null, entries: Entry[] | null, nowMs: number) {
+function storedPhase(authority: AuthorityReading | null, entries: WebhookEntry[] | null, nowMs: number) {
   if (authority === null || (authority.kind === 'state' && entries === null)) return null;
   return phaseOf({ authority, bundles: entries?.map(({ bundle }) => bundle) ?? [], nowMs });
 }
@@ -78,7 +78,7 @@ function reportedPhase(leading: Replica | null): Phase | null {
 }
 
 /** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#service-reference */
-function entryOf(entry: unknown): Entry {
+function entryOf(entry: unknown): WebhookEntry {
   const clientConfig = objectAt(entry, 'clientConfig');
   const service = objectAt(clientConfig, 'service');
   const host =

@@ -6,7 +6,7 @@ import { configurationName } from '../../cel/webhook-configuration.ts';
 import { electionName } from '../../stored/names.ts';
 import { presenceName, type Replica } from '../../stored/presence.ts';
 import { authoritySecretName } from '../../certificates/secret-store.ts';
-import type { CertsFacts, Entry } from './facts.ts';
+import type { CertsFacts, WebhookEntry } from './facts.ts';
 import { span } from '../../core/span.ts';
 import { nameOf, quotedList, short } from './words.ts';
 import { instant, listed } from '../../print/words.ts';
@@ -164,7 +164,7 @@ function* aboutRotation({ leading, state, phase, alive, nowMs }: CertsFacts): Ge
 }
 
 /** Merges entries with the same host and CA bundle. The `name` of a result describes its group. */
-function grouped(entries: readonly Entry[]): readonly Entry[] {
+function grouped(entries: readonly WebhookEntry[]): readonly WebhookEntry[] {
   const groups = Map.groupBy(entries, ({ host, bundle }) => `${host}\n${bundle}`);
   return [...groups.values()].flatMap((group) => {
     const names = quotedList(group.map(({ name }) => name));

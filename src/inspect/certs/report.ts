@@ -4,7 +4,7 @@ import { missingFrom, splitBundle } from '../../certificates/bundle.ts';
 import type { Certificate } from '../../certificates/certificate.ts';
 import { instant } from '../../print/words.ts';
 import type { Replica } from '../../stored/presence.ts';
-import type { CertsFacts, Entry } from './facts.ts';
+import type { CertsFacts, WebhookEntry } from './facts.ts';
 import { findingsIn, stateOf, type CertsState } from './findings.ts';
 import { nameOf } from './words.ts';
 
@@ -83,7 +83,7 @@ function leafOf(certificate: Certificate, nowMs: number) {
   return { ...certificateOf(certificate, nowMs), hosts };
 }
 
-function entryOf({ name, bundle }: Entry, { state, nowMs }: CertsFacts) {
+function entryOf({ name, bundle }: WebhookEntry, { state, nowMs }: CertsFacts) {
   const known = state && authoritiesOf(state, nowMs);
   const trusts = splitBundle(bundle).map((certificate) => {
     const found = known?.find(({ fingerprint }) => fingerprint === certificate.fingerprint);

@@ -6,7 +6,7 @@ import { quote } from '../../core/message.ts';
 import { usageError } from '../../errors.ts';
 import { describeFence, workloadOf, type LockFence } from '../../fence/api.ts';
 import { refusalMark } from '../../fence/expressions.ts';
-import { gapsOf, type Gap } from '../../fence/gaps.ts';
+import { gapsOf, type FenceGap } from '../../fence/gaps.ts';
 import { policyNameOf } from '../../fence/objects.ts';
 import { isIdentityOf, podPattern, siblingOf } from '../../fence/pods.ts';
 import { readServed } from '../../fence/served.ts';
@@ -30,7 +30,7 @@ interface Plan {
   readonly holder: string;
   readonly pods: readonly string[];
   readonly targets: readonly Target[];
-  readonly gaps: readonly Gap[];
+  readonly gaps: readonly FenceGap[];
   readonly notes: readonly string[];
 }
 

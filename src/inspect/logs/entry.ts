@@ -27,7 +27,7 @@ interface EntryOf<Kind, Fields> {
 
 export type Rejection = EntryOf<'rejection', ReturnType<typeof rejectionFields>>;
 export type Change = EntryOf<'change', ReturnType<typeof changeFields>>;
-export type Entry = Rejection | Change;
+export type LockLogEntry = Rejection | Change;
 /** A line about a lost lock, with the evidence that the replica had. */
 export interface LoggedIncident {
   readonly kind: 'incident';
@@ -37,10 +37,10 @@ export interface LoggedBypass {
   readonly kind: 'bypass';
   readonly bypass: Bypass;
 }
-export type LockName = Pick<Entry['record'], 'lockKind' | 'namespace' | 'name'>;
+export type LockName = Pick<LockLogEntry['record'], 'lockKind' | 'namespace' | 'name'>;
 
 /** `other`: from lockwarden, but not about a lock. `incomplete`: truncated, or without required keys. `foreign`: from another program. */
-export type ParsedRecord = Entry | LoggedIncident | LoggedBypass | 'other' | 'incomplete' | 'foreign';
+export type ParsedRecord = LockLogEntry | LoggedIncident | LoggedBypass | 'other' | 'incomplete' | 'foreign';
 
 /** The last two messages are from version 0.1.0, whose lines have fewer keys. */
 const enforcementByMessage = new Map<unknown, Enforcement>([
@@ -212,7 +212,7 @@ export function lockTitle({ lockKind, namespace, name }: LockName): string {
  * Identifies an entry, so that a line that is read twice counts once. A summary of repeated refusals has the review uid of the first
  * refusal, so the key includes the count and the last time. Without a review uid, only identical records are duplicates.
  */
-export function entryKey({ kind, record }: Entry): string {
+export function entryKey({ kind, record }: LockLogEntry): string {
   const summary = kind === 'rejection' ? [record.reason, record.count, record.lastSeen] : null;
   return JSON.stringify([record.reviewUid || record, record.instance, summary]);
 }

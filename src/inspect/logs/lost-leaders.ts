@@ -3,11 +3,11 @@ import { noEvidence } from '../../diagnosis/evidence.ts';
 import { addObserved, type Observed } from '../../diagnosis/incident-record.ts';
 import { incidentsIn, type Incident } from '../../diagnosis/incident.ts';
 import { addOwnRecord } from './log-evidence.ts';
-import { parseChange, type Entry, type LockName } from './entry.ts';
+import { parseChange, type LockLogEntry, type LockName } from './entry.ts';
 
 /** The incidents of one lock, without orderly handovers. */
 export function incidentsOfLog(
-  entries: readonly Entry[],
+  entries: readonly LockLogEntry[],
   observed: readonly Observed[],
 ): readonly Incident[] {
   const evidence = noEvidence();
@@ -17,7 +17,7 @@ export function incidentsOfLog(
 }
 
 /** The changes of holder that replicas have observed. They stand in for the log lines that a lock which is not judged lacks. */
-export function observedChanges(lock: LockName, observed: readonly Observed[]): readonly Entry[] {
+export function observedChanges(lock: LockName, observed: readonly Observed[]): readonly LockLogEntry[] {
   return observed.flatMap(({ loss: { holder, next, releasedMs, atMs } }) => {
     const change = { ...lock, holder, newHolder: next?.holder ?? (releasedMs === null ? holder : null) };
     return parseChange(change, next?.atMs ?? releasedMs ?? atMs) ?? [];

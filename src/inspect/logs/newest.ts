@@ -1,5 +1,5 @@
 /** Keeps the newest distinct entries in bounded memory, for logs of any length and order. */
-import { entryKey, type Entry } from './entry.ts';
+import { entryKey, type LockLogEntry } from './entry.ts';
 
 /** LIMIT: below 100 MiB, at a few KiB per entry and up to twice this many. A cluster logs a few hundred refusals in a night. */
 export const entriesMax = 10_000;
@@ -7,11 +7,11 @@ export const entriesMax = 10_000;
 export class NewestEntries {
   /** The number of older entries that were dropped. Duplicates among them may count twice. */
   leftOut = 0;
-  #kept = new Map<string, Entry>();
+  #kept = new Map<string, LockLogEntry>();
   /** Entries older than this are dropped. */
   #floorMs = -Infinity;
 
-  add(entry: Entry): void {
+  add(entry: LockLogEntry): void {
     const key = entryKey(entry);
     if (entry.lastMs < this.#floorMs) this.leftOut += 1;
     else if (!this.#kept.has(key)) this.#kept.set(key, entry);
@@ -19,7 +19,7 @@ export class NewestEntries {
   }
 
   /** The entries, sorted by the time of their first write. The sort is stable. */
-  entries(): readonly Entry[] {
+  entries(): readonly LockLogEntry[] {
     if (this.#kept.size > entriesMax) this.#shrink();
     return [...this.#kept.values()].sort((a, b) => a.atMs - b.atMs);
   }

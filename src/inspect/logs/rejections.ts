@@ -1,7 +1,7 @@
 /** Merges rejections with the summaries of their repeats, and describes them. */
 import { replayInstance } from '../../history/past-records.ts';
 import { mergeRecords } from '../../records/record.ts';
-import { lockKey, type Entry, type Rejection } from './entry.ts';
+import { lockKey, type LockLogEntry, type Rejection } from './entry.ts';
 
 /** The key that a refusal shares with the summaries of its repeats. */
 export function groupKey({ record, atMs }: Rejection): string {
@@ -10,7 +10,7 @@ export function groupKey({ record, atMs }: Rejection): string {
 }
 
 /** One rejection for each group, with the fields of its first write and the total count. Sorted by first write. */
-export function groupRejections(entries: readonly Entry[]): readonly Rejection[] {
+export function groupRejections(entries: readonly LockLogEntry[]): readonly Rejection[] {
   const rejections = entries.filter((entry) => entry.kind === 'rejection');
   const groups = [...Map.groupBy(rejections, groupKey).values()];
   return groups.map((group) => group.reduce(merge)).sort((a, b) => a.atMs - b.atMs);
@@ -40,7 +40,7 @@ export function outcomeOf({ record }: Pick<Rejection, 'record'>): string {
 }
 
 /** The pod that wrote, or the shortened user name if the pod is unknown. */
-export function writerOf({ pod, requester }: Pick<Entry['record'], 'pod' | 'requester'>): string {
+export function writerOf({ pod, requester }: Pick<LockLogEntry['record'], 'pod' | 'requester'>): string {
   return pod ?? shortUsername(requester);
 }
 

@@ -17,7 +17,7 @@ import {
 } from '../../stored/summary.ts';
 import { readObject } from '../cluster/installation.ts';
 import { listReplicaPods, type ClusterScope } from '../cluster/read.ts';
-import { entryKey, parseRejection, type Entry, type Rejection } from './entry.ts';
+import { entryKey, parseRejection, type LockLogEntry, type Rejection } from './entry.ts';
 import { readReplicaLog, replicaPodOf, type ReplicaLog } from './log-periods.ts';
 import { isLogged, periodSeen } from './period-seen.ts';
 
@@ -98,7 +98,7 @@ export class SummaryBeyondLogs {
   }
 
   /** Whether the summary has counted this change of holder. */
-  hasChange(entry: Entry): boolean {
+  hasChange(entry: LockLogEntry): boolean {
     return this.#savedPeriodOf(entry) !== null;
   }
 
@@ -125,7 +125,7 @@ export class SummaryBeyondLogs {
     });
   }
 
-  #savedPeriodOf({ record, atMs, lastMs }: Entry): Period | null {
+  #savedPeriodOf({ record, atMs, lastMs }: LockLogEntry): Period | null {
     const run = this.#summary.runs.find(
       ({ id, replica, fromMs, savedMs }) =>
         id !== '' && replica === record.instance && lastMs >= fromMs && atMs <= savedMs,

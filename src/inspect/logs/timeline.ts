@@ -7,7 +7,7 @@ import type { Observed } from '../../diagnosis/incident-record.ts';
 import type { Incident } from '../../diagnosis/incident.ts';
 import type { Period } from '../../records/coverage.ts';
 import { incidentsOfLog, observedChanges } from './lost-leaders.ts';
-import type { Entry, LockName, Rejection } from './entry.ts';
+import type { LockLogEntry, LockName, Rejection } from './entry.ts';
 import { groupRejections, isReplayed } from './rejections.ts';
 
 export interface Span extends Period {
@@ -43,10 +43,10 @@ export interface CurrentHolder {
 }
 
 /** A change of holder, or a write that only shows who the holder was. */
-interface Step {
+interface HolderSighting {
   readonly atMs: number;
   /** `record.holder` held the lock before the step. */
-  readonly record: Entry['record'];
+  readonly record: LockLogEntry['record'];
   /** Absent if the holder did not change. */
   readonly newHolder?: string | null;
 }
@@ -63,7 +63,7 @@ const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'del
 /** All `entries` and `observed` must be about `lock`. `now` is the holder at the end of the period. */
 export function timelineOf(
   lock: LockName,
-  entries: readonly Entry[],
+  entries: readonly LockLogEntry[],
   asked?: Period,
   now?: CurrentHolder,
   observed: readonly Observed[] = [],
@@ -106,7 +106,7 @@ export function timelineOf(
 
 function vacancyOf(
   { time, holder, leaderlessMs, cause, ongoing }: Incident,
-  entries: readonly Entry[],
+  entries: readonly LockLogEntry[],
 ): Span | null {
   if (leaderlessMs === null || leaderlessMs === 0) return null;
   const renewedMs = Date.parse(time);
@@ -139,7 +139,7 @@ function withVacancy(spans: readonly Span[], lost: Span): readonly Span[] {
   return [...before, { ...lost, toMs, isToKnown: !isOpen || next !== undefined }, ...after];
 }
 
-function periodAround(entries: readonly Pick<Entry, 'atMs' | 'lastMs'>[]): Period {
+function periodAround(entries: readonly Pick<LockLogEntry, 'atMs' | 'lastMs'>[]): Period {
   // `Math.min(...list)` overflows the stack for long lists.
   const first = entries.reduce((ms, { atMs }) => Math.min(ms, atMs), Infinity);
   const last = entries.reduce((ms, { lastMs }) => Math.max(ms, lastMs), -Infinity);
@@ -147,10 +147,10 @@ function periodAround(entries: readonly Pick<Entry, 'atMs' | 'lastMs'>[]): Perio
   return { fromMs: first - margin, toMs: last + margin };
 }
 
-function stepsOf(entries: readonly Entry[]): readonly Step[] {
+function stepsOf(entries: readonly LockLogEntry[]): readonly HolderSighting[] {
   const changes = entries.filter(({ kind }) => kind === 'change');
   const loggedChanges = new Set(changes.map(({ record }) => record.reviewUid));
-  const steps = entries.flatMap(({ kind, atMs, lastMs, record }): Step[] => {
+  const steps = entries.flatMap(({ kind, atMs, lastMs, record }): HolderSighting[] => {
     if (kind === 'change') return [{ atMs, record, newHolder: record.newHolder }];
     // A violation that was allowed changed the lock. It is skipped if that change has its own log line.
     const isStored = (record.enforcement !== 'Deny' || isReplayed(record)) && !record.dryRun;
@@ -167,8 +167,11 @@ function stepsOf(entries: readonly Entry[]): readonly Step[] {
  * Candidates that write at the same moment are all allowed and logged, but only one write is stored. The next known holder shows which.
  * Without that evidence, all are kept.
  */
-function withoutLostRaces(steps: readonly Step[], now: CurrentHolder | undefined): readonly Step[] {
-  const races: [Step, ...Step[]][] = [];
+function withoutLostRaces(
+  steps: readonly HolderSighting[],
+  now: CurrentHolder | undefined,
+): readonly HolderSighting[] {
+  const races: [HolderSighting, ...HolderSighting[]][] = [];
   for (const step of steps) {
     const race = races.at(-1);
     if (race !== undefined && areRacing(race[0], step)) race.push(step);
@@ -180,13 +183,13 @@ function withoutLostRaces(steps: readonly Step[], now: CurrentHolder | undefined
   });
 }
 
-function areRacing(first: Step, other: Step): boolean {
+function areRacing(first: HolderSighting, other: HolderSighting): boolean {
   const areChanges = first.newHolder !== undefined && other.newHolder !== undefined;
   return areChanges && first.record.holder === other.record.holder && other.atMs - first.atMs < raceMs;
 }
 
 /** INVARIANT: the last span ends at the last step that confirmed its holder. */
-function spansOf(steps: readonly Step[], fromMs: number): Span[] {
+function spansOf(steps: readonly HolderSighting[], fromMs: number): Span[] {
   const spans: Span[] = [];
   for (const { atMs, record, newHolder } of steps) {
     const { holder, pod, requester } = record;

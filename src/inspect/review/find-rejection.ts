@@ -2,7 +2,7 @@
 import { LockwardenError, usageError } from '../../errors.ts';
 import { policyDocument } from '../../history/exception.ts';
 import { ByPolicies, byRecords } from './enforcing.ts';
-import { lockKey, type Entry, type Rejection } from '../logs/entry.ts';
+import { lockKey, type LockLogEntry, type Rejection } from '../logs/entry.ts';
 import { readAllPolicies } from './may-enforce.ts';
 import { NewestEntries } from '../logs/newest.ts';
 import { readPeriod } from './read-period.ts';
@@ -11,7 +11,7 @@ import { startTimeOf, type LogSources, type SourceIo } from '../logs/sources/opt
 
 export interface FoundRejection {
   readonly rejection: Rejection;
-  readonly ofLock: readonly Entry[];
+  readonly ofLock: readonly LockLogEntry[];
   /** `passes`: enforcing the present policies would not refuse the write. `none`: only a change of another policy can help. */
   readonly wayOut: 'policy' | 'passes' | 'none';
   /** The smallest policy that lets this writer pass on this lock, as YAML; empty unless `wayOut` is `policy`. */
@@ -22,13 +22,13 @@ export interface FoundRejection {
 export async function findRejection(uid: string, sources: LogSources, io: SourceIo): Promise<FoundRejection> {
   const { namespace } = sources;
   const startMs = startTimeOf(sources, io) ?? -Infinity;
-  const isAsked = ({ lastMs, record }: Entry): boolean =>
+  const isAsked = ({ lastMs, record }: LockLogEntry): boolean =>
     lastMs >= startMs && (namespace === undefined || record.namespace === namespace);
-  const hasUid = ({ kind, record }: Entry): boolean =>
+  const hasUid = ({ kind, record }: LockLogEntry): boolean =>
     kind === 'rejection' && record.reviewUid.startsWith(uid);
   // INVARIANT: matching entries are stored separately, so that other, newer lines cannot evict them.
   const [matches, all] = [new NewestEntries(), new NewestEntries()];
-  const onEntry = (entry: Entry): void => {
+  const onEntry = (entry: LockLogEntry): void => {
     if (!isAsked(entry)) return;
     if (hasUid(entry)) matches.add(entry);
     all.add(entry);

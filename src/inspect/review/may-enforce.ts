@@ -8,7 +8,7 @@ import { coverageOf, lengthOf, within, type Coverage } from '../../records/cover
 import { kubeconfigOf, withClient } from '../cluster/connect.ts';
 import { readPolicies, type ReportedStatus } from '../cluster/policies.ts';
 import { ByPolicies, byRecords, holdsBack, type Enforcing } from './enforcing.ts';
-import { lockKey, type Entry, type Rejection } from '../logs/entry.ts';
+import { lockKey, type LockLogEntry, type Rejection } from '../logs/entry.ts';
 import { NewestEntries } from '../logs/newest.ts';
 import { readPeriod } from './read-period.ts';
 import { countWrites } from '../logs/rejections.ts';
@@ -90,7 +90,7 @@ export async function mayEnforce(sources: LogSources, io: SourceIo): Promise<Enf
   const added = namespace === null ? [] : [namespacePolicy(namespace)];
   const enforcing = store === null ? byRecords : new ByPolicies(store, lockwardenNamespace, added);
   const startMs = startTimeOf(sources, io) ?? 0;
-  const isRefused = (entry: Entry): entry is Rejection =>
+  const isRefused = (entry: LockLogEntry): entry is Rejection =>
     entry.kind === 'rejection' &&
     entry.lastMs >= startMs &&
     !entry.record.dryRun &&
@@ -98,7 +98,7 @@ export async function mayEnforce(sources: LogSources, io: SourceIo): Promise<Enf
     enforcing.refusalsOf(entry.record).length > 0;
 
   const logged = new NewestEntries();
-  const onEntry = (entry: Entry): void => {
+  const onEntry = (entry: LockLogEntry): void => {
     if (isRefused(entry)) logged.add(entry);
   };
   const reading = await readPeriod({ ...sources, previous: true }, io, { onEntry });

@@ -4,7 +4,7 @@ import { namespaceOf } from '../../config.ts';
 import type { Coverage } from '../../records/coverage.ts';
 import { kubeconfigOf, withClient } from '../cluster/connect.ts';
 import { isNamespaceMissing } from '../cluster/read.ts';
-import type { Entry, LoggedIncident, Rejection } from '../logs/entry.ts';
+import type { LockLogEntry, LoggedIncident, Rejection } from '../logs/entry.ts';
 import { Collector } from '../logs/sources/collector.ts';
 import { startTimeOf, type LogSources, type SourceIo } from '../logs/sources/options.ts';
 import { checkSources, readEntries } from '../logs/sources/read-entries.ts';
@@ -13,7 +13,7 @@ import { noSummary, readSummary, SummaryBeyondLogs } from '../logs/summary.ts';
 
 export interface Listeners {
   /** Gets every entry of the logs, also those before the period and from other namespaces. */
-  readonly onEntry: (entry: Entry) => void;
+  readonly onEntry: (entry: LockLogEntry) => void;
   readonly onIncident?: (incident: LoggedIncident) => void;
   /** For a report that needs what only logs have. */
   readonly logsOnly?: boolean;

@@ -21,7 +21,7 @@ import { LiveClusterView } from '../cluster/live-cluster-view.ts';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { Collector } from '../logs/sources/collector.ts';
 import type { LogSources, SourceIo } from '../logs/sources/options.ts';
-import { lockKey, parseChange, type Change, type Entry, type LockName } from '../logs/entry.ts';
+import { lockKey, parseChange, type Change, type LockLogEntry, type LockName } from '../logs/entry.ts';
 import { NewestEntries } from '../logs/newest.ts';
 import type { CurrentHolder } from '../logs/timeline.ts';
 import { followEntries } from '../logs/sources/read-entries.ts';
@@ -33,7 +33,7 @@ export interface ShownLock extends LockName {
   readonly now: CurrentHolder;
   /** When its object was created, if that is known. */
   readonly createdMs?: number | null;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly LockLogEntry[];
   /** The replicas' log entries about its lost leaders. */
   readonly observed?: readonly Observed[] | undefined;
 }
@@ -184,7 +184,7 @@ export class LiveLocks {
     });
     const now = { holder: null, sinceMs: null, expiredMs: null };
     const deleted = [...byLock.values()].map((entries): ShownLock => {
-      const [{ record }] = entries as [Entry];
+      const [{ record }] = entries as [LockLogEntry];
       const { lockKind, namespace, name } = record;
       return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
     });
@@ -219,7 +219,7 @@ export class LiveLocks {
   async #followLogs(options: LogSources): Promise<void> {
     const { signal } = this.#stopping;
     const { namespace } = this.#view.scope;
-    const onEntry = (entry: Entry): void => {
+    const onEntry = (entry: LockLogEntry): void => {
       if (namespace === null || entry.record.namespace === namespace) this.#logs.add(entry);
     };
     while (!signal.aborted) {
@@ -250,7 +250,7 @@ export class LiveLocks {
 const duplicateWindowMs = 5_000;
 
 /** If both the watch and a log have the same change of holder, keeps only the logged one. */
-function withoutDuplicateChanges(entries: readonly Entry[]): readonly Entry[] {
+function withoutDuplicateChanges(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
   const logged = entries
     .filter((each) => each.kind === 'change')
     .filter(({ record }) => record.reviewUid !== '');

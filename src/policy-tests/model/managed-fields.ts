@@ -20,7 +20,7 @@ interface Writer {
 /** Joins the keys of a field's path. No stored key contains it. */
 const separator = '\0';
 
-interface Entry {
+interface ManagedFieldsEntry {
   readonly manager: string;
   readonly operation: string;
   readonly apiVersion: string;
@@ -47,7 +47,7 @@ export function managedFieldsFor(old: JsonObject | null, object: JsonObject, wri
   return capped(updated).toSorted(inStoredOrder).map(encoded);
 }
 
-function entriesFor(old: JsonObject | null, object: JsonObject): readonly Entry[] {
+function entriesFor(old: JsonObject | null, object: JsonObject): readonly ManagedFieldsEntry[] {
   const given = at(object, 'metadata', 'managedFields');
   // `[]` and `[{}]` turn tracking off.
   if (isDeepStrictEqual(given, []) || isDeepStrictEqual(given, [{}])) return [];
@@ -55,7 +55,12 @@ function entriesFor(old: JsonObject | null, object: JsonObject): readonly Entry[
   return own.length > 0 ? own : decoded(listAt(old, 'metadata', 'managedFields'));
 }
 
-function afterWrite(entries: readonly Entry[], old: JsonObject, object: JsonObject, writer: Writer): Entry[] {
+function afterWrite(
+  entries: readonly ManagedFieldsEntry[],
+  old: JsonObject,
+  object: JsonObject,
+  writer: Writer,
+): ManagedFieldsEntry[] {
   const before = valuesByPath(old);
   const after = valuesByPath(object);
   const isUnchanged = (path: string): boolean => isDeepStrictEqual(before.get(path), after.get(path));
@@ -83,7 +88,7 @@ function valuesByPath(object: JsonObject, prefix = '', values = new Map<string, 
   return values;
 }
 
-function capped(entries: readonly Entry[]): readonly Entry[] {
+function capped(entries: readonly ManagedFieldsEntry[]): readonly ManagedFieldsEntry[] {
   const updaters = entries.filter(({ operation }) => operation !== 'Apply').sort(inStoredOrder);
   const surplus = updaters.length - updateManagersMax;
   // The merged entry counts towards the limit, so one more than the surplus is merged.
@@ -96,8 +101,8 @@ function capped(entries: readonly Entry[]): readonly Entry[] {
 }
 
 /** The last of several entries with the same identity wins. An invalid list counts as empty. */
-function decoded(list: readonly unknown[]): readonly Entry[] {
-  const entries = list.map((item): Entry => {
+function decoded(list: readonly unknown[]): readonly ManagedFieldsEntry[] {
+  const entries = list.map((item): ManagedFieldsEntry => {
     const instant = instantOf(textAt(item, 'time'));
     return {
       manager: textAt(item, 'manager'),
@@ -112,19 +117,31 @@ function decoded(list: readonly unknown[]): readonly Entry[] {
   return [...new Map(entries.map((entry) => [identityOf(entry), entry])).values()];
 }
 
-function encoded({ manager, operation, apiVersion, subresource, time, fields }: Entry): JsonObject {
+function encoded({
+  manager,
+  operation,
+  apiVersion,
+  subresource,
+  time,
+  fields,
+}: ManagedFieldsEntry): JsonObject {
   const encodedFields = { fieldsType: 'FieldsV1', fieldsV1: fieldsV1(fields) };
   const stamp = { manager, operation, apiVersion, ...(time !== '' && { time }), ...encodedFields };
   return subresource === '' ? stamp : { ...stamp, subresource };
 }
 
-function identityOf({ manager, operation, apiVersion, subresource }: Omit<Entry, 'fields'>): string {
+function identityOf({
+  manager,
+  operation,
+  apiVersion,
+  subresource,
+}: Omit<ManagedFieldsEntry, 'fields'>): string {
   return JSON.stringify([manager, operation, operation === 'Apply' ? '' : apiVersion, subresource]);
 }
 
 /** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/managedfields/internal/managedfields.go (sortEncodedManagedFields) */
-function inStoredOrder(a: Entry, b: Entry): number {
-  const key = ({ operation, time, manager, apiVersion, subresource }: Entry): string =>
+function inStoredOrder(a: ManagedFieldsEntry, b: ManagedFieldsEntry): number {
+  const key = ({ operation, time, manager, apiVersion, subresource }: ManagedFieldsEntry): string =>
     [operation, time, manager, apiVersion, subresource].join(separator);
   return key(a) < key(b) ? -1 : 1;
 }

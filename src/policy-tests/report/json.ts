@@ -4,7 +4,7 @@ import { printData } from '../../print/data.ts';
 import { describeVerdict } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
 import { countOf, type SuiteResult, type TestResult } from '../result.ts';
-import type { Step } from '../test-case.ts';
+import type { TestStep } from '../test-case.ts';
 
 export function jsonOf(results: readonly SuiteResult[], tookMs: number): string {
   const suites = results.map(({ name, path, tests }) => ({ name, path, tests: tests.map(testReport) }));
@@ -19,7 +19,7 @@ function testReport({ test, passed, why, steps: played, coveredBy, scale, tookMs
   return { name, line, passed, why, lock, coveredBy, scale, tookMs: Math.round(tookMs), steps };
 }
 
-function stepReport(step: Step, played: StepResult | undefined): object {
+function stepReport(step: TestStep, played: StepResult | undefined): object {
   return {
     line: step.line,
     atMs: step.at,

@@ -6,7 +6,7 @@ import { coverageOf, extentOf, type Coverage, type Gap } from '../../../records/
 import type { Summary } from '../../../stored/summary.ts';
 import { FilePeriods, type ReplicaLog } from '../log-periods.ts';
 import { periodSeen, type PeriodQuestion } from '../period-seen.ts';
-import { parseLine, type Entry, type LoggedIncident } from '../entry.ts';
+import { parseLine, type LockLogEntry, type LoggedIncident } from '../entry.ts';
 
 /** Receives the entries of all sources, and counts what was read. */
 export class Collector {
@@ -18,11 +18,11 @@ export class Collector {
   #incomplete = 0;
   readonly #filePeriods: FilePeriods[] = [];
   readonly #bypassed: Gap[] = [];
-  readonly #onEntry: (entry: Entry) => void;
+  readonly #onEntry: (entry: LockLogEntry) => void;
   readonly #onIncident: (incident: LoggedIncident) => void;
 
   constructor(
-    onEntry: (entry: Entry) => void,
+    onEntry: (entry: LockLogEntry) => void,
     onIncident: (incident: LoggedIncident) => void = () => undefined,
   ) {
     this.#onEntry = onEntry;
@@ -64,7 +64,7 @@ export class Collector {
     return coverageOf(asked ?? { fromMs: nowMs, toMs: nowMs }, periods, this.#bypassed);
   }
 
-  add(entry: Entry): void {
+  add(entry: LockLogEntry): void {
     if (entry.kind === 'rejection') this.rejections += 1;
     this.#onEntry(entry);
   }
