@@ -6,8 +6,10 @@ import { KubeConfig } from '@kubernetes/client-node';
 import { LockwardenError } from '../errors.ts';
 import { whyUnreadable } from '../input/files.ts';
 import { impersonationHeaders, trimmed } from './client.ts';
-import { credentialOf, renewCredential, type ExecPlugin } from './exec-plugin.ts';
+import { credentialOf, loginMs, renewCredential, type ExecPlugin } from './exec-plugin.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
+import { idTokenOf, type OidcLogin } from './oidc.ts';
+import { proxyOf, type Environment } from './proxy.ts';
 
 /** A context of a kubeconfig with its cluster and its user, as they are written there, but with absolute paths. */
 export interface ChosenContext {
@@ -15,28 +17,43 @@ export interface ChosenContext {
   readonly context: JsonObject;
   readonly cluster: JsonObject;
   readonly user: JsonObject;
+  /** The file that defines the user. */
+  readonly userFile: string;
+  readonly environment: Environment;
+  /** Whether a person may be there to log in. */
+  readonly isAttended: boolean;
 }
 
 export class KubectlConfig extends KubeConfig {
+  readonly loginMs: number | undefined;
   readonly #plugin: ExecPlugin | null;
+  readonly #oidc: OidcLogin | null;
   readonly #impersonation: OutgoingHttpHeaders;
 
-  constructor({ name, context, cluster, user }: ChosenContext) {
+  constructor(chosen: ChosenContext) {
     super();
+    const { name, context, cluster, user, isAttended } = chosen;
     // client-node omits the certificate authority if there is no user.
     const names = { cluster: textAt(context, 'cluster'), user: textAt(context, 'user') || 'nobody' };
     const { exec, ...others } = user;
+    this.#oidc = oidcLoginOf(chosen);
+    const provider = { ...(isOidc(user) && { 'auth-provider': undefined }), ...tokenFile(user) };
     this.loadFromString(
       JSON.stringify({
         'current-context': name,
         contexts: [{ name, context: { ...context, ...names } }],
         clusters: [{ name: names.cluster, cluster: forClientNode(cluster) }],
-        users: [{ name: names.user, user: { ...others, ...tokenFile(user) } }],
+        users: [{ name: names.user, user: { ...others, ...provider } }],
       }),
     );
     this.#plugin = isObject(exec)
-      ? { exec, cluster: exec['provideClusterInfo'] === true ? clusterInformation(cluster) : null }
+      ? {
+          exec,
+          cluster: exec['provideClusterInfo'] === true ? clusterInformation(cluster) : null,
+          isAttended,
+        }
       : null;
+    this.loginMs = isAttended && (this.#plugin ?? this.#oidc) !== null ? loginMs : undefined;
     this.#impersonation = impersonationOf(user);
   }
 
@@ -48,6 +65,9 @@ export class KubectlConfig extends KubeConfig {
       const given = { certData: base64(clientCertificateData), keyData: base64(clientKeyData) };
       this.users = [{ ...user, token, ...(clientCertificateData !== '' && given) }];
     }
+    if (this.#oidc !== null && user !== null) this.users = [{ ...user, token: await idTokenOf(this.#oidc) }];
+    // client-node keeps its first agent, whose certificates would override those that have been rotated since.
+    (Reflect.get(this, 'agentCache') as Map<string, unknown>).clear();
     await super.applyToHTTPSOptions(options);
     options.headers = { ...trimmed(options.headers), ...this.#impersonation };
   }
@@ -65,6 +85,34 @@ export function podConfig(server?: string): KubeConfig {
   config.loadFromCluster();
   if (server !== undefined) config.clusters = config.clusters.map((cluster) => ({ ...cluster, server }));
   return config;
+}
+
+function isOidc(user: JsonObject): boolean {
+  return textAt(user, 'auth-provider', 'name') === 'oidc';
+}
+
+/** Null if the user has no OIDC provider, or a token, which kubectl prefers. */
+function oidcLoginOf({ context, user, userFile, environment }: ChosenContext): OidcLogin | null {
+  const hasToken = textAt(user, 'token') !== '' || textAt(user, 'tokenFile') !== '';
+  if (!isOidc(user) || hasToken) return null;
+  return {
+    place: { file: userFile, user: textAt(context, 'user') },
+    settings: objectAt(user, 'auth-provider', 'config'),
+    routeTo: async (url, settings) => {
+      const cluster = {
+        server: url.origin,
+        'proxy-url': proxyOf(url, environment) ?? undefined,
+        'certificate-authority': settings['idp-certificate-authority'],
+        'certificate-authority-data': settings['idp-certificate-authority-data'],
+      };
+      const anonymous = { context: { cluster: 'provider' }, user: {}, userFile, isAttended: false };
+      const options: RequestOptions = {};
+      await new KubectlConfig({ ...anonymous, name: 'provider', cluster, environment }).applyToHTTPSOptions(
+        options,
+      );
+      return options;
+    },
+  };
 }
 
 function forClientNode(cluster: JsonObject): JsonObject {

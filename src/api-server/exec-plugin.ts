@@ -3,7 +3,9 @@
  * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/authentication/#client-go-credential-plugins
  */
 import { spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../clock.ts';
 import { systemCodeOf } from '../errors.ts';
 import { isObject, listAt, objectAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
@@ -12,6 +14,8 @@ import { isObject, listAt, objectAt, parseJson, textAt, type JsonObject } from '
 export interface ExecPlugin {
   readonly exec: JsonObject;
   readonly cluster: JsonObject | null;
+  /** Whether a person may be there to log in. That needs no terminal: many plugins open a browser, or print a code. */
+  readonly isAttended: boolean;
 }
 
 /** The status of an ExecCredential: a token, or a certificate and its key as PEM. */
@@ -27,10 +31,12 @@ interface Run {
   readonly credential: Promise<PluginCredential>;
 }
 
-/** LIMIT: long enough for a login in a browser, which a plugin may ask for at a terminal. */
-export const loginMs = 5 * 60_000;
-/** LIMIT: other requests wait for the same run, so a plugin that hangs is killed. */
-const nonInteractiveTimeoutMs = 60_000;
+/** LIMIT: kubectl waits for ever, but the codes of a login in a browser usually expire within this time. */
+export const loginMs = 15 * 60_000;
+/** LIMIT: all requests of a server wait for the same run, so a plugin that hangs is killed. */
+const unattendedMs = 60_000;
+/** LIMIT: the last words of a plugin may arrive just after its end. */
+const lastWordsMs = 1_000;
 
 const clock = systemClock();
 /** A process-wide cache: a plugin may prompt the user, and a command may load the kubeconfig several times. */
@@ -62,7 +68,8 @@ export function renewCredential(plugin: ExecPlugin, sentMs: number): void {
   if ((runs.get(key)?.startedMs ?? 0) < sentMs) runs.delete(key);
 }
 
-async function runPlugin({ exec, cluster }: ExecPlugin): Promise<PluginCredential> {
+async function runPlugin(plugin: ExecPlugin): Promise<PluginCredential> {
+  const { exec, cluster } = plugin;
   const command = textAt(exec, 'command');
   const mode = textAt(exec, 'interactiveMode');
   const interactive = mode !== 'Never' && process.stdin.isTTY;
@@ -73,7 +80,7 @@ async function runPlugin({ exec, cluster }: ExecPlugin): Promise<PluginCredentia
     kind: 'ExecCredential',
     spec: { ...(cluster !== null && { cluster }), interactive },
   };
-  const { status } = objectAt(parseJson(await outputOf(exec, interactive, JSON.stringify(information))));
+  const { status } = objectAt(parseJson(await outputOf(plugin, interactive, JSON.stringify(information))));
   if (!isObject(status)) throw new Error(`\`${command}\` did not print an ExecCredential as JSON`);
   return {
     token: textAt(status, 'token'),
@@ -83,21 +90,27 @@ async function runPlugin({ exec, cluster }: ExecPlugin): Promise<PluginCredentia
   };
 }
 
-async function outputOf(exec: JsonObject, interactive: boolean, information: string): Promise<string> {
+async function outputOf(plugin: ExecPlugin, interactive: boolean, information: string): Promise<string> {
+  const { exec, isAttended } = plugin;
   const command = textAt(exec, 'command');
   const env = listAt(exec, 'env').map((each) => [textAt(each, 'name'), textAt(each, 'value')] as const);
   const child = spawn(command, listAt(exec, 'args').map(String), {
     stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'pipe'],
-    timeout: interactive ? loginMs : nonInteractiveTimeoutMs,
+    timeout: isAttended || interactive ? loginMs : unattendedMs,
     env: { ...process.env, ...Object.fromEntries(env), KUBERNETES_EXEC_INFO: information },
   });
   // Plugins print login prompts to stderr.
-  if (process.stderr.isTTY) child.stderr.pipe(process.stderr, { end: false });
+  if (isAttended || process.stderr.isTTY) child.stderr.pipe(process.stderr, { end: false });
+  let stderr = '';
+  child.stderr.setEncoding('utf8').on('data', (chunk: string) => (stderr += chunk));
+  // A browser that the plugin has opened inherits this pipe, and keeps it open.
+  (child.stderr as Socket).unref();
   const { promise: ended, resolve, reject } = Promise.withResolvers<number | null>();
-  child.once('error', reject).once('close', resolve);
+  child.once('error', reject).once('exit', resolve);
   try {
-    const [stdout, stderr, code] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
+    const [stdout, code] = await Promise.all([text(child.stdout), ended]);
     if (code === 0) return stdout;
+    if (!child.stderr.readableEnded) await delay(lastWordsMs);
     const last = stderr.trim().split('\n').at(-1) ?? '';
     const how = code === null ? `was ended by ${String(child.signalCode)}` : `ended with exit code ${code}`;
     throw new Error(last === '' ? `\`${command}\` ${how}` : last);

@@ -23,6 +23,8 @@ export interface KubeconfigSource {
   readonly context?: string | undefined;
   /** Instead of the server of the context's cluster. */
   readonly server?: string;
+  /** False for a server, which must not wait for a person to log in. Default: true. */
+  readonly isAttended?: boolean;
   readonly environment?: Environment;
   readonly home?: string;
 }
@@ -127,6 +129,9 @@ function chooseContext(
     context,
     cluster: { ...cluster, server, 'proxy-url': proxy ?? undefined },
     user: isSafe ? user : {},
+    userFile: resolve(files.find((each) => findEntry([each], 'user', userName) !== null)?.file ?? ''),
+    environment,
+    isAttended: source.isAttended ?? true,
   });
 }
 

@@ -1,0 +1,137 @@
+/**
+ * The `oidc` auth provider of a kubeconfig. client-node's cannot refresh a token, and stores nothing. Its library, openid-client, also
+ * refuses providers that kubectl accepts, such as those whose metadata names another issuer.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/plugin/pkg/client/auth/oidc/oidc.go
+ */
+import * as http from 'node:http';
+import * as https from 'node:https';
+import { text } from 'node:stream/consumers';
+import { systemClock } from '../clock.ts';
+import { messageOf } from '../errors.ts';
+import { objectAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
+import { storedLogin, storeTokens, type LoginPlace, type Tokens } from './stored-login.ts';
+
+export interface OidcLogin {
+  readonly place: LoginPlace;
+  /** The provider's `config`, as it was when the kubeconfig was loaded. */
+  readonly settings: JsonObject;
+  /** The certificate authority and the proxy for an address of the provider. */
+  readonly routeTo: (url: URL, settings: JsonObject) => Promise<https.RequestOptions>;
+}
+
+interface Answer {
+  readonly status: number;
+  readonly location: string | undefined;
+  readonly body: unknown;
+}
+
+type Ask = (url: URL, post?: { form: Record<string, string>; auth?: string }) => Promise<Answer>;
+
+/** LIMIT: as kubectl, so that a token does not expire on its way. */
+const marginMs = 10_000;
+/** LIMIT: a provider that is given up too early may have replaced the refresh token all the same. */
+const answerMs = 60_000;
+/** LIMIT: as kubectl. */
+const redirectsMax = 10;
+
+const clock = systemClock();
+/** One refresh at a time for the whole process, because many providers accept a refresh token only once. */
+const tokens = new Map<string, Promise<string>>();
+
+/** An ID token that has not expired. @throws Error with one sentence */
+export async function idTokenOf(login: OidcLogin): Promise<string> {
+  const key = JSON.stringify(login.place);
+  const cached = tokens.get(key);
+  const token = cached === undefined ? textAt(login.settings, 'id-token') : await cached;
+  if (isFresh(token)) return token;
+  const running = tokens.get(key);
+  if (running !== undefined && running !== cached) return running;
+  const refreshing = refresh(login);
+  tokens.set(key, refreshing);
+  return refreshing.catch((error: unknown) => {
+    tokens.delete(key);
+    throw error;
+  });
+}
+
+function isFresh(token: string): boolean {
+  const { exp } = objectAt(parseJson(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()));
+  return Number(exp) * 1000 > clock.wallMs() + marginMs;
+}
+
+async function refresh({ place, routeTo }: OidcLogin): Promise<string> {
+  // kubectl may have used up the refresh token since the kubeconfig was loaded.
+  const settings = storedLogin(place);
+  if (isFresh(textAt(settings, 'id-token'))) return textAt(settings, 'id-token');
+  for (const key of ['refresh-token', 'idp-issuer-url', 'client-id'])
+    if (textAt(settings, key) === '')
+      throw new Error(`its OIDC token has expired, and it has no \`${key}\`; log in again`);
+  const ask: Ask = async (url, post) => send(url, await routeTo(url, settings), post);
+  const fresh = await exchange(await tokenEndpoint(textAt(settings, 'idp-issuer-url'), ask), settings, ask);
+  // Store a new refresh token even if the answer is of no other use: the old one may be void.
+  await storeTokens(place, fresh);
+  if (fresh['id-token'] === '')
+    throw new Error('the OIDC provider sent no ID token; log in again with the scope `openid`');
+  return fresh['id-token'];
+}
+
+async function tokenEndpoint(issuer: string, ask: Ask): Promise<URL> {
+  let url = URL.parse(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
+  for (let redirects = 0; url !== null && redirects <= redirectsMax; redirects += 1) {
+    const { location, body } = await ask(url);
+    const endpoint = URL.parse(textAt(body, 'token_endpoint'));
+    if (endpoint !== null) return endpoint;
+    url = location === undefined ? null : URL.parse(location, url.href);
+  }
+  throw new Error(`\`${issuer}\` names no token endpoint; check \`idp-issuer-url\``);
+}
+
+/** Providers want the client's secret either in a header or in the form. kubectl tries both, in this order. */
+async function exchange(endpoint: URL, settings: JsonObject, ask: Ask): Promise<Tokens> {
+  const [id, secret] = [textAt(settings, 'client-id'), textAt(settings, 'client-secret')];
+  const form = { grant_type: 'refresh_token', refresh_token: textAt(settings, 'refresh-token') };
+  const first = await ask(endpoint, { form, auth: [id, secret].map(encodeURIComponent).join(':') });
+  const client = { client_id: id, ...(secret !== '' && { client_secret: secret }) };
+  const { status, body } = isGranted(first) ? first : await ask(endpoint, { form: { ...form, ...client } });
+  if (isGranted({ status, body }))
+    return { 'id-token': textAt(body, 'id_token'), 'refresh-token': textAt(body, 'refresh_token') };
+  const why = [first.body, body].map((each) => textAt(each, 'error_description') || textAt(each, 'error'));
+  const reasons = [...new Set(why)].filter((each) => each !== '').join(', ') || `status ${status}`;
+  const advice = status >= 500 ? 'try again later' : 'log in again';
+  throw new Error(
+    `the OIDC provider did not refresh the token (${reasons.replaceAll(/\s+/g, ' ')}); ${advice}`,
+  );
+}
+
+function isGranted({ status, body }: Omit<Answer, 'location'>): boolean {
+  return status >= 200 && status < 300 && textAt(body, 'error') === '';
+}
+
+async function send(url: URL, route: https.RequestOptions, post: Parameters<Ask>[1]): Promise<Answer> {
+  const signal = AbortSignal.timeout(answerMs);
+  const headers = {
+    accept: 'application/json',
+    'user-agent': 'lockwarden',
+    ...(post !== undefined && { 'content-type': 'application/x-www-form-urlencoded' }),
+  };
+  const options = {
+    ...route,
+    method: post === undefined ? 'GET' : 'POST',
+    auth: post?.auth,
+    headers,
+    signal,
+  };
+  try {
+    const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+      (url.protocol === 'http:' ? http : https)
+        .request(url, options, resolve)
+        .on('error', reject)
+        .end(new URLSearchParams(post?.form).toString());
+    });
+    const body = parseJson(await text(response));
+    return { status: response.statusCode ?? 0, location: response.headers.location, body };
+  } catch (cause) {
+    const why = signal.aborted ? `it did not answer within ${answerMs} ms` : messageOf(cause);
+    throw new Error(`the OIDC provider at \`${url.origin}\` cannot be reached: ${why}`, { cause });
+  }
+}

@@ -1,0 +1,84 @@
+/** Reads and replaces the OIDC tokens of a user in a kubeconfig file, which lockwarden shares with kubectl. */
+import { accessSync, constants, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { isMap, parseDocument, Scalar, type Document, type YAMLMap } from 'yaml';
+import { messageOf, systemCodeOf } from '../errors.ts';
+import { textOf } from '../input/decode.ts';
+import { listAt, objectAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
+
+export interface LoginPlace {
+  /** The first file that defines the user. */
+  readonly file: string;
+  readonly user: string;
+}
+
+/** An empty token leaves the stored one as it is. */
+export type Tokens = Readonly<Record<'id-token' | 'refresh-token', string>>;
+
+/** LIMIT: kubectl holds its lock for one write. A lock that lasts for two seconds was left by a crash. */
+const lockAttempts = 40;
+const lockPauseMs = 50;
+
+/**
+ * The provider's current settings. Call this before a refresh, which voids the old token.
+ *
+ * @throws Error if new tokens could not be stored
+ */
+export function storedLogin(place: LoginPlace): JsonObject {
+  try {
+    accessSync(place.file, constants.W_OK);
+    const { document, settings } = open(place);
+    return objectAt(settings.toJS(document));
+  } catch (cause) {
+    throw new Error(`its OIDC token has expired, and ${unstorable(place, cause)}`, { cause });
+  }
+}
+
+/** Writes in place, as kubectl does, so that links and permissions stay. Comments stay too. @throws Error */
+export async function storeTokens(place: LoginPlace, tokens: Tokens): Promise<void> {
+  const unlock = await lock(place.file);
+  try {
+    const { document, settings, isJson } = open(place);
+    for (const [key, token] of Object.entries(tokens))
+      if (token !== '') settings.set(key, Object.assign(new Scalar(token), { type: Scalar.QUOTE_DOUBLE }));
+    const json = (): string => `${JSON.stringify(document.toJS(), null, 2)}\n`;
+    writeFileSync(place.file, isJson ? json() : document.toString({ lineWidth: 0, indentSeq: false }));
+  } catch (cause) {
+    throw new Error(unstorable(place, cause), { cause });
+  } finally {
+    unlock();
+  }
+}
+
+function open({ file, user }: LoginPlace): { document: Document; settings: YAMLMap; isJson: boolean } {
+  const text = textOf(readFileSync(file));
+  const isJson = parseJson(text) !== undefined;
+  // `failsafe` takes every value for a text, so each is written back as it was spelled.
+  const document = parseDocument(text, { schema: isJson ? 'json' : 'failsafe', uniqueKeys: false });
+  const index = listAt(document.toJS(), 'users').findIndex((each) => textAt(each, 'name') === user);
+  const settings = document.getIn(['users', index, 'user', 'auth-provider', 'config']);
+  if (document.errors.length > 0 || !isMap(settings)) throw new Error('the user is not written out there');
+  return { document, settings, isJson };
+}
+
+function unstorable({ file }: LoginPlace, cause: unknown): string {
+  return `a new token cannot be stored in \`${file}\` (${systemCodeOf(cause) ?? messageOf(cause)})`;
+}
+
+/**
+ * Takes kubectl's lock if it can, and resolves to its release. The caller writes in any case, because a lost refresh token logs the user out.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/tools/clientcmd/loader.go (lockFile)
+ */
+async function lock(file: string): Promise<() => void> {
+  const path = `${file}.lock`;
+  for (let attempt = 0; attempt < lockAttempts; attempt += 1) {
+    try {
+      writeFileSync(path, '', { flag: 'wx' });
+      return () => rmSync(path, { force: true });
+    } catch (error) {
+      if (systemCodeOf(error) !== 'EEXIST') break;
+      await delay(lockPauseMs);
+    }
+  }
+  return () => undefined;
+}
