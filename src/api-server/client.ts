@@ -13,7 +13,6 @@ import { messageOf, systemCodeOf } from '../errors.ts';
 import { Deadline } from './deadline.ts';
 import { errorOfStatus, errorOfTransport, KubeError } from './errors.ts';
 import type { MonotonicClock, Sleep } from './ports.ts';
-import { loginMs } from './exec-plugin.ts';
 import { parseJson } from '../locks/json.ts';
 import { addressOf } from './proxy.ts';
 import { retryThrottled } from './throttling.ts';
@@ -90,6 +89,8 @@ export interface ApiConfig {
   getCurrentCluster(): { readonly server: string; readonly proxyUrl?: string | undefined } | null;
   getCurrentUser(): { readonly name: string } | null;
   applyToHTTPSOptions(options: https.RequestOptions): Promise<void>;
+  /** Set if `applyToHTTPSOptions` may wait for a login: the longest wait, which does not count against a request's timeout. */
+  readonly loginMs?: number | undefined;
   /** Called after a 401 for a request sent at `sentMs`. Returns true if a retry may get new credentials. */
   renewCredentials?(sentMs: number): boolean;
 }
@@ -204,7 +205,7 @@ function createTransport(config: ApiConfig, options: KubeClientOptions): KubeCli
 
 /**
  * Gets the user's current headers and TLS options, because tokens and certificates rotate. Then sets the timeout for the response. The time
- * spent here counts against it, unless an exec plugin may have waited for a person to log in.
+ * spent here counts against it, unless it may have been a login.
  */
 async function credentialsOf(
   config: ApiConfig,
@@ -212,9 +213,8 @@ async function credentialsOf(
   timeoutMs: number,
 ): Promise<https.RequestOptions> {
   const startedMs = performance.now();
-  const mayLogIn = config.renewCredentials !== undefined && process.stdin.isTTY;
   const options: https.RequestOptions = {};
-  deadline.setTimeout('the credentials could not be obtained', mayLogIn ? loginMs : timeoutMs);
+  deadline.setTimeout('the credentials could not be obtained', config.loginMs ?? timeoutMs);
   try {
     await deadline.race(config.applyToHTTPSOptions(options));
   } catch (cause) {
@@ -224,7 +224,7 @@ async function credentialsOf(
     const message = `the credentials of the user \`${user}\` cannot be obtained: ${why}`;
     throw new KubeError('unauthorized', message, { cause });
   }
-  const spentMs = mayLogIn ? 0 : performance.now() - startedMs;
+  const spentMs = config.loginMs === undefined ? performance.now() - startedMs : 0;
   deadline.setTimeout('the API server did not answer', timeoutMs, spentMs);
   return options;
 }

@@ -24,7 +24,11 @@ export interface Platform {
 
 /** Sockets, timers and WebCrypto. @throws LockwardenError when the kubeconfig cannot be used */
 export function nodePlatform({ kubeconfig: file, context }: ServeConfig): Platform {
-  const kubeconfig = loadKubeconfig({ file: file ?? undefined, context: context ?? undefined });
+  const kubeconfig = loadKubeconfig({
+    file: file ?? undefined,
+    context: context ?? undefined,
+    isAttended: false,
+  });
   return {
     createClient: () => createKubeClient(kubeconfig),
     createWebhookListener: createHttpsListener,
