@@ -21,7 +21,7 @@ spec:
               '{{ $labels.instance }} has not had its canary refused for two minutes: locks change hands
               unjudged. Look for `canary not proven` in its log, whose `remedy` says what to do. Electors go
               on working, so nothing of yours is down because of it.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennotcalled
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
         - alert: LockwardenBypassed
           expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
           labels:
@@ -31,7 +31,7 @@ spec:
             description:
               An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden
               status` names the lock. Check that every API server reaches lockwarden's pods.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenbypassed
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
         - alert: LockwardenLockedOut
           expr: max by (cluster) (lockwarden_locked_out_locks) > 0
           for: 2m
@@ -42,7 +42,7 @@ spec:
             description:
               The programs of {{ $value }} locks do no work. The first line of `lockwarden status` names the
               lock and the policy. Correct the policy, or run `lockwarden suspend`.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockedout
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
         - alert: LockwardenSuspended
           expr: max by (cluster, user, reason, until) (lockwarden_suspension_info) == 1
           labels:
@@ -52,7 +52,7 @@ spec:
             description:
               '{{ $labels.user }} has suspended it until {{ $labels.until }}: {{ $labels.reason }}. Run
               `lockwarden resume` when that reason no longer holds.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardensuspended
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardensuspended
         - alert: LockwardenAbsent
           expr:
             group by (cluster) (last_over_time(lockwarden_ready[1d])) unless group by (cluster) (lockwarden_ready ==
@@ -66,7 +66,7 @@ spec:
               Locks change hands unjudged, and where a policy fails closed nobody takes a lock. Look at the
               pods (`kubectl get pods -A -l app.kubernetes.io/name=lockwarden`); if they are healthy, check
               that Prometheus can reach their port 8080.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenabsent
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenabsent
         - alert: LockwardenReplicaNotReady
           expr: lockwarden_ready == 0
           for: 10m
@@ -78,7 +78,7 @@ spec:
               '{{ $labels.instance }} has not been ready for ten minutes; the others answer. `/readyz?verbose`
               on its port 8080 names the condition and why. It can wait for the morning as long as another
               replica is ready.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenreplicanotready
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicanotready
         - alert: LockwardenReplicaMissing
           expr: |-
             count by (cluster) (lockwarden_ready)
@@ -92,7 +92,7 @@ spec:
               '{{ $value }} replicas are scraped, and most of the last hour there were more. If nobody has made
               the Deployment smaller, see why its pods do not run. It can wait for the morning as long as two
               are left.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenreplicamissing
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicamissing
         - alert: LockwardenCertificateNearEnd
           expr: |-
             lockwarden_certificate_expiration_timestamp_seconds{certificate="leaf"} - time() < 7 * 86400
@@ -106,7 +106,7 @@ spec:
             description:
               The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration
               }}. `lockwarden certs status` says what blocks the renewal. It can wait for the morning.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardencertificatenearend
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificatenearend
         - alert: LockwardenCertificateEnds
           expr: lockwarden_certificate_expiration_timestamp_seconds - time() < 86400
           for: 5m
@@ -118,7 +118,7 @@ spec:
               The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration
               }}; then API servers do not trust it, and locks change hands unjudged. Run `lockwarden certs
               status`, then `lockwarden certs rotate --wait`.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardencertificateends
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
         - alert: LockwardenNoLeader
           expr: max by (cluster) (leader_election_master_status{name="lockwarden"}) == 0
           for: 5m
@@ -129,7 +129,7 @@ spec:
             description:
               Reviews are answered, but nobody renews certificates or repairs the webhook configuration. Look
               for `election` in the logs; the Lease is named `lockwarden`. It can wait for the morning.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennoleader
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardennoleader
         - alert: LockwardenTwoLeaders
           expr: sum by (cluster) (leader_election_master_status{name="lockwarden"}) > 1
           for: 2m
@@ -141,7 +141,7 @@ spec:
               '{{ $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either
               two installations share one Prometheus without a `cluster` label, or this is a defect. Delete
               all pods but one, and report it with their logs.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardentwoleaders
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
         - alert: LockwardenRejectionsSpike
           expr: |-
             sum by (cluster, kind, reason) (
@@ -156,7 +156,7 @@ spec:
               minutes for {{ $labels.reason }}. Look for `lock write rejected` in the logs: who, which lock,
               why. If the writes are legitimate, let the lock warn only (`enforcement: Warn` in its policy)
               and look at it in the morning.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenrejectionsspike
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenrejectionsspike
         - alert: LockwardenLockFlapping
           expr: max by (cluster, kind) (lockwarden_flapping_locks) > 0
           for: 5m
@@ -168,7 +168,7 @@ spec:
               '{{ $value }} locks of kind {{ $labels.kind }} changed hands four times or more within ten
               minutes: their programs lead in turns and get little done. Look at the candidates: crash loops,
               API servers that are slow to answer, leases that are too short.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockflapping
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
         - alert: LockwardenNearMisses
           expr: max by (cluster) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
           for: 1m
@@ -179,7 +179,7 @@ spec:
             description:
               At least three times within an hour, a leader did not renew for more than half of its lease. A
               slightly longer pause will cost it the lock. `lockwarden locks -A` names the locks.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennearmisses
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardennearmisses
         - alert: LockwardenLockWithoutLeader
           expr: max by (cluster) (lockwarden_leaderless_locks) > 0
           for: 5m
@@ -190,7 +190,7 @@ spec:
             description:
               '{{ $value }} locks have had no leader for five minutes, so their programs do no work.
               `lockwarden diagnose -A` says which locks, why, and what to change.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockwithoutleader
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockwithoutleader
         - alert: LockwardenWatchLag
           expr: |-
             histogram_quantile(0.9,
@@ -205,7 +205,7 @@ spec:
               '{{ $labels.instance }} sees one in ten writes to locks of kind {{ $labels.kind }} more than {{
               $value | humanize }} s late. Fewer early takeovers are refused; nothing else suffers. Look at
               the load of API servers and of the pod.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenwatchlag
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchlag
         - alert: LockwardenWatchSilent
           expr: lockwarden_watch_connected == 0 or lockwarden_watch_last_event_age_seconds > 180
           for: 2m
@@ -217,7 +217,7 @@ spec:
               'The watch of {{ $labels.instance }} on {{ $labels.kind }} is disconnected or silent: such locks
               are judged by their stamps alone. Look for `watch on locks interrupted` in its log; a permission
               may be missing. Deleting the pod restarts the watch.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenwatchsilent
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
         - alert: LockwardenUnjudged
           expr: sum by (cluster, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
           labels:
@@ -228,7 +228,7 @@ spec:
               '{{ $value | humanize }} reviews of {{ $labels.instance }} were not judged within ten minutes ({{
               $labels.cause }}). `late`: give it more CPU. `failed`: a defect; the log says `judgement failed`
               with its stack. It can wait for the morning.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenunjudged
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
         - alert: LockwardenSlow
           expr: |-
             histogram_quantile(0.99,
@@ -242,7 +242,7 @@ spec:
             description:
               One in a hundred answers of {{ $labels.instance }} takes more than {{ $value | humanize }} s;
               after 2 s the write passes unjudged. Look at its CPU (is there a limit?) and its event loop.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenslow
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenslow
         - alert: LockwardenLogLinesDropped
           expr: increase(lockwarden_log_lines_dropped_total[10m]) > 0
           labels:
@@ -253,7 +253,7 @@ spec:
               "{{ $labels.instance }} could not write {{ $value | humanize }} lines within ten minutes,
               possibly including refusals; the metrics still count them. Look at the node's disk and at what
               reads its logs."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenloglinesdropped
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenloglinesdropped
         - alert: LockwardenEventsDropped
           expr: sum by (cluster, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
           labels:
@@ -264,4 +264,4 @@ spec:
               '{{ $labels.instance }} dropped {{ $value | humanize }} Events ({{ $labels.cause }}). The log has
               them. `notWritten`: look for `events not written`; a permission or a quota may be missing. It
               can wait for the morning.'
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardeneventsdropped
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardeneventsdropped

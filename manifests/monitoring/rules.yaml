@@ -16,7 +16,7 @@ groups:
           description: >-
             {{ $labels.instance }} has not had its canary refused for two minutes: locks change hands unjudged. Look for `canary not proven`
             in its log, whose `remedy` says what to do. Electors go on working, so nothing of yours is down because of it.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennotcalled
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
       - alert: LockwardenBypassed
         expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
         labels:
@@ -26,7 +26,7 @@ groups:
           description: >-
             An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden status` names the lock. Check
             that every API server reaches lockwarden's pods.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenbypassed
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
       - alert: LockwardenLockedOut
         # LIMIT: longer than the 90 s for which one refusal counts, so a single refused write does not wake anybody.
         expr: max by (cluster) (lockwarden_locked_out_locks) > 0
@@ -38,7 +38,7 @@ groups:
           description: >-
             The programs of {{ $value }} locks do no work. The first line of `lockwarden status` names the lock and the policy. Correct the
             policy, or run `lockwarden suspend`.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockedout
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
       - alert: LockwardenSuspended
         expr: max by (cluster, user, reason, until) (lockwarden_suspension_info) == 1
         labels:
@@ -48,7 +48,7 @@ groups:
           description: >-
             {{ $labels.user }} has suspended it until {{ $labels.until }}: {{ $labels.reason }}. Run `lockwarden resume` when that reason no
             longer holds.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardensuspended
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardensuspended
       - alert: LockwardenAbsent
         # A cluster counts for a day after its last sample. `absent` is for a lockwarden that was never scraped, or not for longer.
         expr: >-
@@ -62,7 +62,7 @@ groups:
           description: >-
             Locks change hands unjudged, and where a policy fails closed nobody takes a lock. Look at the pods
             (`kubectl get pods -A -l app.kubernetes.io/name=lockwarden`); if they are healthy, check that Prometheus can reach their port 8080.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenabsent
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenabsent
       - alert: LockwardenReplicaNotReady
         expr: lockwarden_ready == 0
         # LIMIT: a replica that cannot list a kind of lock goes on without it after ten seconds; an image is pulled before it is scraped.
@@ -74,7 +74,7 @@ groups:
           description: >-
             {{ $labels.instance }} has not been ready for ten minutes; the others answer. `/readyz?verbose` on its port 8080 names the
             condition and why. It can wait for the morning as long as another replica is ready.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenreplicanotready
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicanotready
       - alert: LockwardenReplicaMissing
         # The median ignores the extra replica of a rollout, and follows a scale-down within half an hour.
         expr: |-
@@ -88,7 +88,7 @@ groups:
           description: >-
             {{ $value }} replicas are scraped, and most of the last hour there were more. If nobody has made the Deployment smaller, see why
             its pods do not run. It can wait for the morning as long as two are left.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenreplicamissing
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicamissing
       - alert: LockwardenCertificateNearEnd
         # LIMIT: a leaf is renewed when 10 of its 30 days are left, an authority when four months of its year are. Shorter lives need shorter limits.
         expr: |-
@@ -103,7 +103,7 @@ groups:
           description: >-
             The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. `lockwarden certs status` says
             what blocks the renewal. It can wait for the morning.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardencertificatenearend
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificatenearend
       - alert: LockwardenCertificateEnds
         expr: lockwarden_certificate_expiration_timestamp_seconds - time() < 86400
         for: 5m
@@ -114,7 +114,7 @@ groups:
           description: >-
             The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}; then API servers do not trust
             it, and locks change hands unjudged. Run `lockwarden certs status`, then `lockwarden certs rotate --wait`.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardencertificateends
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
       - alert: LockwardenNoLeader
         # LIMIT: an election takes a lease of 15 s and up to 4 s; three scrapes of half a minute have to agree.
         expr: max by (cluster) (leader_election_master_status{name="lockwarden"}) == 0
@@ -126,7 +126,7 @@ groups:
           description: >-
             Reviews are answered, but nobody renews certificates or repairs the webhook configuration. Look for `election` in the logs; the
             Lease is named `lockwarden`. It can wait for the morning.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennoleader
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardennoleader
       - alert: LockwardenTwoLeaders
         # LIMIT: replicas are scraped at different times, so two leaders may appear for one interval after an election.
         expr: sum by (cluster) (leader_election_master_status{name="lockwarden"}) > 1
@@ -138,7 +138,7 @@ groups:
           description: >-
             {{ $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either two installations share one
             Prometheus without a `cluster` label, or this is a defect. Delete all pods but one, and report it with their logs.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardentwoleaders
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
       - alert: LockwardenRejectionsSpike
         # LIMIT: a refused candidate retries every two to four seconds, so twenty refusals are about a minute of retries.
         expr: |-
@@ -153,7 +153,7 @@ groups:
             {{ $value | humanize }} writes to locks of kind {{ $labels.kind }} were refused within ten minutes for {{ $labels.reason }}.
             Look for `lock write rejected` in the logs: who, which lock, why. If the writes are legitimate, let the lock warn
             only (`enforcement: Warn` in its policy) and look at it in the morning.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenrejectionsspike
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenrejectionsspike
       - alert: LockwardenLockFlapping
         expr: max by (cluster, kind) (lockwarden_flapping_locks) > 0
         for: 5m
@@ -164,7 +164,7 @@ groups:
           description: >-
             {{ $value }} locks of kind {{ $labels.kind }} changed hands four times or more within ten minutes: their programs lead in turns
             and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockflapping
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
       - alert: LockwardenNearMisses
         # Three or more. `increase` extrapolates, so two can give a little more than 2.
         expr: max by (cluster) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
@@ -176,7 +176,7 @@ groups:
           description: >-
             At least three times within an hour, a leader did not renew for more than half of its lease. A slightly longer pause
             will cost it the lock. `lockwarden locks -A` names the locks.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennearmisses
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardennearmisses
       - alert: LockwardenLockWithoutLeader
         expr: max by (cluster) (lockwarden_leaderless_locks) > 0
         for: 5m
@@ -187,7 +187,7 @@ groups:
           description: >-
             {{ $value }} locks have had no leader for five minutes, so their programs do no work. `lockwarden diagnose -A` says which
             locks, why, and what to change.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockwithoutleader
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockwithoutleader
       - alert: LockwardenWatchLag
         # LIMIT: the tolerance is one second. If the watch lags more, expiry becomes uncertain, and uncertain takeovers are allowed.
         expr: |-
@@ -202,7 +202,7 @@ groups:
           description: >-
             {{ $labels.instance }} sees one in ten writes to locks of kind {{ $labels.kind }} more than {{ $value | humanize }} s late. Fewer
             early takeovers are refused; nothing else suffers. Look at the load of API servers and of the pod.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenwatchlag
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchlag
       - alert: LockwardenWatchSilent
         # LIMIT: an API server sends a bookmark about once a minute, even if nothing changes.
         expr: lockwarden_watch_connected == 0 or lockwarden_watch_last_event_age_seconds > 180
@@ -214,7 +214,7 @@ groups:
           description: >-
             The watch of {{ $labels.instance }} on {{ $labels.kind }} is disconnected or silent: such locks are judged by their stamps alone. Look for
             `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenwatchsilent
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
       - alert: LockwardenUnjudged
         expr: sum by (cluster, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
         labels:
@@ -224,7 +224,7 @@ groups:
           description: >-
             {{ $value | humanize }} reviews of {{ $labels.instance }} were not judged within ten minutes ({{ $labels.cause }}). `late`: give it
             more CPU. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenunjudged
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
       - alert: LockwardenSlow
         # LIMIT: an API server waits two seconds. Answers that take a quarter of that leave no room for load spikes.
         expr: |-
@@ -239,7 +239,7 @@ groups:
           description: >-
             One in a hundred answers of {{ $labels.instance }} takes more than {{ $value | humanize }} s; after 2 s the write passes unjudged.
             Look at its CPU (is there a limit?) and its event loop.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenslow
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenslow
       - alert: LockwardenLogLinesDropped
         expr: increase(lockwarden_log_lines_dropped_total[10m]) > 0
         labels:
@@ -249,7 +249,7 @@ groups:
           description: >-
             {{ $labels.instance }} could not write {{ $value | humanize }} lines within ten minutes, possibly including refusals; the
             metrics still count them. Look at the node's disk and at what reads its logs.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenloglinesdropped
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenloglinesdropped
       - alert: LockwardenEventsDropped
         expr: sum by (cluster, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
         labels:
@@ -259,4 +259,4 @@ groups:
           description: >-
             {{ $labels.instance }} dropped {{ $value | humanize }} Events ({{ $labels.cause }}). The log has them. `notWritten`:
             look for `events not written`; a permission or a quota may be missing. It can wait for the morning.
-          runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardeneventsdropped
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardeneventsdropped

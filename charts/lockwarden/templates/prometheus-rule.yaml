@@ -19,7 +19,7 @@ spec:
         - alert: LockwardenNotCalled
           annotations:
             description: "{{ "{{" }} $labels.instance }} has not had its canary refused for two minutes: locks change hands unjudged. Look for `canary not proven` in its log, whose `remedy` says what to do. Electors go on working, so nothing of yours is down because of it."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennotcalled
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
             summary: The API server does not ask lockwarden, so at most the stand-in protects locks.
           expr: lockwarden_canary_proven == 0
           for: 2m
@@ -28,7 +28,7 @@ spec:
         - alert: LockwardenBypassed
           annotations:
             description: An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden status` names the lock. Check that every API server reaches lockwarden's pods.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenbypassed
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
             summary: A live lease was ended by a write that lockwarden had not allowed.
           expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
           labels:
@@ -36,7 +36,7 @@ spec:
         - alert: LockwardenLockedOut
           annotations:
             description: The programs of {{ "{{" }} $value }} locks do no work. The first line of `lockwarden status` names the lock and the policy. Correct the policy, or run `lockwarden suspend`.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockedout
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
             summary: A lock has no leader, because lockwarden refuses its candidates.
           expr: max by (cluster) (lockwarden_locked_out_locks) > 0
           for: 2m
@@ -45,7 +45,7 @@ spec:
         - alert: LockwardenSuspended
           annotations:
             description: "{{ "{{" }} $labels.user }} has suspended it until {{ "{{" }} $labels.until }}: {{ "{{" }} $labels.reason }}. Run `lockwarden resume` when that reason no longer holds."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardensuspended
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardensuspended
             summary: lockwarden is suspended, so no takeover is refused.
           expr: max by (cluster, user, reason, until) (lockwarden_suspension_info) == 1
           labels:
@@ -53,7 +53,7 @@ spec:
         - alert: LockwardenAbsent
           annotations:
             description: Locks change hands unjudged, and where a policy fails closed nobody takes a lock. Look at the pods (`kubectl get pods -A -l app.kubernetes.io/name=lockwarden`); if they are healthy, check that Prometheus can reach their port 8080.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenabsent
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenabsent
             summary: No replica of lockwarden is ready, or none is scraped.
           expr: group by (cluster) (last_over_time(lockwarden_ready[1d])) unless group by (cluster) (lockwarden_ready == 1) or absent(last_over_time(lockwarden_ready[1d]))
           for: 5m
@@ -62,7 +62,7 @@ spec:
         - alert: LockwardenReplicaNotReady
           annotations:
             description: "{{ "{{" }} $labels.instance }} has not been ready for ten minutes; the others answer. `/readyz?verbose` on its port 8080 names the condition and why. It can wait for the morning as long as another replica is ready."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenreplicanotready
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicanotready
             summary: A replica of lockwarden is not ready.
           expr: lockwarden_ready == 0
           for: 10m
@@ -71,7 +71,7 @@ spec:
         - alert: LockwardenReplicaMissing
           annotations:
             description: "{{ "{{" }} $value }} replicas are scraped, and most of the last hour there were more. If nobody has made the Deployment smaller, see why its pods do not run. It can wait for the morning as long as two are left."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenreplicamissing
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicamissing
             summary: There are fewer replicas of lockwarden than there were.
           expr: |-
             count by (cluster) (lockwarden_ready)
@@ -82,7 +82,7 @@ spec:
         - alert: LockwardenCertificateNearEnd
           annotations:
             description: The {{ "{{" }} $labels.certificate }} of {{ "{{" }} $labels.instance }} expires in {{ "{{" }} $value | humanizeDuration }}. `lockwarden certs status` says what blocks the renewal. It can wait for the morning.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardencertificatenearend
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificatenearend
             summary: A certificate of lockwarden should have been renewed and was not.
           expr: |-
             lockwarden_certificate_expiration_timestamp_seconds{certificate="leaf"} - time() < 7 * 86400
@@ -94,7 +94,7 @@ spec:
         - alert: LockwardenCertificateEnds
           annotations:
             description: The {{ "{{" }} $labels.certificate }} of {{ "{{" }} $labels.instance }} expires in {{ "{{" }} $value | humanizeDuration }}; then API servers do not trust it, and locks change hands unjudged. Run `lockwarden certs status`, then `lockwarden certs rotate --wait`.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardencertificateends
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
             summary: A certificate of lockwarden expires within a day.
           expr: lockwarden_certificate_expiration_timestamp_seconds - time() < 86400
           for: 5m
@@ -103,7 +103,7 @@ spec:
         - alert: LockwardenNoLeader
           annotations:
             description: Reviews are answered, but nobody renews certificates or repairs the webhook configuration. Look for `election` in the logs; the Lease is named `lockwarden`. It can wait for the morning.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennoleader
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardennoleader
             summary: No replica of lockwarden leads.
           expr: max by (cluster) (leader_election_master_status{name="lockwarden"}) == 0
           for: 5m
@@ -112,7 +112,7 @@ spec:
         - alert: LockwardenTwoLeaders
           annotations:
             description: "{{ "{{" }} $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either two installations share one Prometheus without a `cluster` label, or this is a defect. Delete all pods but one, and report it with their logs."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardentwoleaders
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
             summary: More than one replica of lockwarden says that it leads.
           expr: sum by (cluster) (leader_election_master_status{name="lockwarden"}) > 1
           for: 2m
@@ -121,7 +121,7 @@ spec:
         - alert: LockwardenRejectionsSpike
           annotations:
             description: "{{ "{{" }} $value | humanize }} writes to locks of kind {{ "{{" }} $labels.kind }} were refused within ten minutes for {{ "{{" }} $labels.reason }}. Look for `lock write rejected` in the logs: who, which lock, why. If the writes are legitimate, let the lock warn only (`enforcement: Warn` in its policy) and look at it in the morning."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenrejectionsspike
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenrejectionsspike
             summary: lockwarden refuses writes to locks again and again.
           expr: |-
             sum by (cluster, kind, reason) (
@@ -132,7 +132,7 @@ spec:
         - alert: LockwardenLockFlapping
           annotations:
             description: "{{ "{{" }} $value }} locks of kind {{ "{{" }} $labels.kind }} changed hands four times or more within ten minutes: their programs lead in turns and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockflapping
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
             summary: A lock changes its holder too often.
           expr: max by (cluster, kind) (lockwarden_flapping_locks) > 0
           for: 5m
@@ -141,7 +141,7 @@ spec:
         - alert: LockwardenNearMisses
           annotations:
             description: At least three times within an hour, a leader did not renew for more than half of its lease. A slightly longer pause will cost it the lock. `lockwarden locks -A` names the locks.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardennearmisses
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardennearmisses
             summary: Leaders have nearly lost their locks.
           expr: max by (cluster) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
           for: 1m
@@ -150,7 +150,7 @@ spec:
         - alert: LockwardenLockWithoutLeader
           annotations:
             description: "{{ "{{" }} $value }} locks have had no leader for five minutes, so their programs do no work. `lockwarden diagnose -A` says which locks, why, and what to change."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenlockwithoutleader
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockwithoutleader
             summary: A lock has lost its leader, and nobody takes it.
           expr: max by (cluster) (lockwarden_leaderless_locks) > 0
           for: 5m
@@ -159,7 +159,7 @@ spec:
         - alert: LockwardenWatchLag
           annotations:
             description: "{{ "{{" }} $labels.instance }} sees one in ten writes to locks of kind {{ "{{" }} $labels.kind }} more than {{ "{{" }} $value | humanize }} s late. Fewer early takeovers are refused; nothing else suffers. Look at the load of API servers and of the pod."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenwatchlag
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchlag
             summary: lockwarden sees writes to locks late.
           expr: |-
             histogram_quantile(0.9,
@@ -171,7 +171,7 @@ spec:
         - alert: LockwardenWatchSilent
           annotations:
             description: "The watch of {{ "{{" }} $labels.instance }} on {{ "{{" }} $labels.kind }} is disconnected or silent: such locks are judged by their stamps alone. Look for `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenwatchsilent
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
             summary: lockwarden does not see a kind of lock.
           expr: lockwarden_watch_connected == 0 or lockwarden_watch_last_event_age_seconds > 180
           for: 2m
@@ -180,7 +180,7 @@ spec:
         - alert: LockwardenUnjudged
           annotations:
             description: "{{ "{{" }} $value | humanize }} reviews of {{ "{{" }} $labels.instance }} were not judged within ten minutes ({{ "{{" }} $labels.cause }}). `late`: give it more CPU. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenunjudged
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
             summary: Writes to locks were not judged.
           expr: sum by (cluster, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
           labels:
@@ -188,7 +188,7 @@ spec:
         - alert: LockwardenSlow
           annotations:
             description: One in a hundred answers of {{ "{{" }} $labels.instance }} takes more than {{ "{{" }} $value | humanize }} s; after 2 s the write passes unjudged. Look at its CPU (is there a limit?) and its event loop.
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenslow
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenslow
             summary: lockwarden takes long to answer.
           expr: |-
             histogram_quantile(0.99,
@@ -200,7 +200,7 @@ spec:
         - alert: LockwardenLogLinesDropped
           annotations:
             description: "{{ "{{" }} $labels.instance }} could not write {{ "{{" }} $value | humanize }} lines within ten minutes, possibly including refusals; the metrics still count them. Look at the node's disk and at what reads its logs."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardenloglinesdropped
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenloglinesdropped
             summary: Lines of lockwarden's log are lost.
           expr: increase(lockwarden_log_lines_dropped_total[10m]) > 0
           labels:
@@ -208,7 +208,7 @@ spec:
         - alert: LockwardenEventsDropped
           annotations:
             description: "{{ "{{" }} $labels.instance }} dropped {{ "{{" }} $value | humanize }} Events ({{ "{{" }} $labels.cause }}). The log has them. `notWritten`: look for `events not written`; a permission or a quota may be missing. It can wait for the morning."
-            runbook_url: https://github.com/lockwarden/lockwarden/blob/main/docs/alerts.md#lockwardeneventsdropped
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardeneventsdropped
             summary: Events of lockwarden are lost.
           expr: sum by (cluster, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
           labels:
