@@ -56,37 +56,40 @@ export class Loop {
 
   /** Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    const { sleep, retryMs } = this.#options;
+    const { sleep } = this.#options;
     const endPause = (): void => this.#pause.abort(woken);
     signal.addEventListener('abort', endPause);
     while (!signal.aborted) {
       // INVARIANT: replaced before the check, so that a change during the check leads to another one.
       if (this.#pause.signal.aborted) this.#pause = new AbortController();
       const changed = this.#pause.signal;
-      const { pauseMs, hasFailed } = await this.#check(signal);
-      // `wake` does not end a back-off. A struggling API server reports many changes, and that must not cause more requests.
-      const until = hasFailed && retryMs === undefined ? signal : changed;
-      if (pauseMs > 0) await sleep(Math.min(pauseMs, pauseMaxMs), until);
+      const { pauseMs, quietMs } = await this.#check(signal);
+      // `wake` ends neither a back-off nor a `Retry-After`. A struggling API server reports many changes, and that must not cause more requests.
+      if (quietMs > 0) await sleep(Math.min(quietMs, pauseMaxMs), signal);
+      if (pauseMs > quietMs) await sleep(Math.min(pauseMs - quietMs, pauseMaxMs), changed);
     }
     signal.removeEventListener('abort', endPause);
   }
 
-  async #check(signal: AbortSignal): Promise<{ readonly pauseMs: number; readonly hasFailed: boolean }> {
+  /** `quietMs` is the first part of the pause, which `wake` does not end. */
+  async #check(signal: AbortSignal): Promise<{ readonly pauseMs: number; readonly quietMs: number }> {
     const { check, onError, retryAfterMs = retryAfterOf, retryMs } = this.#options;
     try {
       const pauseMs = await check(signal);
       this.#backoff.reset();
-      return { pauseMs, hasFailed: false };
+      return { pauseMs, quietMs: 0 };
     } catch (error) {
       // An error during shutdown is not a failure.
-      if (signal.aborted) return { pauseMs: 0, hasFailed: false };
-      const retryInMs = retryMs ?? this.#backoff.nextMs(retryAfterMs(error));
-      onError(error, retryInMs);
-      return { pauseMs: retryInMs, hasFailed: true };
+      if (signal.aborted) return { pauseMs: 0, quietMs: 0 };
+      const quietMs = retryMs === undefined ? this.#backoff.nextMs(retryAfterMs(error)) : retryAfterMs(error);
+      const pauseMs = Math.max(quietMs, retryMs ?? 0);
+      onError(error, pauseMs);
+      return { pauseMs, quietMs };
     }
   }
 }
 
-function retryAfterOf(error: unknown): number {
+/** The wait that the API server has asked for, or 0. */
+export function retryAfterOf(error: unknown): number {
   return error instanceof KubeError ? error.retryAfterMs : 0;
 }

@@ -31,7 +31,7 @@ export async function waitUntil(
   const startedMs = clock.monotonicMs();
   let last = { missing: '', atMs: startedMs };
   for (;;) {
-    const missing = await check().catch(unreachable);
+    const { missing, waitMs } = await check().then((missing) => ({ missing, waitMs: pollMs }), unreachable);
     const atMs = clock.monotonicMs();
     if (missing === null || atMs - startedMs >= timeoutMs) return missing;
     const line = `waiting for ${printable(missing, lineMax)}`;
@@ -40,14 +40,14 @@ export async function waitUntil(
       shown.progress(isNew ? line : `${line} (${span(atMs - startedMs)})`);
       last = { missing, atMs };
     }
-    await sleep(pollMs);
+    await sleep(Math.min(waitMs, Math.max(pollMs, startedMs + timeoutMs - atMs)));
   }
 }
 
 /** A brief API outage does not end the wait. A missing permission does, because waiting will not fix it. */
-function unreachable(error: unknown): string {
+function unreachable(error: unknown): { readonly missing: string; readonly waitMs: number } {
   if (!(error instanceof KubeError) || ['unauthorized', 'forbidden'].includes(error.kind)) throw error;
-  return `the API server (${error.message})`;
+  return { missing: `the API server (${error.message})`, waitMs: Math.max(pollMs, error.retryAfterMs) };
 }
 
 /** @throws LockwardenError if `text` is not a duration */

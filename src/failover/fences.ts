@@ -29,7 +29,7 @@ const bindingsMs = 10_000;
 export class Fences {
   readonly #client: KubeClient;
   readonly #clock: MonotonicClock;
-  #listed: { readonly at: number; readonly bindings: Promise<Bindings> } | null = null;
+  #listed: { readonly until: number; readonly bindings: Promise<Bindings> } | null = null;
 
   constructor({ client, clock }: { readonly client: KubeClient; readonly clock: MonotonicClock }) {
     this.#client = client;
@@ -81,13 +81,12 @@ export class Fences {
   }
 
   #bindings(isFresh: boolean): Promise<Bindings> {
-    const at = this.#clock.monotonicMs();
-    if (isFresh || this.#listed === null || at - this.#listed.at >= bindingsMs) {
-      const listed = { at, bindings: this.#listBindings() };
+    if (isFresh || this.#listed === null || this.#clock.monotonicMs() >= this.#listed.until) {
+      const listed = { until: Infinity, bindings: this.#listBindings() };
       this.#listed = listed;
-      listed.bindings.catch(() => {
-        if (this.#listed === listed) this.#listed = null;
-      });
+      // A list that is slow or has failed is kept too, so that an API server in trouble gets no more of them.
+      const keep = (): void => void (listed.until = this.#clock.monotonicMs() + bindingsMs);
+      listed.bindings.then(keep, keep);
     }
     return this.#listed.bindings;
   }

@@ -2,8 +2,10 @@
 import type { KubeClient } from '../api-server/client.ts';
 import { isKind, KubeError } from '../api-server/errors.ts';
 import { pathOfLock } from '../api-server/lock-resources.ts';
+import { retryAfterOf } from '../api-server/loop.ts';
 import { podReports } from '../api-server/pod-reports.ts';
 import type { Logger, MonotonicClock, Sleep } from '../api-server/ports.ts';
+import { TokenBucket, type RateLimit } from '../api-server/token-bucket.ts';
 import type { PodRef } from '../core/facts.ts';
 import { describeLock } from '../core/lock.ts';
 import { isHolderPod } from '../core/process.ts';
@@ -36,12 +38,17 @@ export interface InquiriesOptions {
 const podWatchesMax = 500;
 /** LIMIT: each takes a few small requests, and three fenced locks are enough to find a crowd. */
 const fenceChecksMax = 8;
-/** LIMIT: at most 250 requests a second to an API server that fails them all. */
+/** LIMIT: the leaders of a few lost nodes are looked at at once. An API server that makes all renewals late gets few more requests. */
+const podWatchStarts: RateLimit = { burst: podWatchesMax / 2, perSecond: 20 };
+/** LIMIT: how often a pod watch that waits for its turn asks again. */
+const turnMs = 250;
+/** LIMIT: a failed inquiry is repeated several times within a usual lease. */
 const retryMs = 2_000;
 
 export class Inquiries {
   readonly #options: InquiriesOptions;
   readonly #running: Record<Inquiry, number> = { pod: 0, fence: 0, lock: 0 };
+  readonly #podWatchStarts = new TokenBucket(podWatchStarts);
 
   constructor(options: InquiriesOptions) {
     this.#options = options;
@@ -65,11 +72,13 @@ export class Inquiries {
   async #run(inquiry: Inquiry, holding: Holding, pod: PodRef, signal: AbortSignal): Promise<void> {
     const { sleep, logger, onError } = this.#options;
     this.#running[inquiry] += 1;
+    let waitMs = retryMs;
     try {
       if (inquiry === 'pod') await this.#watchPod(holding, pod, signal);
       else if (inquiry === 'fence') await this.#findFence(holding, pod, signal);
       else await this.#listen(holding, signal);
     } catch (error) {
+      waitMs = Math.max(waitMs, retryAfterOf(error));
       if (inquiry === 'fence' && !signal.aborted && !holding.hasFenceFailed) {
         holding.hasFenceFailed = true;
         logger.warn({ err: error, lock: describeLock(holding.lock) }, 'fences of a silent holder not known');
@@ -78,16 +87,17 @@ export class Inquiries {
       if (isKind(error, 'forbidden') || !(error instanceof KubeError)) onError(holding, error);
     }
     // The next plan starts the inquiry again if it is still wanted.
-    await sleep(retryMs, signal);
+    await sleep(waitMs, signal);
     this.#running[inquiry] -= 1;
   }
 
   /** Watches from the version of the last renewal, so that the end of a pod that is gone by now is seen too. */
   async #watchPod(holding: Holding, pod: PodRef, signal: AbortSignal): Promise<void> {
-    const { client, onEvidence } = this.#options;
+    const { client, clock, sleep, onEvidence } = this.#options;
     const { tenancy } = holding;
     const { report: known } = holding.evidence;
     if (known?.isDeleted === true && isHolderPod(known, pod, tenancy)) return;
+    while (!signal.aborted && !this.#podWatchStarts.take(clock.monotonicMs())) await sleep(turnMs, signal);
     const watchFrom = async (version: ResourceVersion | null): Promise<void> => {
       for await (const report of podReports(client, { pod, tenancy, version }, signal))
         onEvidence(holding, { report });

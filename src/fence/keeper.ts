@@ -3,7 +3,7 @@
  * are left alone.
  */
 import type { KubeClient } from '../api-server/client.ts';
-import { isKind, nullIf } from '../api-server/errors.ts';
+import { isTransient, isKind, nullIf } from '../api-server/errors.ts';
 import { KeptObject } from '../api-server/kept-object.ts';
 import { suspendable } from '../cel/suspension.ts';
 import { at, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
@@ -89,6 +89,8 @@ export class FenceKeeper implements LeaderTask {
       check: () => this.#check(term),
       onError: (error, retryInMs) =>
         logger.warn({ reason: messageOf(error), retryInMs }, 'fences not written'),
+      // A pass lists three kinds in the whole cluster, so an API server in trouble gets none sooner than usual.
+      retryAfterMs: (error) => (isTransient(error) ? Math.max(tickMs, error.retryAfterMs) : 0),
       sleep,
     });
     await this.#loop.run(term.signal);

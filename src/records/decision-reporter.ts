@@ -14,7 +14,7 @@ import type { RecentRejections } from './recent-rejections.ts';
 import { changeMessage, changeRecord, recordMessages, rejectionRecord, mergeRecords } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 import { refusalEvent } from './refusal-event.ts';
-import { TokenBucket, type RateLimit } from './token-bucket.ts';
+import { TokenBucket, type RateLimit } from '../api-server/token-bucket.ts';
 
 export interface DecisionReporterOptions {
   readonly instance: string;

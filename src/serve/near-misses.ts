@@ -15,7 +15,7 @@ import {
   usualGapsMin,
   type Gap,
 } from '../records/near-miss.ts';
-import { TokenBucket, type RateLimit } from '../records/token-bucket.ts';
+import { TokenBucket, type RateLimit } from '../api-server/token-bucket.ts';
 import type { Context } from './context.ts';
 
 /** A long gap. It counts once the holder has gone on with much shorter ones. */

@@ -1,7 +1,7 @@
 /** Follows the RoleBinding that suspends lockwarden, reports its changes, and deletes it when its time is over. Every replica does this. */
 import { isKind, nullIf } from '../api-server/errors.ts';
 import type { EventRecorder } from '../api-server/event-recorder.ts';
-import { Loop } from '../api-server/loop.ts';
+import { Loop, retryAfterOf } from '../api-server/loop.ts';
 import { ObservedObject } from '../api-server/observed-object.ts';
 import { suspensionName } from '../cel/suspension.ts';
 import { messageOf } from '../errors.ts';
@@ -94,7 +94,7 @@ export class SuspensionWatch {
       await this.#observed.poll({ timeoutMs: pollMs, signal });
     } catch (error) {
       // The watch and the canary log why the API server does not answer.
-      return isKind(error, 'forbidden') ? forbiddenMs : pollMs;
+      return isKind(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
     }
     return this.#endIfDue(signal);
   }

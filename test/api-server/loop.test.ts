@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { KubeError } from '../../src/api-server/errors.ts';
 import { Loop } from '../../src/api-server/loop.ts';
@@ -100,6 +101,21 @@ test('waits for as long as the API server asks', async () => {
   loop.start();
   await time.asleep(20_000, 20_000);
   expect(errors).toEqual([{ error: busy, retryInMs: 20_000 }]);
+});
+
+test('with `retryMs`, being woken does not end the wait that the API server asks for', async () => {
+  const check = (): Promise<number> => {
+    checks += 1;
+    return Promise.reject(new KubeError('throttled', 'later', { retryAfterMs: 20_000 }));
+  };
+  const steady = new Loop({ check, onError: () => undefined, retryMs: 3_000, sleep: time.sleep });
+  steady.start();
+  await time.asleep(20_000, 20_000);
+  steady.wake();
+  time.advance(19_999);
+  await setImmediate();
+  expect(checks).toBe(1);
+  await steady.stop();
 });
 
 test('stops after the running check, and does not report its abort', async () => {

@@ -353,3 +353,15 @@ describe('the outlook of a healthy leader', () => {
     expect(await outlook()).toMatchObject({ action });
   });
 });
+
+it('watches few more pods when an API server in trouble makes every renewal late', async () => {
+  const locks = Array.from({ length: 500 }, (_, index) => ({ ...orders, name: `lock-${index}` }));
+  await bench.lead([0, 2_000, 4_000, 6_000], {}, locks);
+  bench.onRequest = () => {
+    throw errorOfStatus(500, {});
+  };
+  await bench.until(18_000);
+  const watches = bench.requests.filter(({ path }) => path.endsWith('/pods')).length;
+  expect(watches).toBeGreaterThan(250);
+  expect(watches).toBeLessThanOrEqual(250 + 20 * 10);
+});

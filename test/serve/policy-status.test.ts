@@ -115,6 +115,7 @@ describe('the status writer', () => {
     refusal = null;
     observe({ rejections: stored }, '8');
     policies.countRejection(name);
+    time.advance(10_000);
     await writer.refresh();
     expect(statusWritten()).toEqual({ rejections: 42 });
   });
@@ -160,6 +161,21 @@ describe('the status writer', () => {
     expect(await time.asleep(1, 1_000)).toBe(76);
     time.advance(76);
     await second;
+  });
+
+  it('ends a pass when the API server turns it away, and waits for as long as that asks', async () => {
+    const other = { ...ref, name: 'q' };
+    policies.store.put({ ref: other, generation: 1, spec: {} });
+    policies.watched.set('lockpolicy/team/q', { ...policies.watched.get(name)! });
+    refusal = new KubeError('throttled', 'later', { retryAfterMs: 40_000 });
+    await writer.refresh();
+    refusal = null;
+    const again = writer.refresh();
+    await time.asleep(40_000, 40_000);
+    expect(written).toHaveLength(1);
+    time.advance(40_000);
+    await again;
+    expect(written).toHaveLength(3);
   });
 
   it('stops when leadership is lost', async () => {

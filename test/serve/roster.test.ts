@@ -74,8 +74,11 @@ describe('the roster', () => {
     const removing = roster.removeDead();
     const asked = await write();
     expect(asked.body).toEqual({ data: { dead: null } });
+    // Neither beside this request, nor right after it.
+    await roster.removeDead();
     asked.reply(500, {});
     await removing;
+    await roster.removeDead();
     expect(logger.lines).toEqual(['warn roster not tidied']);
   });
 

@@ -53,7 +53,8 @@ export class LiveClusterView {
   async refresh(): Promise<void> {
     const now = this.#view.scope.clock.monotonicMs();
     if (now - this.#reloadedAt < reloadIntervalMs) return;
-    this.#reloadedAt = now;
+    // No other reload starts while this one runs.
+    this.#reloadedAt = Infinity;
     try {
       await this.#view.reloadContext();
       await this.#view.diagnose();
@@ -61,6 +62,8 @@ export class LiveClusterView {
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
       this.#reloadCaveats = [`policies may be out of date: ${error.message}`];
+    } finally {
+      this.#reloadedAt = this.#view.scope.clock.monotonicMs();
     }
   }
 

@@ -1,6 +1,7 @@
 /** The data of `lockwarden ui`: the current locks, and the log entries of the last day. Read-only. */
 import { createKubeClient } from '../../api-server/client.ts';
-import { KubeError } from '../../api-server/errors.ts';
+import { Backoff } from '../../api-server/backoff.ts';
+import { isTransient, KubeError } from '../../api-server/errors.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { LockwardenError } from '../../errors.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
@@ -65,6 +66,8 @@ export const pastMs = 86_400_000;
 const changesMax = 10_000;
 /** LIMIT: the retry interval for logs. lockwarden may be installed, or a permission granted, while the page is open. */
 const logRetryMs = 15_000;
+/** LIMIT: each attempt asks for a day of logs, so an API server in trouble gets few. */
+const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
 
 /** LIMIT: the state of protection takes ten small requests. A suspension takes effect within the same time. */
 const guardMs = 3_000;
@@ -80,7 +83,7 @@ export class LiveLocks {
   #watchedChanges: readonly Change[] = [];
   readonly #logErrors = new Map<LogSources, string>();
   readonly #collectors = new Map<LogSources, Collector>();
-  #guard: { readonly read: Promise<[GuardReading, ObjectReadResult]>; readonly atMs: number } | null = null;
+  #guard: { readonly read: Promise<[GuardReading, ObjectReadResult]>; until: number } | null = null;
   #snapshot: (Snapshot & { readonly untilMs: number }) | null = null;
 
   /** @throws KubeError if no kind of lock can be listed */
@@ -146,10 +149,13 @@ export class LiveLocks {
   /** A read that fails is shown as such, never as the last state that was known. */
   async #readProtection(): Promise<(rows: readonly LockRow[]) => ShownProtection> {
     const view = this.#view;
-    const atMs = this.#io.clock.monotonicMs();
-    if (this.#guard === null || atMs - this.#guard.atMs >= guardMs) {
-      const reading = readProtection(view);
-      this.#guard = { read: Promise.all([reading, readLockoutReports(view)]), atMs };
+    const { clock } = this.#io;
+    if (this.#guard === null || clock.monotonicMs() >= this.#guard.until) {
+      // A read that hangs is shared, so that requests do not pile up.
+      const guard = { read: Promise.all([readProtection(view), readLockoutReports(view)]), until: Infinity };
+      const keep = (): void => void (guard.until = clock.monotonicMs() + guardMs);
+      guard.read.then(keep, keep);
+      this.#guard = guard;
     }
     try {
       const [reading, reports] = await this.#guard.read;
@@ -222,6 +228,7 @@ export class LiveLocks {
     const onEntry = (entry: LockLogEntry): void => {
       if (namespace === null || entry.record.namespace === namespace) this.#logs.add(entry);
     };
+    const backoff = new Backoff(logRetries);
     while (!signal.aborted) {
       try {
         this.#logErrors.delete(options);
@@ -235,8 +242,8 @@ export class LiveLocks {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
         this.#collectors.delete(options);
         this.#logErrors.set(options, `refusals are not known: ${error.message}`);
+        await this.#io.sleep(isTransient(error) ? backoff.nextMs() : logRetryMs, signal);
       }
-      await this.#io.sleep(logRetryMs, signal);
     }
   }
 

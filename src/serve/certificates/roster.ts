@@ -44,6 +44,8 @@ export class Roster {
   #reports: OwnReports | null = null;
   /** The last regular write of this replica's line. */
   #reporting: Promise<unknown> = Promise.resolve();
+  /** The earliest time for the next removal, so that a slow API server does not get several at once. */
+  #tidiesAt = -Infinity;
   #isLeaving = false;
   /** Whether the current failure was already logged. */
   #isFailing = false;
@@ -150,12 +152,15 @@ export class Roster {
   /** Removes the lines of replicas that were killed. Never rejects. */
   async removeDead(): Promise<void> {
     const dead = this.#replicas.filter((each) => this.#isForgotten(each));
-    if (dead.length === 0) return;
+    const at = this.#context.clock.monotonicMs();
+    if (dead.length === 0 || at < this.#tidiesAt) return;
+    this.#tidiesAt = Infinity;
     try {
       await this.#write(Object.fromEntries(dead.map(({ name }) => [name, null])));
     } catch (error) {
       this.#context.logger.warn({ reason: messageOf(error) }, 'roster not tidied');
     }
+    this.#tidiesAt = this.#context.clock.monotonicMs() + intervalMs;
   }
 
   #isForgotten({ saidAtMs }: Replica): boolean {

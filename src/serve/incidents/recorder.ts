@@ -29,7 +29,7 @@ import {
   type TenureWrite,
 } from '../../diagnosis/tenure.ts';
 import { tenureWriteOf } from '../../diagnosis/watched-write.ts';
-import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
+import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
 import { Pacer } from '../pacer.ts';
 import { IncidentLookups, type LookupOptions } from './lookups.ts';
 import type { IncidentReporter } from './reporter.ts';

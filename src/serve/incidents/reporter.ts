@@ -14,7 +14,7 @@ import {
 import { incidentsOf } from '../../diagnosis/incident.ts';
 import { FactIndex } from '../../diagnosis/circumstances.ts';
 import { setNewest } from '../../records/lru.ts';
-import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
+import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
 import type { Context } from '../context.ts';
 
 /** LIMIT: a lock that is lost more often than once a minute is unhealthy, and ten lines show why. */

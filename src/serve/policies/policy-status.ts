@@ -6,7 +6,9 @@
  * Every write is a compare-and-swap, so no refusal is counted twice. Some may be lost while writes get no answer.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isKind, isUnanswered } from '../../api-server/errors.ts';
+import { Backoff } from '../../api-server/backoff.ts';
+import { isKind, isTransient, isUnanswered } from '../../api-server/errors.ts';
+import { retryAfterOf } from '../../api-server/loop.ts';
 import { describeGap, type Gap } from '../../judge/gaps.ts';
 import { describeCounts, noLocks, protectionOrder, type Guard } from '../../judge/protection.ts';
 import { objectAt } from '../../locks/json.ts';
@@ -58,11 +60,15 @@ const restFactor = 19;
 /** LIMIT: a status is at most this late. */
 const restMsMax = 60_000;
 
+/** LIMIT: never sooner than the next regular pass. */
+const afterOverload = { baseMs: 10_000, capMs: 30_000 };
+
 export class PolicyStatusWriter {
   readonly #context: Context;
   readonly #sources: Sources;
   #running: Promise<void> | null = null;
   readonly #stopping = new AbortController();
+  readonly #backoff = new Backoff(afterOverload);
   #restsUntil = 0;
 
   constructor(context: Context, sources: Sources) {
@@ -96,9 +102,14 @@ export class PolicyStatusWriter {
       // Thousands of writes take a while. If leadership is lost meanwhile, the next leader writes the rest.
       if (signal.aborted || (coverages !== null && !leadership.leads)) return;
       const coverage = coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally());
-      await this.#write(policy, coverage, pacer);
+      const error = await this.#write(policy, coverage, pacer);
+      if (isTransient(error)) {
+        this.#restsUntil = clock.monotonicMs() + this.#backoff.nextMs(retryAfterOf(error));
+        return;
+      }
       if (pacer.isSliceOver) await pacer.pause();
     }
+    this.#backoff.reset();
     this.#restsUntil = clock.monotonicMs() + Math.min(restFactor * pacer.workMs, restMsMax);
   }
 
@@ -148,21 +159,21 @@ export class PolicyStatusWriter {
     }
   }
 
-  /** @param coverage null on a follower, which writes only the count of refusals */
-  async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: Pacer): Promise<void> {
+  /** Resolves to the error of a write that failed, or null. `coverage` is null on a follower, which writes only the count of refusals. */
+  async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: Pacer): Promise<unknown> {
     const { client, logger } = this.#context;
     const name = describePolicy(policy.ref);
     const watched = this.#sources.policies.watched.get(name);
-    if (watched === undefined) return;
+    if (watched === undefined) return null;
     confirmRejections(watched);
     const { latest, unwrittenRejections } = watched;
     const isUnsaved = hasUnsavedVersion(policy, watched, coverage !== null);
-    if (coverage === null && unwrittenRejections === 0 && !isUnsaved) return;
+    if (coverage === null && unwrittenRejections === 0 && !isUnsaved) return null;
     const { lastValid: saved, ...before } =
       clusterLockPolicy.status.safeParse(objectAt(latest.object, 'status')).data ?? {};
     const rejections = (before.rejections ?? 0) + unwrittenRejections;
     const counted = coverage === null ? { rejections } : this.#status(policy, coverage, rejections, before);
-    if (!isUnsaved && isStored(counted, before)) return;
+    if (!isUnsaved && isStored(counted, before)) return null;
     // A merge patch keeps what it does not name.
     const cleared = coverage !== null && before.releaseDeniedIn !== undefined && { releaseDeniedIn: null };
     const valid = policy.inForce;
@@ -185,13 +196,15 @@ export class PolicyStatusWriter {
       // Refusals that came during the write remain for the next one.
       watched.unwrittenRejections -= unwrittenRejections;
       watched.unconfirmed = undefined;
+      return null;
     } catch (error) {
       // After several such writes, the lowest total stands for all of them.
       if (isUnanswered(error) && unwrittenRejections > 0)
         watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
       // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next run tries again.
-      if (isKind(error, 'conflict') || isKind(error, 'not-found')) return;
+      if (isKind(error, 'conflict') || isKind(error, 'not-found')) return null;
       logger.warn({ policy: name, reason: messageOf(error) }, 'status of lock policy not written');
+      return error;
     }
   }
 

@@ -11,7 +11,7 @@ import type { Observed } from '../../diagnosis/incident-record.ts';
 import { messageOf } from '../../errors.ts';
 import { objectAt } from '../../locks/json.ts';
 import type { RejectionRecord } from '../../records/record-schema.ts';
-import { TokenBucket, type RateLimit } from '../../records/token-bucket.ts';
+import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
 import type { Replica } from '../../stored/presence.ts';
 import {
   emptySummary,

@@ -118,7 +118,7 @@ class Follower {
       } catch (error) {
         // If nothing is being followed, even a transient error is reported: the user would see nothing otherwise.
         if (this.#followed.size === 0 || !this.#source.isTransient(error)) this.#fail(error);
-        await this.#io.sleep(backoff.nextMs(), this.#signal);
+        await this.#io.sleep(backoff.nextMs(findEveryMs), this.#signal);
       }
     }
     this.#failure.signal.throwIfAborted();
