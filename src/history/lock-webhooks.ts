@@ -36,16 +36,37 @@ const namedMax = 3;
 
 /** Describes the webhooks whose outage would end the holder's term. Null if there are none. */
 export function webhookHazard(webhooks: readonly ForeignWebhook[], renewed: RenewedLock): string | null {
-  const clauses = webhooks.flatMap((webhook) => hazardOf(webhook, renewed) ?? []);
-  if (clauses.length === 0) return null;
-  const more = clauses.length > namedMax ? [`${clauses.length - namedMax} more`] : [];
-  return `its leader loses it if another webhook hangs: renewals go through ${listed([...clauses.slice(0, namedMax), ...more])}`;
+  const called = webhooks.flatMap((webhook) => calledFor(webhook, renewed) ?? []);
+  const patienceMs = patienceShare * renewed.leaseMs;
+  const alone = called.filter(({ failsClosed, timeoutMs }) => failsClosed || timeoutMs >= patienceMs);
+  if (alone.length > 0)
+    return `its leader loses it if another webhook hangs: renewals go through ${namesOf(alone)}`;
+  // Mutating webhooks are called one after another, and then all validating ones at once.
+  const { mutating = [], validating = [] } = Object.groupBy(called, ({ isMutating }) =>
+    isMutating ? 'mutating' : 'validating',
+  );
+  const series = [...mutating, ...validating.sort((a, b) => b.timeoutMs - a.timeoutMs).slice(0, 1)];
+  const totalMs = series.reduce((sum, { timeoutMs }) => sum + timeoutMs, 0);
+  if (series.length === 0 || totalMs < patienceMs) return null;
+  return `its leader loses it if other webhooks hang together, because their timeouts add up to ${seconds(totalMs)}: renewals go through ${namesOf(series)}`;
 }
 
-function hazardOf({ configuration, entry }: ForeignWebhook, renewed: RenewedLock): string | null {
+interface CalledWebhook {
+  readonly isMutating: boolean;
+  readonly failsClosed: boolean;
+  readonly timeoutMs: number;
+  readonly description: string;
+}
+
+function namesOf(webhooks: readonly CalledWebhook[]): string {
+  const more = webhooks.length > namedMax ? [`${webhooks.length - namedMax} more`] : [];
+  return listed([...webhooks.slice(0, namedMax).map(({ description }) => description), ...more]);
+}
+
+/** Null if renewals do not reach the webhook. */
+function calledFor({ configuration, entry }: ForeignWebhook, renewed: RenewedLock): CalledWebhook | null {
   const timeoutMs = 1_000 * Number(at(entry, 'timeoutSeconds') ?? 10);
   const failsClosed = textAt(entry, 'failurePolicy') !== 'Ignore';
-  if (!failsClosed && timeoutMs < patienceShare * renewed.leaseMs) return null;
   if (!listAt(entry, 'rules').some((rule) => coversRenewals(rule, renewed.lock))) return null;
   if (!selects(objectAt(entry, 'objectSelector'), labelsOf(renewed.object))) return null;
   const inNamespace = selectsNamespace(objectAt(entry, 'namespaceSelector'), renewed);
@@ -57,7 +78,8 @@ function hazardOf({ configuration, entry }: ForeignWebhook, renewed: RenewedLock
     ...(inNamespace === null ? ['its namespaceSelector was not checked'] : []),
     ...(conditions.includes(null) ? ['its matchConditions were not checked'] : []),
   ];
-  return `${printableName(textAt(entry, 'name'))} (${facts.join('; ')})`;
+  const description = `${printableName(textAt(entry, 'name'))} (${facts.join('; ')})`;
+  return { isMutating: configuration.startsWith('mutating'), failsClosed, timeoutMs, description };
 }
 
 /** Both PUT and PATCH are the operation UPDATE. `leases/*` includes the resource itself. */

@@ -46,6 +46,17 @@ describe('a webhook', () => {
     [condition('object.spec != oldObject.spec'), 'matchConditions were not checked'],
   ])('with %j is a hazard: %s', (change, text, lock = {}) => expect(hazardOf(change, lock)).toContain(text));
 
+  it.each([
+    [['mutating', 'mutating'], 'add up to 6 s'],
+    [['mutating', 'validating', 'validating'], 'add up to 6 s'],
+    [['validating', 'validating'], undefined],
+  ])('adds the timeouts of %j, as far as they are called in series', (types, text) => {
+    const entry = { name: 'w.example.com', failurePolicy: 'Ignore', timeoutSeconds: 3, rules: [rule] };
+    const webhooks = types.map((type) => ({ configuration: `${type}webhookconfiguration/c`, entry }));
+    const renewed = { lock: orders, object: lease(orders), leaseMs: 15_000, namespaceLabels: {} };
+    expect(webhookHazard(webhooks, renewed)?.match(/add up to \d+ s/)?.[0]).toBe(text);
+  });
+
   it.each<[JsonObject, Partial<RenewedLock>?]>([
     [{ failurePolicy: 'Ignore', timeoutSeconds: 3 }],
     [{ failurePolicy: 'Ignore', timeoutSeconds: 10 }, { leaseMs: 137_000 }],
