@@ -4,6 +4,7 @@ import { quote, seconds } from '../../core/message.ts';
 import { reasons } from '../../core/reasons.ts';
 import { span as duration } from '../../core/span.ts';
 import { isPolicyKey } from '../../policy/policy-ref.ts';
+import { shellWord } from '../../print/shell.ts';
 import { counted, instant } from '../../print/words.ts';
 import { clauses } from './clauses.ts';
 import { lockTitle, type Change, type LockLogEntry, type Rejection } from '../../inspect/logs/entry.ts';
@@ -201,9 +202,4 @@ function* commands({ record: { lockKind, name, namespace, reason } }: Rejection)
   yield `lockwarden review timeline ${lock} --cluster`;
   yield `kubectl get ${lock} -o yaml --show-managed-fields`;
   if (releasable.includes(reason)) yield `lockwarden release ${lock} --reason TEXT`;
-}
-
-/** Quotes a word for the shell. Logs are untrusted, so pasting a suggested command must not run anything from them. */
-function shellWord(text: string): string {
-  return /^[\w./@:%+=,-]+$/.test(text) && !text.startsWith('-') ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }
