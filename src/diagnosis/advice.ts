@@ -1,12 +1,12 @@
 /** Says for each cause what to change, and for an unknown one which evidence would tell. Pure. */
-import { seconds } from '../core/message.ts';
+import { leaderAnnotation } from '../locks/annotation.ts';
+import { shellWord } from '../print/shell.ts';
 import type { Circumstances } from './circumstances.ts';
 import type { Cause } from './evidence.ts';
-import { laterFailure, tellingFailure, tellingSign, wasKilled } from './failed-requests.ts';
+import { isTimeout, laterFailure, tellingFailure, tellingSign, wasKilled } from './failed-requests.ts';
 import { admitterIn, noConnection } from './failure.ts';
 import { isPartial, lockInWords } from './lock-names.ts';
 import { slowAnswerMs } from './meanwhile.ts';
-import { duration } from './sentences.ts';
 
 function waitLess({ loss }: Circumstances): string {
   return loss.releasedMs === null
@@ -34,7 +34,7 @@ export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> 
   },
   NodeLost: ({ nodeSilence }) =>
     `Check the node ${nodeSilence?.node ?? ''}, and spread the candidates over several nodes.`,
-  ControlPlaneUnavailable: outlast,
+  ControlPlaneUnavailable: checkControlPlane,
   Throttled: (around) =>
     tellingFailure(around)?.error === 'limiter'
       ? 'Give the election a client of its own, or raise the QPS of the one that it shares.'
@@ -58,14 +58,17 @@ export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> 
     /expired|not yet valid/.test(tellingFailure(around)?.message ?? '')
       ? 'A certificate has expired, or the clock of this node is wrong. Check the clock, and renew the certificates of the control plane.'
       : 'The client does not trust the API server. Check the CA that it uses, and that the certificate covers the address that it calls.',
-  NamespaceMissing: () =>
-    'The namespace of the lock is missing or being deleted. Create it, or configure the program to keep its lock in its own namespace.',
+  NamespaceMissing: (around) =>
+    tellingFailure(around)?.message.includes('empty namespace') === true
+      ? 'The program does not know the namespace of its lock. Give it one in its flags, or in the variable that it reads, often POD_NAMESPACE from the field metadata.namespace.'
+      : 'The namespace of the lock is missing or being deleted. Create it, or configure the program to keep its lock in its own namespace.',
   LockMissing: () =>
     'This client does not create its lock. Create it, and check that your deployment tool does not leave it out or prune it.',
   LockDeleted: () =>
     'Find what deletes the lock, such as a cleanup job or a deployment tool that prunes. A policy with `deletion: Deny` refuses the deletion of a live lock.',
   SharedIdentity: () =>
     'Give each process an identity of its own, such as its pod’s name and a random suffix. With one identity, all of them lead.',
+  BrokenRecord: ({ loss }) => removeRecord(loss.lock),
   Unknown: missing,
 };
 
@@ -99,10 +102,7 @@ function previousLog({ loss, end }: Circumstances): string {
   return `: \`kubectl logs --previous -n ${namespace ?? ''} ${name} -c ${end.container}\``;
 }
 
-/** LIMIT: a lease that outlasts more makes each real failover take minutes. */
-const outlastMaxMs = 120_000;
-
-function outlast(around: Circumstances): string {
+function checkControlPlane(around: Circumstances): string {
   const { outage, loss, meanwhile } = around;
   if (tellingFailure(around)?.message.includes('database space exceeded') === true)
     return 'etcd is full. Compact and defragment it, and then disarm its alarm.';
@@ -111,42 +111,61 @@ function outlast(around: Circumstances): string {
   const isEtcd =
     tellingSign(around)?.about === 'etcd' ||
     (meanwhile?.server != null && meanwhile.answerMs >= slowAnswerMs);
-  if (outage === null && isEtcd)
-    return 'etcd was slow: check its disk, its CPU and its network. A longer renew deadline outlasts short delays.';
-  if (outage === null)
-    return 'Check the API server and etcd at that time. A renew deadline longer than the outage keeps the leader.';
-  const awayMs = outage.toMs - outage.fromMs;
-  const away = `The API server was away for ${duration(awayMs)}`;
-  if (awayMs > outlastMaxMs) return `${away}. No useful lease outlasts that: check the API server and etcd.`;
-  // Half as much again, because the last renewal came before the outage and the next one comes after it.
-  const roundUp = (ms: number): number => Math.ceil(ms / 5_000) * 5_000;
-  const deadlineMs = roundUp(1.5 * awayMs);
-  const leaseMs = roundUp(1.5 * deadlineMs);
-  if (leaseMs <= (loss.leaseMs ?? 0)) return `${away}. Make the program retry until its renew deadline.`;
-  return `${away}; a renew deadline of ${seconds(deadlineMs)}, with a lease of ${seconds(leaseMs)}, would have kept this leader. A failover then takes as long as that lease.`;
+  return outage === null && isEtcd
+    ? 'etcd was slow: check its disk, its CPU and its network.'
+    : 'Check the API server and etcd at that time.';
+}
+
+/** A lock without a readable record is free for the next candidate. */
+export function removeRecord(lock: string): string {
+  const [kind = '', namespace = '', name = ''] = lock.split('/');
+  const object = kind === 'configmap' || kind === 'endpoints' ? kind : 'configmap';
+  const [where, which] = [isPartial(namespace) ? 'NAMESPACE' : namespace, isPartial(name) ? 'NAME' : name];
+  const command = `kubectl -n ${shellWord(where)} annotate ${shellWord(`${object}/${which}`)} ${leaderAnnotation}-`;
+  const other =
+    object === kind
+      ? ''
+      : ' (or endpoints/NAME; if the lock is only a Lease, something garbles the API server’s answers)';
+  return `Nobody can lead until the record is removed: \`${command}\`${other}. Find what wrote it, such as a deployment tool or a restore.`;
 }
 
 /** Says which evidence would tell. */
 function missing(around: Circumstances): string {
   const { loss, end, failures } = around;
-  const { error, message = '' } = tellingFailure(around) ?? {};
+  if (loss.owner !== undefined) return waitForOwner(loss.owner);
   if (loss.ending === 'waiting')
     return 'Nobody seems to renew this lock. `lockwarden locks` shows whether it has run out; if so, update the candidate’s client.';
-  if (error === 'conflict')
-    return 'Another client wrote the lock, or a write that had timed out was stored. Look for a second process with the same identity; the audit log (--audit-log) names the writer.';
-  if (error === 'other')
-    return 'lockwarden does not know this error. Read it above, and the lines around it in the log.';
-  if (noConnection.test(message))
-    return 'The pod could not connect. Check its network (NetworkPolicies, DNS, kube-proxy); the logs of other leaders would tell whether the API server was away.';
-  if (failures.length > 0)
-    return 'The network, a slow webhook and a busy API server all look like this. lockwarden’s log, the audit log (--audit-log) or the logs of other leaders would tell.';
+  if (failures.length > 0) return behindFailures(around);
   if (loss.gaveUpMs !== null)
-    return 'The log has no failed request: one may have hung, the process may have been paused, or another candidate had the lock. lockwarden’s log or the audit log (--audit-log) would tell.';
+    return 'No error is known to belong to this loss: a request may have hung, the process may have been paused, or another candidate had the lock. lockwarden’s log or the audit log (--audit-log) would tell.';
   if (loss.ending === 'silent')
     return 'The holder’s log (--log) or lockwarden’s would tell whether it released the lock.';
   if (end !== null && !wasKilled(end) && loss.isLastRenewal)
-    return `A leader exits like this when it misses its renew deadline; a longer deadline and lease outlast short faults. Its log would tell why${previousLog(around)}.`;
+    return `A leader exits like this when it misses its renew deadline. Its log would tell why${previousLog(around)}.`;
   if (loss.ending === 'replaced')
-    return 'The audit log (--audit-log) would tell, and so would lockwarden’s log if it ran at that time.';
+    return 'The audit log (--audit-log) would tell, and so would lockwarden’s log if it ran at that time. If the holder missed its renew deadline, a longer deadline and lease help.';
   return 'The holder’s log (--log), the status of its pod or the audit log (--audit-log) would tell.';
+}
+
+function waitForOwner(owner: string): string {
+  const pod = owner === '' ? 'POD' : shellWord(owner);
+  return `A healthy standby waits like this too, so look at the owner: \`kubectl get pod ${pod}\`. If it was evicted or has ended, it keeps the lock until you run \`kubectl delete pod ${pod}\`.`;
+}
+
+function behindFailures(around: Circumstances): string {
+  const { error, message = '' } = tellingFailure(around) ?? {};
+  if (error === 'conflict')
+    return 'Another client wrote the lock, or a write that had timed out was stored. Look for a second process with the same identity; the audit log (--audit-log) names the writer.';
+  if (error === 'other')
+    return 'The error above is incomplete, or none of the usual ones. The lines around it in the log may say more.';
+  if (noConnection.test(message))
+    return 'The pod could not connect. Check its network (NetworkPolicies, DNS, kube-proxy); the logs of other leaders would tell whether the API server was away.';
+  // Admission never sees a read, nor a request that the client did not send.
+  const hasWritten = around.failures.some(
+    (each) => !each.isRead && isTimeout(each) && !each.message.includes('rate limiter'),
+  );
+  const suspects = hasWritten
+    ? 'The network, a slow webhook and a busy API server all'
+    : 'The network and a busy API server both';
+  return `${suspects} look like this. lockwarden’s log, the audit log (--audit-log) or the logs of other leaders would tell.`;
 }

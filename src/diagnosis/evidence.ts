@@ -28,6 +28,7 @@ export const causes = [
   'LockMissing',
   'LockDeleted',
   'SharedIdentity',
+  'BrokenRecord',
   'Unknown',
 ] as const;
 
@@ -54,6 +55,12 @@ export const lossSchema = z.object({
   process,
   /** The client that stands for the holder, where an audit log has no identities. */
   writer: text.optional(),
+  /** From the process's own log: its entry in logs/wordings.ts, its container, and whether it was seen to stand without ever winning. */
+  client: text.optional(),
+  container: text.optional(),
+  isCandidate: z.boolean().optional(),
+  /** The pod that owns a lock for life. */
+  owner: text.optional(),
   /**
    * `released`: by its holder. `freed`: by somebody else. `taken`: by another identity, while it was live. `expired`: it ran out.
    * `paused`: renewals were late, but the lock did not run out. `gaveUp`: the holder logged that it could not renew. `replaced`: somebody
@@ -165,6 +172,7 @@ export const factSchema = z.discriminatedUnion('kind', [
       'certificate',
       'noNamespace',
       'noLock',
+      'brokenRecord',
       'conflict',
       'other',
     ]),

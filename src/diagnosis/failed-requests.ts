@@ -16,6 +16,7 @@ const causeByError: Readonly<Partial<Record<ErrorKind, Cause>>> = {
   certificate: 'BadCertificate',
   noNamespace: 'NamespaceMissing',
   noLock: 'LockMissing',
+  brokenRecord: 'BrokenRecord',
 };
 
 /** Null for an error that several causes give. */

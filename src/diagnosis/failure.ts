@@ -4,7 +4,8 @@ import type { FactOf } from './evidence.ts';
 /**
  * `unavailable`: the API server said that it or etcd is away. `refused`: nothing listened at its address. `noAnswer`: a timeout or a broken
  * connection, which the API server, a webhook or the network may cause. `limiter`: the client's rate limiter did not send the request.
- * `certificate`: the client does not trust the API server. `conflict`: somebody else wrote the lock first. `other`: it is not understood.
+ * `certificate`: the client does not trust the API server. `brokenRecord`: it cannot parse the lock.
+ * `conflict`: somebody else wrote the lock first. `other`: it is not understood.
  */
 export type ErrorKind = FactOf<'failed'>['error'];
 
@@ -12,7 +13,13 @@ const admitter =
   /(?:admission webhook|failed calling webhook) \\{0,7}"{1,2}([^"\\]+)|ValidatingAdmissionPolicy '([^']+)'/;
 
 /** lockwarden's answer to a candidate that comes too early. It shows a healthy lock, not a blocked one. */
-const protectsHolder = /PrematureTakeover|PrematureRecreation|ForeignRelease|ForeignRenewal/;
+export const protectingReasons: readonly string[] = [
+  'PrematureTakeover',
+  'PrematureRecreation',
+  'ForeignRelease',
+  'ForeignRenewal',
+];
+const protectsHolder = new RegExp(protectingReasons.join('|'));
 
 /** These show that no connection to the API server was made. */
 export const noConnection =
@@ -40,15 +47,23 @@ const patterns: readonly (readonly [ErrorKind | null, RegExp])[] = [
     /PKIX path|CERTIFICATE_VERIFY_FAILED|certificate verify failed|invalid peer certificate|SSLPeerUnverified/,
   ],
   ['noNamespace', /namespaces \\{0,7}"{1,2}[^"\\]{1,63}\\{0,7}"{1,2} not found/],
-  ['noNamespace', /because it is being terminated/],
+  ['noNamespace', /because it is being terminated|an empty namespace may not be set/],
+  // The words of Go's encoding/json. With `<`, they are about a proxy's page, and not about the record.
+  [
+    'brokenRecord',
+    /invalid character '[^<]{1,6}' |cannot unmarshal \w+ into Go .{0,20}(?:LeaderElectionRecord|resourcelock)|parsing time .{0,80} as /,
+  ],
   ['other', /is forbidden: (?!User)|exceeded quota/],
   ['unauthorized', /\bUnauthorized\b|provide credentials/],
   ['forbidden', /is forbidden: User|\bForbidden\b|no permission to lease|ERROR: Permission denied/i],
   [
     'noLock',
-    /(?:leases\.coordination\.k8s\.io|configmaps|endpoints) \S{1,270} not found|UID in precondition/,
+    /(?:leases\.coordination\.k8s\.io|configmaps|endpoints) \S{1,270} not found|UID in precondition|Lease lock was deleted/,
   ],
-  ['conflict', /object has been modified|already exists|\bConflict\b|Concurrent update/],
+  [
+    'conflict',
+    /object has been modified|already exists|\bConflict\b|Concurrent update|Lease lock changed holder/,
+  ],
   // A name server or a proxy has refused, so the API server was not even asked.
   ['noAnswer', /\blookup \S{1,253} on |proxyconnect/],
   ['refused', /connection refused|ECONNREFUSED|actively refused/i],
@@ -57,6 +72,11 @@ const patterns: readonly (readonly [ErrorKind | null, RegExp])[] = [
     /deadline (?:exceeded|has elapsed)|time(?:d ?)?out(?!=|Seconds)|time allotted|connection (?:reset|lost|closed)/i,
   ],
   ['noAnswer', /\bEOF\b|GOAWAY|broken pipe|closed network connection|request canceled/],
+  // The words of Patroni and Python's HTTP client.
+  [
+    'noAnswer',
+    /Exceeded retry deadline|Connection (?:broken|aborted)|RemoteDisconnected|Max retries exceeded|No more API server nodes/,
+  ],
   ['noAnswer', noConnection],
 ];
 
@@ -83,7 +103,16 @@ function statusIn(message: string): number {
 
 /** Whether a request that fails like this goes on failing until somebody repairs it. */
 export function isLasting(kind: ErrorKind | null): boolean {
-  return kind !== null && ['forbidden', 'admission', 'certificate', 'noNamespace', 'noLock'].includes(kind);
+  return (
+    kind !== null &&
+    ['forbidden', 'admission', 'certificate', 'noNamespace', 'noLock', 'brokenRecord'].includes(kind)
+  );
+}
+
+/** Whether the same request may succeed a little later. An API server in trouble also fails to look up tokens and to call webhooks. */
+export function isPassing({ error, message }: FactOf<'failed'>): boolean {
+  if (error === 'admission') return message.includes('failed calling webhook');
+  return !isLasting(error) && error !== 'other' && error !== 'conflict';
 }
 
 /** `the webhook NAME` or `the admission policy NAME`; null if the message names neither. */

@@ -36,7 +36,12 @@ export function incidentEvent(
 ): EventContent {
   const isOrderly = incident.cause === 'Released';
   const advice = isOrderly ? [] : [incident.advice];
-  const note = [`${incident.cause}: ${leaderlessOf(incident)}.`, ...incident.evidence, ...advice].join(' ');
+  const leaderless = leaderlessOf(incident);
+  const note = [
+    `${incident.cause}${leaderless === null ? '' : `: ${leaderless}`}.`,
+    ...incident.evidence,
+    ...advice,
+  ].join(' ');
   return {
     regarding: { apiVersion: lock.kind === 'Lease' ? 'coordination.k8s.io/v1' : 'v1', ...lock },
     type: isOrderly ? 'Normal' : 'Warning',

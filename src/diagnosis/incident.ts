@@ -7,6 +7,7 @@ import type { Cause, Evidence, FactOf } from './evidence.ts';
 import { causeOfFailure, laterFailure, tellingFailure } from './failed-requests.ts';
 import { withLocksNamed } from './lock-names.ts';
 import { mergedLosses } from './merge.ts';
+import { remedyOf, type Remedy, type Site } from './remedy/remedy.ts';
 import { duration, evidenceOf } from './sentences.ts';
 import { isUndated } from './timing.ts';
 
@@ -25,6 +26,7 @@ export interface Incident {
   readonly group: string;
   readonly evidence: readonly string[];
   readonly advice: string;
+  readonly remedy: Remedy | null;
 }
 
 /** The failed requests for one lock that belong to no incident. docs/diagnose.md describes the keys. */
@@ -43,18 +45,20 @@ export interface Diagnosis {
   readonly otherFailures: readonly OtherFailures[];
 }
 
+const unknownSite: Site = { ownNamespace: 'lockwarden-system', candidateOf: () => null };
+
 export function incidentsIn(evidence: Evidence): readonly Incident[] {
   return diagnosisOf(evidence).incidents;
 }
 
 /** Failures before `sinceMs` are left out. */
-export function diagnosisOf(found: Evidence, sinceMs = 0): Diagnosis {
+export function diagnosisOf(found: Evidence, sinceMs = 0, site = unknownSite): Diagnosis {
   const evidence = withLocksNamed(found);
   const facts = new FactIndex(evidence.facts);
   const others = new Set(evidence.facts.filter((fact) => fact.kind === 'failed'));
   const incidents = mergedLosses(evidence).flatMap((loss) => {
     const around = facts.circumstancesOf(loss);
-    const ofLoss = incidentsOf(around);
+    const ofLoss = incidentsOf(around, site);
     if (ofLoss.length > 0) for (const failure of explainedBy(around)) others.delete(failure);
     return ofLoss;
   });
@@ -82,7 +86,7 @@ function explainedBy(around: Circumstances): readonly FactOf<'failed'>[] {
   return [...failures, ...aftermath.filter(({ error }) => errors.has(error))];
 }
 
-export function incidentsOf(around: Circumstances): readonly Incident[] {
+export function incidentsOf(around: Circumstances, site = unknownSite): readonly Incident[] {
   const { lock, holder, pod, next, vacantMs, failing } = around.loss;
   const stoppedMs = stoppedLeadingMs(around);
   const untilMs = next?.atMs ?? vacantMs;
@@ -98,11 +102,15 @@ export function incidentsOf(around: Circumstances): readonly Incident[] {
     leaderlessMs:
       stoppedMs === null || untilMs === null ? null : Math.max(0, Math.round(untilMs - stoppedMs)),
     ongoing: next === null && vacantMs !== null,
-    ...wordsOf(cause, around),
+    ...wordsOf(cause, around, site),
   }));
 }
 
-function wordsOf(cause: Cause, whole: Circumstances): Pick<Incident, 'group' | 'evidence' | 'advice'> {
+function wordsOf(
+  cause: Cause,
+  whole: Circumstances,
+  site: Site,
+): Pick<Incident, 'group' | 'evidence' | 'advice' | 'remedy'> {
   const { lastFailure } = whole;
   const isAbout = (failure: Circumstances['lastFailure']): boolean =>
     failure !== null && causeOfFailure(failure) === cause;
@@ -113,10 +121,14 @@ function wordsOf(cause: Cause, whole: Circumstances): Pick<Incident, 'group' | '
     isAbout(lastFailure) &&
     !isAbout(tellingFailure(whole));
   const around = isLater ? { ...whole, failures: [lastFailure] } : whole;
+  const ofCause = around.bypass === null ? advice[cause](around) : bypassRemedy;
+  const remedy = around.bypass === null ? remedyOf(cause, around, site) : null;
   return {
     group: groupOf(cause, around),
     evidence: evidenceOf(cause, around),
-    advice: around.bypass === null ? advice[cause](around) : bypassRemedy,
+    // Events and log lines have only this.
+    advice: [ofCause, remedy?.summary].filter((each) => each != null).join(' '),
+    remedy,
   };
 }
 
@@ -153,11 +165,11 @@ function withOutagesGrouped(incidents: readonly Incident[]): readonly Incident[]
   });
 }
 
-/** How long nobody led, as a clause. */
-export function leaderlessOf({ leaderlessMs, ongoing, cause }: Incident): string {
+/** How long nobody led, as a clause; null if that is not known. */
+export function leaderlessOf({ leaderlessMs, ongoing, cause }: Incident): string | null {
   if (cause === 'SharedIdentity') return 'two led at once';
   if (cause === 'TakenEarly' || cause === 'LockDeleted') return 'two may have led at once';
-  if (leaderlessMs === null) return 'how long nobody led is not known';
+  if (leaderlessMs === null) return ongoing ? 'no leader now' : null;
   return ongoing
     ? `no leader for ${duration(leaderlessMs)} so far`
     : `no leader for ${duration(leaderlessMs)}`;

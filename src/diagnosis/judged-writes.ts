@@ -3,7 +3,7 @@ import { resolvePod } from '../core/holder-pod.ts';
 import { hasPodName, workloadOf } from '../core/pod-names.ts';
 import { printable } from '../print/text.ts';
 import { lossOf, textMax, type Evidence, type FactOf, type Loss } from './evidence.ts';
-import { errorKindOf } from './failure.ts';
+import { protectingReasons } from './failure.ts';
 import { podOfHolder } from './pod-facts.ts';
 import { toleranceMs } from './tenure.ts';
 
@@ -51,7 +51,7 @@ export function refusalFacts(record: Refusal): readonly FactOf<'failed'>[] {
     record.dryRun ||
     wouldBeHolder === null ||
     isStepOfTheft(record) ||
-    errorKindOf(message) === null
+    protectingReasons.includes(reason)
   )
     return [];
   const how = {

@@ -178,6 +178,8 @@ function join(a: Loss, b: Loss): Loss {
   const timed = best.isLastRenewal || !other.isLastRenewal ? best : other;
   const next = best.next ?? other.next;
   return {
+    // Only one of them may have the optional keys.
+    ...other,
     ...best,
     atMs: timed.atMs,
     isLastRenewal: timed.isLastRenewal,

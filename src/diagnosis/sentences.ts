@@ -14,7 +14,12 @@ export function duration(ms: number): string {
 }
 
 function clockTime(ms: number): string {
-  return isUndated(ms) ? 'an unknown time' : instant(ms).slice(11, 19);
+  return instant(ms).slice(11, 19);
+}
+
+/** Empty for a log without times. */
+function at(ms: number): string {
+  return isUndated(ms) ? '' : ` at ${clockTime(ms)}`;
 }
 
 const needsSurroundings: readonly Cause[] = [
@@ -35,11 +40,11 @@ export function evidenceOf(cause: Cause, around: Circumstances): readonly string
       : endings[loss.ending](loss),
     around.bypass && `At ${clockTime(around.bypass.atMs)}, ${describeBypass(around.bypass)}.`,
     deletion &&
-      `The pod was ${deletion.reason === '' ? 'deleted' : `removed (${deletion.reason})`} at ${clockTime(deletion.fromMs)}.`,
+      `The pod was ${deletion.reason === '' ? 'deleted' : `removed (${deletion.reason})`}${at(deletion.fromMs)}.`,
     failuresOf(around),
-    loss.gaveUpMs !== null && `The holder gave up at ${clockTime(loss.gaveUpMs)}.`,
+    loss.gaveUpMs !== null && loss.ending !== 'gaveUp' && `The holder gave up${at(loss.gaveUpMs)}.`,
     ...witnessesOf(cause, around),
-    probeKill && `The kubelet killed it at ${clockTime(probeKill.atMs)}: ${probeKill.message}.`,
+    probeKill && `The kubelet killed it${at(probeKill.atMs)}: ${probeKill.message}.`,
     containerOf(cause, around),
     ...(meanwhile !== null && needsSurroundings.includes(cause) ? surroundingsOf(meanwhile) : []),
     isOutage &&
@@ -52,7 +57,7 @@ export function evidenceOf(cause: Cause, around: Circumstances): readonly string
     isOpen && meanwhile === null && served && 'The API server served others meanwhile.',
     cause === 'NodeLost' &&
       node &&
-      `The node ${node.node} last reported at ${clockTime(node.fromMs)}, and was still silent ${duration(node.toMs - node.fromMs)} later.`,
+      `The node ${node.node} last reported${at(node.fromMs)}, and was still silent ${duration(node.toMs - node.fromMs)} later.`,
     successorOf(loss),
   ];
   return sentences.filter((each) => typeof each === 'string');
@@ -64,9 +69,8 @@ function witnessesOf(cause: Cause, around: Circumstances): readonly string[] {
     return expired === undefined ? [] : [`The API server logged: ${expired.message}`];
   if (cause !== 'ControlPlaneUnavailable' && cause !== 'BlockedByAdmission') return [];
   const [later, sign] = [laterFailure(around), tellingSign(around)];
-  if (later !== null)
-    return [`Another request for the lock failed at ${clockTime(later.atMs)} with: ${later.message}`];
-  return sign === null ? [] : [`The log has at ${clockTime(sign.atMs)}: ${sign.message}`];
+  if (later !== null) return [`Another request for the lock failed${at(later.atMs)} with: ${later.message}`];
+  return sign === null ? [] : [`The log has${at(sign.atMs)}: ${sign.message}`];
 }
 
 function surroundingsOf({ answerMs, peers, server }: FactOf<'meanwhile'>): readonly string[] {
@@ -103,31 +107,34 @@ function candidateOf({ pod }: Loss): string {
 
 function freedOf(loss: Loss): string {
   const who = loss.releaser === 'lockwarden' ? 'lockwarden' : 'Somebody else';
-  return `${who} ${loss.releaser === 'deleter' ? 'deleted' : 'released'} it at ${clockTime(loss.releasedMs ?? loss.atMs)}.`;
+  return `${who} ${loss.releaser === 'deleter' ? 'deleted' : 'released'} it${at(loss.releasedMs ?? loss.atMs)}.`;
 }
 
 function lastRenewalOf(loss: Loss): string {
   const lease = loss.leaseMs === null ? 'lease' : `lease of ${duration(loss.leaseMs)}`;
   if (!loss.isLastRenewal) return `${holderOf(loss)} had a ${lease}`;
-  return `${holderOf(loss)} last renewed its ${lease} at ${clockTime(loss.atMs)}`;
+  return `${holderOf(loss)} last renewed its ${lease}${at(loss.atMs)}`;
 }
 
 const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
   released: (loss) =>
-    `${loss.releaserPod === null ? holderOf(loss) : `The pod ${loss.releaserPod}`} released the lock at ${clockTime(loss.releasedMs ?? loss.atMs)}.`,
+    `${loss.releaserPod === null ? holderOf(loss) : `The pod ${loss.releaserPod}`} released the lock${at(loss.releasedMs ?? loss.atMs)}.`,
   freed: (loss) => `${lastRenewalOf(loss)}. ${freedOf(loss)}`,
   taken: (loss) =>
     `${lastRenewalOf(loss)}, and the lease was still live when the lock was taken.${loss.releaser === null ? '' : ` ${freedOf(loss)}`}`,
   expired: (loss) => `${lastRenewalOf(loss)}, and the lease ran out.`,
   paused: (loss) => `${lastRenewalOf(loss)}, and then renewals stopped.`,
-  gaveUp: (loss) => `${holderOf(loss)} logged that it no longer leads.`,
+  gaveUp: (loss) => `${holderOf(loss)} logged${at(loss.gaveUpMs ?? loss.atMs)} that it no longer leads.`,
   replaced: ({ holder, pod }) => `How the term of ${holder ?? pod ?? 'the last holder'} ended was not seen.`,
   failing: (loss) => `${lastRenewalOf(loss)}, and its renewals still fail where the log ends.`,
   blocked: (loss) =>
     `${candidateOf(loss)} could not read or write the lock${loss.failing === null || isUndated(loss.atMs) || loss.failing.toMs === loss.atMs ? '' : ` for ${duration(loss.failing.toMs - loss.atMs)}`}.`,
-  waiting: (loss) => `${candidateOf(loss)} kept waiting for a holder whose renew time did not change.`,
+  waiting: (loss) =>
+    loss.owner === undefined
+      ? `${candidateOf(loss)} kept waiting for a holder whose renew time did not change.`
+      : `${candidateOf(loss)} waits for a lock that ${loss.owner === '' ? 'another pod' : `the pod ${loss.owner}`} owns for as long as it exists.`,
   silent: (loss) =>
-    `${holderOf(loss)} last wrote the lock at ${clockTime(loss.atMs)}. The audit log does not show whether that was a renewal or a release.`,
+    `${holderOf(loss)} last wrote the lock${at(loss.atMs)}. The audit log does not show whether that was a renewal or a release.`,
   shared: (loss) =>
     `Two pods took turns in renewing the lock as ${loss.holder ?? 'its holder'}, one of them ${loss.pod ?? ''}.`,
 };
@@ -139,7 +146,7 @@ function failuresOf(around: Circumstances): string | null {
     around.failures.filter((each) => each.isAudited === failure.isAudited).length,
     'request',
   );
-  return `${count} for the lock failed, at ${clockTime(failure.atMs)} with: ${failure.message}`;
+  return `${count} for the lock failed${isUndated(failure.atMs) ? '' : ','}${at(failure.atMs)} with: ${failure.message}`;
 }
 
 function containerOf(cause: Cause, { end, loss, ranUntilMs }: Circumstances): string | null {
@@ -151,11 +158,11 @@ function containerOf(cause: Cause, { end, loss, ranUntilMs }: Circumstances): st
   const isLate = loss.isLastRenewal && end.atMs - loss.atMs >= 2 * roundingMs;
   const when = isLate ? `, ${span(end.atMs - loss.atMs)} after the last renewal` : '';
   const restarts = end.restarts === 0 ? '' : ` It has restarted ${counted(end.restarts, 'time')}.`;
-  return `The container ${end.container} ended with exit code ${end.exitCode}${reason} at ${clockTime(end.atMs)}${when}.${restarts}`;
+  return `The container ${end.container} ended with exit code ${end.exitCode}${reason}${at(end.atMs)}${when}.${restarts}`;
 }
 
 function successorOf({ next, holder, vacantMs }: Loss): string | null {
   if (next === null) return vacantMs === null ? null : `Nobody had taken the lock by ${instant(vacantMs)}.`;
-  if (next.holder !== null && next.holder === holder) return `It led again at ${clockTime(next.atMs)}.`;
-  return `${next.holder ?? next.writer ?? 'A candidate'} took the lock at ${clockTime(next.atMs)}.`;
+  if (next.holder !== null && next.holder === holder) return `It led again${at(next.atMs)}.`;
+  return `${next.holder ?? next.writer ?? 'A candidate'} took the lock${at(next.atMs)}.`;
 }

@@ -43,6 +43,11 @@ export class Workloads {
   }
 }
 
+/** `deployment/NAME` and so on. */
+export function workloadNameOf(name: string, pod: JsonObject): string {
+  return replicaOf(name, pod).workload;
+}
+
 function replicaOf(name: string, pod: JsonObject): Replica {
   const labels = labelsOf(pod);
   const revision = labels['pod-template-hash'] ?? labels['controller-revision-hash'] ?? '';

@@ -35,13 +35,33 @@ const logs: Readonly<Record<string, readonly [lock: string, cause: string, ...li
     '\tat io.fabric8.kubernetes.client.dsl.internal.BaseOperation.get(BaseOperation.java:141)',
     'Caused by: javax.net.ssl.SSLHandshakeException: PKIX path building failed',
   ],
-  'programs on fabric8: Strimzi, the Java Operator SDK, Camel': [
+  Strimzi: [
     '?/?/?',
     'Unknown',
     'INFO  LeaderElectionManager:100 - Started being a leader',
     'INFO  LeaderElectionManager:110 - Stopped being a leader',
     'INFO  Main:242 - Stopped being a leader => exiting',
   ],
+  'the Java Operator SDK': [
+    '?/?/?',
+    'Unknown',
+    'INFO  LeaderElectionManager - New leader with identity: a',
+    'INFO  LeaderElectionManager - Stopped leading for identity: a. Exiting.',
+  ],
+  Camel: [
+    '?/?/?',
+    'Unknown',
+    'INFO  KubernetesLeadershipController - Pod[a] Leadership acquired by current pod with immediate effect',
+    'INFO  TimedLeaderNotifier - The cluster has a new leader: Optional[a]',
+    'INFO  TimedLeaderNotifier - The cluster has a new leader: Optional.empty',
+  ],
+  'operator-lib': [
+    '?/?/?',
+    'Unknown',
+    '{"level":"info","logger":"leader","msg":"Found existing lock","LockOwner":"orders-0"}',
+    '{"level":"info","logger":"leader","msg":"Not the leader. Waiting."}',
+  ],
+  'the CSI sidecars': ['?/?/?', 'Unknown', 'E0301 1 leader_election.go:206] "Stopped leading"'],
   'the Java client': [
     'lease/team/orders',
     'ControlPlaneUnavailable',

@@ -25,7 +25,7 @@ export interface DiagnoseOptions extends ClusterFlags {
   readonly since?: string;
   readonly log: readonly string[];
   readonly auditLog: readonly string[];
-  readonly output: 'text' | 'json' | 'yaml';
+  readonly output: 'text' | 'wide' | 'json' | 'yaml';
   readonly lockwardenNamespace: string;
 }
 
@@ -48,8 +48,12 @@ export async function diagnose(options: DiagnoseOptions, io: Io = processIo()): 
   }).finally(() => client?.close());
   const { output } = options;
   io.stdout.write(
-    output === 'text'
-      ? diagnosisText(report, { name: options.lock ?? null, namespace }, takesColour(io.stdout, io.env))
+    output === 'text' || output === 'wide'
+      ? diagnosisText(
+          report,
+          { name: options.lock ?? null, namespace, isWide: output === 'wide' },
+          takesColour(io.stdout, io.env),
+        )
       : printData(dataOf(report), output),
   );
   return 0;

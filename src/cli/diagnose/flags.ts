@@ -18,7 +18,7 @@ export function addDiagnose(program: CliCommand): void {
     .option('--since <duration>', 'only newer incidents: 30m, 12h, 7d; by default 24h, or all in files')
     .addOption(files('--log <file...>', 'a log of lockwarden or of a candidate (`-`: standard input)'))
     .addOption(files('--audit-log <file...>', 'an audit log of an API server'))
-    .outputFlag('text', 'json', 'yaml')
+    .outputFlag('text', 'wide', 'json', 'yaml')
     .lockwardenNamespaceFlag('', (given) => readsCluster(given))
     .addHelpText('after', examples)
     .runs(async () => {

@@ -1,5 +1,5 @@
 /** Prints a diagnosis for people. Pure. */
-import type { OtherFailures } from '../../diagnosis/incident.ts';
+import type { Incident, OtherFailures } from '../../diagnosis/incident.ts';
 import { lockInWords } from '../../diagnosis/lock-names.ts';
 import type { Source } from '../../inspect/logs/log-evidence.ts';
 import type { DiagnosisReport } from '../../inspect/diagnose/report.ts';
@@ -15,13 +15,19 @@ const linesMax = 10;
 interface Asked {
   readonly name: string | null;
   readonly namespace: string | null;
+  /** Also print the sources, and the remedy of every lock. */
+  readonly isWide?: boolean;
 }
 
 export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boolean): string {
   const { incidents, otherFailures, writers, sources, coverage, caveats } = report;
+  const { isWide = false } = asked;
+  const isAnswered = incidents.some(({ cause }) => cause !== 'Released');
+  const remedied = lastRemedies(incidents);
+  const stepped = isWide ? remedied : remedied.slice(-1);
   const paragraphs = [
     verdictOf(report, asked),
-    ...incidentParagraphs(incidents, colour),
+    ...incidentParagraphs(incidents, colour, stepped),
     listOf('Failed requests that are not known to have cost a lock:', otherFailures.map(failuresText)),
     listOf(
       'Writers, where the audit log has no objects:',
@@ -31,16 +37,31 @@ export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boo
       ),
     ),
     [
-      listOf('Read:', sources.map(sourceText), Infinity),
-      ...(coverage === null ? [] : seenLines(coverage)),
+      isWide ? listOf('Read:', sources.map(sourceText), Infinity) : '',
+      // A result without incidents means little without the time that it covers.
+      ...(coverage === null || (isAnswered && !isWide) ? [] : seenLines(coverage)),
     ].join('\n'),
     listOf('Not known:', caveats, Infinity),
-    `Next: ${nextStep(report)}`,
+    isAnswered ? moreRemedies(remedied.length - stepped.length) : `Next: ${nextStep(report)}`,
   ];
   return `${paragraphs
     .map((each) => each.trim())
     .filter((each) => each !== '')
     .join('\n\n')}\n`;
+}
+
+/** For each lock, the last incident whose remedy has steps. One that keeps the leader comes before one that only replaces it sooner. */
+function lastRemedies(incidents: readonly Incident[]): readonly Incident[] {
+  const rank = ({ remedy }: Incident): number => Number(remedy?.durations != null);
+  const ranked = incidents.filter(({ remedy }) => remedy !== null).sort((a, b) => rank(a) - rank(b));
+  const last = new Map(ranked.map((each) => [each.lock, each]));
+  return ranked.filter((each) => last.get(each.lock) === each);
+}
+
+function moreRemedies(count: number): string {
+  return count === 0
+    ? ''
+    : `Next: name a lock, or add -o wide, for the steps for ${counted(count, 'other lock')}.`;
 }
 
 function verdictOf(
@@ -51,7 +72,7 @@ function verdictOf(
   const scope = `${place}${sinceMs === null ? '' : ` since ${instant(sinceMs)}`}`;
   const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
   if (incidents.some(({ cause }) => cause !== 'Released'))
-    return `${summaryOf(incidents)}${scope}. Times are UTC.`;
+    return `${summaryOf(incidents)}${scope}.${incidents.some(({ time }) => timeText(time) !== null) ? ' Times are UTC.' : ''}`;
   if (failed > 0)
     return `${counted(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
   const lock = `lock${name === null ? '' : ` called ${printable(name)}`}`;
@@ -73,9 +94,7 @@ function seenLines(coverage: Coverage): readonly string[] {
       ];
 }
 
-function nextStep({ incidents, otherFailures, coverage, caveats, hasLock }: DiagnosisReport): string {
-  const faults = incidents.filter(({ cause }) => cause !== 'Released');
-  if (faults.length > 0) return `follow the advice under ${faults.length === 1 ? 'the' : 'each'} incident.`;
+function nextStep({ otherFailures, coverage, caveats, hasLock }: DiagnosisReport): string {
   if (otherFailures.length > 0) return 'if requests still fail, correct what their error names.';
   if (hasLock === 'no') return '`lockwarden locks -A` lists the locks that exist.';
   if (hasLock === 'unknown') return 'ask for the missing rights, or try again.';
@@ -86,9 +105,9 @@ function nextStep({ incidents, otherFailures, coverage, caveats, hasLock }: Diag
 }
 
 function failuresText({ lock, count, first, last, message }: OtherFailures): string {
-  const when =
-    count === 1 ? `at ${timeText(last)}` : `from ${timeText(first)} to ${timeText(last)}, the last`;
-  return `${lockInWords(lock)}: ${count} ${when} with: ${message}`;
+  const [from, to] = [timeText(first), timeText(last)];
+  const when = from === null || to === null ? '' : count === 1 ? ` at ${to}` : ` from ${from} to ${to}`;
+  return `${lockInWords(lock)}: ${count}${when}${count === 1 ? '' : ', the last'} with: ${message}`;
 }
 
 function sourceText({ name, lines, electionLines, otherLines }: Source): string {

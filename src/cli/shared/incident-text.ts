@@ -11,8 +11,12 @@ const linesMax = 8;
 /** LIMIT: nobody reads more. Beyond it, all incidents of one cause share a paragraph. */
 const paragraphsMax = 25;
 
-/** A paragraph for each group: faults in the order of their latest incident, then the orderly handovers. */
-export function incidentParagraphs(incidents: readonly Incident[], colour: boolean): readonly string[] {
+/** A paragraph for each group: faults in the order of their latest incident, then the orderly handovers. `stepped` get their remedy's steps. */
+export function incidentParagraphs(
+  incidents: readonly Incident[],
+  colour: boolean,
+  stepped: readonly Incident[] = [],
+): readonly string[] {
   const grouped = (keyOf: (each: Incident) => string): Incident[][] => [
     ...Map.groupBy(incidents, (each) => `${each.cause} ${keyOf(each)}`).values(),
   ];
@@ -23,15 +27,37 @@ export function incidentParagraphs(incidents: readonly Incident[], colour: boole
   };
   const all = grouped(({ group }) => group);
   const groups = all.length <= paragraphsMax ? all : grouped(() => '');
-  return groups.sort((a, b) => (orderOf(a) < orderOf(b) ? -1 : 1)).map((group) => paragraphOf(group, colour));
+  return groups
+    .sort((a, b) => (orderOf(a) < orderOf(b) ? -1 : 1))
+    .map((group) => paragraphOf(group, colour, new Set(stepped)));
 }
 
-export function timeText(time: string): string {
+/** Null for a log without times. */
+export function timeText(time: string): string | null {
   const ms = Date.parse(time);
-  return isUndated(ms) ? 'an unknown time' : instant(ms);
+  return isUndated(ms) ? null : instant(ms);
 }
 
-function paragraphOf(group: readonly Incident[], colour: boolean): string {
+function adviceLines({ cause, advice, remedy }: Incident): readonly string[] {
+  const label = cause === 'Unknown' ? 'To find out' : 'To change';
+  if (remedy?.summary == null) return [`${label}: ${advice}`];
+  // The advice ends with the summary, which gets a line of its own here.
+  return [
+    `${label}: ${advice.slice(0, -remedy.summary.length).trimEnd()}`,
+    `To survive it: ${remedy.summary}`,
+  ];
+}
+
+/** A command stands on lines of its own, so that it can be copied. */
+function stepLines({ lock, remedy }: Incident, isNamed: boolean): readonly string[] {
+  const lines = (remedy?.steps ?? []).flatMap(({ text, command }, index) => [
+    `${index + 1}. ${text}`,
+    ...(command?.split('\n') ?? []).map((line) => `     ${line}`),
+  ]);
+  return isNamed && lines.length > 0 ? [`For ${lockInWords(lock)}:`, ...lines] : lines;
+}
+
+function paragraphOf(group: readonly Incident[], colour: boolean, stepped: ReadonlySet<Incident>): string {
   const last = group.at(-1);
   if (last === undefined) return '';
   const { cause } = last;
@@ -42,23 +68,30 @@ function paragraphOf(group: readonly Incident[], colour: boolean): string {
   const locks = new Set(group.map(({ lock }) => lock));
   const isOneGroup = group.every((each) => each.group === last.group);
   const subject = isOneGroup ? last.group : locks.size === 1 ? last.lock : `${locks.size} locks`;
-  const lineOf = (each: Incident): string =>
-    `${timeText(each.time)}  ${each.lock === subject ? '' : `${lockInWords(each.lock)}: `}${leaderlessOf(each)}`;
+  const lineOf = (each: Incident): string => {
+    const parts = [each.lock === subject ? null : lockInWords(each.lock), leaderlessOf(each)];
+    return `${timeText(each.time) ?? ''}  ${parts.filter((part) => part !== null).join(': ')}`.trim();
+  };
+  const since = timeText(group[0]?.time ?? last.time);
   const details =
     cause === 'Released'
       ? []
       : [
           ...(group.length === 1 ? [] : ['The last one:']),
           ...last.evidence.map((each) => `- ${each}`),
-          `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${last.advice}`,
+          ...adviceLines(last),
+          ...group.filter((each) => stepped.has(each)).flatMap((each) => stepLines(each, locks.size > 1)),
         ];
   const lines = [
     ...(group.length > linesMax
       ? [
-          `${group.length - linesMax} earlier ones since ${timeText(group[0]?.time ?? last.time)} are left out: -o json`,
+          `${group.length - linesMax} earlier ones${since === null ? '' : ` since ${since}`} are left out: -o json`,
         ]
       : []),
-    ...group.slice(-linesMax).map(lineOf),
+    ...group
+      .slice(-linesMax)
+      .map(lineOf)
+      .filter((line) => line !== ''),
     ...details,
   ];
   const title = `${painter(colour)(style, cause)}: ${printable(subject === last.lock ? lockInWords(subject) : subject)}${count}`;

@@ -3,7 +3,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { cellsOf } from '../../input/csv.ts';
 import type { Period } from '../../records/coverage.ts';
 import type { Evidence } from '../evidence.ts';
-import { entriesIn, isMessageKey, level, type Entry } from './entries.ts';
+import { entriesIn, isMessageKey, level, type LogEntry } from './entries.ts';
 import { onOneClock, timeOfLine, type LineTime } from './line-time.ts';
 import { addProcess, type DatedRemark } from './process-log.ts';
 import { messageIn, relevant, remarkIn, subjectOf, withDetail, type Remark } from './remarks.ts';
@@ -14,6 +14,7 @@ export interface LogOrigin {
   readonly file: string | null;
   /** `NAMESPACE/NAME`, if it is known. */
   readonly pod: string | null;
+  readonly container?: string;
   /** Gives the year of klog's times. */
   readonly nowMs: number;
   /** The container still runs, so its log goes on until now. */
@@ -30,7 +31,7 @@ export interface LogSummary {
   readonly period: Period | null;
 }
 
-interface Kept extends Omit<Entry, 'text'> {
+interface Kept extends Omit<LogEntry, 'text'> {
   readonly line: number;
   remark: Remark | null;
   readonly sign: { readonly about: Subject; readonly message: string } | null;
@@ -80,7 +81,7 @@ export class CandidateLog {
 
   /** Ends the log, and adds its evidence. `isOwn`: it is lockwarden's, which says much about Leases in words that others use too. */
   end(isOwn = false): LogSummary {
-    const { file, pod, nowMs, isLive = false } = this.#origin;
+    const { file, pod, container, nowMs, isLive = false } = this.#origin;
     const isGiven = file !== null && !isOwn;
     const { times, period } = this.#times();
     const dated = this.#kept.map((kept, index) => ({ ...kept, atMs: times[index] ?? 0 }));
@@ -94,7 +95,7 @@ export class CandidateLog {
       const remarks = lines.flatMap(({ remark, atMs }): DatedRemark[] =>
         remark ? [{ ...remark, atMs }] : [],
       );
-      addProcess(this.#evidence, remarks, { ...process, fromMs, toMs, isGiven });
+      addProcess(this.#evidence, remarks, { ...process, container, fromMs, toMs, isGiven });
       for (const { sign, atMs } of lines)
         if (sign !== null) this.#evidence.facts.push({ kind: 'sign', atMs, pod, ...sign });
     }
@@ -105,7 +106,7 @@ export class CandidateLog {
     return { election, signs, dropped: this.#dropped, period };
   }
 
-  #keep({ text, time, source, pod }: Entry): void {
+  #keep({ text, time, source, pod }: LogEntry): void {
     const remark = remarkIn(text);
     const about = remark === null || remark.isVague ? subjectOf(text) : null;
     if (remark === null && about === null) return;

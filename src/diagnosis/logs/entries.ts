@@ -4,7 +4,7 @@ import { recordsIn } from '../../input/log-records.ts';
 import { parseJson, type JsonObject } from '../../locks/json.ts';
 import { timeAs, timeIn, type LineTime } from './line-time.ts';
 
-export interface Entry {
+export interface LogEntry {
   /** The message, followed by its fields as `key="value"`. */
   readonly text: string;
   readonly time: LineTime | null;
@@ -19,7 +19,7 @@ const textMax = 4_096;
 const prefixMax = 400;
 
 /** The entries of a line that match `wanted`. */
-export function entriesIn(line: string, wanted: RegExp, nowMs: number): readonly Entry[] {
+export function entriesIn(line: string, wanted: RegExp, nowMs: number): readonly LogEntry[] {
   const list = line.startsWith('[{') ? parseJson(line) : undefined;
   if (Array.isArray(list)) return list.flatMap((each) => entriesIn(JSON.stringify(each), wanted, nowMs));
   const at = line.search(wanted);
@@ -90,7 +90,7 @@ const ofNames = new RegExp(
   String.raw`^(?:\[?${name}\]?:? {1,40}(?:\| )?){1,3}?(?=$|\d{4}[-/]|\d\d:|[IWEF]\d{4} |time=|level=)`,
 );
 
-function originOf(prefix: string, json: string): Pick<Entry, 'source' | 'pod'> {
+function originOf(prefix: string, json: string): Pick<LogEntry, 'source' | 'pod'> {
   const named = ofKubectl.exec(prefix) ?? ofField.exec(json);
   if (named !== null) return { source: named[0], pod: named[1] ?? null };
   const unit = (ofJournal.exec(prefix) ?? ofHostField.exec(json))?.[1];

@@ -1,12 +1,14 @@
 /** Follows one process through the lines of its log, and finds its terms and the times in which it could not stand. Pure. */
 import { hostOf } from '../../core/pod-names.ts';
+import { printable } from '../../print/text.ts';
 import type { Period } from '../../records/coverage.ts';
 import { isHeartbeat } from '../elections.ts';
-import { lossOf, type Evidence, type FactOf, type Loss } from '../evidence.ts';
+import { cutIdentity, lossOf, textMax, type Evidence, type FactOf, type Loss } from '../evidence.ts';
 import { isLasting } from '../failure.ts';
 import { lockText, unnamed, type LockName } from '../lock-names.ts';
-import { usualDeadlineMs, usualLeaseMs } from '../timing.ts';
+import { isUndated, usualDeadlineMs, usualLeaseMs } from '../timing.ts';
 import type { Remark } from './remarks.ts';
+import { clients } from './wordings.ts';
 
 export interface DatedRemark extends Remark {
   readonly atMs: number;
@@ -17,11 +19,13 @@ export interface Process extends Period {
   readonly id: string;
   /** It may be a bare name, which is then looked for beside the lock. */
   readonly pod: string | null;
+  readonly container: string | undefined;
   /** The user gave this log as that of a candidate. */
   readonly isGiven: boolean;
 }
 
 type Failure = FactOf<'failed'>;
+type KnownProcess = Process & { readonly client: string | undefined };
 
 /** `remarks` must be in the order of time. */
 export function addProcess(evidence: Evidence, remarks: readonly DatedRemark[], process: Process): void {
@@ -29,6 +33,7 @@ export function addProcess(evidence: Evidence, remarks: readonly DatedRemark[], 
   const pod = process.pod ?? hostOf(identity);
   const runs = new Map<string, Candidacy>();
   const locks = locksOf(remarks);
+  const byLock = Map.groupBy(remarks, (_, index) => lockText(locks[index] ?? unnamed));
   const elections = new Set(locks.filter((_, index) => remarks[index]?.isVague === false));
   let stoppingMs = -Infinity;
   for (const [index, remark] of remarks.entries()) {
@@ -44,13 +49,26 @@ export function addProcess(evidence: Evidence, remarks: readonly DatedRemark[], 
       new Candidacy(
         evidence,
         key,
-        { ...process, pod: namespace === null ? pod : `${namespace}/${pod ?? ''}` },
+        {
+          ...process,
+          client: clientOf(byLock.get(key) ?? []),
+          pod: namespace === null ? pod : `${namespace}/${pod ?? ''}`,
+        },
         isHeartbeat(lock),
       );
     runs.set(key, run);
     run.take(remark, stoppingMs);
   }
   for (const run of runs.values()) run.end();
+}
+
+/** The most telling client. Other libraries copy the words of client-go, and a program adds its own to those of its library. */
+function clientOf(remarks: readonly DatedRemark[]): string | undefined {
+  const exact = remarks.filter(({ isVague }) => !isVague);
+  // Any program may word an error, or the news of another leader, as one of these clients does.
+  const own = exact.filter(({ step }) => !['failed', 'following', 'stopping'].includes(step));
+  const names = new Set((own.length > 0 ? own : exact).map(({ client }) => client));
+  return clients.findLast(({ name }) => names.has(name))?.name;
 }
 
 /** The lock of each remark. Lines complete each other, and one that names no lock is about that of the nearest one that does. */
@@ -111,7 +129,7 @@ const lateErrorMs = 1_000;
 class Candidacy {
   readonly #evidence: Evidence;
   readonly #lock: string;
-  readonly #process: Process;
+  readonly #process: KnownProcess;
   readonly #isHeartbeat: boolean;
   /** When it last took the lock; null while it does not lead. */
   #heldMs: number | null = null;
@@ -122,8 +140,19 @@ class Candidacy {
   #wasWell = false;
   /** The first time that it saw the present renew time of another holder. */
   #waiting: DatedRemark | null = null;
+  /** It has begun to stand since it last led. */
+  #isStanding = false;
+  /** It has given up, and tries to get the same term back. */
+  #isRecovering = false;
+  /** The holder that it found in its place. */
+  #next: Loss['next'] = null;
+  /** The index in the evidence of the term that it gave up last. */
+  #lossIndex = -1;
+  #owner: string | null = null;
+  /** Since when it waits for a lock that another pod owns for life. */
+  #queuing: Period | null = null;
 
-  constructor(evidence: Evidence, lock: string, process: Process, isHeartbeat: boolean) {
+  constructor(evidence: Evidence, lock: string, process: KnownProcess, isHeartbeat: boolean) {
     this.#evidence = evidence;
     this.#lock = lock;
     this.#process = process;
@@ -138,15 +167,40 @@ class Candidacy {
     // Nothing depends on a release that fails on the way out.
     if (wasTold && step === 'failed' && this.#streak.length === 0) this.#record([remark], false);
     else if (error !== null) this.#failed(remark);
-    if (step === 'gaveUp' || step === 'lastWords') this.#stopped(remark, wasTold);
-    else if (step === 'standing' && this.#heldMs !== null) {
-      // A restart ends a term, but not the time in which a candidate is blocked.
-      this.#endStreak('silence');
-      this.#heldMs = null;
-    } else if (step === 'acquired' || step === 'holding' || step === 'following') this.#succeeded(remark);
+    if (step === 'gaveUp' || step === 'lastWords' || (step === 'vacant' && this.#heldMs !== null))
+      this.#stopped(remark, wasTold);
+    else if (step === 'recovering') {
+      this.#stopped(remark, wasTold);
+      this.#isRecovering = true;
+    } else if (step === 'replaced') this.#replaced(remark);
+    else if (step === 'queuing') this.#queuing = { fromMs: this.#queuing?.fromMs ?? atMs, toMs: atMs };
+    else if (step === 'standing') this.#stands();
+    else if (step === 'acquired' || step === 'holding' || step === 'following') this.#succeeded(remark);
+  }
+
+  #stands(): void {
+    // A restart ends a term, but not the time in which a candidate is blocked.
+    if (this.#heldMs !== null) this.#endStreak('silence');
+    [this.#heldMs, this.#isStanding, this.#isRecovering] = [null, true, false];
+  }
+
+  #replaced({ other: holder, atMs }: DatedRemark): void {
+    const next = holder === null ? null : { holder: cutIdentity(holder), atMs };
+    const loss = this.#evidence.losses[this.#lossIndex];
+    if (this.#isRecovering && loss !== undefined) this.#evidence.losses[this.#lossIndex] = { ...loss, next };
+    else this.#next = next;
   }
 
   end(): void {
+    // A healthy standby waits in the same words. In a cluster, the owner's pod tells the two apart.
+    if (
+      this.#queuing !== null &&
+      this.#process.isGiven &&
+      this.#process.toMs - this.#queuing.toMs <= retryMaxMs
+    ) {
+      const owner = this.#owner === null ? '' : printable(this.#owner, textMax);
+      this.#lost({ ending: 'waiting', atMs: this.#queuing.fromMs, isElection: true, owner });
+    }
     const lastMs = this.#streak.at(-1)?.atMs ?? 0;
     const quietMs = Math.max(renewRetryMaxMs, 2 * longestGapMs(this.#streak));
     this.#endStreak(this.#process.toMs - lastMs <= quietMs ? 'end' : 'silence');
@@ -156,7 +210,12 @@ class Candidacy {
     const last = this.#streak.at(-1);
     // klog writes an error once for each level that it reaches.
     if (last?.atMs === remark.atMs && last.message === remark.message && last.step === remark.step) return;
-    if (remark.atMs - (this.#gaveUp?.atMs ?? -Infinity) <= lateErrorMs) this.#record([remark], true);
+    const gaveUpMs = this.#gaveUp?.atMs ?? -Infinity;
+    if (this.#isRecovering) this.#record([remark], false);
+    else if (remark.atMs - gaveUpMs <= lateErrorMs) this.#record([remark], true);
+    // Lines without times may be in any order, and a process that has not stood again makes no new request.
+    else if (isUndated(remark.atMs) && this.#gaveUp !== null && !this.#isStanding)
+      this.#record([{ ...remark, atMs: gaveUpMs }], true);
     else this.#streak.push(remark);
   }
 
@@ -167,6 +226,7 @@ class Candidacy {
     this.#endStreak('success');
     this.#wasWell = true;
     if (step === 'following') {
+      this.#owner = remark.other ?? this.#owner;
       if (renewedMs !== this.#waiting?.renewedMs) this.#waiting = remark;
       const { atMs: sinceMs } = this.#waiting;
       if (renewedMs !== null && atMs - sinceMs > usualLeaseMs && atMs - renewedMs > blockedMinMs)
@@ -177,7 +237,8 @@ class Candidacy {
     const isKnown =
       this.#heldMs !== null && (step === 'holding' || isVague || atMs - this.#heldMs < usualDeadlineMs);
     if (isKnown) return;
-    [this.#heldMs, this.#gaveUp] = [atMs, null];
+    [this.#heldMs, this.#gaveUp, this.#queuing] = [atMs, null, null];
+    [this.#isStanding, this.#isRecovering] = [false, false];
     const { id: process, pod } = this.#process;
     const taken = { lock: this.#lock, atMs, holder: null, pod, process };
     if (step === 'acquired') this.#evidence.acquisitions.push({ ...taken, isElection: true, isLogged: true });
@@ -189,7 +250,7 @@ class Candidacy {
     const isRepeat =
       before !== null &&
       atMs - before.atMs <= (step === 'gaveUp' && before.step === step ? usualDeadlineMs : exitMs);
-    if (isRepeat) return;
+    if (isRepeat || this.#isRecovering) return;
     const streak = this.#streak;
     const start = streak.findLastIndex(
       (each, index) => each.atMs - (streak[index - 1]?.atMs ?? -Infinity) > renewRetryMaxMs,
@@ -199,8 +260,11 @@ class Candidacy {
     this.#record(last, true);
     const failing = periodOf(last);
     const known = { atMs, heldMs: this.#heldMs, gaveUpMs: atMs, failing, isElection: true, isLogged: true };
-    if (!wasTold || failing !== null) this.#lost({ ...known, ending: 'gaveUp' });
+    this.#lossIndex = -1;
+    if (!wasTold || failing !== null)
+      this.#lossIndex = this.#lost({ ...known, ending: 'gaveUp', next: this.#next });
     [this.#streak, this.#heldMs, this.#gaveUp] = [[], null, remark];
+    [this.#isStanding, this.#next] = [false, null];
   }
 
   /** `by`: a request succeeded, the failures stopped without a word, or the log ends while they go on. */
@@ -220,7 +284,8 @@ class Candidacy {
       by === 'end' && lengthMs(streak) >= usualDeadlineMs && longestGapMs(streak) <= renewRetryMaxMs;
     if (heldMs !== null && isStillFailing)
       this.#lost({ ...known, ending: 'failing', heldMs, isLogged: true });
-    else if (heldMs === null && this.#isBlocked(streak, by)) this.#lost({ ...known, ending: 'blocked' });
+    else if (heldMs === null && this.#isBlocked(streak, by))
+      this.#lost({ ...known, ending: 'blocked', isCandidate: this.#isStanding });
     this.#wasWell ||= !streak.some(({ error }) => isLasting(error));
   }
 
@@ -239,7 +304,8 @@ class Candidacy {
     const { id: process, pod } = this.#process;
     for (const { atMs, step, error, message } of failures) {
       // A read that the rate limiter did not send says nothing about reads.
-      const isRead = (step === 'readFailed' && !message.includes('rate limiter')) || step === 'gaveUp';
+      const isGet = step === 'readFailed' || (step === 'failed' && /\b(?:Get "?|GET at: )http/.test(message));
+      const isRead = (isGet && !message.includes('rate limiter')) || step === 'gaveUp';
       const how = { isHolder, isRead, isAfterRead: step === 'writeFailed', isAudited: false };
       const failure: Failure = {
         kind: 'failed',
@@ -255,9 +321,17 @@ class Candidacy {
     }
   }
 
-  #lost(known: Pick<Loss, 'ending' | 'atMs'> & Partial<Loss>): void {
-    const { id: process, pod } = this.#process;
-    if (!this.#isHeartbeat) this.#evidence.losses.push(lossOf({ lock: this.#lock, pod, process, ...known }));
+  /** Returns the index of the loss in the evidence, or -1. */
+  #lost(known: Pick<Loss, 'ending' | 'atMs'> & Partial<Loss>): number {
+    if (this.#isHeartbeat) return -1;
+    const { id: process, pod, client, container } = this.#process;
+    const origin = {
+      pod,
+      process,
+      ...(client !== undefined && { client }),
+      ...(container !== undefined && { container }),
+    };
+    return this.#evidence.losses.push(lossOf({ lock: this.#lock, ...origin, ...known })) - 1;
   }
 }
 

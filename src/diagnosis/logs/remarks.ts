@@ -4,10 +4,12 @@ import { textMax } from '../evidence.ts';
 import { errorKindOf, type ErrorKind } from '../failure.ts';
 import { unnamed, type LockName } from '../lock-names.ts';
 import { timeIn } from './line-time.ts';
-import { clients, signs, steps, type Step, type Subject } from './wordings.ts';
+import { clients, signs, steps, type ElectionStep, type Subject } from './wordings.ts';
 
 export interface Remark {
-  readonly step: Step;
+  readonly step: ElectionStep;
+  /** The name of the entry in `clients`. */
+  readonly client: string;
   readonly isVague: boolean;
   readonly lock: LockName;
   /** Null unless a request failed. */
@@ -15,6 +17,8 @@ export interface Remark {
   readonly message: string;
   /** The identity of the process, if the line has it. */
   readonly identity: string | null;
+  /** The other holder, where only this line names it. */
+  readonly other: string | null;
   /** The renew time of the other holder, as a follower has printed it. */
   readonly renewedMs: number | null;
 }
@@ -23,24 +27,34 @@ const anyOf = (patterns: readonly RegExp[]): RegExp =>
   new RegExp(patterns.map(({ source }) => source).join('|'), 'i');
 
 const wordings = [false, true].flatMap((isVague) =>
-  steps.flatMap((step) => {
-    const patterns = clients.flatMap((each) =>
-      (each.isVague ?? false) === isVague ? (each.says[step] ?? []) : [],
-    );
-    return patterns.length === 0 ? [] : [{ step, isVague, pattern: anyOf(patterns) }];
-  }),
+  steps.flatMap((step) =>
+    clients.flatMap(({ name, says, isVague: isItVague = false }) => {
+      const pattern = says[step];
+      return isItVague === isVague && pattern
+        ? [{ step, isVague, client: name, pattern: anyOf([pattern]) }]
+        : [];
+    }),
+  ),
 );
 const subjects = signs.map(([subject, pattern]) => ({ subject, pattern: anyOf([pattern]) }));
 
 /** Matches every line that `remarkIn` or `subjectOf` can use. */
 export const relevant = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
 
-const failingSteps: readonly Step[] = ['waited', 'fastPathFailed', 'readFailed', 'writeFailed', 'failed'];
+const failingSteps: readonly ElectionStep[] = [
+  'deleted',
+  'replaced',
+  'waited',
+  'fastPathFailed',
+  'readFailed',
+  'writeFailed',
+  'failed',
+];
 
 export function remarkIn(text: string): Remark | null {
   const wording = wordings.find(({ pattern }) => pattern.test(text));
   if (wording === undefined) return null;
-  const { isVague, pattern } = wording;
+  const { isVague, client, pattern } = wording;
   const said = text.slice(text.search(pattern));
   // A leader that is told to stop during a request logs the same words as one that has failed.
   const isCancelled = /context cancell?ed/.test(said) && !/timeout(?!=)/i.test(said);
@@ -50,11 +64,13 @@ export function remarkIn(text: string): Remark | null {
   if (error === null && failingSteps.includes(step)) return null;
   return {
     step,
+    client,
     isVague,
     lock: lockIn(text),
     error,
     message: error === null ? '' : messageIn(text, isVague ? text : said),
     identity: /leaderelection:(\S{1,253}) successfully/.exec(text)?.[1] ?? null,
+    other: /\b(?:holder|LockOwner)\\?"?(?:=|: ?)\\?"?([^\s"\\]{1,300})/.exec(said)?.[1] ?? null,
     renewedMs: step === 'following' ? renewedMsIn(said) : null,
   };
 }
@@ -63,7 +79,7 @@ export function subjectOf(text: string): Subject | null {
   return subjects.find(({ pattern }) => pattern.test(text))?.subject ?? null;
 }
 
-function errorOf(step: Step, text: string, isVague: boolean): ErrorKind | null {
+function errorOf(step: ElectionStep, text: string, isVague: boolean): ErrorKind | null {
   // Old versions of client-go log a request that hangs only in these words.
   if (step === 'gaveUp') return text.includes('tryAcquireOrRenew context deadline') ? 'noAnswer' : null;
   if (!failingSteps.includes(step)) return null;
@@ -100,9 +116,10 @@ const lockPatterns = [
   String.raw`\block(?:${quote})?\s?[=:]\s?(?:${quote})?${namespace}/${name}`,
   String.raw`(?:lease|lock) {1,2}${namespace}/${name}`,
   String.raw`Lock: ${namespace} - ${name}`,
+  String.raw`has (?:started|stopped) leading ${quote}${name}`,
   String.raw`/namespaces/${namespace}/(?:leases|configmaps|endpoints)/${name}`,
   String.raw`(?:leases\.coordination\.k8s\.io|configmaps|endpoints) ${quote}${name}`,
-  String.raw`(?:resource lock|Concurrent update of) ${name}(?: as |$)`,
+  String.raw`(?:resource lock|Concurrent update of) /?${name}(?: as |: an empty|$)`,
 ].map((source) => new RegExp(source));
 const inNamespace = new RegExp(`in the namespace ${quote}${namespace}`);
 const kindPattern =

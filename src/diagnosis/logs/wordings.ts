@@ -6,10 +6,17 @@ import type { FactOf } from '../evidence.ts';
  *
  * `stopping`: it was told to stop. `waited`: its own rate limiter delayed a request. `fastPathFailed`: a write without a read before it
  * failed. `writeFailed`: a write failed after the read had succeeded. `gaveUp`: the client ended the term. `lastWords`: the program says
- * so. `holding` and `following`: a request succeeded, and it leads or does not.
+ * so. `holding` and `following`: a request succeeded, and it leads or does not. `recovering`: it has given up, but still tries to renew.
+ * `deleted` and `replaced`: a leader finds its lock gone, or another's. `vacant`: it knows of no leader. `queuing`: it waits for a lock that
+ * another pod owns for life.
  */
 export const steps = [
   'stopping',
+  'recovering',
+  'deleted',
+  'replaced',
+  'vacant',
+  'queuing',
   'waited',
   'fastPathFailed',
   'gaveUp',
@@ -23,23 +30,26 @@ export const steps = [
   'following',
 ] as const;
 
-export type Step = (typeof steps)[number];
+export type ElectionStep = (typeof steps)[number];
 
 export interface Client {
   readonly name: string;
   /** Case does not matter. A pattern must not span a quote, because JSON and CSV escape those. */
-  readonly says: Readonly<Partial<Record<Step, RegExp>>>;
+  readonly says: Readonly<Partial<Record<ElectionStep, RegExp>>>;
   /** Programs without a Kubernetes lock use these words too, so they need other evidence of an election. */
   readonly isVague?: true;
 }
 
 export const clients: readonly Client[] = [
   {
-    // SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go, and v0.31.0 for the old wording
+    // SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/tools/leaderelection/leaderelection.go, and v0.31.0 for the old wording
     name: 'client-go',
     says: {
       standing: /attempting to acquire leader lease/,
-      acquired: /successfully acquired (?:leader )?lease/,
+      acquired: /successfully (?:acquired (?:leader )?|recovered )lease/,
+      recovering: /(?:attempting to recover|giving up on recovering) leader lease/,
+      deleted: /lease lock was deleted/,
+      replaced: /lease lock changed holder/,
       holding: /successfully renewed lease/,
       following: /(?:lock|lease) is held (?:by|and)/,
       gaveUp: /failed to renew lease/,
@@ -74,13 +84,44 @@ export const clients: readonly Client[] = [
     },
   },
   {
-    name: 'programs on fabric8: Strimzi, the Java Operator SDK, Camel',
+    name: 'Strimzi',
+    says: {
+      acquired: /started being a leader/,
+      following: /the new leader is/,
+      lastWords: /stopped being a leader/,
+    },
+  },
+  {
+    name: 'the Java Operator SDK',
     says: {
       stopping: /operator SDK \S{1,40} is shutting down/,
-      acquired: /started being a leader|current pod is becoming the new leader/,
-      following: /the new leader is|new leader with identity/,
-      lastWords: /stopped being a leader|stopped leading for identity|current pod lost the leadership/,
-      failed: /no permission to lease resource|unable to retrieve the current (?:lease|configmap)/,
+      following: /new leader with identity/,
+      lastWords: /stopped leading for identity/,
+      failed: /no permission to lease resource/,
+    },
+  },
+  {
+    // SOURCE: https://github.com/apache/camel (KubernetesLeadershipController.java and TimedLeaderNotifier.java)
+    name: 'Camel',
+    says: {
+      stopping: /apache camel \S{1,40} \(\S{1,100}\) is shutting down/,
+      standing: /trying to acquire the leadership/,
+      acquired:
+        /leadership acquired by current pod with immediate effect|current pod is becoming the new leader/,
+      following: /the cluster has a new leader: optional\[/,
+      vacant: /the cluster has a new leader: optional\.empty/,
+      lastWords: /current pod (?:has )?lost the leadership/,
+      failed: /unable to retrieve the current (?:lease|configmap)/,
+    },
+  },
+  {
+    // SOURCE: https://github.com/operator-framework/operator-lib/blob/v0.19.0/leader/leader.go
+    name: 'operator-lib',
+    says: {
+      standing: /trying to become the leader\./,
+      holding: /continuing as the leader\./,
+      following: /found existing lock\b.{0,200}LockOwner/,
+      queuing: /not the leader\. waiting\./,
     },
   },
   {
@@ -126,11 +167,16 @@ export const clients: readonly Client[] = [
     },
   },
   {
+    // SOURCE: https://github.com/kubernetes-csi/csi-lib-utils/blob/master/leaderelection/leader_election.go
+    name: 'the CSI sidecars',
+    says: { lastWords: /\bleader_election\.go:\d{1,4}\] .?stopped leading/ },
+  },
+  {
     name: 'any program',
     isVague: true,
     says: {
       stopping:
-        /\bSIGTERM\b|(?:received|caught|got) (?:a )?(?:shutdown |termination )?signal|signal received|requested to terminate/,
+        /\bSIGTERM\b|(?:received|caught|got) (?:a )?(?:shutdown |termination )?signal|signal received|requested to terminate|shutting down workers/,
       acquired: /\b(?:became|i am) the (?:new )?leader|\bstarted leading/,
       following: /new leader elected/,
       lastWords:

@@ -4,16 +4,21 @@ import { scopedToNamespace } from '../../api-server/resource.ts';
 import { describedLock, describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
 import { addStored, mayElect } from '../../diagnosis/elections.ts';
 import { addEvent } from '../../diagnosis/event-facts.ts';
-import type { Evidence } from '../../diagnosis/evidence.ts';
+import type { Evidence, Loss } from '../../diagnosis/evidence.ts';
+import type { Incident } from '../../diagnosis/incident.ts';
 import { addObserved } from '../../diagnosis/incident-record.ts';
+import { withLocksNamed } from '../../diagnosis/lock-names.ts';
 import { mergedLosses } from '../../diagnosis/merge.ts';
 import { nodeFacts, podFacts, podKey, podOfHolder } from '../../diagnosis/pod-facts.ts';
+import type { Candidate, Workload } from '../../diagnosis/remedy/deployed.ts';
 import { addRestarts } from '../../diagnosis/restarts.ts';
+import { brokenRecordOf, leaselessIncidents } from '../../diagnosis/stuck-locks.ts';
 import { LockStore } from '../../history/lock-store.ts';
 import { at, listAt, textAt, type JsonObject } from '../../locks/json.ts';
 import { counted } from '../../print/words.ts';
 import type { Coverage } from '../../records/coverage.ts';
-import { listLocks } from '../cluster/locks.ts';
+import { LeaselessLocks } from '../cluster/leaseless-locks.ts';
+import { listLocks, readFacts } from '../cluster/locks.ts';
 import {
   caveatIfDenied,
   listEach,
@@ -23,6 +28,7 @@ import {
 } from '../cluster/read.ts';
 import { readKeptIncidents } from '../logs/summary.ts';
 import { readLogInto, type Source } from '../logs/log-evidence.ts';
+import { readWorkload } from './workloads.ts';
 
 export interface Question extends ClusterScope {
   readonly isWanted: (lock: string) => boolean;
@@ -35,6 +41,8 @@ const [podsMax, readsAtOnce] = [100, 8];
 const candidateLinesMax = 20_000;
 /** LIMIT: a kubelet finds the beginning of a long log slowly, and one that is gone never answers. */
 const logTimeoutMs = 15_000;
+/** LIMIT: a client that keeps both locks writes them within a moment of each other. */
+const movedMs = 5_000;
 
 export class ClusterEvidence {
   readonly caveats: string[] = [];
@@ -47,6 +55,10 @@ export class ClusterEvidence {
   readonly holders = new Map<string, string | null>();
   /** The kinds of lock that could not be listed. */
   unlistedKinds: readonly LockKind[] = [];
+  /** The incidents that the present state of a lock shows by itself. */
+  readonly stuck: Incident[] = [];
+  readonly #leaseless = new LeaselessLocks();
+  readonly #workloads = new Map<JsonObject, Workload | null>();
   readonly #question: Question;
   readonly #evidence: Evidence;
   readonly #pods = new Map<string, JsonObject>();
@@ -91,10 +103,32 @@ export class ClusterEvidence {
     await this.#ifAllowed('the logs of candidates were not read', forEach(pods.slice(0, podsMax), read));
     await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
     addRestarts(this.#evidence, this.holders, this.#pods);
+    await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
+    for (const [lock, found] of this.#leaseless.found)
+      if (this.holders.has(lock))
+        this.stuck.push(...leaselessIncidents(found, this.#evidence.facts, this.nowMs));
 
     const [first] = this.#unread;
     if (first !== undefined)
       this.caveats.push(`${counted(this.#unread.length, 'log')} could not be read, such as that of ${first}`);
+  }
+
+  /** The pod that lost the lock. If that is gone, the present holder's stands in for it. */
+  candidateOf(loss: Loss): Candidate | null {
+    const pod = this.#podOf(loss);
+    return pod === undefined ? null : { pod, workload: this.#workloads.get(pod) ?? null };
+  }
+
+  #podOf({ lock, pod }: Loss): JsonObject | undefined {
+    return this.#pods.get(pod ?? '') ?? this.#pods.get(podOfHolder(lock, this.holders.get(lock) ?? '') ?? '');
+  }
+
+  async #readWorkloads(): Promise<void> {
+    const faults = this.#losses().filter(({ ending }) => ending !== 'released');
+    const pods = new Set(faults.map((loss) => this.#podOf(loss)).filter((pod) => pod !== undefined));
+    await forEach([...pods].slice(0, podsMax), async (pod) =>
+      this.#workloads.set(pod, await readWorkload(this.#question.client, pod)),
+    );
   }
 
   async #ifAllowed(consequence: string, read: Promise<unknown>): Promise<void> {
@@ -105,7 +139,7 @@ export class ClusterEvidence {
     const { clock, ownNamespace, isWanted } = this.#question;
     const locks = new LockStore();
     const startedAt = clock.monotonicMs();
-    const unlisted = await listLocks(this.#question, locks);
+    const unlisted = await listLocks(this.#question, locks, this.#leaseless);
     this.unlistedKinds = [...unlisted.keys()];
     this.caveats.push(...unlisted.values());
     // The time before the list, so that a slow list does not make live locks look expired.
@@ -116,7 +150,35 @@ export class ClusterEvidence {
       if (last === null || !isAsked(lock)) continue;
       this.holders.set(describeLock(lock), record?.holder ?? null);
       addStored(this.#evidence, lock, last.state, this.nowMs);
+      const broken = brokenRecordOf(lock, last, this.nowMs);
+      // A program that has moved to a Lease leaves its old lock behind.
+      const renewedMs = locks.get({ ...lock, kind: 'Lease' })?.record?.renewTime?.at ?? 0;
+      if (broken !== null && renewedMs <= Date.parse(broken.time) + movedMs) this.stuck.push(broken);
     }
+    await this.#readLeaseless(locks, isAsked);
+  }
+
+  async #readLeaseless(locks: LockStore, isAsked: (lock: LockRef) => boolean): Promise<void> {
+    // Only replicas know the pod behind a Lease without a duration. Most clusters have no such Lease.
+    if (
+      [...locks.all()].some(
+        ({ lock, record }) =>
+          lock.kind === 'Lease' && record?.holder != null && record.leaseDurationMs === null,
+      )
+    )
+      await this.#ifAllowed(
+        'which pods hold Leases without a duration is not known',
+        this.#applyFacts(locks),
+      );
+    const holderPodOf = (lock: LockRef) => locks.get(lock)?.holderPod() ?? null;
+    this.caveats.push(...(await this.#leaseless.read(this.#question, { nowMs: this.nowMs, holderPodOf })));
+    for (const [key, { lock, holders }] of this.#leaseless.found)
+      if (isAsked(lock)) this.holders.set(key, holders[0]?.identity ?? null);
+  }
+
+  async #applyFacts(locks: LockStore): Promise<void> {
+    const now = this.#question.clock.monotonicMs();
+    for (const { lock, facts } of await readFacts(this.#question)) locks.applyFacts(lock, facts, now);
   }
 
   async #readOwnLogs(): Promise<void> {
@@ -154,9 +216,12 @@ export class ClusterEvidence {
     );
   }
 
+  #losses(): readonly Loss[] {
+    return mergedLosses(withLocksNamed(this.#evidence)).filter(({ lock }) => this.#question.isWanted(lock));
+  }
+
   #losers(): readonly string[] {
-    const losses = mergedLosses(this.#evidence).filter(({ lock }) => this.#question.isWanted(lock));
-    return losses.flatMap(({ pod }) => pod ?? []);
+    return this.#losses().flatMap(({ pod }) => pod ?? []);
   }
 
   /** The pods whose logs may tell something, the most likely first. In one namespace, a candidate may be any pod. */
@@ -188,6 +253,7 @@ export class ClusterEvidence {
           const origin = {
             file: null,
             pod: key,
+            container: query.container,
             nowMs: this.nowMs,
             isLive: !previous && at(status, 'state', 'running') !== undefined,
           };

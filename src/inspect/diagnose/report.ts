@@ -5,6 +5,7 @@ import type { WriterPeriod } from '../../diagnosis/audited-locks.ts';
 import { noEvidence } from '../../diagnosis/evidence.ts';
 import { diagnosisOf, type Diagnosis, type Incident } from '../../diagnosis/incident.ts';
 import { isPartial, lockText, mayBeSame, unnamed, type LockName } from '../../diagnosis/lock-names.ts';
+import type { Site } from '../../diagnosis/remedy/remedy.ts';
 import { isUndated } from '../../diagnosis/timing.ts';
 import { LockwardenError, usageError } from '../../errors.ts';
 import type { AuditSource } from '../../history/audit-log.ts';
@@ -65,10 +66,12 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
   await cluster?.read();
   const nowMs = cluster?.nowMs ?? clock.wallMs();
   const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
-  const { incidents, otherFailures } = diagnosisOf(evidence, sinceMs ?? 0);
+  const site: Site = { ownNamespace, candidateOf: (loss) => cluster?.candidateOf(loss) ?? null };
+  const { incidents: lost, otherFailures } = diagnosisOf(evidence, sinceMs ?? 0, site);
+  const incidents = withStuck(lost, cluster?.stuck ?? [], sinceMs ?? 0);
   const seen = [...files.seen, ...(cluster?.coverage?.seen ?? [])];
   // These keep the reasons that the cluster knows for its gaps.
-  const lost = (cluster?.coverage?.gaps ?? []).flatMap((gap) =>
+  const unseen = (cluster?.coverage?.gaps ?? []).flatMap((gap) =>
     gap.cause === 'NoRecord' ? [] : without([gap], files.seen).map((part) => ({ ...gap, ...part })),
   );
   const asked = sinceMs === null ? extentOf(seen) : { fromMs: sinceMs, toMs: nowMs };
@@ -83,14 +86,34 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
   const absent = hasLock === 'no' ? [noSuchLock] : [];
   return {
     sinceMs,
-    incidents: incidents.filter((each) => isWanted(each.lock) && isSince(each, sinceMs ?? 0)),
+    incidents: incidents.filter(({ lock }) => isWanted(lock)),
     otherFailures: otherFailures.filter(({ lock }) => isWanted(lock)),
     sources: [...files.sources, ...(cluster?.sources ?? [])],
     writers: files.writers.filter(({ toMs }) => toMs >= (sinceMs ?? 0)),
-    coverage: asked && coverageOf(asked, [...seen, ...lost], lost),
+    coverage: asked && coverageOf(asked, [...seen, ...unseen], unseen),
     caveats: [...files.caveats, ...leftOut, ...absent, ...(cluster?.caveats ?? [])],
     hasLock,
   };
+}
+
+/** The state of a lock says more than the log of a candidate that it blocks. A free lock that is old was left by a program that is gone. */
+function withStuck(
+  lost: readonly Incident[],
+  stuck: readonly Incident[],
+  sinceMs: number,
+): readonly Incident[] {
+  const nameOf = (lock: string): string => lock.slice(lock.indexOf('/'));
+  const broken = new Set(
+    stuck.filter(({ cause }) => cause === 'BrokenRecord').map(({ lock }) => nameOf(lock)),
+  );
+  const isRepeated = ({ cause, lock }: Incident): boolean =>
+    cause === 'BrokenRecord' && broken.has(nameOf(lock));
+  return [
+    ...lost.filter((each) => isSince(each, sinceMs) && !isRepeated(each)),
+    ...stuck.filter(
+      ({ cause, pod, time }) => cause !== 'NoCandidate' || pod !== null || Date.parse(time) >= sinceMs,
+    ),
+  ].sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
 }
 
 const noSuchLock =

@@ -203,7 +203,7 @@ describe('a file', () => {
   it('without times has its incident, and says what is missing', async () => {
     const log = [fileOf('INFO:leaderelection:Error retrieving resource lock orders as Forbidden\n')];
     expect((await run({ log, since: '1h' })).text).toMatch(
-      /^Forbidden: the lock orders\n +an unknown time[^]*kubectl logs --timestamps/m,
+      /^Forbidden: the lock orders\n +- A candidate could not[^]*kubectl logs --timestamps/m,
     );
   });
 
@@ -214,7 +214,7 @@ describe('a file', () => {
       'ready',
     ];
     const log = [fileOf(lines.map((each, index) => `${timeAt(100 * index)} ${each}\n`).join(''))];
-    const { text } = await run({ log });
+    const { text } = await run({ log, output: 'wide' });
     expect(text).toMatch(
       /^1 request for a lock failed, but no leader is known to be lost[^]*Unauthorized[^]*3 lines, 2 about an election\nSeen: all/,
     );

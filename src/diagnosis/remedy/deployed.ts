@@ -1,0 +1,71 @@
+/** How a candidate is deployed: its pod, the workload that makes it, and the container that runs the election. Pure. */
+import { at, listAt, objectAt, textAt, type JsonObject } from '../../locks/json.ts';
+import { shellWord } from '../../print/shell.ts';
+
+export interface Workload {
+  readonly kind: 'deployment' | 'statefulset' | 'daemonset';
+  readonly name: string;
+  readonly object: JsonObject;
+}
+
+/** `workload` is null if the pod has none, or it may not be read. */
+export interface Candidate {
+  readonly pod: JsonObject;
+  readonly workload: Workload | null;
+}
+
+export interface Deployed extends Candidate {
+  /** From the workload's template if that has it, because the pod may be older, or changed by admission. Null: it is one of several. */
+  readonly container: JsonObject | null;
+  /** The container's path in the workload, for a JSON patch. */
+  readonly path: string | null;
+}
+
+/** `logged` names the container whose log has the election. */
+export function deployedOf(candidate: Candidate, logged: string | undefined): Deployed {
+  const { pod, workload } = candidate;
+  const ofPod = listAt(pod, 'spec', 'containers');
+  const ofTemplate = listAt(workload?.object, 'spec', 'template', 'spec', 'containers');
+  const only = [ofPod, ofTemplate].find((containers) => containers.length === 1)?.[0];
+  const name = logged ?? textAt(only, 'name');
+  const isIt = (container: unknown): boolean => textAt(container, 'name') === name;
+  const index = ofTemplate.findIndex(isIt);
+  const container = ofTemplate[index] ?? ofPod.find(isIt);
+  return {
+    ...candidate,
+    container: container === undefined ? null : objectAt(container),
+    path: index === -1 ? null : `/spec/template/spec/containers/${index}`,
+  };
+}
+
+export function isStaticPod({ pod }: Candidate): boolean {
+  return listAt(pod, 'metadata', 'ownerReferences').some((owner) => textAt(owner, 'kind') === 'Node');
+}
+
+/** A Deployment that ends its only pod before it starts a new one. */
+export function runsAlone({ workload }: Candidate): boolean {
+  const spec = objectAt(workload?.object, 'spec');
+  return (at(spec, 'replicas') ?? 1) === 1 && textAt(spec, 'strategy', 'type') === 'Recreate';
+}
+
+/** `kubectl VERB` for the workload; null if it is not known. */
+export function kubectlFor({ pod, workload, path }: Deployed, verb: string): string | null {
+  if (workload === null || path === null) return null;
+  const namespace = shellWord(textAt(pod, 'metadata', 'namespace'));
+  return `kubectl -n ${namespace} ${verb} ${shellWord(`${workload.kind}/${workload.name}`)}`;
+}
+
+/** `path` is below the container. */
+export interface ContainerChange {
+  readonly op: 'add' | 'replace';
+  readonly path: string;
+  readonly value: unknown;
+}
+
+export function patchCommand(deployed: Deployed, changes: readonly ContainerChange[]): string | null {
+  const lines = changes.map(
+    (each) => `  ${JSON.stringify({ ...each, path: `${deployed.path ?? ''}/${each.path}` })}`,
+  );
+  const start = kubectlFor(deployed, 'patch');
+  return start && `${start} --type=json -p ${shellWord(`[\n${lines.join(',\n')}]`)}`;
+}

@@ -1,0 +1,85 @@
+/** Finds the durations with which a leader would have outlasted a fault. Pure. */
+import { seconds } from '../../core/message.ts';
+import type { Circumstances } from '../circumstances.ts';
+import { isPassing } from '../failure.ts';
+import { duration } from '../sentences.ts';
+import { isUndated } from '../timing.ts';
+
+export interface Durations {
+  readonly leaseMs: number;
+  readonly renewDeadlineMs: number;
+  readonly retryPeriodMs: number;
+}
+
+/** How long a fault lasted. Without a measurement, `ms` is the least that the evidence shows. */
+export interface FaultLength {
+  readonly ms: number;
+  readonly isMeasured: boolean;
+}
+
+/** SOURCE: https://github.com/openshift/enhancements/blob/master/CONVENTIONS.md#handling-kube-apiserver-disruption */
+const assumedFaultMs = 60_000;
+/** LIMIT: a lease that outlasts more makes the failover from a frozen leader or a lost node take over five minutes. */
+export const outlastMaxMs = 120_000;
+
+export function faultLengthOf(around: Circumstances, present: Partial<Durations>): FaultLength {
+  const { outage, loss, aftermath } = around;
+  if (outage !== null) return { ms: outage.toMs - outage.fromMs, isMeasured: true };
+  // A leader that gave up has met a fault at least as long as its deadline.
+  const deadlineMs = present.renewDeadlineMs ?? (2 / 3) * (present.leaseMs ?? 0);
+  const times = [
+    loss.isLastRenewal ? loss.atMs : null,
+    loss.failing?.fromMs,
+    loss.failing?.toMs,
+    loss.gaveUpMs,
+    aftermath.findLast(isPassing)?.atMs,
+  ].filter((ms): ms is number => ms != null && !isUndated(ms));
+  return { ms: Math.max(deadlineMs, Math.max(...times) - Math.min(...times)), isMeasured: false };
+}
+
+function outlastedMs({ ms, isMeasured }: FaultLength): number {
+  if (ms > outlastMaxMs) return assumedFaultMs;
+  return isMeasured ? ms : Math.max(ms, assumedFaultMs);
+}
+
+/**
+ * The deadline is half as long again as the fault, because a request that hangs is given up only after half the deadline. The lease is half
+ * as long again as the deadline, because a leader that gives up may wait as long once more for its release. No present duration gets shorter.
+ */
+export function durationsFor(
+  fault: FaultLength,
+  present: Partial<Durations>,
+  retryPeriodMs: number,
+): Durations {
+  const roundUp = (ms: number): number => Math.ceil(ms / 5_000) * 5_000;
+  const presentDeadlineMs = present.renewDeadlineMs ?? Math.floor((present.leaseMs ?? 0) / 1_500) * 1_000;
+  const neededMs = roundUp(1.5 * outlastedMs(fault));
+  return {
+    leaseMs: Math.max(roundUp(1.5 * neededMs), present.leaseMs ?? presentDeadlineMs * 1.5),
+    renewDeadlineMs: Math.max(neededMs, presentDeadlineMs),
+    retryPeriodMs: Math.min(retryPeriodMs, present.retryPeriodMs ?? Infinity),
+  };
+}
+
+/** Says which durations outlast which fault, and how the length of that is known. */
+export function describeDurations(
+  fault: FaultLength,
+  durations: Durations,
+  present: Partial<Durations>,
+): string {
+  const { leaseMs, renewDeadlineMs, retryPeriodMs } = durations;
+  const these = `renew deadline of ${seconds(renewDeadlineMs)}, with a lease of ${seconds(leaseMs)} and a retry period of ${seconds(retryPeriodMs)},`;
+  const lasted = fault.isMeasured
+    ? `The API server was away for ${duration(fault.ms)}`
+    : `The fault lasted at least ${duration(fault.ms)}`;
+  const usual = `${seconds(assumedFaultMs)}, as OpenShift’s conventions ask of every operator`;
+  if (fault.ms > outlastMaxMs)
+    return `${lasted}, and no useful lease outlasts that. A ${these} outlasts ${usual}.`;
+  if (!fault.isMeasured)
+    return fault.ms > assumedFaultMs
+      ? `${lasted}; a ${these} outlasts that.`
+      : `A ${these} outlasts a fault of ${usual}. The length of this fault is not known.`;
+  const isLongEnough = leaseMs === present.leaseMs;
+  const retry = isLongEnough ? ', if the program retries until that deadline' : '';
+  return `${lasted}; a ${these} would have kept this leader${retry}.`;
+}
