@@ -5,6 +5,7 @@ package main
 import (
 	"flag"
 	"os"
+	"time"
 
 	"k8s.io/klog/v2"
 	"sigs.k8s.io/controller-runtime/pkg/client/config"
@@ -16,12 +17,18 @@ import (
 
 func main() {
 	name := flag.String("name", "", "name of the Lease, in the namespace of the pod")
+	lease := flag.Duration("leader-elect-lease-duration", 15*time.Second, "")
+	deadline := flag.Duration("leader-elect-renew-deadline", 10*time.Second, "")
+	retry := flag.Duration("leader-elect-retry-period", 2*time.Second, "")
 	flag.Parse()
 	log.SetLogger(klog.Background())
 	mgr, err := manager.New(config.GetConfigOrDie(), manager.Options{
 		LeaderElection:                true,
 		LeaderElectionID:              *name,
 		LeaderElectionReleaseOnCancel: true,
+		LeaseDuration:                 lease,
+		RenewDeadline:                 deadline,
+		RetryPeriod:                   retry,
 		// No port, so that several can share a node's network.
 		Metrics: server.Options{BindAddress: "0"},
 	})

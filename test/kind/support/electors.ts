@@ -37,7 +37,7 @@ export function candidates(
     name: 'elector',
     image,
     imagePullPolicy: 'Never',
-    ...(isManager ? { command: ['/manager', `--name=${name}`] } : { args }),
+    ...(isManager ? { command: ['/manager', `--name=${name}`, ...flags] } : { args }),
     env: [{ name: 'POD_NAME', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }],
     resources: { requests: { cpu: '10m', memory: '16Mi' } },
     securityContext,
