@@ -2,6 +2,8 @@
 import { readFileSync } from 'node:fs';
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { RequestOptions } from 'node:https';
+import { isIP } from 'node:net';
+import { getCACertificates } from 'node:tls';
 import { KubeConfig } from '@kubernetes/client-node';
 import { LockwardenError } from '../errors.ts';
 import { whyUnreadable } from '../input/files.ts';
@@ -9,7 +11,7 @@ import { impersonationHeaders, trimmed } from './client.ts';
 import { credentialOf, loginMs, renewCredential, type ExecPlugin } from './exec-plugin.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { idTokenOf, type OidcLogin } from './oidc.ts';
-import { proxyOf, type Environment } from './proxy.ts';
+import { addressOf, proxyOf, type Environment } from './proxy.ts';
 
 /** A context of a kubeconfig with its cluster and its user, as they are written there, but with absolute paths. */
 export interface ChosenContext {
@@ -69,6 +71,7 @@ export class KubectlConfig extends KubeConfig {
     // client-node keeps its first agent, whose certificates would override those that have been rotated since.
     (Reflect.get(this, 'agentCache') as Map<string, unknown>).clear();
     await super.applyToHTTPSOptions(options);
+    adjustProxyAgent(options, this.getCurrentCluster()?.proxyUrl ?? '');
     options.headers = { ...trimmed(options.headers), ...this.#impersonation };
   }
 
@@ -85,6 +88,25 @@ export function podConfig(server?: string): KubeConfig {
   config.loadFromCluster();
   if (server !== undefined) config.clusters = config.clusters.map((cluster) => ({ ...cluster, server }));
   return config;
+}
+
+/** client-node has no settings for the agents that it makes for proxies. */
+function adjustProxyAgent({ agent, ca, rejectUnauthorized }: RequestOptions, proxyUrl: string): void {
+  if (typeof agent !== 'object') return;
+  // kubectl lets a SOCKS proxy look up the name, which often only the cluster's network knows.
+  if (proxyUrl.startsWith('socks')) Object.assign(agent, { shouldLookup: false });
+  if (!proxyUrl.startsWith('https:')) return;
+  const url = new URL(proxyUrl);
+  const { host, port } = addressOf(url);
+  const proxyRequestOptions: RequestOptions = {
+    // kubectl checks a proxy's certificate as it checks the cluster's.
+    ...(ca !== undefined && { ca: [...getCACertificates(), ...[ca].flat()] }),
+    ...(rejectUnauthorized === false && { rejectUnauthorized }),
+    servername: isIP(host) === 0 ? host : '',
+  };
+  // Without a protocol, hpagent still uses TLS, but does not set the host as the server name, which Node refuses for an address.
+  const proxy = { hostname: host, port, username: url.username, password: url.password };
+  Object.assign(agent, { proxy, proxyRequestOptions });
 }
 
 function isOidc(user: JsonObject): boolean {
