@@ -1,4 +1,5 @@
 # Installs lockwarden cluster-wide; see docs/install.md. Generated from manifests/base by `npm run render`. Do not edit.
+# The image is a placeholder that anybody might publish. Replace it before you apply this file.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -21,7 +21,8 @@ const kustomize = {
   packagePath: 'sigs.k8s.io/kustomize/kustomize/v5',
 };
 const header =
-  '# Installs lockwarden cluster-wide; see docs/install.md. Generated from manifests/base by `npm run render`. Do not edit.\n';
+  '# Installs lockwarden cluster-wide; see docs/install.md. Generated from manifests/base by `npm run render`. Do not edit.\n' +
+  '# The image is a placeholder that anybody might publish. Replace it before you apply this file.\n';
 /** LIMIT: more than ten times the size of the CRDs, which are about 50 KB. */
 const outputBytesMax = 2 ** 20;
 

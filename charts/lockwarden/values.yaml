@@ -6,7 +6,7 @@ global:
 namespaceOverride: ''
 
 image:
-  repository: ghcr.io/lockwarden/lockwarden
+  repository: ''
   tag: ''
   digest: ''
   pullPolicy: IfNotPresent

@@ -15,7 +15,11 @@ const buildTimeoutMs = 900_000;
 
 async function chartWith(...settings: readonly string[]): Promise<readonly JsonObject[]> {
   const flags = settings.map((setting) => (setting.startsWith('--') ? setting : `--set=${setting}`));
-  return objectsIn(await helm('template', 'lockwarden', chart, '--namespace=default', ...flags));
+  return objectsIn(await template('--set=image.repository=ghcr.io/lockwarden/lockwarden', ...flags));
+}
+
+function template(...flags: readonly string[]): Promise<string> {
+  return helm('template', 'lockwarden', chart, '--namespace=default', ...flags);
 }
 
 function ofKind(objects: readonly JsonObject[], kind: string): readonly JsonObject[] {
@@ -81,6 +85,16 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
     const components = values.map((value) => switches[value] ?? '');
     const objects = await chartWith(...values.map((value) => `${value}=true`));
     expect(comparable(objects)).toEqual(comparable(await objectsWith(components)));
+  });
+
+  it('never names an image that anybody might publish', async () => {
+    const digest = `sha256:${'0'.repeat(64)}`;
+    await expect(template()).rejects.toThrow('set image.repository');
+    await expect(template('--set=image.tag=1')).rejects.toThrow('set image.repository');
+    expect(await template(`--set=image.digest=${digest}`)).toContain(`/lockwarden/lockwarden@${digest}"`);
+    expect(await template('--set=global.imageRegistry=mirror.example')).toContain(
+      `"mirror.example/lockwarden/lockwarden:${version()}"`,
+    );
   });
 
   it('accepts an image, settings and a node selector', async () => {

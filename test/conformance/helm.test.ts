@@ -32,7 +32,16 @@ afterAll(async () => {
 });
 
 function release(command: string, namespace: string, ...args: readonly string[]): Promise<string> {
-  return helm(command, 'lockwarden', ...args, '-n', namespace, `--kubeconfig=${controlPlane.kubeconfig}`);
+  const image = args.includes(chart) ? ['--set=image.repository=registry.example/lockwarden'] : [];
+  return helm(
+    command,
+    'lockwarden',
+    ...args,
+    ...image,
+    '-n',
+    namespace,
+    `--kubeconfig=${controlPlane.kubeconfig}`,
+  );
 }
 
 function policy(name: string): string {

@@ -2,8 +2,9 @@
  * Installs and removes lockwarden in any order, repeatedly and partially, with the replicas that the Deployment would run. Writes
  * of locks and namespaces are never blocked, lockwarden starts once all objects exist, and only its anchor stays behind.
  */
-import { spawnSync } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
@@ -310,6 +311,9 @@ test('the commands of docs/first-steps.md work as shown', { timeout }, async (co
     // The leases of the load are too short to be protected, and `status` says so for as long as one may be live.
     await load.between(async () => {
       await sleep(3_000);
+      // `npm run deploy` would build an image, which no kubelet runs here.
+      const apply = ['apply', '--filename=manifests/install.yaml', `--kubeconfig=${controlPlane.kubeconfig}`];
+      await promisify(execFile)('kubectl', apply);
       await runPageCommands('docs/first-steps.md', controlPlane.kubeconfig);
     });
   } finally {

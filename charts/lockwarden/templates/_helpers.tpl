@@ -51,7 +51,11 @@ true
 
 {{- /* As in container runtimes, the first part of a repository is a registry if it has a dot or a port, or is localhost. */ -}}
 {{- define "lockwarden.image" -}}
-{{- $repository := .Values.image.repository -}}
+{{- /* The placeholder is not ours, so it serves only as the path in another registry, or with a digest. */ -}}
+{{- if not (or .Values.image.repository (.Values.global).imageRegistry .Values.image.digest (contains "@" (toString .Values.image.tag))) -}}
+{{- fail "set image.repository: the chart of a checkout has no image of its own; `npm run deploy -- --registry PREFIX --print` builds one" -}}
+{{- end -}}
+{{- $repository := .Values.image.repository | default "ghcr.io/lockwarden/lockwarden" -}}
 {{- with (.Values.global).imageRegistry -}}
 {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") -}}
 {{- end -}}
