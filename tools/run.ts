@@ -6,6 +6,8 @@ interface RunOptions {
   readonly input?: string;
   /** Whether standard output is returned. Otherwise it is shown on standard error. */
   readonly isCaptured?: boolean;
+  /** Whether it gets the terminal, to ask for a confirmation or a second factor. */
+  readonly isInteractive?: boolean;
   readonly cwd?: string;
 }
 
@@ -16,12 +18,11 @@ const outputBytesMax = 2 ** 26;
 export function run(
   command: string,
   args: readonly string[],
-  { input = '', isCaptured = false, cwd }: RunOptions = {},
+  { input = '', isCaptured = false, isInteractive = false, cwd }: RunOptions = {},
 ): string {
   const stdio = ['pipe' as const, isCaptured ? ('pipe' as const) : 2, 2];
   const { status, error, stdout } = spawnSync(command, args, {
-    input,
-    stdio,
+    ...(isInteractive ? { stdio: 'inherit' } : { input, stdio }),
     cwd,
     encoding: 'utf8',
     maxBuffer: outputBytesMax,

@@ -10,6 +10,10 @@ permissions:
 
 concurrency: release
 
+env:
+  # Empty unless the image, the chart and the packages get another owner than the repository.
+  RELEASE_OWNER: ${{ vars.RELEASE_OWNER }}
+
 jobs:
   test:
     uses: ./.github/workflows/test.yaml
@@ -22,14 +26,14 @@ jobs:
       # Keeps the extended attributes of macOS out of the archives.
       COPYFILE_DISABLE: '1'
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with: { node-version: 24, package-manager-cache: false }
       - run: npm ci
       - run: npm run release
-      - uses: actions/upload-artifact@v4
-        with: { name: release, path: build/release, if-no-files-found: error }
+      - uses: actions/upload-artifact@v7
+        with: { name: release, path: build/release, if-no-files-found: error, overwrite: true }
 
   publish:
     needs: [test, build]
@@ -41,10 +45,10 @@ jobs:
       packages: write # the image and the chart
       id-token: write # signatures, and trusted publishing to npm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - uses: ./.github/actions/setup
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with: { name: release, path: build/release }
       # crane, cosign, syft and Helm all read Docker's file of credentials.
       - run: crane auth login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { repositoryUrl } from '../../tools/image/program.ts';
 import { notesOf } from '../../tools/release/release.ts';
 import { read } from '../style/tree.ts';
 
@@ -20,11 +19,6 @@ describe('the notes of a release', () => {
     expect(() => notesOf(tag, version, changelog)).toThrow(message),
   );
 });
-
-it.each(['package.json', 'packages/election/package.json'])(
-  '%s names the repository, as provenance requires',
-  (path) => expect(JSON.parse(read(path))).toMatchObject({ repository: { url: `git+${repositoryUrl}.git` } }),
-);
 
 it('the workflows run only scripts that exist', () => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: object };

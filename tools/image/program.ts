@@ -15,13 +15,12 @@ import {
 import { join } from 'node:path';
 
 import type { Metafile } from 'esbuild';
+import { findHome } from '../home.ts';
 import { bundle, root } from './bundle.ts';
 import { bundledPackages, licencesOf } from './licences.ts';
 
 /** Relative to the checkout. */
 export const programFolder = 'build/image';
-
-export const repositoryUrl = 'https://github.com/lockwarden/lockwarden';
 
 /** `IMAGE`, or a tag with the package's version. */
 export function imageTag(): string {
@@ -38,7 +37,7 @@ export function imageArguments(): Readonly<Record<'VERSION' | 'REVISION' | 'SOUR
   return {
     VERSION: manifest().version,
     REVISION: revision(),
-    SOURCE: process.env['SOURCE'] ?? repositoryUrl,
+    SOURCE: process.env['SOURCE'] ?? findHome()?.url ?? '',
   };
 }
 

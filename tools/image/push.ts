@@ -3,13 +3,14 @@
  * so that layer serves all architectures. The Dockerfile remains the one place that names the base and the settings.
  */
 import { hash } from 'node:crypto';
-import { cpSync, mkdtempSync, readdirSync, rmSync, utimesSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { usageError } from '../../src/errors.ts';
 import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
-import { outputOf, run } from '../run.ts';
+import { writeArchive } from '../archive.ts';
+import { outputOf } from '../run.ts';
 import { assignmentsOf, entrypointOf, inImage, ownDockerfile, type Dockerfile } from './dockerfile.ts';
 import { contentTag, imageArguments } from './program.ts';
 
@@ -91,7 +92,10 @@ function settingsOf(dockerfile: Dockerfile, base: string): readonly string[] {
   const variables = { ...imageArguments(), PATH: path };
   const last = (name: string): string => inImage(dockerfile, name).at(-1) ?? '';
   return [
-    ...assignmentsOf(dockerfile, 'LABEL', variables).map((each) => `--label=${each}`),
+    // crane refuses empty labels, such as the source of a checkout.
+    ...assignmentsOf(dockerfile, 'LABEL', variables)
+      .filter((each) => !each.endsWith('='))
+      .map((each) => `--label=${each}`),
     ...assignmentsOf(dockerfile, 'ENV', variables).map((each) => `--env=${each}`),
     ...entrypointOf(dockerfile).map((word) => `--entrypoint=${word}`),
     ...(JSON.parse(last('CMD')) as readonly string[]).map((word) => `--cmd=${word}`),
@@ -100,13 +104,9 @@ function settingsOf(dockerfile: Dockerfile, base: string): readonly string[] {
   ];
 }
 
-/** Writes `/app` as an archive that does not depend on the time, the user or the file system. Returns its path. */
+/** Writes `/app` as an archive, and returns its path. */
 function writeLayer(program: string, work: string): string {
   cpSync(program, join(work, 'app'), { recursive: true });
-  const paths = readdirSync(work, { recursive: true, encoding: 'utf8' }).sort();
-  for (const path of paths) utimesSync(join(work, path), 0, 0);
-  const owner = process.platform === 'darwin' ? ['--uid=0', '--gid=0'] : ['--owner=0', '--group=0'];
-  const flags = ['--format=ustar', '--no-recursion', '--numeric-owner', ...owner];
-  run('tar', ['-cf', 'layer.tar', ...flags, ...paths], { cwd: work });
+  writeArchive(work, join(work, 'layer.tar'));
   return join(work, 'layer.tar');
 }

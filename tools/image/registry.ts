@@ -1,5 +1,5 @@
 /** A registry in memory on loopback, for rehearsals and tests. */
-import { spawn } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts, loopback } from '../../src/sandbox/free-port.ts';
@@ -15,16 +15,20 @@ export async function startRegistry(): Promise<Registry> {
   const host = `${loopback}:${port}`;
   // It logs each request. A pipe would fill up while the caller waits for another program.
   const child = spawn('crane', ['registry', 'serve', `--address=${host}`], { stdio: 'ignore' });
-  await once(child, 'spawn');
-  while (!(await answers(host))) {
-    if (child.exitCode !== null) throw new Error(`crane cannot serve a registry on ${host}`);
-    await sleep(50);
-  }
+  await untilServing(child, `http://${host}/v2/`);
   return { host, stop: () => void child.kill() };
 }
 
-function answers(host: string): Promise<boolean> {
-  return fetch(`http://${host}/v2/`).then(
+export async function untilServing(child: ChildProcess, url: string): Promise<void> {
+  await once(child, 'spawn');
+  while (!(await answers(url))) {
+    if (child.exitCode !== null) throw new Error(`\`${child.spawnargs.join(' ')}\` cannot serve ${url}`);
+    await sleep(50);
+  }
+}
+
+function answers(url: string): Promise<boolean> {
+  return fetch(url).then(
     ({ ok }) => ok,
     () => false,
   );

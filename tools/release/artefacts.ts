@@ -1,71 +1,110 @@
-/** Pushes the image and the chart of a built release to a registry, signs everything, and verifies it as a user would. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+/** The image and the chart of a release. They are made in a registry on loopback, so that they can be checked before they are pushed. */
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { listAt, textAt } from '../../src/locks/json.ts';
 import { version } from '../../src/version.ts';
-import { architectures, imagesIn, pushImage, type PushedImage } from '../image/push.ts';
+import { architectures, imagesIn, pushImage } from '../image/push.ts';
 import { outputOf, run } from '../run.ts';
-import { checksumsName, checksumsOf, signatureName } from './checksums.ts';
+import { otherContent, releaseFiles } from './release.ts';
 import { sign, verify, type Signer } from './signatures.ts';
 
-export interface Destination {
-  /** The folder that `npm run release` has written. The SBOMs and a signature are added to it. */
-  readonly folder: string;
-  /** The image is `PREFIX/lockwarden`, and the chart `PREFIX/charts/lockwarden`. */
-  readonly prefix: string;
-  readonly signer: Signer;
+/** References by digest. */
+export interface Artefacts {
+  readonly image: string;
+  readonly chart: string;
 }
 
-const name = `lockwarden-${version()}`;
+const paths = { image: 'lockwarden', chart: 'charts/lockwarden' } as const;
+const kinds = ['image', 'chart'] as const;
 
-/** The image gets the tag of the version last, so that the tag never names an unsigned image. */
-export async function publishArtefacts({ folder, prefix, signer }: Destination): Promise<void> {
-  const { index, images } = pushProgram(join(folder, `${name}-image.tar.gz`), `${prefix}/lockwarden`);
-  for (const architecture of architectures) {
-    const image = images.get(architecture);
-    if (image === undefined) throw new Error(`the base image has no variant for ${architecture}`);
-    const bill = join(folder, `${name}-image-${architecture}.cdx.json`);
-    writeFileSync(bill, billOf(image));
-    sign(signer, 'attest', '--type=cyclonedx', `--predicate=${bill}`, image);
-  }
-  for (const each of [index, ...images.values()]) sign(signer, 'sign', each);
-  run('crane', ['tag', index, version()]);
-
-  const plain = prefix.startsWith('127.0.0.1:') ? ['--plain-http'] : [];
-  run('helm', ['push', join(folder, `${name}-chart.tgz`), `oci://${prefix}/charts`, ...plain]);
-  sign(
-    signer,
-    'sign',
-    outputOf('crane', ['digest', '--full-ref', `${prefix}/charts/lockwarden:${version()}`]),
-  );
-
-  writeFileSync(join(folder, checksumsName), await checksumsOf(folder));
-  sign(signer, 'sign-blob', `--bundle=${join(folder, signatureName)}`, join(folder, checksumsName));
-}
-
-/** @throws Error if a file, the image, an SBOM or the chart is not what the signer has signed */
-export async function verifyArtefacts({ folder, prefix, signer }: Destination): Promise<void> {
-  verify(signer, 'verify-blob', `--bundle=${join(folder, signatureName)}`, join(folder, checksumsName));
-  if (readFileSync(join(folder, checksumsName), 'utf8') !== (await checksumsOf(folder)))
-    throw new Error(`the files in ${folder} do not match ${checksumsName}`);
-  const image = `${prefix}/lockwarden:${version()}`;
-  for (const each of [image, `${prefix}/charts/lockwarden:${version()}`]) verify(signer, 'verify', each);
-  for (const each of imagesIn(image).values()) verify(signer, 'verify-attestation', '--type=cyclonedx', each);
-}
-
-function pushProgram(archive: string, repository: string): PushedImage {
+/** Makes both from the files in `folder`, in the registry `host`. */
+export function stage(folder: string, host: string): Artefacts {
   const program = mkdtempSync(join(tmpdir(), 'lockwarden-program-'));
   try {
-    run('tar', ['-xpzf', archive, '-C', program]);
-    return pushImage({ program, repository, base: process.env['BASE'] });
+    run('tar', ['-xpzf', join(folder, releaseFiles.program), '-C', program]);
+    const { index, images } = pushImage({
+      program,
+      repository: `${host}/${paths.image}`,
+      base: process.env['BASE'],
+    });
+    const missing = architectures.find((each) => !images.has(each));
+    if (missing !== undefined) throw new Error(`the base image has no variant for ${missing}`);
+    run('helm', ['push', join(folder, releaseFiles.chart), `oci://${host}/charts`, '--plain-http']);
+    return { image: index, chart: pinned(`${host}/${paths.chart}:${version()}`) };
   } finally {
     rmSync(program, { recursive: true });
   }
 }
 
-/** The base's packages and Node, and the bundled packages, which syft takes from the list in `/app`. */
-function billOf(image: string): string {
+/** The staged artefacts, or the equal ones that an earlier run has published. @throws Error if the version has other content */
+export function reconcile(staged: Artefacts, prefix: string): Artefacts {
+  const [image, chart] = [publishedAs(`${prefix}/${paths.image}`), publishedAs(`${prefix}/${paths.chart}`)];
+  if (image !== null && digestOf(image) !== digestOf(staged.image))
+    throw otherContent(`${prefix}/${paths.image}:${version()}`);
+  // Helm puts a time into the manifest, so only the layers can be equal.
+  if (chart !== null && layersOf(chart) !== layersOf(staged.chart))
+    throw otherContent(`${prefix}/${paths.chart}:${version()}`);
+  return { image: image ?? staged.image, chart: chart ?? staged.chart };
+}
+
+/** Lists the base's packages and Node, and the bundled packages, which syft takes from the list in `/app`. */
+export function writeBills({ image }: Artefacts, folder: string): void {
   process.env['SYFT_CHECK_FOR_APP_UPDATE'] = 'false';
-  const catalogers = '--select-catalogers=+sbom-cataloger,-file';
-  return outputOf('syft', ['scan', `registry:${image}`, catalogers, '--output=cyclonedx-json', '--quiet']);
+  const flags = ['--select-catalogers=+sbom-cataloger,-file', '--output=cyclonedx-json', '--quiet'];
+  const source = ['--source-name=lockwarden', `--source-version=${version()}`];
+  for (const [architecture, each] of imagesIn(image))
+    writeFileSync(
+      billOf(folder, architecture),
+      outputOf('syft', ['scan', `registry:${each}`, ...flags, ...source]),
+    );
+}
+
+/** Pushes and signs both without a tag, and verifies them as a user would. Returns their new references. */
+export function pushSigned(from: Artefacts, prefix: string, folder: string, signer: Signer): Artefacts {
+  const there = (kind: keyof Artefacts): string => `${prefix}/${paths[kind]}@${digestOf(from[kind])}`;
+  for (const kind of kinds) run('crane', ['copy', from[kind], there(kind)]);
+  const images = imagesIn(there('image'));
+  for (const [architecture, image] of images) {
+    sign(signer, 'attest', '--type=cyclonedx', `--predicate=${billOf(folder, architecture)}`, image);
+    verify(signer, 'verify-attestation', '--type=cyclonedx', image);
+  }
+  for (const each of [...kinds.map(there), ...images.values()]) {
+    sign(signer, 'sign', each);
+    verify(signer, 'verify', each);
+  }
+  return { image: there('image'), chart: there('chart') };
+}
+
+export function tagWithVersion(artefacts: Artefacts): void {
+  for (const kind of kinds) run('crane', ['tag', artefacts[kind], version()]);
+}
+
+/** The reference by digest of this version, or null. @throws Error if the registry does not say */
+export function publishedAs(repository: string): string | null {
+  const reference = `${repository}:${version()}`;
+  const { status, stderr } = spawnSync('crane', ['manifest', reference], { encoding: 'utf8' });
+  if (status === 0) return pinned(reference);
+  // A registry may deny what it does not have. If the denial is real, the first push fails too.
+  // SOURCE: https://github.com/opencontainers/distribution-spec/blob/v1.1.1/spec.md#error-codes
+  if (/\b(?:MANIFEST_UNKNOWN|NAME_UNKNOWN|DENIED)\b/.test(stderr)) return null;
+  throw new Error(`crane cannot tell whether ${reference} exists:\n${stderr}`);
+}
+
+function pinned(reference: string): string {
+  return outputOf('crane', ['digest', '--full-ref', reference]);
+}
+
+function digestOf(reference: string): string {
+  return reference.slice(reference.indexOf('@') + 1);
+}
+
+function layersOf(reference: string): string {
+  const layers = listAt(JSON.parse(outputOf('crane', ['manifest', reference])), 'layers');
+  return layers.map((layer) => textAt(layer, 'digest')).join();
+}
+
+function billOf(folder: string, architecture: string): string {
+  return join(folder, `lockwarden-${version()}-image-${architecture}.cdx.json`);
 }

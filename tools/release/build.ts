@@ -3,14 +3,22 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { version } from '../../src/version.ts';
+import { rewriteArchive, writeArchive } from '../archive.ts';
+import { findHome } from '../home.ts';
 import { root } from '../image/bundle.ts';
 import { buildProgram, programFolder } from '../image/program.ts';
 import { checksumsName, checksumsOf } from './checksums.ts';
 import { buildExecutables } from './executables.ts';
 import { krewManifest } from './krew.ts';
-import { releaseFolder as release } from './release.ts';
+import { nameManifests, namePackage } from './names.ts';
+import { notesOfTag, npmPackages, releaseFiles, releaseFolder as release } from './release.ts';
 
+// The tests take an hour, so a wrong tag should not wait for them.
+if (process.env['GITHUB_REF_TYPE'] === 'tag') notesOfTag();
+
+const home = findHome();
 const name = `lockwarden-${version()}`;
+const at = (file: string): string => join(release, file);
 
 function run(command: string, args: readonly string[], cwd = root): void {
   execFileSync(command, args, { cwd, stdio: ['ignore', 'ignore', 'inherit'] });
@@ -24,24 +32,32 @@ run('npm', ['pack', '--silent', '--pack-destination', release], join(root, 'pack
 
 const program = join(root, programFolder);
 await buildProgram(program);
-cpSync(join(program, 'sbom.cdx.json'), join(release, `${name}.cdx.json`));
-run('tar', ['-czf', join(release, `${name}-image.tar.gz`), '-C', program, '.']);
+cpSync(join(program, 'sbom.cdx.json'), at(`${name}.cdx.json`));
+writeArchive(program, at(releaseFiles.program));
 
-cpSync(join(root, 'manifests/install.yaml'), join(release, 'install.yaml'));
 // Components refer to the policies and certificates beside the manifests.
-run('tar', [
-  '-czf',
-  join(release, `${name}-manifests.tar.gz`),
-  'manifests',
-  'policies',
-  'certs/cert-manager',
-]);
-run('tar', ['-czf', join(release, `${name}-chart.tgz`), '-C', 'charts', 'lockwarden']);
+run('tar', ['-czf', at(releaseFiles.manifests), 'manifests', 'policies', 'certs/cert-manager']);
+run('tar', ['-czf', at(releaseFiles.chart), '-C', 'charts', 'lockwarden']);
+for (const file of [releaseFiles.command, releaseFiles.manifests, releaseFiles.chart]) {
+  rewriteArchive(at(file), at(file), (folder) => {
+    if (home !== null) nameManifests(folder, home);
+    if (file === releaseFiles.manifests)
+      cpSync(join(folder, 'manifests/install.yaml'), at(releaseFiles.install));
+  });
+}
 
 const archives = await buildExecutables(release, name);
-writeFileSync(join(release, 'lockwarden.krew.yaml'), await krewManifest(archives));
+if (home !== null) {
+  for (const { name, file, source } of npmPackages(home))
+    rewriteArchive(at(source), at(file), (folder) => namePackage(join(folder, 'package'), name, home));
+  writeFileSync(at('lockwarden.krew.yaml'), await krewManifest(archives, home));
+}
 
 const checksums = await checksumsOf(release);
-writeFileSync(join(release, checksumsName), checksums);
+writeFileSync(at(checksumsName), checksums);
 console.log(`build/release:\n${checksums}`);
+if (home === null)
+  console.log(
+    'GITHUB_REPOSITORY is not set, so the manifests name no real image, and there is nothing for npm or krew',
+  );
 if (version().endsWith('-dev')) console.log(`${version()} is not a release: do not publish it`);

@@ -5,5 +5,6 @@ dependencies:
   - actionlint=1.7.12
   - cosign=3.0.4
   - crane=0.21.6
+  - gh=2.102.0
   - kubernetes-helm=4.2.0
   - syft=1.44.0

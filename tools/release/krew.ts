@@ -3,12 +3,12 @@ import { basename } from 'node:path';
 import { stringify } from 'yaml';
 import { fileDigest } from '../../src/sandbox/cache-entry.ts';
 import { version } from '../../src/version.ts';
-import { repositoryUrl } from '../image/program.ts';
+import type { Home } from '../home.ts';
 import type { Archive } from './executables.ts';
 
 /** `RELEASE_URL` overrides the download location of the archives. */
-export async function krewManifest(archives: readonly Archive[]): Promise<string> {
-  const baseUrl = process.env['RELEASE_URL'] ?? `${repositoryUrl}/releases/download/v${version()}`;
+export async function krewManifest(archives: readonly Archive[], home: Home): Promise<string> {
+  const baseUrl = process.env['RELEASE_URL'] ?? `${home.url}/releases/download/v${version()}`;
   const platforms = archives.map(async ({ os, arch, path }) => ({
     selector: { matchLabels: { os, arch: arch === 'x64' ? 'amd64' : arch } },
     uri: `${baseUrl}/${basename(path)}`,
@@ -22,7 +22,7 @@ export async function krewManifest(archives: readonly Archive[]): Promise<string
     metadata: { name: 'lockwarden' },
     spec: {
       version: `v${version()}`,
-      homepage: repositoryUrl,
+      homepage: home.url,
       shortDescription: 'Protect and inspect leader-election locks',
       description:
         'Shows whether a cluster is protected by lockwarden, who holds its locks, and what was refused and why.',

@@ -1,20 +1,50 @@
 /** The facts about a release that building, rehearsing and publishing share. */
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { version } from '../../src/version.ts';
+import type { Home } from '../home.ts';
 import { root } from '../image/bundle.ts';
 
 export const releaseFolder = join(root, 'build/release');
 
-/** Their files in the release, by name. */
-export const npmPackages = {
-  '@lockwarden/election': `lockwarden-election-${version()}.tgz`,
-  lockwarden: `lockwarden-${version()}.tgz`,
-};
+/** The files whose bytes are the same in each build of a commit. The packed files have the names that they have in a checkout. */
+export const releaseFiles = {
+  command: `lockwarden-${version()}.tgz`,
+  library: `lockwarden-election-${version()}.tgz`,
+  program: `lockwarden-${version()}-image.tar.gz`,
+  chart: `lockwarden-${version()}-chart.tgz`,
+  manifests: `lockwarden-${version()}-manifests.tar.gz`,
+  install: 'install.yaml',
+} as const;
 
-/** The arguments of npm that publish a file. A release candidate does not become `latest`. */
-export function npmArguments(file: string): readonly string[] {
-  const channel = version().includes('-') ? 'next' : 'latest';
-  return ['publish', join(releaseFolder, file), '--access=public', `--tag=${channel}`];
+export interface NpmPackage {
+  readonly name: string;
+  readonly file: string;
+  /** The packed file that it is made of. */
+  readonly source: string;
+}
+
+export function npmPackages({ scope }: Home): readonly NpmPackage[] {
+  return [
+    { name: `${scope}/lockwarden-election`, source: releaseFiles.library },
+    { name: `${scope}/lockwarden`, source: releaseFiles.command },
+  ].map((each) => ({ ...each, file: `${scope.slice(1)}-${each.source}` }));
+}
+
+/** A release candidate does not become the latest release. */
+export function isPrerelease(): boolean {
+  return version().includes('-');
+}
+
+/** A version must never change its content. */
+export function otherContent(what: string): Error {
+  return new Error(`${what} exists with other content; release a new version`);
+}
+
+/** The notes for the tag that has started the workflow. @throws Error as `notesOf` */
+export function notesOfTag(): string {
+  const changelog = readFileSync(join(root, 'CHANGELOG.md'), 'utf8');
+  return notesOf(process.env['GITHUB_REF_NAME'] ?? '', version(), changelog);
 }
 
 /** The changelog's section about a release. @throws Error if the tag, the version and the changelog do not agree */

@@ -1,5 +1,5 @@
 /** Signs and verifies with cosign: as the release workflow of the repository, or with a key. */
-import { repositoryUrl } from '../image/program.ts';
+import type { Home } from '../home.ts';
 import { outputOf, run } from '../run.ts';
 
 /** The flags of cosign that choose the identity. */
@@ -9,11 +9,11 @@ export interface Signer {
 }
 
 /** Sigstore certifies the workflow, and records each signature in its public log. Signing works only in GitHub Actions. */
-export function workflowSigner(version: string): Signer {
+export function workflowSigner(home: Home, version: string): Signer {
   return {
     sign: [],
     verify: [
-      `--certificate-identity=${repositoryUrl}/.github/workflows/release.yaml@refs/tags/v${version}`,
+      `--certificate-identity=${home.url}/.github/workflows/release.yaml@refs/tags/v${version}`,
       '--certificate-oidc-issuer=https://token.actions.githubusercontent.com',
     ],
   };

@@ -4,11 +4,11 @@ runs:
   using: composite
   steps:
     # Without caches, because a release must not depend on what another run has left.
-    - uses: actions/setup-node@v5
+    - uses: actions/setup-node@v7
       with: { node-version: 24, package-manager-cache: false }
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       with: { go-version: '1.26', cache: false }
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with: { environment-file: tools/release/environment.yaml }
     - run: echo "$MAMBA_ROOT_PREFIX/envs/lockwarden-release/bin" >>"$GITHUB_PATH"
       shell: bash

@@ -1,0 +1,38 @@
+/** The one place that says where a release is published. A checkout has no such place, because the project owns no name by itself. */
+import { usageError } from '../src/errors.ts';
+
+export interface Home {
+  /** On GitHub, as `OWNER/NAME`. */
+  readonly repository: string;
+  readonly url: string;
+  /** The image is `PREFIX/lockwarden`, and the chart `PREFIX/charts/lockwarden`. */
+  readonly prefix: string;
+  /** Of the npm packages, with its `@`. */
+  readonly scope: string;
+}
+
+type Variables = Readonly<Partial<Record<string, string>>>;
+
+/** The repository in which the workflow runs, or null elsewhere. `RELEASE_OWNER` gives the image, the chart and the packages another owner. */
+export function findHome(variables: Variables = process.env): Home | null {
+  const { GITHUB_REPOSITORY: repository = '', RELEASE_OWNER: chosen = '' } = variables;
+  if (repository === '') return null;
+  const [, ownOwner] = /^([\w-]+)\/[\w.-]+$/.exec(repository) ?? [];
+  if (ownOwner === undefined) throw usageError(`GITHUB_REPOSITORY is \`${repository}\`; write OWNER/NAME`);
+  // Registries and npm take only small letters.
+  const owner = (chosen || ownOwner).toLowerCase();
+  if (!/^[a-z\d][\w-]*$/.test(owner)) throw usageError(`\`${owner}\` cannot own an image or a package`);
+  return {
+    repository,
+    url: `https://github.com/${repository}`,
+    prefix: `ghcr.io/${owner}`,
+    scope: `@${owner}`,
+  };
+}
+
+/** @throws LockwardenError `UsageInvalid` */
+export function requireHome(): Home {
+  const home = findHome();
+  if (home === null) throw usageError('set GITHUB_REPOSITORY to the repository that releases, as OWNER/NAME');
+  return home;
+}

@@ -1,0 +1,47 @@
+/** An empty npm registry for a rehearsal. It knows no trusted publishers, so anybody may publish. */
+import { spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { freePorts, loopback } from '../../src/sandbox/free-port.ts';
+import { untilServing } from '../image/registry.ts';
+import { run } from '../run.ts';
+import type { NpmRegistry } from './npm.ts';
+
+const verdaccio = 'verdaccio@6.10.4';
+
+/** Installs Verdaccio into `folder`, and starts it. */
+export async function startNpmRegistry(
+  folder: string,
+  scope: string,
+): Promise<NpmRegistry & { stop(): void }> {
+  run('npm', [
+    'install',
+    `--prefix=${folder}`,
+    '--ignore-scripts',
+    '--prefer-offline',
+    '--no-audit',
+    '--loglevel=error',
+    verdaccio,
+  ]);
+  const [port = 0] = await freePorts(1);
+  const [host, config, npmrc] = [
+    `${loopback}:${port}`,
+    join(folder, 'verdaccio.yaml'),
+    join(folder, 'npmrc'),
+  ];
+  const packages = { '**': { access: '$all', publish: '$all' } };
+  writeFileSync(config, JSON.stringify({ storage: './storage', packages, web: { enable: false } }));
+  // npm publishes nothing without a token.
+  writeFileSync(npmrc, `//${host}/:_authToken=rehearsal\n`);
+  const program = join(folder, 'node_modules/.bin/verdaccio');
+  const child = spawn(process.execPath, [program, `--config=${config}`, `--listen=${host}`], {
+    stdio: 'ignore',
+  });
+  await untilServing(child, `http://${host}/-/ping`);
+  return {
+    // Without the user's own file, no setting or login can lead to a real registry.
+    flags: [`--userconfig=${npmrc}`, `--registry=http://${host}`, `--${scope}:registry=http://${host}`],
+    checkPublisher: () => Promise.resolve(),
+    stop: () => void child.kill(),
+  };
+}
