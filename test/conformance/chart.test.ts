@@ -90,7 +90,7 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
   it('never names an image that anybody might publish', async () => {
     const digest = `sha256:${'0'.repeat(64)}`;
     await expect(template()).rejects.toThrow('set image.repository');
-    await expect(template('--set=image.tag=1')).rejects.toThrow('set image.repository');
+    await expect(template('--set=image.tag=v1')).rejects.toThrow('set image.repository');
     expect(await template(`--set=image.digest=${digest}`)).toContain(`/lockwarden/lockwarden@${digest}"`);
     expect(await template('--set=global.imageRegistry=mirror.example')).toContain(
       `"mirror.example/lockwarden/lockwarden:${version()}"`,
