@@ -1,8 +1,8 @@
 /** Runs the commands of a documentation page. */
 import { spawn } from 'node:child_process';
-import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect } from 'vitest';
 import { read } from '../../style/tree.ts';
@@ -15,7 +15,6 @@ import { ownProgram } from './serve-process.ts';
 export async function runPageCommands(path: string, kubeconfig: string): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-page-'));
   try {
-    await symlink(resolve('manifests'), join(folder, 'manifests'));
     const command = `#!/bin/sh\nexec '${process.execPath}' '${ownProgram}' "$@"\n`;
     await writeFile(join(folder, 'lockwarden'), command, { mode: 0o755 });
     const env = { ...process.env, KUBECONFIG: kubeconfig, PATH: `${folder}:${process.env['PATH'] ?? ''}` };
