@@ -156,6 +156,8 @@ function behindFailures(around: Circumstances): string {
   const { error, message = '' } = tellingFailure(around) ?? {};
   if (error === 'conflict')
     return 'Another client wrote the lock, or a write that had timed out was stored. Look for a second process with the same identity; the audit log (--audit-log) names the writer.';
+  if (message.includes('resource name may not be empty'))
+    return 'The program does not know the name of its lock. Give it one in its flags.';
   if (error === 'other')
     return 'The error above is incomplete, or none of the usual ones. The lines around it in the log may say more.';
   if (noConnection.test(message))

@@ -4,6 +4,7 @@ import { cutNote, type EventContent } from '../api-server/event.ts';
 import type { LockRef } from '../core/lock.ts';
 import { factSchema, lossSchema, type Evidence, type Fact, type Loss } from './evidence.ts';
 import { leaderlessOf, type Incident } from './incident.ts';
+import { priceOfDurations } from './remedy/durations.ts';
 
 export const incidentMessage = 'lock lost its leader';
 /** Follows an incident that was logged while nobody led. */
@@ -17,9 +18,14 @@ export interface Observed {
 
 /** `time` is left to the log, and the rest is flat, because log stores index fields. */
 export function incidentFields(incident: Incident, observed: Observed): object {
-  const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing, advice } = incident;
+  const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing } = incident;
+  const advice = adviceOf(incident);
   const fields = { lock, cause, since, holder, pod, nextHolder, leaderlessMs, ongoing };
   return { ...fields, detail: incident.evidence.join(' '), advice, observed: JSON.stringify(observed) };
+}
+
+function adviceOf({ advice, remedy }: Incident): string {
+  return remedy?.summary == null ? advice : `${advice} ${priceOfDurations}`;
 }
 
 export function recoveryFields(loss: Loss): object {
@@ -35,7 +41,7 @@ export function incidentEvent(
   id: string,
 ): EventContent {
   const isOrderly = incident.cause === 'Released';
-  const advice = isOrderly ? [] : [incident.advice];
+  const advice = isOrderly ? [] : [adviceOf(incident)];
   const leaderless = leaderlessOf(incident);
   const note = [
     `${incident.cause}${leaderless === null ? '' : `: ${leaderless}`}.`,

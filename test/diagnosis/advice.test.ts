@@ -70,6 +70,15 @@ it('knows the timeout of Patroni', () => {
   );
 });
 
+it.each([
+  [true, [gaveUp]],
+  [false, [gaveUp, 'leader election lost']],
+  [false, [gaveUp, 'successfully acquired lease team/orders']],
+])('asks (%s) whether the process still stands after %j', (isAsked, lines) => {
+  const [{ remedy } = {}] = diagnosed([timed(...lines)]).incidents;
+  expect(remedy?.steps.some(({ text }) => text.includes('without standing again'))).toBe(isAsked);
+});
+
 it('keeps the programs of one file apart', () => {
   const sidecar = [
     klog(0, 'failed to renew lease team/disks: timed out'),

@@ -50,9 +50,9 @@ export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boo
     .join('\n\n')}\n`;
 }
 
-/** For each lock, the last incident whose remedy has steps. One that keeps the leader comes before one that only replaces it sooner. */
+/** For each lock, the incident whose remedy outlasts most, and of those the last. */
 function lastRemedies(incidents: readonly Incident[]): readonly Incident[] {
-  const rank = ({ remedy }: Incident): number => Number(remedy?.durations != null);
+  const rank = ({ remedy }: Incident): number => remedy?.durations?.renewDeadlineMs ?? 0;
   const ranked = incidents.filter(({ remedy }) => remedy !== null).sort((a, b) => rank(a) - rank(b));
   const last = new Map(ranked.map((each) => [each.lock, each]));
   return ranked.filter((each) => last.get(each.lock) === each);

@@ -1,6 +1,7 @@
 /** Prints incidents for people. Those with a common cause are shown together. Pure. */
 import { leaderlessOf, type Incident } from '../../diagnosis/incident.ts';
 import { lockInWords } from '../../diagnosis/lock-names.ts';
+import { priceOfDurations } from '../../diagnosis/remedy/durations.ts';
 import { isUndated } from '../../diagnosis/timing.ts';
 import { painter, type Style } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
@@ -38,23 +39,30 @@ export function timeText(time: string): string | null {
   return isUndated(ms) ? null : instant(ms);
 }
 
-function adviceLines({ cause, advice, remedy }: Incident): readonly string[] {
-  const label = cause === 'Unknown' ? 'To find out' : 'To change';
-  if (remedy?.summary == null) return [`${label}: ${advice}`];
-  // The advice ends with the summary, which gets a line of its own here.
-  return [
-    `${label}: ${advice.slice(0, -remedy.summary.length).trimEnd()}`,
-    `To survive it: ${remedy.summary}`,
-  ];
+function adviceLine({ cause, advice, remedy }: Incident): string {
+  // The advice ends with the summary of the remedy, which gets a line of its own.
+  const ofCause = advice.slice(0, advice.length - (remedy?.summary?.length ?? 0)).trimEnd();
+  return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
 }
 
-/** A command stands on lines of its own, so that it can be copied. */
-function stepLines({ lock, remedy }: Incident, isNamed: boolean): readonly string[] {
-  const lines = (remedy?.steps ?? []).flatMap(({ text, command }, index) => [
-    `${index + 1}. ${text}`,
-    ...(command?.split('\n') ?? []).map((line) => `     ${line}`),
+/** The whole remedy of each of `stepped`, or else the durations for the last incident. */
+function remedyLines(group: readonly Incident[], stepped: ReadonlySet<Incident>): readonly string[] {
+  const shown = group.filter((each) => stepped.has(each));
+  const summary = group.at(-1)?.remedy?.summary;
+  if (shown.length === 0)
+    return summary == null
+      ? []
+      : [`To survive it: ${summary}${stepped.size === 0 ? ` ${priceOfDurations}` : ''}`];
+  const hasOneLock = group.every(({ lock }) => lock === group[0]?.lock);
+  return shown.flatMap(({ lock, remedy }) => [
+    ...(hasOneLock ? [] : [`For ${lockInWords(lock)}:`]),
+    ...(remedy?.summary == null ? [] : [`To survive it: ${remedy.summary}`]),
+    // A command stands on lines of its own, so that it can be copied.
+    ...(remedy?.steps ?? []).flatMap(({ text, command }, index) => [
+      `${index + 1}. ${text}`,
+      ...(command?.split('\n') ?? []).map((line) => `     ${line}`),
+    ]),
   ]);
-  return isNamed && lines.length > 0 ? [`For ${lockInWords(lock)}:`, ...lines] : lines;
 }
 
 function paragraphOf(group: readonly Incident[], colour: boolean, stepped: ReadonlySet<Incident>): string {
@@ -79,8 +87,8 @@ function paragraphOf(group: readonly Incident[], colour: boolean, stepped: Reado
       : [
           ...(group.length === 1 ? [] : ['The last one:']),
           ...last.evidence.map((each) => `- ${each}`),
-          ...adviceLines(last),
-          ...group.filter((each) => stepped.has(each)).flatMap((each) => stepLines(each, locks.size > 1)),
+          adviceLine(last),
+          ...remedyLines(group, stepped),
         ];
   const lines = [
     ...(group.length > linesMax

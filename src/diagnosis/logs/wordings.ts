@@ -153,9 +153,9 @@ export const clients: readonly Client[] = [
         /the (?:standby )?leader with the lock|updated leader lock during|because i had the session lock/,
       following: /a secondary,? and (?:i am )?following a (?:standby )?leader/,
       gaveUp:
-        /demot(?:ed|ing) self (?:because (?:failed to update leader|DCS is not|i do not have the lock)|after trying and failing)|lost leader lock during/,
+        /demot(?:ed|ing) self (?:because (?:failed to update leader|DCS is not|i do not have the lock)|after trying and failing)|lost leader lock during|failed to update leader lock/,
       failed:
-        /failed to update leader lock|error communicating with DCS|request to server \S{1,300} failed|concurrent update of|unexpected error from kubernetes api|failed to get the leader object|ERROR: (?:get_cluster|Permission denied)|ObjectCache\.run /,
+        /error communicating with DCS|request to server \S{1,300} failed|concurrent update of|unexpected error from kubernetes api|failed to get the leader object|ERROR: (?:get_cluster|Permission denied)|ObjectCache\.run /,
     },
   },
   {

@@ -22,11 +22,11 @@ const assumedFaultMs = 60_000;
 /** LIMIT: a lease that outlasts more makes the failover from a frozen leader or a lost node take over five minutes. */
 export const outlastMaxMs = 120_000;
 
-export function faultLengthOf(around: Circumstances, present: Partial<Durations>): FaultLength {
+export function faultLengthOf(around: Circumstances, past: Partial<Durations>): FaultLength {
   const { outage, loss, aftermath } = around;
   if (outage !== null) return { ms: outage.toMs - outage.fromMs, isMeasured: true };
   // A leader that gave up has met a fault at least as long as its deadline.
-  const deadlineMs = present.renewDeadlineMs ?? (2 / 3) * (present.leaseMs ?? 0);
+  const deadlineMs = past.renewDeadlineMs ?? (2 / 3) * (past.leaseMs ?? 0);
   const times = [
     loss.isLastRenewal ? loss.atMs : null,
     loss.failing?.fromMs,
@@ -61,11 +61,15 @@ export function durationsFor(
   };
 }
 
+/** For those who get the durations without the steps of the remedy. */
+export const priceOfDurations =
+  'They slow a failover down; `lockwarden diagnose LOCK` prints how to set them, and the policy that keeps it fast.';
+
 /** Says which durations outlast which fault, and how the length of that is known. */
 export function describeDurations(
   fault: FaultLength,
   durations: Durations,
-  present: Partial<Durations>,
+  past: Partial<Durations>,
 ): string {
   const { leaseMs, renewDeadlineMs, retryPeriodMs } = durations;
   const these = `renew deadline of ${seconds(renewDeadlineMs)}, with a lease of ${seconds(leaseMs)} and a retry period of ${seconds(retryPeriodMs)},`;
@@ -79,7 +83,7 @@ export function describeDurations(
     return fault.ms > assumedFaultMs
       ? `${lasted}; a ${these} outlasts that.`
       : `A ${these} outlasts a fault of ${usual}. The length of this fault is not known.`;
-  const isLongEnough = leaseMs === present.leaseMs;
+  const isLongEnough = leaseMs === past.leaseMs;
   const retry = isLongEnough ? ', if the program retries until that deadline' : '';
   return `${lasted}; a ${these} would have kept this leader${retry}.`;
 }

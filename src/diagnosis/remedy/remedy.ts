@@ -1,11 +1,12 @@
 /** The cure for a lost election. It seldom depends on the cause: longer durations outlast a fault, and an early release takes their price away. Pure. */
 import { seconds } from '../../core/message.ts';
-import { at, textAt } from '../../locks/json.ts';
+import { at, listAt, textAt } from '../../locks/json.ts';
 import { listed } from '../../print/words.ts';
 import type { Circumstances } from '../circumstances.ts';
 import type { Cause, Loss } from '../evidence.ts';
 import { tellingFailure, wasKilled } from '../failed-requests.ts';
 import { isPassing } from '../failure.ts';
+import { podKey, timeAt } from '../pod-facts.ts';
 import { deployedOf, type Candidate, type Deployed } from './deployed.ts';
 import { describeDurations, durationsFor, faultLengthOf, outlastMaxMs, type Durations } from './durations.ts';
 import { obstacleToRelease, releaseStep, type RemedyStep } from './early-release.ts';
@@ -34,7 +35,7 @@ export interface Site {
   readonly candidateOf: (loss: Loss) => Candidate | null;
 }
 
-interface Patient {
+interface Subject {
   readonly around: Circumstances;
   readonly ownNamespace: string;
   readonly deployed: Deployed | null;
@@ -47,23 +48,28 @@ interface Patient {
 const [releasedRetryMs, usualRetryMs] = [1_000, 2_000];
 
 export function remedyOf(cause: Cause, around: Circumstances, site: Site): Remedy | null {
-  const patient = patientOf(around, site);
-  const { program, settings, obstacle } = patient;
+  const subject = subjectOf(around, site);
+  const { program, settings, obstacle } = subject;
   const { loss } = around;
-  const present = { ...(loss.leaseMs !== null && { leaseMs: loss.leaseMs }), ...presentDurations(settings) };
-  const fault = faultLengthOf(around, present);
+  const past = pastDurations(subject);
+  const present = { ...past, ...presentDurations(settings) };
+  const fault = faultLengthOf(around, past);
   const isEndless = loss.ending === 'blocked' && fault.ms > outlastMaxMs;
   if (!wasFault(cause, around) || isEndless) {
-    const steps = stepsAfterEnd(cause, patient);
+    const steps = stepsAfterEnd(cause, subject);
     return steps.length === 0 ? null : { durations: null, summary: null, steps };
   }
   const wanted = durationsFor(fault, present, obstacle === null ? releasedRetryMs : usualRetryMs);
   const durations = program?.fit?.(wanted) ?? wanted;
-  const steps = [...durationSteps(patient, durations), ...hintsFor(cause, patient, durations)];
-  return { durations, summary: describeDurations(fault, durations, present), steps };
+  const steps = [
+    ...durationSteps(subject, durations),
+    ...hintsFor(cause, subject, durations),
+    ...idleSteps(around),
+  ];
+  return { durations, summary: describeDurations(fault, durations, past), steps };
 }
 
-function patientOf(around: Circumstances, { ownNamespace, candidateOf }: Site): Patient {
+function subjectOf(around: Circumstances, { ownNamespace, candidateOf }: Site): Subject {
   const { loss } = around;
   const candidate = candidateOf(loss);
   const deployed = candidate && deployedOf(candidate, loss.container);
@@ -76,6 +82,20 @@ function patientOf(around: Circumstances, { ownNamespace, candidateOf }: Site): 
     program,
     settings,
     obstacle: obstacleToRelease(loss.lock, program, deployed),
+  };
+}
+
+/** The durations at the time of the loss. The workload may have been changed since, as by this very remedy. */
+function pastDurations({ around: { loss }, deployed, program }: Subject): Partial<Durations> {
+  const createdMs = timeAt(deployed?.pod, 'metadata', 'creationTimestamp') ?? 0;
+  const isLoser = podKey(deployed?.pod) === loss.pod && createdMs <= loss.atMs;
+  const name = textAt(deployed?.container, 'name');
+  const container = listAt(deployed?.pod, 'spec', 'containers').find(
+    (each) => isLoser && textAt(each, 'name') === name,
+  );
+  return {
+    ...(loss.leaseMs !== null && { leaseMs: loss.leaseMs }),
+    ...presentDurations(durationSettingsOf(container, program)),
   };
 }
 
@@ -105,8 +125,8 @@ function wasFault(cause: Cause, around: Circumstances): boolean {
   return end === null ? ['expired', 'paused'].includes(loss.ending) : !wasKilled(end) && end.exitCode !== 0;
 }
 
-function durationSteps(patient: Patient, durations: Durations): readonly RemedyStep[] {
-  const { program, deployed, obstacle, ownNamespace, around } = patient;
+function durationSteps(subject: Subject, durations: Durations): readonly RemedyStep[] {
+  const { program, deployed, obstacle, ownNamespace, around } = subject;
   const { leaseMs } = durations;
   if (program !== null && Object.keys(program.settings).length === 0) {
     const off = offSwitchOf(deployed, program) ?? '';
@@ -120,10 +140,10 @@ function durationSteps(patient: Patient, durations: Durations): readonly RemedyS
           text: `After a crash, the next leader then waits up to ${seconds(leaseMs)}; ${obstacle}.`,
           command: null,
         };
-  return [settingStep(patient, durations), price];
+  return [settingStep(subject, durations), price];
 }
 
-function settingStep({ program, deployed, settings, around }: Patient, durations: Durations): RemedyStep {
+function settingStep({ program, deployed, settings, around }: Subject, durations: Durations): RemedyStep {
   const changes = changesFor(durations, settings, program);
   const options = optionsOf(around.loss.client);
   // One of the two alone helps nothing, or keeps the program from starting.
@@ -134,6 +154,8 @@ function settingStep({ program, deployed, settings, around }: Patient, durations
       command: null,
     };
   }
+  if (changes.every(({ value, present }) => value === present?.value))
+    return { text: 'The workload has these durations now.', command: null };
   const command = deployed && program?.place === undefined ? changeCommand(deployed, changes) : null;
   const assignments = changes.map(
     ({ name, value, present }) => `${name}=${value}${present?.value ? ` (now ${present.value})` : ''}`,
@@ -158,7 +180,7 @@ function settingStep({ program, deployed, settings, around }: Patient, durations
 
 function hintsFor(
   cause: Cause,
-  { deployed, program, around }: Patient,
+  { deployed, program, around }: Subject,
   { leaseMs }: Durations,
 ): readonly RemedyStep[] {
   if (deployed === null) return [];
@@ -173,12 +195,20 @@ function hintsFor(
   return hints.filter((each) => each !== null);
 }
 
+/** Some programs neither exit nor stand again when their client has given up. The others say in their last words that they exit. */
+function idleSteps({ loss, end }: Circumstances): readonly RemedyStep[] {
+  if (loss.gaveUpMs === null || loss.next !== null || end !== null || loss.client !== 'client-go') return [];
+  const text =
+    'The log shows no new leader. If the process still runs without standing again, restart it; it must exit or stand again when it loses the lock.';
+  return [{ text, command: null }];
+}
+
 const ends: readonly Cause[] = ['Crashed', 'OutOfMemory', 'ProbeFailed', 'PodDeleted'];
 
 /** The process has ended, or no candidate lives long enough. Only the wait for the next leader can be shortened. */
 function stepsAfterEnd(
   cause: Cause,
-  { around, deployed, obstacle, ownNamespace }: Patient,
+  { around, deployed, obstacle, ownNamespace }: Subject,
 ): readonly RemedyStep[] {
   const { loss, leaseMs, end } = around;
   const retryPeriodMs = loss.everyMs ?? usualRetryMs;

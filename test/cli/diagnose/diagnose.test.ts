@@ -207,6 +207,25 @@ describe('a file', () => {
     );
   });
 
+  it('ends with one whole remedy, and has the others and the sources in -o wide', async () => {
+    const log = ['billing', 'orders'].map((name, index) =>
+      fileOf(`${timeAt(100 * index)} failed to renew lease team/${name}: timed out\n`),
+    );
+    const [{ text }, { text: wide }] = [await run({ log }), await run({ log, output: 'wide' })];
+    expect(text.match(/To survive it|"names":\["\w+"\]|Read:|1 other lock/g)).toEqual([
+      'To survive it',
+      'To survive it',
+      '"names":["orders"]',
+      '1 other lock',
+    ]);
+    expect(wide.match(/"names":\["\w+"\]|Read:/g)).toEqual([
+      '"names":["billing"]',
+      '"names":["orders"]',
+      'Read:',
+    ]);
+    expect(text).not.toMatch(/unknown time|nobody led/);
+  });
+
   it('has its lines counted, and its failures shown although they cost no lock', async () => {
     const lines = [
       'successfully acquired lease team/orders',

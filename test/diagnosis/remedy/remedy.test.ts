@@ -109,6 +109,13 @@ describe('the durations', () => {
     expect(advice).toMatch(summary);
   });
 
+  it('do not grow once the workload has them', () => {
+    const container = { args: [...flags('135s', '90s'), '--leader-elect-retry-period=1s'] };
+    const { remedy } = incidentOf({ loss: { pod: 'team/replaced' }, container });
+    expect(remedy?.durations).toEqual({ leaseMs: 135_000, renewDeadlineMs: 90_000, retryPeriodMs: 1_000 });
+    expect(remedy?.steps[0]).toEqual({ text: 'The workload has these durations now.', command: null });
+  });
+
   const failed = (second: number, error: string) =>
     klog(second, `error retrieving resource lock team/orders: ${error}`);
   const [stands, gaveUp] = [
