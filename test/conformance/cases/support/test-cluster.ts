@@ -1,7 +1,7 @@
 /** A control plane with lockwarden and candidate pods. Each test file needs its own, because the webhook configuration has a fixed name. */
 import { Agent } from 'node:https';
 
-import { inject } from 'vitest';
+import { inject, vi } from 'vitest';
 
 import { startControlPlane, type StartControlPlaneOptions } from '../../../../src/sandbox/control-plane.ts';
 import type { Plural } from '../../../api-server/support/cluster.ts';
@@ -106,6 +106,9 @@ export async function startTestCluster(
         await admin.send('POST', '/api/v1/namespaces', { body: { metadata: { name } } });
         await admin.send('POST', `${rbac}/roles`, { body: { metadata, rules: lockRules } });
         await admin.send('POST', `${rbac}/rolebindings`, { body: { metadata, roleRef, subjects } });
+        // The authorizer learns of the binding through a watch.
+        const leases = `/apis/coordination.k8s.io/v1/namespaces/${name}/leases`;
+        await vi.waitUntil(async () => (await a.send('GET', leases)).status === 200, 10_000);
       },
       restartServer: async (options) => {
         await server?.stop();
