@@ -32,6 +32,28 @@ spec:
               An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden
               status` names the lock. Check that every API server reaches lockwarden's pods.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
+        - alert: LockwardenServerNotCalling
+          expr: max by (cluster) (lockwarden_api_servers{state="uncalled"}) > 0
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: An API server does not ask lockwarden, although another does.
+            description:
+              Thefts in two steps pass through that server. The stand-in is awake, and refuses early takeovers
+              of Leases. `lockwarden status` names the server and the cause.
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenservernotcalling
+        - alert: LockwardenClocksDiffer
+          expr: max by (cluster) (lockwarden_api_server_clock_skew_seconds) > 0
+          for: 2m
+          labels:
+            severity: warning
+          annotations:
+            summary: The clocks of the API servers differ, so thefts and fenced writes may pass.
+            description:
+              They differ by at least {{ $value | humanizeDuration }}. Repair the time synchronisation of the
+              control plane's nodes.
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenclocksdiffer
         - alert: LockwardenLockedOut
           expr: max by (cluster) (lockwarden_locked_out_locks) > 0
           for: 2m
@@ -207,16 +229,17 @@ spec:
               the load of API servers and of the pod.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchlag
         - alert: LockwardenWatchSilent
-          expr: lockwarden_watch_connected == 0 or lockwarden_watch_last_event_age_seconds > 180
+          expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1 or
+            lockwarden_watch_last_event_age_seconds > 180
           for: 2m
           labels:
             severity: warning
           annotations:
             summary: lockwarden does not see a kind of lock.
             description:
-              'The watch of {{ $labels.instance }} on {{ $labels.kind }} is disconnected or silent: such locks
-              are judged by their stamps alone. Look for `watch on locks interrupted` in its log; a permission
-              may be missing. Deleting the pod restarts the watch.'
+              'The watch of {{ $labels.instance }} on {{ $labels.kind }} is disconnected, silent or behind:
+              such locks are judged by their stamps alone. Look for `watch on locks interrupted` in its log; a
+              permission may be missing. Deleting the pod restarts the watch.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
         - alert: LockwardenUnjudged
           expr: sum by (cluster, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0

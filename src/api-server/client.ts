@@ -10,6 +10,7 @@ import * as https from 'node:https';
 import { setTimeout as delay } from 'node:timers/promises';
 import { monotonicMs } from '../core/time.ts';
 import { messageOf, systemCodeOf } from '../errors.ts';
+import { Connections } from './connections.ts';
 import { Deadline } from './deadline.ts';
 import { errorOfStatus, errorOfTransport, KubeError } from './errors.ts';
 import type { MonotonicClock, Sleep } from './ports.ts';
@@ -62,6 +63,13 @@ export interface KubeClient {
   stream(request: KubeRequest): Promise<KubeStream>;
   /** Closes the idle connections; requests under way are ended by their own signals. */
   close(): void;
+  /**
+   * A client with the same credentials and connections of its own, so a load balancer chooses an API server anew. Requests that follow each
+   * other share one connection, until it breaks or a request times out. With `address`, `HOST:PORT`, it connects to that API server.
+   */
+  another?(address?: string): KubeClient;
+  /** Ends all streams with `why`. Later requests and streams get new connections. */
+  reconnect?(why: KubeError): void;
 }
 
 /** LIMIT: less than client-go's 32 s for a request, and well above the one second that a slow answer usually takes. */
@@ -72,10 +80,6 @@ export const timeoutMsDefault = 10_000;
  * SOURCE: https://etcd.io/docs/v3.6/dev-guide/limit/
  */
 export const answerBytesMax = 10 * 1024 * 1024;
-/** LIMIT: shorter than the API server's idle timeout of three minutes, so a kept connection is not closed under a request. */
-const idleConnectionMs = 60_000;
-/** LIMIT: as client-go: below the 60 s after which some load balancers forget a silent connection. */
-const tcpKeepAliveMs = 30_000;
 
 export interface Impersonation {
   readonly user: string;
@@ -120,19 +124,21 @@ export function withRetryAfter(
     const limits = { timeoutMs: request.timeoutMs ?? timeoutMsDefault, signal: request.signal };
     return retryThrottled((timeoutMs) => send({ ...request, timeoutMs }), limits, time);
   };
+  const [another, reconnect] = [client.another?.bind(client), client.reconnect?.bind(client)];
   return {
     server: client.server,
     request: (request) => retried(request, (attempt) => client.request(attempt)),
     stream: (request) => retried(request, (attempt) => client.stream(attempt)),
     close: () => client.close(),
+    ...(another && { another: (address) => withRetryAfter(another(address), time) }),
+    ...(reconnect && { reconnect }),
   };
 }
 
-function createTransport(config: ApiConfig, options: KubeClientOptions): KubeClient {
+function createTransport(config: ApiConfig, options: KubeClientOptions, address?: string): KubeClient {
   const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
-  const agentOptions = { keepAlive: true, keepAliveMsecs: tcpKeepAliveMs, timeout: idleConnectionMs };
   const base = new URL(server);
-  const agent = new (transportOf(base).Agent)(agentOptions);
+  const connections = new Connections(base, address);
 
   /** Resolves with a successful response as soon as its headers have arrived. */
   async function open(
@@ -140,12 +146,14 @@ function createTransport(config: ApiConfig, options: KubeClientOptions): KubeCli
     deadline: Deadline,
     isRetry = false,
   ): Promise<http.IncomingMessage> {
+    if (address !== undefined && proxyUrl !== undefined)
+      throw new KubeError('unreachable', 'a single API server cannot be chosen through a proxy');
     const credentials = await credentialsOf(config, deadline, request.timeoutMs ?? timeoutMsDefault);
     const body = request.body === undefined ? undefined : JSON.stringify(request.body);
     const requestOptions = {
       ...credentials,
       // A proxy in the kubeconfig needs client-node's agent, which keeps no connection alive.
-      agent: proxyUrl === undefined ? agent : credentials.agent,
+      agent: proxyUrl === undefined ? connections.agent : credentials.agent,
       port: addressOf(base).port,
       method: request.method,
       path: pathOf(base, request),
@@ -185,7 +193,7 @@ function createTransport(config: ApiConfig, options: KubeClientOptions): KubeCli
       }
     },
     stream: async (request) => {
-      const deadline = new Deadline(request.signal);
+      const deadline = connections.trackStream(new Deadline(request.signal));
       const close = (): void => {
         deadline.abort(new KubeError('aborted', 'the stream was closed'));
         deadline.dispose();
@@ -199,7 +207,9 @@ function createTransport(config: ApiConfig, options: KubeClientOptions): KubeCli
         throw errorOfTransport(error, server, proxyUrl);
       }
     },
-    close: () => agent.destroy(),
+    close: () => connections.close(),
+    another: (other) => createTransport(config, options, other),
+    reconnect: (why) => connections.replace(why),
   };
 }
 
@@ -291,7 +301,7 @@ function send(
       // The server may have closed a kept-alive connection. Only a GET is safe to repeat on a new one.
       const isStale = request.reusedSocket && ['ECONNRESET', 'EPIPE'].includes(systemCodeOf(error) ?? '');
       if (isStale && response === null && options.method === 'GET')
-        resolve(send(server, { ...options, agent: false }, body, signal));
+        resolve(send(server, options, body, signal));
       else reject(error);
     });
     request.end(body);

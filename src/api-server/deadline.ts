@@ -6,6 +6,9 @@ export class Deadline extends AbortController {
   readonly #onAbort = (): void => this.abort(new KubeError('aborted', 'the request was given up'));
   #timer: NodeJS.Timeout | undefined;
 
+  /** Called by `dispose`. */
+  onDispose: () => void = () => undefined;
+
   constructor(caller?: AbortSignal) {
     super();
     this.#caller = caller;
@@ -35,6 +38,7 @@ export class Deadline extends AbortController {
 
   dispose(): void {
     this.clearTimeout();
+    this.onDispose();
     this.#caller?.removeEventListener('abort', this.#onAbort);
   }
 }

@@ -97,7 +97,8 @@ export interface WatchStatus {
 const watchSecondsMin = 300;
 /**
  * LIMIT: the API server sends a bookmark about every minute, up to a quarter later; two and a half minutes without any
- * means that two in a row were lost. A false alarm costs one reconnection.
+ * means that two in a row were lost. A false alarm costs one reconnection. This is the last resort: TCP notices a dead peer after 40 s
+ * (`connections.ts`), and a replica notices missing events sooner (`serve/canary/stale-view.ts`).
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/storage/cacher/cacher.go (defaultBookmarkFrequency)
  */
 const idleMsDefault = 150_000;
@@ -130,7 +131,7 @@ export class Watch {
   #mustCheck = false;
   /** The last watch hit the idle timeout, and no event has arrived since. */
   #isSilent = false;
-  /** The version was too old, and no watch has made progress since. */
+  /** The version was too old, and no watch has lasted since. */
   #hasExpired = false;
   #events = 0;
   #connections = 0;
@@ -276,7 +277,8 @@ export class Watch {
     try {
       await this.#readEvents(stream);
     } finally {
-      if (progressed()) {
+      // A server that drops each watch after a few events must not get the next one ever as quickly.
+      if (livedMs() >= stableMs) {
         this.#backoff.reset();
         this.#hasExpired = false;
       }

@@ -19,6 +19,7 @@
  */
 import type { Observation } from './facts.ts';
 import { guardedMsMax, type LockState } from './lock.ts';
+import type { ServerNow } from './server-clock.ts';
 import { recordOf, startOfLease } from './stamps.ts';
 import { hull, intersect, secondOf, stampResolutionMs, type Interval, type ServerMs } from './time.ts';
 
@@ -93,12 +94,12 @@ export function expiryOf(
  * Bounds on the API server's time of a write: the write's stamp, narrowed or widened by the replica's own estimate.
  * Null when neither exists.
  */
-export function timeOfWrite(stamp: ServerMs | null, serverNow: Interval | null): Interval | null {
+export function timeOfWrite(stamp: ServerMs | null, serverNow: ServerNow | null): Interval | null {
   if (stamp === null) return serverNow;
   const stamped = secondOf(stamp);
   if (serverNow === null) return stamped;
   // The API servers' clocks disagree, or the write was delayed. Neither interval is reliable by itself.
-  if (intersect(stamped, serverNow) === null) return hull(stamped, serverNow);
+  if (serverNow.isSpread === true || intersect(stamped, serverNow) === null) return hull(stamped, serverNow);
   return { min: stamp, max: Math.min(stamped.max, serverNow.max) };
 }
 

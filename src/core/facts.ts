@@ -5,6 +5,7 @@
 import type { LockKind, LockState } from './lock.ts';
 import type { ProcessState, Tenancy } from './process.ts';
 import type { ResourceVersion } from './resource-version.ts';
+import type { ServerNow } from './server-clock.ts';
 import type { Interval, ServerMs } from './time.ts';
 
 /**
@@ -74,7 +75,7 @@ export interface Namesake {
 
 export interface Facts {
   /** Bounds on the API server's present time, in Unix milliseconds; null when the replica has not learnt it yet. */
-  readonly serverNow: Interval | null;
+  readonly serverNow: ServerNow | null;
   /** Refers to the (holder, renew time) pair in `write.before`. */
   readonly observation: Observation | null;
   readonly tombstone: Tombstone | null;

@@ -220,7 +220,9 @@ function mayAddEntry({ transition, relation }: Context): boolean {
 const falsified: Rule = (context) => {
   const { write, expiry, settings } = context;
   if (!mayBeLive(expiry) || restoresEntries(context)) return null;
-  return findFalsifiedStamps(write, settings.toleranceMs);
+  const { serverNow } = context.facts;
+  const skewMs = serverNow?.isSpread === true ? serverNow.max - serverNow.min : 0;
+  return findFalsifiedStamps(write, settings.toleranceMs + skewMs);
 };
 
 const backward: Rule = ({ before, after }) => {

@@ -25,7 +25,12 @@ export interface ServerClock {
   readonly samples: readonly Interval[];
   /** When the last step was noticed, or null. Nothing measured on the monotonic clock before it is comparable. */
   readonly steppedAt: MonotonicMs | null;
+  /** The offsets of all API servers, while their clocks are known to differ. It then replaces the samples. */
+  readonly spread?: Interval | null;
 }
+
+/** Bounds on the API server's time. `isSpread`: they span clocks that differ, so the stamp of one server cannot narrow them. */
+export type ServerNow = Interval & { readonly isSpread?: true };
 
 export const unknownClock: ServerClock = { samples: [], steppedAt: null };
 
@@ -36,6 +41,8 @@ export function sampleDate(
   receivedAt: MonotonicMs,
   date: ServerMs,
 ): ServerClock {
+  // Samples from different clocks would look like steps, and void the observations that can still prove a lease to be live.
+  if (clock.spread) return clock;
   const sample = { min: date - receivedAt, max: date + stampResolutionMs - sentAt };
   const known = offsetOf(clock);
   if (known !== null && apart(known, sample) > skewMaxMs) {
@@ -45,7 +52,8 @@ export function sampleDate(
 }
 
 /** Bounds on the API server's time at `at`, in Unix milliseconds, or null before the first two-sided sample. */
-export function serverTimeAt(clock: ServerClock, at: MonotonicMs): Interval | null {
+export function serverTimeAt(clock: ServerClock, at: MonotonicMs): ServerNow | null {
+  if (clock.spread) return { min: at + clock.spread.min, max: at + clock.spread.max, isSpread: true };
   const offset = offsetOf(clock);
   return offset === null ? null : { min: at + offset.min, max: at + offset.max };
 }

@@ -16,6 +16,10 @@ const causes = {
     'the webhook configuration does not select the lock',
     'check the namespace selectors in `kubectl get validatingwebhookconfiguration lockwarden -o yaml`',
   ],
+  ClocksDiffer: [
+    'the clocks of the API servers differ by more than the tolerance, so the age of a lease is in doubt',
+    'synchronise the clocks of the control plane',
+  ],
   // Of the settings.
   MildRule: ['the enforcement is not `Deny` for', 'set the enforcement to `Deny`'],
   Exempt: ['a candidate is exempt:', 'exempt only people'],

@@ -30,7 +30,13 @@ import {
 } from '../core/lock.ts';
 import type { ResourceVersion } from '../core/resource-version.ts';
 import type { LockFacts } from '../core/shared-facts.ts';
-import { sampleDate, serverTimeAt, unknownClock, type ServerClock } from '../core/server-clock.ts';
+import {
+  sampleDate,
+  serverTimeAt,
+  unknownClock,
+  type ServerClock,
+  type ServerNow,
+} from '../core/server-clock.ts';
 import { recordOf } from '../core/stamps.ts';
 import { authorsOf, lastPod, observationOf, samePair, type Stored } from '../core/stored.ts';
 import type { Interval, MonotonicMs, ServerMs } from '../core/time.ts';
@@ -250,8 +256,13 @@ export class LockMemories {
     this.#clock = sampleDate(this.#clock, sentAt, receivedAt, date);
   }
 
+  /** Sets the offsets of API servers whose clocks differ; null: they agree. */
+  setClockSpread(spread: Interval | null): void {
+    this.#clock = { ...this.#clock, spread };
+  }
+
   /** Bounds on the API server's time, in Unix milliseconds, or null before anything is known. */
-  serverTimeAt(at: MonotonicMs): Interval | null {
+  serverTimeAt(at: MonotonicMs): ServerNow | null {
     return serverTimeAt(this.#clock, at);
   }
 

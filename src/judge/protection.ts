@@ -62,6 +62,8 @@ export interface Guard {
   /** The stand-in's settings for a lock; null: it does not cover the lock. */
   readonly standInFor: (lock: LockRef) => Pick<Settings, 'toleranceMs' | 'exempt'> | null;
   readonly isStandInAwake: boolean;
+  /** The clocks of API servers differ by at least this much. Absent if they agree. */
+  readonly clockSkewMs?: number;
 }
 
 export interface Protection {
@@ -80,6 +82,9 @@ export function protectionOf(guard: Guard, target: Target, settings: Settings | 
   if (guard.webhook === 'called') {
     if (settings === null) return open('Nothing', 'NotGuarded');
     if (guard.failurePolicyFor(target.lock) === null) return open('Nothing', 'NotSent');
+    const isInDoubt = (guard.clockSkewMs ?? 0) > settings.toleranceMs;
+    if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
+      return open('WarningOnly', 'ClocksDiffer');
     return protectionWhileCalled(target, settings);
   }
   const { by } = protectionWhileDown(guard, target, settings);

@@ -91,6 +91,15 @@ export class Metrics {
       'kind',
     ),
     restarts: this.registry.counter('lockwarden_watch_restarts_total', 'Reconnections of the watch.', 'kind'),
+    stale: this.registry.computed(
+      'lockwarden_watch_stale',
+      '1 if the watch is behind what is stored, else 0. Only that of Leases is checked.',
+      'kind',
+    ),
+    moves: this.registry.counter(
+      'lockwarden_watch_moves_total',
+      'Times that all watches were moved to new connections.',
+    ),
     lastEvent: this.#age(
       'lockwarden_watch_last_event_age_seconds',
       'Time since the watch last delivered an event or a bookmark.',
@@ -178,6 +187,18 @@ export class Metrics {
       'lockwarden_canary_reviews_total',
       'Canary attempts of any replica that this replica reviewed, by outcome (Deny, Allow).',
       'outcome',
+    ),
+  };
+
+  readonly apiServers = {
+    count: this.registry.computed(
+      'lockwarden_api_servers',
+      'API servers that this replica knows, by whether they call the webhook (proven, uncalled, unknown).',
+      'state',
+    ),
+    clockSkewSeconds: this.registry.computed(
+      'lockwarden_api_server_clock_skew_seconds',
+      'Lower bound on the difference between the clocks of API servers; 0 within the default tolerance.',
     ),
   };
 

@@ -1,7 +1,8 @@
 /** The replica's estimate of the API server's time. */
 import type { LockMemories } from '../judge/lock-memories.ts';
 import type { Clock } from '../clock.ts';
-import { serverMs, type Interval } from '../core/time.ts';
+import type { ServerNow } from '../core/server-clock.ts';
+import { serverMs } from '../core/time.ts';
 import type { KubeClient } from '../api-server/client.ts';
 import type { Sleep } from '../api-server/ports.ts';
 import { sampleServerTime, ServerTimeSamples, type ServerTimeSample } from '../api-server/server-time.ts';
@@ -37,12 +38,17 @@ export class ServerTime {
     this.#samples.start();
   }
 
+  /** Takes a sample now, and not at the next interval. */
+  sampleSoon(): void {
+    this.#samples.wake();
+  }
+
   stop(): Promise<void> {
     return this.#samples.stop();
   }
 
   /** Bounds on the API server's time, in Unix milliseconds; null: not known. */
-  get bounds(): Interval | null {
+  get bounds(): ServerNow | null {
     return this.#memories.serverTimeAt(this.#clock.monotonicMs());
   }
 

@@ -24,7 +24,7 @@ import { RecentRejections } from '../records/recent-rejections.ts';
 import { startMessage } from '../records/record.ts';
 import type { Readiness } from '../webhook/readiness.ts';
 import { createBypassCheck } from './bypasses/create.ts';
-import { Canary } from './canary/canary.ts';
+import { Proofs } from './canary/proofs.ts';
 import { connect } from './connect.ts';
 import { createContext, type Context } from './context.ts';
 import { Heartbeat } from '../stand-in/heartbeat.ts';
@@ -198,7 +198,7 @@ function createTasks(
   const fences = config.fences ? [createFenceKeeper(context, store, checks)] : [];
 
   const heartbeat = config.standIn ? new Heartbeat(context) : null;
-  const canary = new Canary(context, webhookWriter, heartbeat);
+  const canary = new Proofs(context, webhookWriter, heartbeat);
   const guards = { webhookWriter, standInKeeper, heartbeat, canary };
   const protection = new ProtectionReport(context, { store, holders: checks.holders, ...guards });
   const sources = { policies, checks, leadership, failover, standInKeeper, protection };

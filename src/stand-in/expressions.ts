@@ -20,6 +20,7 @@ import {
   sameManager,
   type Owns,
 } from '../cel/lease-cel.ts';
+import { clockSkewKey } from './server-report.ts';
 import { enforces, isCovered, toleranceMs } from './tables.ts';
 
 /** A promise that can be judged: held, timed and stamped, before the write. */
@@ -66,7 +67,11 @@ function stampsOf(entries: string, ownsField: Owns): string {
 const aheadMax = "duration('10s')";
 /** Stamps are cut to whole seconds, so a write may have happened up to a second after its stamp. */
 const stampResolution = "duration('1s')";
-const tolerance = "duration(string(variables.toleranceMs) + 'ms')";
+const tolerance = "(duration(string(variables.toleranceMs) + 'ms') + variables.clockSkew)";
+
+/** Replicas note in the heartbeat how far the clocks of API servers differ. Stamps are uncertain by that much. */
+const notedSkew = `params.?metadata.?annotations[?'${clockSkewKey}'].orValue('')`;
+const clockSkew = `duration(${notedSkew}.matches('^[0-9]{1,9}s$') ? ${notedSkew} : '0s')`;
 
 /** Whether the write gives a label or an annotation a new value. */
 function setsKeyIn(map: 'labels' | 'annotations'): string {
@@ -225,6 +230,7 @@ export const mayBeRefused = all(all(isUpdate, not(isPlainRenewal), isPromise), a
 export const standInVariables = {
   isCovered,
   toleranceMs,
+  clockSkew,
   isSmall: all(before.hasFewEntries, after.hasFewEntries),
   touched: `variables.isSmall ? ${touched} : []`,
   before: stampsOf(before.entries, owns.renewTime),

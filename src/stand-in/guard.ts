@@ -8,6 +8,7 @@ import { instantOf } from '../locks/recorded-time.ts';
 import { notLocks } from '../policy/built-in.ts';
 import { selects } from '../policy/selector.ts';
 import type { PolicyStore } from '../policy/store.ts';
+import type { ServerReport } from './server-report.ts';
 import { heartbeatSeconds } from './heartbeat-record.ts';
 import { standInSettingsFor, type StandInScope } from './scope.ts';
 
@@ -17,6 +18,8 @@ export interface GuardFacts {
   readonly heartbeat: LeaseRecord | null;
   /** Whether a canary attempt was refused just now. Null: none was made, so the heartbeat must tell. */
   readonly isProven: boolean | null;
+  /** The findings about single API servers. The worst of them decides, because a thief can choose. */
+  readonly servers?: ServerReport | null;
   readonly isSuspended: boolean;
   /** The scope of the installed objects. Null if the stand-in is off or missing. */
   readonly standIn: StandInScope | null;
@@ -27,7 +30,9 @@ export interface GuardFacts {
 }
 
 export function guardOf(facts: GuardFacts): Guard {
-  const { configuration, heartbeat, isProven, isSuspended, standIn, store, nowMs } = facts;
+  const { configuration, heartbeat, servers, isSuspended, standIn, store, nowMs } = facts;
+  const isProven = servers?.uncalled.length ? false : facts.isProven;
+  const skew = servers?.clockSkewMs ?? { min: 0, max: 0 };
   const isAsleep = isBeating(heartbeat, nowMs);
   // Replicas also renew the heartbeat while there is no configuration. Such a renewal proves nothing about a new one.
   const createdMs = instantOf(textAt(configuration, 'metadata', 'creationTimestamp')) ?? 0;
@@ -40,11 +45,13 @@ export function guardOf(facts: GuardFacts): Guard {
       configuration === 'unread'
         ? (lock) => store.effectiveFor(lock)?.failurePolicy ?? null
         : failurePolicies(listAt(configuration, 'webhooks'), store),
-    standInFor: (lock) =>
-      standIn !== null && selects(standIn.selector ?? {}, store.labelsOf(lock.namespace))
-        ? standInSettingsFor(standIn, lock)
-        : null,
+    standInFor: (lock) => {
+      const isSelected = standIn !== null && selects(standIn.selector ?? {}, store.labelsOf(lock.namespace));
+      const settings = isSelected ? standInSettingsFor(standIn, lock) : null;
+      return settings && { ...settings, toleranceMs: settings.toleranceMs + skew.max };
+    },
     isStandInAwake: !isAsleep,
+    ...(skew.min > 0 && { clockSkewMs: skew.min }),
   };
 }
 

@@ -2,6 +2,9 @@
  * Renews the heartbeat Lease, which keeps the stand-in asleep. A replica renews it only after its own canary proofs, so any fault
  * between the API server and lockwarden makes it expire. The exception is an administrator who has turned lockwarden off.
  *
+ * While one API server does not call lockwarden and another does, the Lease is released. It carries that finding, so that a replica that
+ * has not met the faulty server does not renew it.
+ *
  * Several replicas write the Lease, so each write is a compare-and-swap on the resource version. A patch would save a request, but
  * concurrent patches could move the renew time back, and a paused replica could write long after the last one released the Lease. The watch
  * saves a read when another replica has already renewed.
@@ -14,7 +17,8 @@ import { Loop } from '../api-server/loop.ts';
 import { ObservedObject } from '../api-server/observed-object.ts';
 import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
 import { heartbeatLeaseName } from './policies.ts';
-import type { Interval, MonotonicMs } from '../core/time.ts';
+import type { ServerNow } from '../core/server-clock.ts';
+import { stampResolutionMs, type MonotonicMs } from '../core/time.ts';
 import { LeaseConflict, leaseLock, type ElectionLock } from '../election/lease-lock.ts';
 import { recordOf, type LeaseRecord } from '../election/record.ts';
 import { messageOf } from '../errors.ts';
@@ -22,6 +26,8 @@ import type { LockMemories } from '../judge/lock-memories.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Log } from '../records/logger.ts';
 import { outageBefore, recreatedRecord, released, renewed, type Renewal } from './heartbeat-record.ts';
+import { nextReport, reportIn, withReport, type NotedReport, type ServerReport } from './server-report.ts';
+import type { JsonObject } from '../locks/json.ts';
 import { outageFields } from './outage-report.ts';
 
 /**
@@ -35,8 +41,9 @@ export interface CanaryProof {
 
 export interface HeartbeatOptions {
   readonly config: Pick<ServeConfig, 'namespace' | 'replicaName'>;
+  readonly controls?: { readonly isTurnedOff: boolean };
   readonly memories: LockMemories;
-  readonly serverTime: { readonly bounds: Interval | null };
+  readonly serverTime: { readonly bounds: ServerNow | null };
   readonly metrics: Pick<Metrics, 'heartbeat'>;
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -51,6 +58,12 @@ const retryMs = 3_000;
 /** LIMIT: a conflict means that another replica has renewed, or that somebody edits labels; the next proof is seconds away. */
 const conflictsMax = 2;
 
+/** A record to write, and the report that goes with it; null: the stored one stays. */
+interface Change {
+  readonly record: LeaseRecord;
+  readonly report: NotedReport | null;
+}
+
 const isConflict = (error: unknown): boolean => error instanceof LeaseConflict;
 
 /** Call `proven` for each proof between `start` and `stop`. The last replica then calls `release`. */
@@ -62,6 +75,9 @@ export class Heartbeat {
   #proof: Renewal | null = null;
   /** The last known record. It is kept after a deletion, so that the Lease can be recreated from it. */
   #last: LeaseRecord | null = null;
+  /** The last known object, for its report. */
+  #lastObject: JsonObject | null = null;
+  #surveyed: ServerReport | null = null;
   /** Whether the current failure was already logged. */
   #isFailing = false;
 
@@ -97,6 +113,12 @@ export class Heartbeat {
     return this.#last;
   }
 
+  /** The recent report in the Lease, by any replica. */
+  get report(): NotedReport | null {
+    const { bounds } = this.#options.serverTime;
+    return bounds && reportIn(this.#lastObject, bounds.min);
+  }
+
   start(): void {
     this.#observed.start();
     this.#loop.start();
@@ -106,9 +128,18 @@ export class Heartbeat {
   proven({ serverAt, sentAt }: CanaryProof): void {
     const { config, memories } = this.#options;
     // Rounding down to whole seconds would lose up to one of the ten. The finer estimate is trusted only if it lies in the same second.
-    const finer = memories.serverTimeAt(sentAt)?.min ?? serverAt;
-    const atMs = finer > serverAt && finer < serverAt + 1_000 ? finer : serverAt;
+    const estimate = memories.serverTimeAt(sentAt);
+    const finer = estimate?.min ?? serverAt;
+    // If clocks differ, all replicas write the slowest, so that the renew time does not jump.
+    const isTrusted = estimate?.isSpread === true || (finer > serverAt && finer < serverAt + 1_000);
+    const atMs = isTrusted ? finer : serverAt;
     this.#proof = { by: config.replicaName, atMs };
+    this.#loop.wake();
+  }
+
+  /** Records this replica's findings about the API servers; null: it has none. */
+  surveyed(report: ServerReport | null): void {
+    this.#surveyed = report;
     this.#loop.wake();
   }
 
@@ -123,7 +154,11 @@ export class Heartbeat {
     const neverExisted = this.#last === null && this.#observed.known;
     if (neverExisted || this.#last?.holder === '') return;
     const atMs = serverTime.bounds?.min ?? 0;
-    const attempt = () => this.#update((stored) => released(stored ?? this.#last, atMs), signal);
+    const change = (stored: LeaseRecord | null): Change | null => {
+      const record = released(stored ?? this.#last, atMs);
+      return record && { record, report: null };
+    };
+    const attempt = () => this.#update(change, signal);
     try {
       const { written } = await retryOnConflict(attempt, isConflict, conflictsMax);
       if (written !== null) logger.info({}, 'switch awake');
@@ -134,35 +169,54 @@ export class Heartbeat {
 
   #changed(): void {
     const { known, object } = this.#observed;
-    if (object !== null) this.#last = recordOf(object['spec']);
+    if (object !== null) this.#know(object);
     else if (known) this.#loop.wake();
   }
 
-  /** Creates the Lease if it is missing, and renews it if the latest proof makes a renewal due. */
+  #know(object: JsonObject): void {
+    this.#lastObject = object;
+    this.#last = recordOf(object['spec']);
+  }
+
+  /** The write that the latest proof and the findings about the API servers call for, if any. */
+  #changeOf(stored: LeaseRecord | null, proof: Renewal | null): Change | null {
+    const { config, controls, serverTime } = this.#options;
+    const { bounds } = serverTime;
+    const own = bounds &&
+      this.#surveyed && { ...this.#surveyed, by: config.replicaName, atMs: Math.floor(bounds.min) };
+    const { report, isDue } = nextReport(this.report, own);
+    const nowMs = bounds?.isSpread === true ? bounds.min + stampResolutionMs : (bounds?.max ?? Infinity);
+    const mustWake = (report?.uncalled.length ?? 0) > 0 && controls?.isTurnedOff !== true;
+    const renewal = () =>
+      stored === null ? recreatedRecord(this.#last, proof) : proof && renewed(stored, proof, nowMs);
+    const record = (mustWake ? released(stored, bounds?.min ?? 0) : renewal()) ?? (isDue ? stored : null);
+    return record && { record, report: report === own ? own : null };
+  }
+
+  /** Creates the Lease if it is missing, and writes it if that is due. */
   async #renew(signal: AbortSignal): Promise<void> {
     const proof = this.#proof;
-    const renewalOf = (stored: LeaseRecord | null): LeaseRecord | null =>
-      proof && renewed(stored, proof, this.#options.serverTime.bounds?.max ?? Infinity);
     const isMissing = this.#observed.known && this.#observed.object === null;
-    if (!isMissing && renewalOf(this.#last) === null) return;
-    const { before, written } = await this.#update(
-      (stored) => (stored === null ? recreatedRecord(this.#last, proof) : renewalOf(stored)),
-      signal,
-    );
+    const isDue = this.#last === null ? proof !== null : this.#changeOf(this.#last, proof) !== null;
+    if (!isMissing && !isDue) return;
+    const { before, written } = await this.#update((stored) => this.#changeOf(stored, proof), signal);
     if (proof !== null && written?.holder === proof.by && written.renewTime !== before?.renewTime)
       this.#reportRenewal(before, proof);
   }
 
   /** Reads the Lease, and writes the result of `change` unless it is null. */
-  async #update(change: (stored: LeaseRecord | null) => LeaseRecord | null, signal: AbortSignal) {
+  async #update(change: (stored: LeaseRecord | null) => Change | null, signal: AbortSignal) {
     const limits = { timeoutMs, signal };
     const stored = await this.#lock.read(limits);
     const before = stored?.record ?? this.#last;
-    const written = change(stored?.record ?? null);
+    this.#lastObject = stored?.object ?? this.#lastObject;
+    const { record: written = null, report = null } = change(stored?.record ?? null) ?? {};
     if (written === null) this.#last = before;
-    else if (stored !== null) this.#last = (await this.#lock.replace(stored, written, limits)).record;
-    else {
-      this.#last = (await this.#lock.create(written, limits)).record;
+    else if (stored !== null) {
+      const object = report === null ? stored.object : withReport(stored.object, report);
+      this.#know((await this.#lock.replace({ ...stored, object }, written, limits)).object);
+    } else {
+      this.#know((await this.#lock.create(written, limits)).object);
       if (before !== null) this.#options.logger.info({ lease: heartbeatLeaseName }, 'guard lease made anew');
     }
     return { before, written };

@@ -65,13 +65,19 @@ export class CanaryLease {
     return this.#create(signal);
   }
 
-  /** One attempt on the Lease as it is, for commands. Null if there is no live Lease that may be read. Never rejects with a KubeError. */
-  async probe(): Promise<'proven' | CanaryFailure | null> {
-    const { signal } = new AbortController();
+  /** The Lease as it is, for commands. Null if there is no live Lease that may be read. */
+  async readLive(): Promise<CanaryReading | null> {
     const found = await this.#send({ method: 'GET', path: this.#path })
       .then(readingOf)
       .catch(() => null);
-    if (found === null || !isProvablyLive(found)) return null;
+    return found !== null && isProvablyLive(found) ? found : null;
+  }
+
+  /** One attempt on the Lease as it is, for commands. Null if `readLive` finds none. Never rejects with a KubeError. */
+  async probe(): Promise<'proven' | CanaryFailure | null> {
+    const { signal } = new AbortController();
+    const found = await this.readLive();
+    if (found === null) return null;
     return this.trySteal(found, signal).then(
       (warnings) => this.withCause(failureOfPass(warnings), signal),
       (error: unknown) => (isProof(error) ? 'proven' : failureOfError(error)),

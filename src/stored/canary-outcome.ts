@@ -28,6 +28,11 @@ export const remedies = {
     'lockwarden cannot make the attempt; its namespace must exist, and it needs get, create, update and delete on the Lease `lockwarden-canary` there',
 } as const;
 
+/** The remedy for a stored cause, which a later release may have written. */
+export function remedyFor(cause: string): string {
+  return Object.entries(remedies).find(([known]) => known === cause)?.[1] ?? remedies.callFailed;
+}
+
 /** Why an attempt did not prove that the API server calls lockwarden. `detail` is the API server's message, in one line. */
 export interface CanaryFailure {
   readonly cause: keyof typeof remedies;

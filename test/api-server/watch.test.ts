@@ -375,6 +375,18 @@ describe('interruptions', () => {
     expect(sink.lines.filter((line) => line === 'disconnected server-error')).toHaveLength(8);
   });
 
+  test('retries also back off if each watch breaks after an event', async () => {
+    start();
+    let { stream } = await listed(10, []);
+    for (const version of [11, 12, 13]) {
+      stream.event('ADDED', object(`a${version}`, version));
+      stream.event('ERROR', failure(500, 'InternalError'));
+      await retried();
+      ({ stream } = await resumed(version));
+    }
+    expect(time.slept.filter((ms) => ms > 0 && ms < 100_000)).toEqual([375, 750, 1500]);
+  });
+
   test('the list after an outage does not wait as long as the last retry', async () => {
     start();
     (await listed(10, [])).destroy();

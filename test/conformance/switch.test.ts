@@ -3,13 +3,14 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
 import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
+import { clockSkewKey } from '../../src/stand-in/server-report.ts';
 import type { StandInScope, NamespaceSettings } from '../../src/stand-in/scope.ts';
 import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -477,6 +478,20 @@ describe('the guard Lease', () => {
     );
     await sleep(500);
     expectRefusal(await take(await lock()), 'takes the lock');
+  });
+
+  test('lengthens the tolerance by the difference between clocks that it notes, if that can be read', async () => {
+    const note = (skew: string | null): Promise<unknown> =>
+      own.patch('leases', heartbeatLeaseName, 'merge', {
+        metadata: { annotations: { [clockSkewKey]: skew } },
+      });
+    await note('60s');
+    await vi.waitFor(async () => expect(await take(await lock(60))).toBeNull(), { timeout: 20_000 });
+    expectRefusal(await take(await lock(120)), 'lockwarden is down');
+    await note('a minute');
+    await untilAwake();
+    expectRefusal(await take(await lock(60)), 'lockwarden is down');
+    await note(null);
   });
 
   test('may be written only by lockwarden', async () => {

@@ -47,6 +47,10 @@ const answerBounds = ['0.005', '0.5', '1'];
 export const healthy: Samples = {
   'lockwarden_canary_proven{instance="a"}': steady(1),
   'lockwarden_canary_proven{instance="b"}': steady(1),
+  'lockwarden_api_servers{state="proven", instance="a"}': steady(3),
+  'lockwarden_api_servers{state="uncalled", instance="a"}': steady(0),
+  'lockwarden_api_server_clock_skew_seconds{instance="a"}': steady(0),
+  'lockwarden_watch_stale{kind="Lease", instance="a"}': steady(0),
   'lockwarden_ready{instance="a"}': steady(1),
   'lockwarden_ready{instance="b"}': steady(1),
   [expiry('leaf')]: steady(20 * day),
@@ -86,6 +90,20 @@ export const cases: readonly Case[] = [
       { at: 33, fires: ['LockwardenNotCalled'] },
     ],
   },
+  ...(
+    [
+      ['an API server that does not call', 'api_servers{state="uncalled", ', 1, 'LockwardenServerNotCalling'],
+      ['API servers whose clocks differ', 'api_server_clock_skew_seconds{', 19, 'LockwardenClocksDiffer'],
+      ['a watch that stays behind', 'watch_stale{kind="Lease", ', 1, 'LockwardenWatchSilent'],
+    ] as const
+  ).map(([title, series, value, alert]) => ({
+    title,
+    changed: { [`lockwarden_${series}instance="a"}`]: then(0, 60, value) },
+    moments: [
+      { at: 31, fires: [] },
+      { at: 33, fires: [alert] },
+    ],
+  })),
   {
     title: 'a lock whose candidates are refused again and again',
     changed: { 'lockwarden_locked_out_locks{instance="b"}': then(0, 60, 1) },

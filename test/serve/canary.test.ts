@@ -148,6 +148,14 @@ describe('an attempt', () => {
     );
   });
 
+  test.each([
+    [500, '0', 3_000],
+    [429, '7', 7_000],
+  ])('that the API server answers with %i is not repeated sooner than usual', async (code, after, ms) => {
+    (await expectNext('GET')).reply(code, failure(code, ''), { 'retry-after': after });
+    expect(await time.asleep(1_000, 10_000)).toBe(ms);
+  });
+
   test('is repeated at once after a conflict', async () => {
     reply(await expectNext('GET'), 200, leaseOf());
     reply(await expectAttempt(), 409, failure(409, 'Conflict'));

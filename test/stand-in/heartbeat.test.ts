@@ -3,7 +3,8 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Heartbeat } from '../../src/stand-in/heartbeat.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { failure, type Asked, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
-import { configure, logger, metric, nowMs, server, time } from '../serve/fixture.ts';
+import { configure, context, logger, metric, nowMs, server, time } from '../serve/fixture.ts';
+import { clockSkewKey, reportIn, type ServerReport } from '../../src/stand-in/server-report.ts';
 import { microTime } from '../../src/locks/recorded-time.ts';
 
 const bootMs = Date.parse('2026-03-01T12:00:00Z');
@@ -26,10 +27,10 @@ class LeaseStore {
     for (;;) this.#answer(await server.next());
   }
 
-  put(spec: JsonObject | null): void {
+  put(spec: JsonObject | null, annotations: JsonObject = {}): void {
     this.#version += 1;
     const gone = this.lease;
-    this.lease = spec === null ? null : { metadata: { ...this.#metadata() }, spec };
+    this.lease = spec === null ? null : { metadata: { ...this.#metadata(), annotations }, spec };
     const type = spec === null ? 'DELETED' : gone === null ? 'ADDED' : 'MODIFIED';
     const object = this.lease ?? { ...gone, metadata: this.#metadata() };
     for (const stream of this.#streams) stream.event(type, object);
@@ -67,7 +68,7 @@ class LeaseStore {
     else if (method === 'PUT' && version !== stored) asked.reply(409, failure(409, 'Conflict'));
     else {
       this.written.push(spec);
-      this.put(spec);
+      this.put(spec, objectAt(body, 'metadata', 'annotations'));
       asked.reply(method === 'POST' ? 201 : 200, this.lease);
     }
   }
@@ -328,5 +329,66 @@ describe('the first renewal after', () => {
     prove(start('a'));
     await until(() => expect(logger.lines).toEqual(['info switch stood watch']));
     expect(logger.fields).toEqual([{ since: new Date(bootMs).toISOString(), seconds: 4 }]);
+  });
+});
+
+describe('findings about API servers', () => {
+  const well: ServerReport = { count: 2, proven: 2, uncalled: [], clockSkewMs: null, isViewStale: false };
+  const cut: ServerReport = { ...well, proven: 1, uncalled: [{ name: 'b', cause: 'timeout' }] };
+
+  async function beat(heartbeat: Heartbeat, report: ServerReport | null, afterMs = 3_000): Promise<void> {
+    time.advance(afterMs);
+    heartbeat.surveyed(report);
+    prove(heartbeat);
+    await aMoment();
+  }
+  const untilReleased = (): Promise<void> => until(() => expect(store.spec['holderIdentity']).toBe(''));
+
+  test('release the Lease while a server does not call, also for a replica that has not met it', async () => {
+    const [a, b] = [start('a'), start('b')];
+    await beat(a, well);
+    await untilHeldBy('a');
+    await beat(b, cut, 1_000);
+    await untilReleased();
+    const writes = store.written.length;
+    for (let round = 0; round < 10; round += 1) {
+      await beat(a, well);
+      await until(() => expect(nowMs() - (reportIn(store.lease, nowMs())?.atMs ?? 0)).toBeLessThan(5_000));
+    }
+    expect(store.written.slice(writes).map((spec) => spec['holderIdentity'])).toEqual(Array(5).fill(''));
+    await beat(b, well);
+    await until(() => expect(store.spec['holderIdentity']).not.toBe(''));
+  });
+
+  test('of a replica that has ended count for twenty seconds', async () => {
+    const [a, b] = [start('a'), start('b')];
+    await beat(b, cut);
+    await until(() => expect(a.report).toMatchObject(cut));
+    await b.stop();
+    await beat(a, well, 20_000);
+    expect(store.spec['holderIdentity']).toBe('');
+    await beat(a, well, 1_000);
+    await untilHeldBy('a');
+  });
+
+  test('do not keep the stand-in awake once lockwarden is turned off', async () => {
+    const heartbeat = start('a');
+    await beat(heartbeat, cut);
+    await until(() => expect(heartbeat.report).toMatchObject(cut));
+    context.controls.isTurnedOff = true;
+    await beat(heartbeat, null);
+    await untilHeldBy('a');
+  });
+
+  test('note the difference between clocks until they agree, also while nothing is proven', async () => {
+    const heartbeat = start('a');
+    const noted = (): string => textAt(store.lease, 'metadata', 'annotations', clockSkewKey);
+    await beat(heartbeat, { ...well, clockSkewMs: { min: 19_100, max: 20_200 } });
+    await until(() => expect(noted()).toBe('21s'));
+    await beat(heartbeat, null, 60_000);
+    await untilHeldBy('a');
+    expect(noted()).toBe('21s');
+    await beat(heartbeat, well);
+    await until(() => expect(noted()).toBe(''));
   });
 });

@@ -33,6 +33,24 @@ spec:
           expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
           labels:
             severity: warning
+        - alert: LockwardenServerNotCalling
+          annotations:
+            description: Thefts in two steps pass through that server. The stand-in is awake, and refuses early takeovers of Leases. `lockwarden status` names the server and the cause.
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenservernotcalling
+            summary: An API server does not ask lockwarden, although another does.
+          expr: max by (cluster) (lockwarden_api_servers{state="uncalled"}) > 0
+          for: 2m
+          labels:
+            severity: critical
+        - alert: LockwardenClocksDiffer
+          annotations:
+            description: They differ by at least {{ "{{" }} $value | humanizeDuration }}. Repair the time synchronisation of the control plane's nodes.
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenclocksdiffer
+            summary: The clocks of the API servers differ, so thefts and fenced writes may pass.
+          expr: max by (cluster) (lockwarden_api_server_clock_skew_seconds) > 0
+          for: 2m
+          labels:
+            severity: warning
         - alert: LockwardenLockedOut
           annotations:
             description: The programs of {{ "{{" }} $value }} locks do no work. The first line of `lockwarden status` names the lock and the policy. Correct the policy, or run `lockwarden suspend`.
@@ -170,10 +188,10 @@ spec:
             severity: warning
         - alert: LockwardenWatchSilent
           annotations:
-            description: "The watch of {{ "{{" }} $labels.instance }} on {{ "{{" }} $labels.kind }} is disconnected or silent: such locks are judged by their stamps alone. Look for `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch."
+            description: "The watch of {{ "{{" }} $labels.instance }} on {{ "{{" }} $labels.kind }} is disconnected, silent or behind: such locks are judged by their stamps alone. Look for `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
             summary: lockwarden does not see a kind of lock.
-          expr: lockwarden_watch_connected == 0 or lockwarden_watch_last_event_age_seconds > 180
+          expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1 or lockwarden_watch_last_event_age_seconds > 180
           for: 2m
           labels:
             severity: warning

@@ -15,7 +15,9 @@ export interface StatusVerdict {
 
 export function statusVerdict(status: ClusterStatus): StatusVerdict {
   const verdict =
-    status.state === 'Running' ? withoutHeartbeat(status, whileRunning(status)) : whileNotRunning(status);
+    status.state === 'Running'
+      ? (withServerGap(status) ?? withoutHeartbeat(status, whileRunning(status)))
+      : whileNotRunning(status);
   const [first] = status.lockedOut;
   if (first === undefined) return verdict;
   const locks = status.lockedOut.length === 1 ? `${first.lock} has` : `${status.lockedOut.length} locks have`;
@@ -28,6 +30,27 @@ export function problemsOf({ locks, namespace }: ClusterStatus): ClusterStatus['
   return locks.problems.filter(
     ({ lock, code }) => !['expired', 'pod-gone'].includes(code) || !isOwnLock(describedLock(lock), namespace),
   );
+}
+
+/** Null unless the gap is the reason for the verdict. A policy that lets thefts pass matters more than a doubt. */
+function withServerGap({ apiServers, protection, namespace }: ClusterStatus): StatusVerdict | null {
+  if (apiServers?.gap == null) return null;
+  const { gap, count, proven } = apiServers;
+  if (gap.kind === 'Uncalled') {
+    const headline = 'Not protected: an API server does not call lockwarden, so thefts pass through it.';
+    return { headline, style: 'red', next: 'Repair the way from that API server to lockwarden’s pods.' };
+  }
+  if (gap.kind === 'ClocksDiffer') {
+    const headline = 'Not protected: the clocks of the API servers differ.';
+    return { headline, style: 'red', next: 'Synchronise the clocks of the control plane.' };
+  }
+  if (protection.answer !== 'not known' || !protection.isCertain) return null;
+  const what =
+    gap.kind === 'Unproven'
+      ? `only ${proven} of ${count} API servers are proven`
+      : 'a replica’s view is stale';
+  const next = `Ask again in a minute. If it stays so, look at the API servers, and at: kubectl -n ${namespace} logs deployment/lockwarden`;
+  return { headline: `Protection is not known: ${what}.`, style: 'yellow', next };
 }
 
 /** A replica that shuts down answers for some more seconds, so the verdict may not last. */

@@ -1,5 +1,6 @@
 /** `lockwarden status`: whether a cluster is protected, and what is wrong. It stores nothing. */
 import { namespaceOf } from '../../config.ts';
+import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
 import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { takesColour, widthOf } from '../../print/terminal.ts';
@@ -36,7 +37,8 @@ export async function status(options: StatusOptions, io: Io = processIo()): Prom
     io.stdout.write(
       output === 'table' ? statusTable(report, colour, widthOf(io.stdout)) : printData(report, output),
     );
-    const works = report.called && report.suspension === null && report.lockedOut.length === 0;
+    const isCalled = report.called && !letsTheftsPass(report.apiServers?.gap ?? null);
+    const works = isCalled && report.suspension === null && report.lockedOut.length === 0;
     return works && (report.protection.isEnforced || !enforcing) ? 0 : 1;
   });
 }

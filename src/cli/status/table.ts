@@ -1,5 +1,6 @@
 /** Prints the status of a cluster: the verdict, one topic after another, and the next step. Pure. */
 import { span } from '../../core/span.ts';
+import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
 import { describeCounts, noLocks, protectionOrder } from '../../judge/protection.ts';
 import { painter, type Style } from '../../print/terminal.ts';
@@ -50,7 +51,7 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
   const replicas = status.replicas.map(
     ({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`,
   );
-  const standIn = status.suspension !== null || state === 'TurnedOff' ? [] : [standInStates[status.switch]];
+  const standIn = status.suspension !== null || state === 'TurnedOff' ? [] : [standInLine(status)];
   const validity = certificates.notAfter === null ? 'in order' : `valid until ${certificates.notAfter}`;
   const hasCertificates =
     certificates.isKnown && (status.called || replicas.length > 0) && state !== 'TurnedOff';
@@ -67,6 +68,7 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
     ['Problems', firstOf(problemsOf(status).map(({ lock, message }) => `${lock}: ${message}`)), 'yellow'],
     ['Policies', firstOf(policyLines(status)), 'red'],
     ['Webhook', webhookLines(status)],
+    ['API servers', serverLines(status), status.apiServers?.gap ? 'yellow' : undefined],
     ['Stand-in', standIn, status.switch === 'Missing' ? 'red' : undefined],
     ['Replicas', replicas],
     [
@@ -78,9 +80,32 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
   ];
 }
 
-function webhookLines({ called, lastProof, state, switch: standIn }: ClusterStatus): readonly string[] {
+function standInLine({ switch: standIn, apiServers }: ClusterStatus): string {
+  const kind = standIn === 'Ready' || standIn === 'Awake' ? apiServers?.gap?.kind : undefined;
+  if (kind === 'ClocksDiffer') return 'its tolerance is longer by the difference between the clocks';
+  if (kind === 'Uncalled' && standIn === 'Awake')
+    return 'awake: it refuses early takeovers of Leases until every API server calls lockwarden';
+  return standInStates[standIn];
+}
+
+function serverLines({ apiServers }: ClusterStatus): readonly string[] {
+  if (apiServers === null) return [];
+  const { count, proven, gap } = apiServers;
+  const why = gap === null || gap.kind === 'Unproven' ? [] : [gap.why];
+  return [`${proven} of ${count} proven to call lockwarden`, ...why];
+}
+
+function webhookLines({
+  called,
+  lastProof,
+  state,
+  switch: standIn,
+  apiServers,
+}: ClusterStatus): readonly string[] {
   // In the other states, the first line says this.
   if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
+  // The heartbeat is then released, or follows another clock.
+  if (letsTheftsPass(apiServers?.gap ?? null)) return [];
   const age = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
   return standIn === 'Awake'
     ? [`a replica answers, but the last heartbeat was ${age}: it is starting or stopping`]

@@ -14,9 +14,10 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { instant } from '../../print/words.ts';
 import { CanaryLease } from '../../stored/canary-lease.ts';
 import { isConclusive, remedies, type CanaryFailure } from '../../stored/canary-outcome.ts';
-import { guardOf, isBeating } from '../../stand-in/guard.ts';
+import { guardOf, isBeating, type GuardFacts } from '../../stand-in/guard.ts';
 import { installedScope } from '../../stand-in/installed.ts';
 import { heartbeatLeaseName, inertObjects, standInNames } from '../../stand-in/policies.ts';
+import { reportIn, worseOf, type ServerReport } from '../../stand-in/server-report.ts';
 import { readObject, timeOf, type ObjectReadResult } from './installation.ts';
 import { namespaceOfCanary } from './own-namespace.ts';
 
@@ -41,9 +42,11 @@ export interface GuardReading {
   /** The API server's time, in Unix milliseconds (whole seconds). */
   readonly nowMs: number;
   readonly guard: Guard;
-  /** Null if the API server calls lockwarden. */
+  /** Null if an API server calls lockwarden. */
   readonly obstacle: Obstacle | null;
   readonly lastProof: Proof | null;
+  /** The findings about single API servers. Absent if there are none, or if there is an obstacle. */
+  readonly servers?: ServerReport;
   readonly suspension: Suspension | null;
   readonly standIn: StandInState;
   /** Why `guard` may be wrong: a read that RBAC denies. Null if it is certain. */
@@ -64,11 +67,15 @@ interface Objects {
   readonly failure: CanaryFailure | null;
 }
 
-/** @throws KubeError if the API server does not answer */
+/**
+ * @param asked the command's own findings about single API servers
+ * @throws KubeError if the API server does not answer
+ */
 export async function readGuard(
   client: KubeClient,
   namespace: string,
   store: PolicyStore,
+  asked: ServerReport | null = null,
 ): Promise<GuardReading> {
   // The heartbeat can be ten seconds old. A dry run on the canary tells about this moment, if the user may make one.
   const attempt = await new CanaryLease(client, namespace).probe();
@@ -87,22 +94,27 @@ export async function readGuard(
   // Without its parameter, the heartbeat, the stand-in refuses nothing.
   const scope = record && installedScope(refusing);
   const standIn = standInState(standInObjects, heartbeat, scope, isBeating(record, nowMs));
-  const guard = guardOf({
+  const servers = worseOf(asked, reportIn(objectOf(heartbeat), nowMs));
+  // Findings are made only while some API server calls lockwarden. The command may have met the one that does not.
+  const isCalledElsewhere = asked !== null || (servers?.uncalled.length ?? 0) > 0;
+  const facts: GuardFacts = {
     // A user who may not read the configuration can still see a proof.
     configuration: configuration.kind === 'refused' ? 'unread' : objectOf(configuration),
     heartbeat: record,
-    isProven: attempt === 'proven' ? true : failure && false,
+    isProven: attempt === 'proven' || isCalledElsewhere ? true : failure && false,
     isSuspended,
     standIn: scope,
     store,
     nowMs,
-  });
+  };
+  const guard = guardOf(facts);
   const lastProof = proofOf(record, nowMs);
   const isCalled = guard.webhook === 'called';
   const objects = { namespace, installedIn, configuration, heartbeat, failure };
   return {
     nowMs,
-    guard,
+    guard: guardOf({ ...facts, servers }),
+    ...(isCalled && servers !== null && { servers }),
     obstacle: isCalled ? null : await obstacleOf(client, objects, guard, lastProof),
     lastProof,
     suspension: isSuspended ? readSuspension(binding.object) : null,

@@ -6,6 +6,7 @@ import { emptyMemory } from '../../core/lock-memory.ts';
 import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
 import { monotonicMs, secondOf } from '../../core/time.ts';
 import { dependsOnHolder, protectionOf, type Protection } from '../../judge/protection.ts';
+import type { ServerReport } from '../../stand-in/server-report.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { readGuard, type GuardReading } from './guard.ts';
 import { readFacts } from './locks.ts';
@@ -17,7 +18,10 @@ export type LocksInView = Pick<ClusterView, 'store' | 'locks' | 'listedAt'>;
 const lookupsMax = 100;
 
 /** `readGuard`, with the ServiceAccounts of the holders whose policies exempt one. @throws KubeError */
-export async function readProtection(view: LocksInView & Pick<ClusterView, 'scope'>): Promise<GuardReading> {
+export async function readProtection(
+  view: LocksInView & Pick<ClusterView, 'scope'>,
+  asked: ServerReport | null = null,
+): Promise<GuardReading> {
   const { client, ownNamespace } = view.scope;
   const holders = new Map<string, Requester | null>();
   for (const history of [...view.locks.all()]) {
@@ -28,7 +32,7 @@ export async function readProtection(view: LocksInView & Pick<ClusterView, 'scop
     if (pod !== null && holders.size < lookupsMax)
       holders.set(describeLock(lock), await requesterOf(client, pod).catch(nullIf('forbidden')));
   }
-  const reading = { ...(await readGuard(client, ownNamespace, view.store)), holders };
+  const reading = { ...(await readGuard(client, ownNamespace, view.store, asked)), holders };
   return reading.doubt === null ? { ...reading, ...(await doubtAboutHolders(view, reading)) } : reading;
 }
 

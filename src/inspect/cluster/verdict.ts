@@ -15,6 +15,7 @@ import { describeSuspension } from '../../judge/suspension.ts';
 import { mayBeLock } from '../../locks/registry.ts';
 import { builtInSettings, enforcementLabel } from '../../policy/built-in.ts';
 import { counted } from '../../print/words.ts';
+import { gapOf, letsTheftsPass } from './api-servers.ts';
 import type { ClusterView } from './cluster-view.ts';
 import type { GuardReading } from './guard.ts';
 import { protectionIn, type LocksInView } from './protection.ts';
@@ -54,8 +55,13 @@ export function verdictOf(reading: GuardReading, view: View): Verdict {
   const knowsSettings =
     view.policyDoubt === null && (reading.doubt === null || reading.doubtsOnlyHolders === true);
   const isOnlyByHolders = survey.exposed.every(({ cause }) => causesInLock.includes(cause));
-  const isEnforced = knowsSettings && survey.byDefault === 'Enforcing' && isOnlyByHolders;
-  const isMild = reading.obstacle === null && reading.suspension === null && survey.byDefault !== 'Enforcing';
+  const gap = gapOf(reading.servers ?? null);
+  const isEnforced = knowsSettings && gap === null && survey.byDefault === 'Enforcing' && isOnlyByHolders;
+  const isMild =
+    reading.obstacle === null &&
+    reading.suspension === null &&
+    !letsTheftsPass(gap) &&
+    survey.byDefault !== 'Enforcing';
   return { answer, sentence, isCertain, isEnforced, remedy: isMild ? remedyOf(view) : null, ...survey };
 }
 
@@ -105,6 +111,8 @@ function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['
     ];
   }
   if (obstacle !== null) return [obstacle.kind === 'Unread' ? 'not known' : 'no', obstacle.why];
+  const gap = gapOf(reading.servers ?? null);
+  if (gap !== null && letsTheftsPass(gap)) return ['no', gap.why];
   const doubt = reading.doubt ?? view.policyDoubt;
   if (doubt !== null) return ['not known', `an API server asks lockwarden, but ${doubt}`];
   const refusesAny = locks.Enforcing + locks.Partial > 0;
@@ -120,6 +128,7 @@ function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['
       refusesAny || exposed.every(({ cause }) => causesInLock.includes(cause)) ? 'partly' : 'no',
       `${counted(stealable.length, 'lock')} can be stolen; see \`lockwarden explain ${first}\``,
     ];
+  if (gap !== null) return ['not known', gap.why];
   const when = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
   return ['yes', `an API server asked lockwarden ${when}`];
 }

@@ -1,6 +1,7 @@
 /** Reads what `status` reports from a cluster. */
 import { PolicyStore } from '../../policy/store.ts';
 import { bypassesName } from '../../stored/bypasses.ts';
+import { askServers, gapOf } from '../cluster/api-servers.ts';
 import { readGuard } from '../cluster/guard.ts';
 import { readInstallation, readObject } from '../cluster/installation.ts';
 import { readLockoutReports } from '../cluster/lockouts.ts';
@@ -15,10 +16,11 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   const view = new ClusterView(scope);
   const unlisted = await caveatIfDenied('locks are left out', view.load());
   if (unlisted.length > 0) await view.reloadContext();
+  const asked = await askServers(client, ownNamespace, scope.clock);
   // Read last, because a proof is out of date after ten seconds.
   const [installation, reading, lockouts, bypasses] = await Promise.all([
     readInstallation(client, ownNamespace),
-    readProtection(view),
+    readProtection(view, asked),
     readLockoutReports(view),
     readObject(client, `/api/v1/namespaces/${ownNamespace}/configmaps/${bypassesName}`),
   ]);
@@ -37,8 +39,14 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
  */
 export async function awaitedStatus(scope: ClusterScope, enforcing: boolean): Promise<string | null> {
   const { client, ownNamespace } = scope;
-  const { obstacle, lastProof } = await readGuard(client, ownNamespace, new PolicyStore(ownNamespace));
+  const {
+    obstacle,
+    lastProof,
+    servers = null,
+  } = await readGuard(client, ownNamespace, new PolicyStore(ownNamespace));
   if (obstacle !== null) return obstacle.awaited;
+  const gap = gapOf(servers);
+  if (gap?.kind === 'Uncalled') return `every API server to call lockwarden (${gap.why})`;
   // The stand-in refuses until a replica has made its own first proof.
   if (lastProof?.replica === '') return 'the first heartbeat of a replica';
   const verdict = enforcing ? (await readStatus(scope)).protection : null;

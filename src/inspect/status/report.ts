@@ -8,6 +8,7 @@ import { describeBypass, type Bypass } from '../../records/bypass.ts';
 import { recentBypasses } from '../../stored/bypasses.ts';
 import { factsOf } from '../certs/facts.ts';
 import { statusOf } from '../certs/report.ts';
+import { gapOf, type ServerGap } from '../cluster/api-servers.ts';
 import type { GuardReading, Obstacle, Proof, StandInState } from '../cluster/guard.ts';
 import type { Installation, ObjectReadResult } from '../cluster/installation.ts';
 import { lockedOut, type LockedOut } from '../cluster/lockouts.ts';
@@ -27,6 +28,16 @@ export interface ClusterStatus {
   readonly protection: Verdict;
   /** Whether an API server asks lockwarden, whatever lockwarden answers. */
   readonly called: boolean;
+  /** The API servers that are known, and those that have just refused the canary. Null if none has, or nobody has counted them. */
+  readonly apiServers: {
+    readonly count: number;
+    readonly proven: number;
+    /** The names of those that do not call lockwarden. */
+    readonly uncalled: readonly string[];
+    /** A lower bound on the difference between their clocks; 0 within the default tolerance. */
+    readonly clockSkewMs: number;
+    readonly gap: ServerGap | null;
+  } | null;
   readonly suspension: Suspension | null;
   /** The locks that have no leader because of lockwarden. */
   readonly lockedOut: readonly LockedOut[];
@@ -64,6 +75,13 @@ export interface StatusSources {
   readonly isComplete: boolean;
 }
 
+function apiServersOf({ servers }: GuardReading): ClusterStatus['apiServers'] {
+  if (servers === undefined) return null;
+  const { count, proven, uncalled, clockSkewMs } = servers;
+  const names = uncalled.map(({ name }) => name);
+  return { count, proven, uncalled: names, clockSkewMs: clockSkewMs?.min ?? 0, gap: gapOf(servers) };
+}
+
 /** The caller adds the messages about what could not be read. */
 export function clusterStatus({
   installation,
@@ -90,6 +108,7 @@ export function clusterStatus({
     why: protection.answer === 'yes' ? null : protection.sentence,
     protection,
     called,
+    apiServers: apiServersOf(reading),
     suspension: reading.suspension,
     lockedOut: lockedOut(lockouts, reading, view, rows),
     bypasses: bypasses.map((each) => ({

@@ -2,7 +2,7 @@
  * Proves that the API server calls lockwarden. Every few seconds, lockwarden tries to steal a lock of its own in a dry run, and must be
  * refused. This tests the webhook configuration, CA bundle, Service, network and certificate, and shows the cause of a failure.
  *
- * Every replica runs its own canary: each has its own connection to an API server, and none has to wait for a leader.
+ * Every replica runs its own canary, so none has to wait for a leader. It asks one API server; `survey.ts` asks the others.
  */
 import { KubeError } from '../../api-server/errors.ts';
 import { Loop } from '../../api-server/loop.ts';
@@ -43,6 +43,7 @@ export class Canary {
   readonly #heartbeat: Pick<Heartbeat, 'proven'> | null;
   readonly #lease: CanaryLease;
   readonly #loop: Loop;
+  #reading: CanaryReading | null = null;
   #startedAt = 0;
   #nextRenewalAt = -Infinity;
   #isProven: boolean | null = null;
@@ -74,6 +75,11 @@ export class Canary {
     return this.#isProven;
   }
 
+  /** The Lease as last read; null before the first attempt. */
+  get reading(): CanaryReading | null {
+    return this.#reading;
+  }
+
   start(): void {
     this.#startedAt = this.#context.clock.monotonicMs();
     this.#loop.start();
@@ -86,12 +92,17 @@ export class Canary {
 
   async #check(signal: AbortSignal): Promise<number> {
     const attempt = retryOnConflict(() => this.#attempt(signal), isRaced, conflictsMax);
-    const outcome = await attempt.catch(failureOfError);
+    let pauseMs = retryMs;
+    const outcome = await attempt.catch((error: unknown) => {
+      const failure = failureOfError(error);
+      if (!isConclusive(failure)) pauseMs = pauseAfter(error);
+      return failure;
+    });
     if (signal.aborted) return 0;
     if ('cause' in outcome) {
       this.#isProven = isConclusive(outcome) ? false : null;
       this.#failed(outcome);
-      return retryMs;
+      return pauseMs;
     }
     this.#isProven = true;
     this.#proven(outcome);
@@ -110,6 +121,7 @@ export class Canary {
   }
 
   async #trySteal(reading: CanaryReading, signal: AbortSignal): Promise<CanaryProof | CanaryFailure> {
+    this.#reading = reading;
     const sentAt = this.#context.clock.monotonicMs();
     try {
       const failure = failureOfPass(await this.#lease.trySteal(reading, signal));
@@ -154,6 +166,13 @@ export class Canary {
     // `notPossible` is logged at once, because it does not depend on API servers loading the registration.
     return this.#lastProof !== null || cause === 'notPossible' || now - this.#startedAt >= settleMs;
   }
+}
+
+/** An API server that is in trouble gets no more attempts than a healthy one. */
+function pauseAfter(error: unknown): number {
+  const isInTrouble =
+    error instanceof KubeError && ['throttled', 'server-error', 'timeout'].includes(error.kind);
+  return isInTrouble ? Math.max(intervalMs, error.retryAfterMs) : retryMs;
 }
 
 function isRaced(error: unknown): boolean {

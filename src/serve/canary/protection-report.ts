@@ -22,7 +22,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { guardOf } from '../../stand-in/guard.ts';
 import type { Heartbeat } from '../../stand-in/heartbeat.ts';
 import type { StandInKeeper } from '../../stand-in/keeper.ts';
-import type { Canary } from './canary.ts';
+import type { Proofs } from './proofs.ts';
 import type { Context } from '../context.ts';
 import type { Holders } from '../facts/holders.ts';
 import { Pacer } from '../pacer.ts';
@@ -34,7 +34,7 @@ interface Sources {
   readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
   readonly heartbeat: Pick<Heartbeat, 'record'> | null;
-  readonly canary: Pick<Canary, 'isProven'>;
+  readonly canary: Pick<Proofs, 'isProven' | 'servers'>;
 }
 
 /** LIMIT: gauges are scraped every fifteen seconds or so. */
@@ -125,6 +125,7 @@ export class ProtectionReport implements LeaderTask {
       configuration: webhookWriter.configuration,
       heartbeat: heartbeat?.record ?? null,
       isProven: canary.isProven,
+      servers: canary.servers,
       isSuspended: controls.suspension !== null,
       standIn: standInKeeper.activeScope,
       store,
@@ -138,7 +139,9 @@ export class ProtectionReport implements LeaderTask {
     // The stand-in matters only while the webhook is not called, and may wake at any time then.
     const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
     const inputs =
-      guard.webhook === 'called' ? `${guard.isSuspended} ${this.#sources.store.version} ${period}` : null;
+      guard.webhook === 'called'
+        ? `${guard.isSuspended} ${guard.clockSkewMs} ${this.#sources.store.version} ${period}`
+        : null;
     if (inputs !== null && inputs === this.#counted) return intervalMs;
     this.#counted = inputs;
     const counts = noLocks();

@@ -8,6 +8,7 @@ import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
 import { status, type StatusOptions } from '../../../src/cli/status/status.ts';
 import type { ClusterStatus } from '../../../src/inspect/status/report.ts';
 import type { JsonObject } from '../../../src/locks/json.ts';
+import { withReport, type ServerReport } from '../../../src/stand-in/server-report.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { t0 } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -184,5 +185,48 @@ describe('lockwarden status', () => {
     const { exitCode, text } = await run({ wait: true });
     expect(exitCode).toBe(1);
     expect(text).toMatch(/configuration `lockwarden` does not exist/);
+  });
+});
+
+describe('lockwarden status with several API servers', () => {
+  const well: ServerReport = { count: 3, proven: 3, uncalled: [], clockSkewMs: null, isViewStale: false };
+  const note = (report: Partial<ServerReport>, ageMs = 0, lease = proof(2)): unknown =>
+    objects.set(heartbeat, withReport(lease, { ...well, ...report, by: 'replica-a', atMs: t0 - ageMs }));
+  const cut = { proven: 2, uncalled: [{ name: '10.0.0.2:6443', cause: 'timeout' as const }] };
+
+  it.each<[Partial<ServerReport>, RegExp, number, number]>([
+    [{}, /^Protected: .*^API servers +3 of 3 proven/ms, 0, 0],
+    [{ proven: 2 }, /^Protection is not known: only 2 of 3 API servers are proven/, 0, 1],
+    [{ isViewStale: true }, /^Protection is not known: a replica’s view is stale/, 0, 1],
+    [{ clockSkewMs: { min: 19_000, max: 21_000 } }, /^Not protected: the clocks .*at least 19s/s, 1, 1],
+    [
+      cut,
+      /^Not protected: an API server does not call .*2 of 3 proven.*10\.0\.0\.2:6443.*NetworkPolicy/s,
+      1,
+      1,
+    ],
+  ])('reports %j', async (report, expected, plain, enforcing) => {
+    note(report);
+    const { text, exitCode } = await run();
+    expect(text).toMatch(expected);
+    expect([exitCode, (await run({ enforcing: true })).exitCode]).toEqual([plain, enforcing]);
+    expect((await data()).protected).toBe(enforcing === 0);
+  });
+
+  it('does not take a heartbeat that was released for one server for an outage', async () => {
+    installStandIn();
+    note(cut, 0, proof(30, ''));
+    expect(await data()).toMatchObject({
+      state: 'Running',
+      switch: 'Awake',
+      protection: { answer: 'no', byDefault: 'StandInOnly', remedy: null },
+      apiServers: { count: 3, proven: 2, uncalled: ['10.0.0.2:6443'] },
+    });
+    expect((await run()).text).not.toMatch(/starting or stopping/);
+  });
+
+  it('ignores findings that are out of date', async () => {
+    note(cut, 21_000);
+    expect(await data()).toMatchObject({ protected: true, apiServers: null });
   });
 });

@@ -1,0 +1,42 @@
+/** Asks which API server is at the end of a connection, and what its clock shows. */
+import { stampResolutionMs, type Interval } from '../core/time.ts';
+import { listAt, textAt } from '../locks/json.ts';
+import type { KubeClient } from './client.ts';
+import { KubeError } from './errors.ts';
+import type { MonotonicClock } from './ports.ts';
+
+export interface Greeting {
+  /** The address that the server advertises. It may be out of reach, and some providers give all their servers the same. */
+  readonly name: string;
+  /** Its time, in Unix milliseconds (whole seconds). */
+  readonly dateMs: number;
+  /** Bounds on its clock minus the monotonic clock. */
+  readonly offsetMs: Interval;
+}
+
+/** LIMIT: the answer comes from memory. A slower one says little about the clock. */
+const timeoutMs = 2_000;
+/** LIMIT: a host name and a port. */
+const nameMax = 260;
+
+/**
+ * Every user may read `/api`, and it does not involve etcd.
+ * SOURCE: test/conformance/api-servers.test.ts shows that each API server names itself there.
+ *
+ * @throws KubeError
+ */
+export async function greet(
+  client: KubeClient,
+  clock: MonotonicClock,
+  signal?: AbortSignal,
+): Promise<Greeting> {
+  const sentAt = clock.monotonicMs();
+  const request = { method: 'GET', path: '/api', timeoutMs, isRepeated: false, signal } as const;
+  const { body, dateMs } = await client.request(request);
+  if (dateMs === null) throw new KubeError('malformed', 'the answer carries no date');
+  return {
+    name: textAt(listAt(body, 'serverAddressByClientCIDRs')[0], 'serverAddress').slice(0, nameMax),
+    dateMs,
+    offsetMs: { min: dateMs - clock.monotonicMs(), max: dateMs + stampResolutionMs - sentAt },
+  };
+}
