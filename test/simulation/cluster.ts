@@ -1,10 +1,11 @@
-/** A simulated cluster: an API server, the replicas of lockwarden, and workloads that elect leaders. */
+/** A simulated cluster: one to three API servers, the replicas of lockwarden, and workloads that elect leaders. */
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import { configurationName } from '../../src/cel/webhook-configuration.ts';
 import type { ServeOptions } from '../../src/config.ts';
 import { inertObjects } from '../../src/stand-in/policies.ts';
 import { Aims } from './aims.ts';
-import { admit, configurationIn, type Configuration } from './api-server/admission.ts';
+import { ApiNode, apiPort, balancerIp, type Exposure } from './api-node.ts';
+import { admit } from './api-server/admission.ts';
 import { ApiServer, type Admitted, type Attempt } from './api-server/api-server.ts';
 import { failure } from './api-server/status.ts';
 import type { BroughtCertificates } from './brought-certificates.ts';
@@ -45,9 +46,11 @@ export class Cluster {
   readonly scheduler = new Scheduler();
   readonly trace = new Trace(this.scheduler);
   readonly random: Random;
-  /** The clock of the API server. */
+  /** The clock of the control plane. That of each API server may differ from it. */
   readonly machine: Machine = { aheadMs: 0 };
+  /** Scripts and checks read and store objects through this one, which has no admission and no faults. */
   readonly api: ApiServer;
+  readonly nodes: ApiNode[] = [];
   readonly network: Network;
   readonly service: Service;
   readonly protection: Protection;
@@ -64,12 +67,9 @@ export class Cluster {
   brought: BroughtCertificates | null = null;
   /** The resources that lockwarden has no right to read. */
   readonly unreadable = new Set<string>();
+  /** It is set before the second API server is added. */
+  exposure: Exposure = 'each has an address';
   flags: Partial<ServeOptions> = {};
-  /** How late the API server notices changes of its webhooks and admission policies. */
-  configurationLagMs = 20;
-  /** The webhooks and admission policies that the API server has loaded. */
-  configuration: Configuration = { webhooks: [], policies: [], bindings: [] };
-  #configuredAt = 0;
   #pods = 0;
 
   constructor(seed: number) {
@@ -80,13 +80,8 @@ export class Cluster {
       nowMs: () => epochMs + scheduler.now + this.machine.aheadMs,
       // GKE has versions of 19 digits.
       firstVersion: this.random.pick([1n, 1_750_000_000_000_000_000n]),
-      admit: (attempt) => this.#admit(attempt),
-      // As in the manifests, lockwarden may not create what an administrator has deleted to turn it off.
-      isForbidden: (caller, verb, { plural }) =>
-        (caller as Actor).role === 'lockwarden' &&
-        (verb === 'create' ? plural.startsWith('validating') : this.unreadable.has(plural)),
     });
-    this.network = new Network(scheduler, this.random, this.api);
+    this.network = new Network(scheduler, this.random, this.nodes);
     this.service = new Service(this);
     this.protection = new Protection(this);
     this.invariants = new Invariants(this);
@@ -95,16 +90,45 @@ export class Cluster {
       return this.aims.sent(peer as Actor, request) + this.#lookupDelayMs(request);
     };
     const { etcd } = this.api;
-    etcd.listen(({ kind }) => {
-      if (kind.startsWith('Validating')) this.reloadConfiguration();
-    });
+    this.addNode();
     scheduler.every(historyMs / 3, () => {
       const { version } = etcd;
       scheduler.after(historyMs, () => etcd.compact(version < etcd.version ? version : 0n));
     });
-    for (const name of ['kube-system', ownNamespace])
+    for (const name of ['default', 'kube-system', ownNamespace])
       this.api.store({ kind: 'Namespace', metadata: { name } });
     this.applyManifests();
+  }
+
+  /** Starts one more API server. */
+  addNode(): ApiNode {
+    const node = new ApiNode(this.nodes.length, {
+      exposure: () => this.exposure,
+      scheduler: this.scheduler,
+      etcd: this.api.etcd,
+      nowMs: this.api.nowMs,
+      admit: (attempt, through) => this.#admit(attempt, through),
+      // As in the manifests, lockwarden may not create what an administrator has deleted to turn it off.
+      isForbidden: (caller, verb, { plural }) =>
+        (caller as Actor).role === 'lockwarden' &&
+        (verb === 'create' ? plural.startsWith('validating') : this.unreadable.has(plural)),
+    });
+    this.nodes.push(node);
+    this.publishEndpoints();
+    return node;
+  }
+
+  /** Lists the healthy API servers in the Endpoints `kubernetes`. */
+  publishEndpoints(): void {
+    const healthy = this.nodes.filter(({ isHealthy }) => isHealthy).map(({ ip }) => ip);
+    const addresses = (this.exposure === 'each has an address' ? healthy : [balancerIp]).map((ip) => ({
+      ip,
+    }));
+    this.api.store({
+      kind: 'Endpoints',
+      metadata: { namespace: 'default', name: 'kubernetes' },
+      subsets: [{ addresses, ports: [{ name: 'https', port: apiPort, protocol: 'TCP' }] }],
+    });
   }
 
   /** Creates the objects that lockwarden fills in, unless they exist. */
@@ -140,25 +164,20 @@ export class Cluster {
     return this.workloads.find(({ lock }) => path.endsWith(`/${lock.namespace}/leases/${lock.name}`));
   }
 
-  reloadConfiguration(): void {
-    const { scheduler } = this;
-    const configuration = configurationIn(this.api.etcd);
-    this.#configuredAt = Math.max(this.#configuredAt + 0.001, scheduler.now + this.configurationLagMs);
-    scheduler.after(this.#configuredAt - scheduler.now, () => (this.configuration = configuration));
-  }
-
   #lookupDelayMs({ path }: KubeRequest): number {
     const isSlow = ({ lock, slowLookupsUntil }: Workload): boolean =>
       this.scheduler.now < slowLookupsUntil && path.includes(`/${lock.namespace}/pods`);
     return this.workloads.some(isSlow) ? slowLookupMs : 0;
   }
 
-  async #admit(attempt: Attempt): Promise<Admitted> {
-    const check = this.invariants.before(attempt);
-    const verdict = await admit(attempt, this.configuration, {
-      etcd: this.api.etcd,
-      call: this.service.call,
+  async #admit(attempt: Attempt, node: ApiNode): Promise<Admitted> {
+    const check = this.invariants.before(attempt, node);
+    const verdict = await admit(attempt, node.configuration, {
+      cache: node.api.cache,
+      call: (webhook, review) => this.service.call(node, webhook, review),
     });
+    // Nobody learns of this verdict.
+    if (attempt.isStale) return verdict;
     const onStore = check(verdict);
     const isRefused = verdict.refusal === null && verdict.calls.length > 0 && this.#isRefusedByOther(attempt);
     return isRefused ? { refusal: otherRefusal, warnings: [] } : { ...verdict, onStore };

@@ -11,6 +11,7 @@ import { secondTime } from '../../src/locks/recorded-time.ts';
 import { standInNames } from '../../src/stand-in/policies.ts';
 import { electionName } from '../../src/stored/names.ts';
 import type { Moment } from './aims.ts';
+import { configuresMs } from './api-node.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { failure } from './api-server/status.ts';
 import { garbageCollector, impreciseMs, standInWakesMs } from './checks/check.ts';
@@ -100,6 +101,10 @@ function restartApiServer(cluster: Cluster, ms: number, whileDown?: () => void):
   cluster.incidents.happened(['ControlPlaneUnavailable'], null, ms);
   network.isDown = true;
   for (const watch of [...network.watches]) watch.reset();
+  for (const node of cluster.nodes) {
+    node.restarts += 1;
+    node.api.cache.catchUp();
+  }
   whileDown?.();
   scheduler.after(ms, () => {
     api.etcd.forgetHistory();
@@ -118,7 +123,7 @@ function restoreEtcd(cluster: Cluster, ms: number): string {
     api.etcd.restore({ ...backup, objects: backup.objects.filter(({ kind }) => kind !== 'RoleBinding') });
     cluster.applyManifests();
     cluster.protection.noteSuspension();
-    cluster.reloadConfiguration();
+    for (const node of cluster.nodes) node.reloadConfiguration();
     invariants.restored();
     // The controllers and kubelets put the pods right.
     for (const pod of api.etcd.list('Pod')) api.etcd.delete(pod);
@@ -240,10 +245,11 @@ export const disturbances = {
   'etcd will be restored': restoreEtcd,
   'the API server restarts': (cluster, ms) => restartApiServer(cluster, ms),
   'the API server loads its webhooks late': (cluster, ms) => {
-    cluster.configurationLagMs = 3_000;
+    const node = cluster.random.pick(cluster.nodes);
+    node.configurationLagMs = 3_000;
     cluster.protection.disturb(ms + 3_000);
-    cluster.scheduler.after(ms, () => (cluster.configurationLagMs = 20));
-    return undefined;
+    cluster.scheduler.after(ms, () => (node.configurationLagMs = configuresMs));
+    return node.name;
   },
   'the clock of the API server jumps': ({ machine, invariants, scheduler, random }, ms) => {
     if (scheduler.now - invariants.clockJump.at < 200_000) return 'not so soon again';

@@ -3,6 +3,7 @@
  * processes exist. Each of their exceptions is a limit that the manual names.
  */
 import type { KubeRequest } from '../../src/api-server/client.ts';
+import type { ApiNode } from './api-node.ts';
 import type { Verdict } from './api-server/admission.ts';
 import type { Attempt } from './api-server/api-server.ts';
 import { Candidates } from './checks/candidates.ts';
@@ -140,14 +141,14 @@ export class Invariants {
   }
 
   /** Called when admission begins. The result checks the verdict, and returns what to call if the write is stored. */
-  before(attempt: Attempt): (verdict: Verdict) => () => void {
+  before(attempt: Attempt, node: ApiNode): (verdict: Verdict) => () => void {
     const { workloads, scheduler } = this.#cluster;
     const { kind } = attempt.resource;
     const startedAt = scheduler.now;
     const workload = workloads.find(({ lock }) => lock.namespace === attempt.namespace);
     const isLock = workload?.dialects.some((each) => each.kind === kind) === true;
     return (verdict) => {
-      const write = { attempt, actor: attempt.caller as Actor, startedAt, verdict };
+      const write = { attempt, actor: attempt.caller as Actor, node, startedAt, verdict };
       const ofLock = isLock && {
         ...write,
         workload,

@@ -1,4 +1,4 @@
-/** The way between processes and the API server, with its delays and faults. */
+/** The way between processes and the API servers, with its delays and faults. */
 import {
   timeoutMsDefault,
   type KubeClient,
@@ -7,8 +7,10 @@ import {
   type KubeStream,
 } from '../../src/api-server/client.ts';
 import { errorOfStatus, KubeError } from '../../src/api-server/errors.ts';
-import type { ApiServer, Caller } from './api-server/api-server.ts';
+import type { ApiNode } from './api-node.ts';
+import type { Caller } from './api-server/api-server.ts';
 import { failure, type Answer } from './api-server/status.ts';
+import { balance, Connections, type Connection } from './connections.ts';
 import type { Process } from './process.ts';
 import type { Random } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -23,7 +25,23 @@ export interface Peer extends Caller {
   isRevoked?: boolean;
 }
 
+/** A request on its way. */
+interface Exchange {
+  readonly peer: Peer;
+  readonly request: KubeRequest;
+  readonly connection: Connection;
+  readonly connections: Connections;
+}
+
+interface Client extends KubeClient {
+  another(address?: string): KubeClient;
+  reconnect(why: KubeError): void;
+}
+
+type Serve<T> = (exchange: Exchange, mishap: Mishap | null) => Promise<T | KubeError>;
+
 const server = 'https://kubernetes.invalid';
+const withoutEtcd = ['/version', '/api'];
 const etcdTimeout = failure(500, '', 'etcdserver: request timed out');
 const unreachable = (): KubeError =>
   new KubeError('unreachable', `the API server at \`${server}\` cannot be reached: nothing listens there`);
@@ -34,54 +52,84 @@ export class Network {
   mishaps: { readonly kinds: readonly Mishap[]; readonly probability: number } | null = null;
   /** Until then, requests that need etcd wait. */
   stalledUntil = 0;
+  /** Whether all API servers are down. */
   isDown = false;
   requests = 0;
   /** Called for each request as it is sent. Returns how long it is held up on its way. */
   onSend: (peer: Peer, request: KubeRequest) => number = () => 0;
   readonly #scheduler: Scheduler;
   readonly #random: Random;
-  readonly #api: ApiServer;
+  readonly #nodes: readonly ApiNode[];
 
-  constructor(scheduler: Scheduler, random: Random, api: ApiServer) {
+  constructor(scheduler: Scheduler, random: Random, nodes: readonly ApiNode[]) {
     this.#scheduler = scheduler;
     this.#random = random;
-    this.#api = api;
+    this.#nodes = nodes;
   }
 
   /** One way. Most take a few milliseconds, and one in a hundred up to a tenth of a second. */
   readonly latencyMs = (): number => this.#random.between(0.5, this.#random.chance(0.01) ? 100 : 4);
 
-  clientFor(peer: Peer): KubeClient {
+  /** With `node`, the client uses the address of that API server, and not the load balancer. */
+  clientFor(peer: Peer, node?: ApiNode): Client {
+    const connections = new Connections(this.#scheduler, () => node ?? balance(this.#nodes, this.#random));
+    const begin = (request: KubeRequest): Exchange => ({
+      peer,
+      request,
+      connections,
+      connection: connections.take(),
+    });
     return {
       server,
-      request: (request) => this.#exchange(peer, request, (mishap) => this.#answer(peer, request, mishap)),
-      stream: (request) => this.#exchange(peer, request, () => Promise.resolve(this.#open(peer, request))),
-      close: () => undefined,
+      request: (request) =>
+        this.#exchange(begin(request), (exchange, mishap) => this.#answer(exchange, mishap)),
+      stream: (request) =>
+        this.#exchange(begin(request), (exchange) => Promise.resolve(this.#open(exchange))),
+      close: () => connections.closeIdle(),
+      another: (address) =>
+        this.clientFor(
+          peer,
+          this.#nodes.find(({ ip }) => address?.startsWith(`${ip}:`)),
+        ),
+      reconnect: (why) => {
+        connections.closeIdle();
+        for (const watch of [...this.watches]) if (watch.connections === connections) watch.abort(why);
+      },
     };
   }
 
-  async #answer(peer: Peer, request: KubeRequest, mishap: Mishap | null): Promise<KubeResponse | KubeError> {
-    const answer = await this.#api.handle(request, peer);
+  async #answer(
+    { peer, request, connection }: Exchange,
+    mishap: Mishap | null,
+  ): Promise<KubeResponse | KubeError> {
+    const { api } = connection.node;
+    const answer = await api.handle(request, peer);
     if (mishap === 'stored but failed') return errorOf(etcdTimeout);
     if (answer.status >= 300) return errorOf(answer);
     const { status, body, warnings = [] } = answer;
-    return { status, body, warnings, dateMs: Math.floor(this.#api.nowMs() / 1000) * 1000 };
+    return { status, body, warnings, dateMs: Math.floor(api.nowMs() / 1000) * 1000 };
   }
 
-  #open(peer: Peer, request: KubeRequest): KubeStream | KubeError {
-    const watch = this.#api.watch(request, peer);
+  #open({ peer, request, connection, connections }: Exchange): KubeStream | KubeError {
+    const watch = connection.node.api.watch(request, peer);
     if ('status' in watch) return errorOf(watch);
     const { process } = peer;
     const { watches, latencyMs } = this;
-    return new WatchConnection({ request, watch, process, watches, latencyMs, scheduler: this.#scheduler });
+    return new WatchConnection({
+      request,
+      watch,
+      connection,
+      process,
+      watches,
+      latencyMs,
+      connections,
+      scheduler: this.#scheduler,
+    });
   }
 
   /** The caller's side of a request: it ends with the answer, the timeout or the signal. */
-  #exchange<T>(
-    peer: Peer,
-    request: KubeRequest,
-    serve: (mishap: Mishap | null) => Promise<T | KubeError>,
-  ): Promise<T> {
+  #exchange<T>(exchange: Exchange, serve: Serve<T>): Promise<T> {
+    const { peer, request, connection, connections } = exchange;
     const { process } = peer;
     const { signal, timeoutMs = timeoutMsDefault } = request;
     this.requests += 1;
@@ -102,42 +150,51 @@ export class Network {
         const reply = (result: T | KubeError): void => {
           const isLost = process.isCutOff;
           process.receive(this.latencyMs(), () => {
-            if (!isLost && timer.run !== null) settle(result);
+            const isAwaited = !isLost && timer.run !== null;
+            if (!(result instanceof WatchConnection) && isAwaited) connections.keep(connection);
+            if (isAwaited) settle(result);
             else if (result instanceof WatchConnection) result.close();
           });
         };
         this.#scheduler.after(this.latencyMs() + this.onSend(peer, request), () =>
-          this.#arrive(peer, request, serve, reply),
+          this.#arrive(exchange, serve, reply),
         );
       }
     });
   }
 
-  #arrive<T>(
-    { process, isRevoked }: Peer,
-    { path, timeoutMs = timeoutMsDefault }: KubeRequest,
-    serve: (mishap: Mishap | null) => Promise<T | KubeError>,
-    reply: (result: T | KubeError) => void,
-  ): void {
+  #arrive<T>(exchange: Exchange, serve: Serve<T>, reply: (result: T | KubeError) => void): void {
+    const { process, isRevoked } = exchange.peer;
+    const { path, query, timeoutMs = timeoutMsDefault } = exchange.request;
+    const { node } = exchange.connection;
     const { now } = this.#scheduler;
-    const { mishaps } = this;
-    const mishap =
-      mishaps !== null && this.#random.chance(mishaps.probability) ? this.#random.pick(mishaps.kinds) : null;
+    const mishap = this.#mishapAt(node);
+    // An API server that is cut off from etcd still serves watches from its cache.
+    const stalledUntil = Math.max(this.stalledUntil, query?.['watch'] === 'true' ? 0 : node.stalledUntil);
+    const isDown = (): boolean => this.isDown || node.isDown;
     if (mishap !== null || process.isCutOff || isRevoked === true) process.troubledAt = now;
-    if (this.isDown || now < this.stalledUntil) process.unansweredAt = Math.max(now, this.stalledUntil);
+    if (isDown() || now < stalledUntil)
+      process.unansweredAt = Math.max(process.unansweredAt, now, stalledUntil);
     if (process.isCutOff || mishap === 'lost') return;
     const proceed = (): void => {
-      if (this.isDown) reply(unreachable());
-      else void serve(mishap).then(reply);
+      if (isDown()) reply(unreachable());
+      else void serve(exchange, mishap).then(reply);
     };
     if (isRevoked === true) reply(errorOf(failure(401, 'Unauthorized', 'Unauthorized')));
     else if (mishap === 'throttled')
       reply(errorOf({ ...failure(429, 'TooManyRequests', 'Too many requests'), retryAfterMs: 1_000 }));
     else if (mishap === 'server error') reply(errorOf(etcdTimeout));
-    else if (now >= this.stalledUntil || path === '/version') proceed();
+    else if (now >= stalledUntil || withoutEtcd.includes(path)) proceed();
     // etcd may or may not carry out a request whose caller has given up.
-    else if (this.stalledUntil - now < timeoutMs || this.#random.chance(0.3))
-      this.#scheduler.after(this.stalledUntil - now + this.#random.between(0, 50), proceed);
+    else if (stalledUntil - now < timeoutMs || this.#random.chance(0.3))
+      this.#scheduler.after(stalledUntil - now + this.#random.between(0, 50), proceed);
+  }
+
+  #mishapAt({ overload }: ApiNode): Mishap | null {
+    const { mishaps } = this;
+    const random = this.#random;
+    if (overload > 0 && random.chance(overload)) return 'throttled';
+    return mishaps !== null && random.chance(mishaps.probability) ? random.pick(mishaps.kinds) : null;
   }
 }
 

@@ -1,5 +1,6 @@
 /** One run of the simulation. A seed determines the cluster, the faults and every delay. */
 import { describeLock } from '../../src/core/lock.ts';
+import { exposures } from './api-node.ts';
 import { BroughtCertificates, broughtSecretName } from './brought-certificates.ts';
 import { promisingTricks, stealAfterAsking } from './checks/claims.ts';
 import { Cluster } from './cluster.ts';
@@ -111,6 +112,14 @@ export async function randomFaults(cluster: Cluster): Promise<void> {
 /** Starts the workloads and lockwarden. Some leaders are there first. */
 async function install(cluster: Cluster, theme: Theme): Promise<void> {
   const { random, scheduler, trace, protection } = cluster;
+  const nodes = random.pick([1, 2, 3]);
+  cluster.exposure = random.pick(exposures);
+  while (cluster.nodes.length < nodes) cluster.addNode();
+  cluster.service.keepsConnections = random.chance(0.25);
+  const calls = cluster.service.keepsConnections
+    ? 'each calls one replica'
+    : 'each call may reach another replica';
+  trace.note('API servers', `${nodes}, ${cluster.exposure}, ${calls}`);
   const specs = ['orders', 'billing', 'search', 'mail', 'stock'].slice(0, theme.workloads).map((name) => {
     const spec = { ...randomWorkload(random, name), ...(random.chance(0.9) && theme.traits?.(random)) };
     const policy = { ...spec.policy, ...theme.policy?.(random) };

@@ -8,6 +8,7 @@ import { readAuthority } from '../../src/certificates/read-authority.ts';
 import { authoritySecretName } from '../../src/certificates/secret-store.ts';
 import type { ServeOptions } from '../../src/config.ts';
 import { objectAt, type JsonObject } from '../../src/locks/json.ts';
+import type { Exposure } from './api-node.ts';
 import type { Cluster } from './cluster.ts';
 import type { Invariant } from './invariants.ts';
 import { ownNamespace, type LogLine, type Replica } from './replica.ts';
@@ -109,6 +110,9 @@ const needAllFaults: readonly Invariant[] = [
 
 interface Setting {
   readonly replicas?: number;
+  /** The number of API servers. */
+  readonly nodes?: number;
+  readonly exposure?: Exposure;
   readonly flags?: Partial<ServeOptions>;
   readonly seed?: number;
 }
@@ -118,10 +122,12 @@ export async function play(
   script: (scenario: Scenario) => Promise<void>,
   setting: Setting = {},
 ): Promise<void> {
-  const { replicas = 3, flags, seed = 1 } = setting;
+  const { replicas = 3, nodes = 1, exposure = 'each has an address', flags, seed = 1 } = setting;
   const result = await simulate(seed, async (cluster) => {
     cluster.trace.waived = needAllFaults;
     cluster.flags = { caValidity: '8760h', certificateValidity: '720h', retireAfter: '20s', ...flags };
+    cluster.exposure = exposure;
+    while (cluster.nodes.length < nodes) cluster.addNode();
     for (let count = 0; count < replicas; count += 1) cluster.addReplica();
     const scenario = new Scenario(cluster);
     await scenario.within(15_000, 'lockwarden protects', () => cluster.protection.calmAt > 0);

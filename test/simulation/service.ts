@@ -1,6 +1,7 @@
-/** The way from the API server to the replicas: a Service whose endpoints follow the readiness probes, and the TLS handshake. */
+/** The way from the API servers to the replicas: a Service whose endpoints follow the readiness probes, and the TLS handshake. */
 import { X509Certificate } from 'node:crypto';
 import { textAt, type JsonObject } from '../../src/locks/json.ts';
+import type { ApiNode } from './api-node.ts';
 import type { CallResult, Verdict } from './api-server/admission.ts';
 import { pemsIn } from './checks/certificates.ts';
 import type { Cluster } from './cluster.ts';
@@ -13,6 +14,8 @@ const probesFailMs = { paused: 10_000, ended: 2_000 };
 export class Service {
   /** A NetworkPolicy drops the calls. */
   isBlocked = false;
+  /** Before Kubernetes 1.37, an API server sends its calls over one connection. Since then, each may reach another replica. */
+  keepsConnections = false;
   /** The reviews of these namespaces go over one connection, to the oldest endpoint. */
   readonly sticky = new Set<string>();
   /** When a replica last answered a review. */
@@ -24,6 +27,7 @@ export class Service {
   readonly #cluster: Cluster;
   /** The endpoints, and when each last passed its probe. */
   readonly #endpoints = new Map<Replica, number>();
+  readonly #connections = new Map<ApiNode, Replica>();
   readonly #validities = new Map<string, readonly (readonly [number, number])[]>();
   readonly #judges = new WeakMap<object, Replica>();
   #reviews = 0;
@@ -33,11 +37,10 @@ export class Service {
     cluster.scheduler.every(probeMs, () => this.#probe());
   }
 
-  readonly call = (webhook: JsonObject, review: JsonObject): Promise<CallResult> => {
-    const { scheduler, network, random } = this.#cluster;
+  call(node: ApiNode, webhook: JsonObject, review: JsonObject): Promise<CallResult> {
+    const { scheduler, network } = this.#cluster;
     if (this.#endpoints.size === 0) return Promise.resolve('no endpoints available for service "lockwarden"');
-    const endpoints = [...this.#endpoints.keys()];
-    const replica = this.sticky.has(textAt(review, 'namespace')) ? endpoints[0]! : random.pick(endpoints);
+    const replica = this.#endpointFor(node, textAt(review, 'namespace'));
     const { process } = replica;
     if (process.state === 'ended' || !replica.isListening) return Promise.resolve('connection refused');
     return new Promise((resolve) => {
@@ -49,10 +52,10 @@ export class Service {
           timeout.run = null;
           resolve(result);
         });
-      if (this.isBlocked || process.isCutOff) return;
+      if (this.isBlocked || node.cutOffAt !== null || process.isCutOff) return;
       // A paused replica judges the review when it wakes up, although the API server has given up by then.
       process.receive(network.latencyMs(), () => {
-        const failure = scheduler.now < timeout.at ? this.#shakeHands(replica, webhook) : null;
+        const failure = scheduler.now < timeout.at ? this.#shakeHands(node, replica, webhook) : null;
         if (failure !== null) answer(failure);
         else
           void replica.review({ uid: `review-${(this.#reviews += 1)}`, ...review }).then((response) => {
@@ -62,7 +65,7 @@ export class Service {
           });
       });
     });
-  };
+  }
 
   /** The replica that has answered, if any. */
   judgeOf({ calls }: Verdict): Replica | undefined {
@@ -72,6 +75,16 @@ export class Service {
 
   refusalsIn(namespace: string): readonly number[] {
     return this.#refusals.get(namespace) ?? [];
+  }
+
+  #endpointFor(node: ApiNode, namespace: string): Replica {
+    const endpoints = [...this.#endpoints.keys()];
+    if (this.sticky.has(namespace)) return endpoints[0]!;
+    const kept = this.#connections.get(node);
+    if (kept !== undefined && this.#endpoints.has(kept) && kept.process.state !== 'ended') return kept;
+    const replica = this.#cluster.random.pick(endpoints);
+    if (this.keepsConnections) this.#connections.set(node, replica);
+    return replica;
   }
 
   #note(response: Exclude<CallResult, string>, judge: Replica): void {
@@ -96,14 +109,14 @@ export class Service {
   }
 
   /** Why the handshake fails, or null. */
-  #shakeHands(replica: Replica, webhook: JsonObject): string | null {
+  #shakeHands(node: ApiNode, replica: Replica, webhook: JsonObject): string | null {
     const { certPem } = replica;
     if (certPem === null) return 'EOF';
     const bundle = textAt(webhook, 'clientConfig', 'caBundle');
     const key = certPem + bundle;
     const validities = this.#validities.get(key) ?? pathsOf(certPem, atob(bundle));
     this.#validities.set(key, validities);
-    const nowMs = this.#cluster.api.nowMs();
+    const nowMs = node.api.nowMs();
     const isValid = validities.some(([fromMs, untilMs]) => fromMs <= nowMs && nowMs <= untilMs);
     const why =
       validities.length === 0 ? 'certificate signed by unknown authority' : 'certificate has expired';

@@ -1,13 +1,17 @@
-/** One watch, from the API server to a process. Events arrive in order, but they may arrive late or never. */
+/** One watch, from an API server to a process. Events arrive in order, but they may arrive late or never. */
 import type { KubeRequest, KubeStream } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
+import type { ApiNode } from './api-node.ts';
 import type { OpenWatch, WatchEvent } from './api-server/api-server.ts';
+import type { Connection, Connections } from './connections.ts';
 import type { Process } from './process.ts';
 import type { Scheduler } from './scheduler.ts';
 
 interface Options {
   readonly request: KubeRequest;
   readonly watch: OpenWatch;
+  readonly connection: Connection;
+  readonly connections: Connections;
   readonly process: Process;
   readonly scheduler: Scheduler;
   readonly latencyMs: () => number;
@@ -22,6 +26,9 @@ const bookmarkMs = 60_000;
 
 export class WatchConnection implements KubeStream {
   readonly process: Process;
+  readonly node: ApiNode;
+  /** Those of its client. */
+  readonly connections: Connections;
   readonly path: string;
   readonly chunks: AsyncIterable<Buffer> = { [Symbol.asyncIterator]: () => ({ next: () => this.#next() }) };
   /** Nothing arrives any more, not even the end of the stream. */
@@ -39,6 +46,8 @@ export class WatchConnection implements KubeStream {
     const { request, watch, process, scheduler, watches } = options;
     this.#options = options;
     this.process = process;
+    this.node = options.connection.node;
+    this.connections = options.connections;
     this.path = request.path;
     watches.add(this);
     request.signal?.addEventListener('abort', this.close);
@@ -48,15 +57,18 @@ export class WatchConnection implements KubeStream {
     this.#sendBookmarks();
   }
 
-  readonly close = (): void => {
+  readonly close = (): void => this.abort(new KubeError('aborted', 'the stream was closed'));
+
+  /** The client ends the stream, and its reader gets `why`. */
+  abort(why: KubeError): void {
     const { watch, watches, request } = this.#options;
     this.#isOver = true;
     watch.stop();
     watches.delete(this);
     request.signal?.removeEventListener('abort', this.close);
     this.#arrived.length = 0;
-    this.#arrive(new KubeError('aborted', 'the stream was closed'));
-  };
+    this.#arrive(why);
+  }
 
   send(event: WatchEvent): void {
     if (this.#isOver) return;
@@ -107,6 +119,7 @@ export class WatchConnection implements KubeStream {
     while (this.#arrived.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
     const arrival = this.#arrived.shift() ?? null;
     if (arrival instanceof KubeError) throw arrival;
+    if (arrival === null) this.connections.keep(this.#options.connection);
     return arrival === null ? { done: true, value: undefined } : { done: false, value: arrival };
   }
 }

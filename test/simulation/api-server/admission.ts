@@ -5,8 +5,8 @@ import type { AdmissionReviewResponse } from '../../../src/judge/response.ts';
 import { at, listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { selects } from '../../../src/policy/selector.ts';
 import type { Admitted, Attempt } from './api-server.ts';
+import type { Cache } from './cache.ts';
 import { forCel, meetsConditions, refusalBy } from './cel.ts';
-import type { Etcd } from './etcd.ts';
 import { describe, failure, type Answer } from './status.ts';
 
 /** The response of a webhook, or why the call failed, in Go's words. */
@@ -26,25 +26,25 @@ export interface Verdict extends Admitted {
   readonly calls: readonly CallResult[];
 }
 
-export function configurationIn(etcd: Etcd): Configuration {
-  const webhooks = etcd.list('ValidatingWebhookConfiguration').flatMap((each) => listAt(each, 'webhooks'));
+export function configurationIn(cache: Cache): Configuration {
+  const webhooks = cache.list('ValidatingWebhookConfiguration').flatMap((each) => listAt(each, 'webhooks'));
   return {
     webhooks: webhooks.map((each) => objectAt(each)),
-    policies: etcd.list('ValidatingAdmissionPolicy'),
-    bindings: etcd.list('ValidatingAdmissionPolicyBinding'),
+    policies: cache.list('ValidatingAdmissionPolicy'),
+    bindings: cache.list('ValidatingAdmissionPolicyBinding'),
   };
 }
 
 export async function admit(
   attempt: Attempt,
   configuration: Configuration,
-  { etcd, call }: { readonly etcd: Etcd; readonly call: CallWebhook },
+  { cache, call }: { readonly cache: Cache; readonly call: CallWebhook },
 ): Promise<Verdict> {
-  const byPolicy = refusalByPolicies(attempt, configuration, etcd);
+  const byPolicy = refusalByPolicies(attempt, configuration, cache);
   if (byPolicy !== null) return { refusal: byPolicy, warnings: [], calls: [] };
 
   const { object, oldObject } = attempt;
-  const { request, scope, isSelected, covers } = matcherOf(attempt, etcd);
+  const { request, scope, isSelected, covers } = matcherOf(attempt, cache);
   const selected = configuration.webhooks.filter((each) => covers(each, 'rules') && isSelected(each));
   const webhooks = selected.filter((each) => meetsConditions(each, scope()));
   const calls = await Promise.all(webhooks.map((each) => call(each, { ...request, object, oldObject })));
@@ -57,10 +57,10 @@ export async function admit(
 export function refusalByPolicies(
   attempt: Attempt,
   configuration: Configuration,
-  etcd: Etcd,
+  cache: Cache,
   instead?: JsonObject,
 ): Answer | null {
-  const { scope, isSelected, covers } = matcherOf(attempt, etcd);
+  const { scope, isSelected, covers } = matcherOf(attempt, cache);
   const matches = (match: unknown): boolean =>
     (listAt(match, 'resourceRules').length === 0 || covers(match, 'resourceRules')) &&
     !covers(match, 'excludeResourceRules') &&
@@ -73,7 +73,7 @@ export function refusalByPolicies(
       continue;
     const isReplaced =
       instead !== undefined && at(binding, 'spec', 'paramRef', 'name') === at(instead, 'metadata', 'name');
-    const params = isReplaced ? instead : paramsOf(policy, binding, etcd);
+    const params = isReplaced ? instead : paramsOf(policy, binding, cache);
     const message = params === undefined ? null : refusalBy(policy, { ...scope(), params: forCel(params) });
     if (message === null) continue;
     const by = `ValidatingAdmissionPolicy '${name}' with binding '${textAt(binding, 'metadata', 'name')}'`;
@@ -87,13 +87,13 @@ export function refusalByPolicies(
 }
 
 /** What rules, selectors and expressions are matched with. */
-function matcherOf(attempt: Attempt, etcd: Etcd) {
+function matcherOf(attempt: Attempt, cache: Cache) {
   const request = requestOf(attempt);
   // This stands for RBAC, which lockwarden's expressions ask about this one binding.
-  const isSuspended = etcd
+  const isSuspended = cache
     .list('RoleBinding')
     .some((each) => textAt(each, 'metadata', 'name') === suspensionName);
-  const labels = labelsOf(etcd.get('Namespace', '', attempt.namespace));
+  const labels = labelsOf(cache.get('Namespace', '', attempt.namespace));
   return {
     request,
     scope: (): JsonObject => ({
@@ -148,11 +148,11 @@ function isRuleFor(rule: unknown, { resource, subresource, name }: Attempt, requ
 }
 
 /** Undefined if the binding names a parameter that does not exist. lockwarden's bindings then allow the write. */
-function paramsOf(policy: JsonObject, binding: JsonObject, etcd: Etcd): JsonObject | null | undefined {
+function paramsOf(policy: JsonObject, binding: JsonObject, cache: Cache): JsonObject | null | undefined {
   const ref = objectAt(binding, 'spec', 'paramRef');
   const kind = textAt(policy, 'spec', 'paramKind', 'kind');
   if (kind === '' || textAt(ref, 'name') === '') return null;
-  return etcd.get(kind, textAt(ref, 'namespace'), textAt(ref, 'name')) ?? undefined;
+  return cache.get(kind, textAt(ref, 'namespace'), textAt(ref, 'name')) ?? undefined;
 }
 
 function refusalOf(webhook: JsonObject, result: CallResult): Answer | null {

@@ -7,6 +7,7 @@ import type { KubeRequest } from '../../../src/api-server/client.ts';
 import { at, isObject, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { mergePatch } from '../../../src/locks/merge-patch.ts';
 import { ApiRejection } from '../../../src/policy-tests/model/typed.ts';
+import { Cache } from './cache.ts';
 import { Etcd, type Change } from './etcd.ts';
 import { objectToStore, viewOf } from './objects.ts';
 import { resourceOf, resources, selectorOf, targetOf, type Resource, type Target } from './resources.ts';
@@ -29,6 +30,8 @@ export interface Attempt {
   readonly oldObject: JsonObject | null;
   readonly caller: Caller;
   readonly dryRun: boolean;
+  /** `oldObject` is from a cache that is behind. Whatever the verdict, the write starts again on the stored object. */
+  readonly isStale: boolean;
 }
 
 export interface Admitted {
@@ -40,7 +43,11 @@ export interface Admitted {
 
 export interface ApiServerOptions {
   readonly nowMs: () => number;
+  /** Several API servers share one. */
+  readonly etcd?: Etcd;
   readonly firstVersion?: bigint;
+  /** The address by which `/api` names it. */
+  readonly address?: () => string;
   readonly admit?: (attempt: Attempt) => Promise<Admitted>;
   readonly isForbidden?: (caller: Caller, verb: string, target: Target) => boolean;
 }
@@ -63,17 +70,18 @@ const verbs = { POST: 'create', PUT: 'update', PATCH: 'patch', DELETE: 'delete' 
 
 export class ApiServer {
   readonly etcd: Etcd;
+  readonly cache: Cache;
   readonly nowMs: () => number;
   readonly #options: ApiServerOptions;
   /** The rest of each list that is being read in pages, by its continue token. */
   readonly #unread: { readonly items: readonly JsonObject[]; readonly version: bigint }[] = [];
   readonly #targets = new Map<string, Target>();
-  #uids = 0;
 
   constructor(options: ApiServerOptions) {
     this.#options = options;
     this.nowMs = options.nowMs;
-    this.etcd = new Etcd(options.firstVersion ?? 1n);
+    this.etcd = options.etcd ?? new Etcd(options.firstVersion ?? 1n);
+    this.cache = new Cache(this.etcd);
   }
 
   /** Creates or replaces an object without admission and preconditions. It is for setting up. */
@@ -87,7 +95,7 @@ export class ApiServer {
       subresource: '',
       manager,
       nowMs: this.nowMs(),
-      newUid: this.#newUid,
+      newUid: this.etcd.newUid,
     };
     return this.etcd.put(objectToStore(body, old, write));
   }
@@ -99,8 +107,8 @@ export class ApiServer {
       return routed.name === '' ? this.#list(request, routed) : this.#get(request, routed);
     try {
       // The API server starts again if another write was stored during admission.
-      for (;;) {
-        const answer = await this.#write(request, routed, caller);
+      for (let isFirst = true; ; isFirst = false) {
+        const answer = await this.#write(request, routed, caller, isFirst);
         if (answer !== null) return answer;
       }
     } catch (error) {
@@ -127,18 +135,18 @@ export class ApiServer {
     return {
       start: (send) => {
         emit = (type, object) => send({ type, object });
-        const missed = from === 0n ? [] : this.etcd.changesAfter(kind, from);
+        const missed = from === 0n ? [] : this.cache.changesAfter(kind, from);
         if (missed === null) {
           emit('ERROR', failure(410, 'Expired', `too old resource version: ${from}`).body);
           return;
         }
         if (from === 0n)
-          for (const each of this.etcd.list(kind).filter(selects)) emit('ADDED', viewOf(each, accept));
+          for (const each of this.cache.list(kind).filter(selects)) emit('ADDED', viewOf(each, accept));
         missed.forEach(take);
-        stop = this.etcd.listen(take);
+        stop = this.cache.listen(take);
       },
       bookmark: () => {
-        const { version } = this.etcd;
+        const version = this.cache.versionOf(kind);
         if (query['allowWatchBookmarks'] === 'true' && version >= from)
           emit('BOOKMARK', { kind, apiVersion, metadata: { resourceVersion: String(version) } });
       },
@@ -149,6 +157,12 @@ export class ApiServer {
   /** Answers by itself unless the request is about a stored resource. */
   #route({ method, path, query }: KubeRequest, caller: Caller): Routed | Answer {
     if (path === '/version') return { status: 200, body: { major: '1', minor: '34' } };
+    if (path === '/api' && this.#options.address !== undefined) {
+      const serverAddressByClientCIDRs = [
+        { clientCIDR: '0.0.0.0/0', serverAddress: this.#options.address() },
+      ];
+      return { status: 200, body: { kind: 'APIVersions', versions: ['v1'], serverAddressByClientCIDRs } };
+    }
     const target = this.#targets.get(path) ?? targetOf(path);
     this.#targets.set(path, target);
     if (target.plural === 'selfsubjectreviews')
@@ -185,14 +199,26 @@ export class ApiServer {
     return { status: 200, body: { metadata: { resourceVersion: String(version), ...next }, items: page } };
   }
 
-  /** Null if the object has changed during admission. */
-  async #write(request: KubeRequest, routed: Routed, caller: Caller): Promise<Answer | null> {
+  /**
+   * Null if the object has changed during admission. The first attempt begins with the cached object, unless it is a dry run.
+   * SOURCE: GuaranteedUpdate and Delete in k8s.io/apiserver/pkg/storage/cacher and etcd3
+   */
+  async #write(
+    request: KubeRequest,
+    routed: Routed,
+    caller: Caller,
+    isFirst: boolean,
+  ): Promise<Answer | null> {
     const { method, query = {} } = request;
     const { resource, namespace, subresource } = routed;
     const sent = objectAt(asSent(request.body));
     const name = method === 'POST' ? textAt(sent, 'metadata', 'name') : routed.name;
     const stored = (): JsonObject | null => this.etcd.get(resource.kind, namespace, name);
-    const old = method === 'POST' ? null : stored();
+    const dryRun = query['dryRun'] === 'All';
+    const current = method === 'POST' ? null : stored();
+    const isCached = isFirst && !dryRun && current !== null;
+    const old = (isCached ? this.cache.get(resource.kind, namespace, name) : null) ?? current;
+    const isStale = old !== current;
     if (method === 'POST' && namespace !== '' && this.etcd.get('Namespace', '', namespace) === null)
       return notFound(resourceOf('Namespace'), namespace);
     if (method !== 'POST' && old === null) return notFound(resource, name);
@@ -201,14 +227,32 @@ export class ApiServer {
     const expected = objectAt(body, method === 'DELETE' ? 'preconditions' : 'metadata');
     const differs = (key: string): boolean =>
       (expected[key] ?? '') !== '' && expected[key] !== at(old, 'metadata', key);
-    if (old !== null && (differs('uid') || differs('resourceVersion'))) return conflict(resource, name);
+    if (old !== null && (differs('uid') || differs('resourceVersion')))
+      return isStale ? null : conflict(resource, name);
 
     const manager = query['fieldManager'] ?? caller.manager;
-    const write = { resource, namespace, subresource, manager, nowMs: this.nowMs(), newUid: this.#newUid };
+    const write = {
+      resource,
+      namespace,
+      subresource,
+      manager,
+      nowMs: this.nowMs(),
+      newUid: this.etcd.newUid,
+    };
     const object = method === 'DELETE' ? null : objectToStore(body, old, write);
-    const dryRun = query['dryRun'] === 'All';
-    const attempt = { resource, subresource, namespace, name, object, oldObject: old, caller, dryRun };
+    const attempt = {
+      resource,
+      subresource,
+      namespace,
+      name,
+      object,
+      oldObject: old,
+      caller,
+      dryRun,
+      isStale,
+    };
     const { refusal = null, warnings = [], onStore } = (await this.#options.admit?.(attempt)) ?? {};
+    if (isStale) return null;
     if (refusal !== null) return refusal;
 
     if (old === null && stored() !== null)
@@ -219,8 +263,6 @@ export class ApiServer {
     onStore?.();
     return { status, body: object === null ? this.etcd.delete(old ?? {}) : this.etcd.put(object), warnings };
   }
-
-  readonly #newUid = (): string => `00000000-0000-4000-8000-${String((this.#uids += 1)).padStart(12, '0')}`;
 }
 
 /** A copy without undefined fields. It avoids the detour through JSON text. */

@@ -8,7 +8,7 @@ const call = (webhook: JsonObject, review: JsonObject): Promise<CallResult> =>
   Promise.resolve(textAt(webhook, 'clientConfig', 'url').endsWith('/down') ? 'EOF' : answerReview(review));
 
 const model: ServedModel = await ServedModel.start({
-  admit: (attempt) => admit(attempt, configurationIn(model.api.etcd), { etcd: model.api.etcd, call }),
+  admit: (attempt) => admit(attempt, configurationIn(model.api.cache), { cache: model.api.cache, call }),
 });
 afterAll(() => model.server.close());
 

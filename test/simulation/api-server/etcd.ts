@@ -28,6 +28,7 @@ export class Etcd {
   #startedWith: bigint;
   readonly #tables = new Map<string, Table>();
   readonly #listeners = new Set<(change: Change) => void>();
+  #uids = 0;
 
   constructor(version: bigint) {
     this.#version = version;
@@ -37,6 +38,8 @@ export class Etcd {
   get version(): bigint {
     return this.#version;
   }
+
+  readonly newUid = (): string => `00000000-0000-4000-8000-${String((this.#uids += 1)).padStart(12, '0')}`;
 
   get(kind: string, namespace: string, name: string): JsonObject | null {
     return this.#table(kind).objects.get(`${namespace}/${name}`) ?? null;
@@ -125,6 +128,6 @@ export class Etcd {
   }
 }
 
-function keyOf(object: JsonObject): string {
+export function keyOf(object: JsonObject): string {
   return `${textAt(object, 'metadata', 'namespace')}/${textAt(object, 'metadata', 'name')}`;
 }

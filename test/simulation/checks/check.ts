@@ -1,6 +1,7 @@
 /** The events that a check can follow. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
 import { listAt, textAt } from '../../../src/locks/json.ts';
+import type { ApiNode } from '../api-node.ts';
 import type { Verdict } from '../api-server/admission.ts';
 import type { Attempt } from '../api-server/api-server.ts';
 import type { Actor } from '../cluster.ts';
@@ -13,6 +14,8 @@ import type { Workload } from '../workload.ts';
 export interface Write {
   readonly attempt: Attempt;
   readonly actor: Actor;
+  /** The API server that it went through. */
+  readonly node: ApiNode;
   readonly startedAt: number;
   readonly verdict: Verdict;
 }

@@ -35,13 +35,13 @@ export class StandIn implements Check {
   }
 
   judged(write: Write): void {
-    const { trace, api, configuration } = this.#cluster;
-    const { attempt, verdict } = write;
+    const { trace, api } = this.#cluster;
+    const { attempt, verdict, node } = write;
     const [before, after] = [readingOf(attempt.oldObject), readingOf(attempt.object)];
     const isTakeover = before.holder !== '' && after.holder !== '' && after.holder !== before.holder;
     if (!isTakeover || !isLease(write) || !isAnswered(write) || !this.#isCurrent(attempt.namespace)) return;
     const heartbeat = { metadata: { name: heartbeatLeaseName }, spec: {} };
-    const refusal = refusalByPolicies(attempt, configuration, api.etcd, heartbeat);
+    const refusal = refusalByPolicies(attempt, node.configuration, node.api.cache, heartbeat);
     const said = refusalOf(write) || verdict.warnings.join('; ');
     if (verdict.refusal === null && !unknownToIt.test(said) && this.#isUntouched(write))
       trace.check(
