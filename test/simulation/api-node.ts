@@ -37,8 +37,8 @@ export class ApiNode {
   stalledUntil = 0;
   /** The share of requests that it answers with 429. */
   overload = 0;
-  /** Since when its calls of the webhook hang; null: they do not. */
-  cutOffAt: number | null = null;
+  /** Its calls of the webhook hang, as with a broken tunnel. */
+  isCutOffFromPods = false;
   /** How late it notices changes of its webhooks and admission policies. */
   configurationLagMs = configuresMs;
   /** The webhooks and admission policies that it has loaded. */

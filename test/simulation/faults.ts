@@ -11,12 +11,13 @@ import { secondTime } from '../../src/locks/recorded-time.ts';
 import { standInNames } from '../../src/stand-in/policies.ts';
 import { electionName } from '../../src/stored/names.ts';
 import type { Moment } from './aims.ts';
-import { configuresMs } from './api-node.ts';
+import { configuresMs, type ApiNode } from './api-node.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { failure } from './api-server/status.ts';
 import { garbageCollector, impreciseMs, standInWakesMs } from './checks/check.ts';
 import type { Cluster } from './cluster.ts';
 import type { Mishap } from './network.ts';
+import { nodeFaults } from './node-faults.ts';
 import type { Pod } from './pod.ts';
 import { randomPolicy, toleranceMsOf } from './policies.ts';
 import { probe } from './probes.ts';
@@ -29,12 +30,13 @@ import type { Workload } from './workload.ts';
 
 /** The victim of an aimed fault. By default, each fault picks one. */
 export interface Target {
+  readonly node?: ApiNode | undefined;
   readonly replica?: Replica | undefined;
   readonly workload?: Workload | undefined;
 }
 
 /** Returns what it has hit, for the trace. */
-type Fault = (cluster: Cluster, ms: number, target: Target) => string | undefined;
+export type Fault = (cluster: Cluster, ms: number, target: Target) => string | undefined;
 
 export function pause({ scheduler, random }: Cluster, process: Process, ms: number): void {
   process.pause();
@@ -503,13 +505,13 @@ export const incidents = {
   },
 } satisfies Record<string, Fault>;
 
-export type FaultName = keyof typeof disturbances | keyof typeof incidents;
+export type FaultName = keyof typeof disturbances | keyof typeof nodeFaults | keyof typeof incidents;
 
 const ofCalls: readonly FaultName[] = ['calls of the webhook are dropped', 'lockwarden is turned off'];
 
 export function inject(cluster: Cluster, name: FaultName, ms: number, aimedAt: Target = {}): void {
   if (name in disturbances) cluster.protection.disturb(ms, { hitsOnlyCalls: ofCalls.includes(name) });
-  const fault: Fault = { ...disturbances, ...incidents }[name];
+  const fault: Fault = { ...disturbances, ...nodeFaults, ...incidents }[name];
   const target = fault(cluster, ms, aimedAt);
   cluster.incidents.injected(name, name in incidents ? (target ?? '') : null, ms);
   cluster.trace.note(

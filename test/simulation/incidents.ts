@@ -34,6 +34,9 @@ const causesOfFaults: Readonly<Record<string, readonly Cause[]>> = {
   'etcd stalls': outage,
   'etcd will be restored': outage,
   'the API server restarts': outage,
+  'one API server is cut off from etcd': lostRequests,
+  'one API server is overloaded': [...lostRequests, 'Throttled'],
+  'one API server restarts': lostRequests,
 };
 
 export class Incidents {

@@ -6,6 +6,7 @@ import type { KubeRequest } from '../../src/api-server/client.ts';
 import type { ApiNode } from './api-node.ts';
 import type { Verdict } from './api-server/admission.ts';
 import type { Attempt } from './api-server/api-server.ts';
+import { ApiServers } from './checks/api-servers.ts';
 import { Candidates } from './checks/candidates.ts';
 import { Certificates } from './checks/certificates.ts';
 import type { Check } from './checks/check.ts';
@@ -92,6 +93,9 @@ export const floors = {
   'the stand-in refuses the early takeovers that a replica refuses': 150,
   'a replica that has stopped reporting stays in the roster for five minutes': 900,
   'a replica waits for its lists only at its start, and not for long': 4_000,
+  'the stand-in stays awake while an API server does not call the webhook': 0,
+  'a replica leaves a stale watch within 15 seconds': 0,
+  'a theft through any API server is refused if lockwarden says so': 0,
   'everything converges after the faults': 4,
 } as const;
 
@@ -100,7 +104,7 @@ export type Invariant =
 
 export class Invariants {
   restoredAt = -Infinity;
-  /** The last jump of the API server's clock. */
+  /** The last jump of the API servers' clock. While one of them is wrong, that is the time at which it will be put right. */
   clockJump = { at: -Infinity, ms: 0 };
   readonly certificates: Certificates;
   readonly election: Election;
@@ -126,6 +130,7 @@ export class Invariants {
       Conditions,
       Heartbeat,
       StandIn,
+      ApiServers,
       Records,
       Losses,
       Rotations,

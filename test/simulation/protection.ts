@@ -1,6 +1,7 @@
 /** lockwarden's report about itself, and whether the faults of the run give it reason to be wrong. */
 import type { ReadinessDetail } from '../../src/webhook/readiness.ts';
 import type { Cluster } from './cluster.ts';
+import type { NodeFault } from './node-faults.ts';
 import type { Process } from './process.ts';
 import type { Workload } from './workload.ts';
 
@@ -9,6 +10,9 @@ const noticeMs = 12_000;
 export const suspendsMs = 3_000;
 /** The lease of a leader that has died, a back-off, and the wait for API servers after a new CA. */
 const recoversMs = 45_000;
+
+/** The documents give lockwarden this long to find the one API server that is in trouble. */
+const findsNodeMs = 30_000;
 
 export class Protection {
   /** The last time at which `isCalm` was true. */
@@ -20,6 +24,10 @@ export class Protection {
   turnedOff = { from: Infinity, until: -Infinity };
   /** The start of the replicas does not count. */
   wasEverDisturbed = false;
+  /** The latest fault of one API server. */
+  nodeFault: NodeFault | null = null;
+  /** Whether all was well when that began, and nothing else has gone wrong since. */
+  #isNodeFaultSole = false;
   readonly #cluster: Cluster;
   #disturbedUntil = 0;
   #hinderedUntil = 0;
@@ -82,8 +90,33 @@ export class Protection {
   /** Called for each fault of lockwarden, the API server, or the way between them. */
   disturb(ms: number, { hitsOnlyCalls = false } = {}): void {
     this.wasEverDisturbed ||= this.#cluster.replicas.length > 0;
+    this.#isNodeFaultSole = false;
     if (!hitsOnlyCalls) this.#hinderedUntil = Math.max(this.#hinderedUntil, this.#cluster.scheduler.now + ms);
     this.#disturbedUntil = Math.max(this.#disturbedUntil, this.#cluster.scheduler.now + ms);
+  }
+
+  disturbNode(fault: NodeFault): void {
+    const wasWell = this.isCalm;
+    this.disturb(fault.until - fault.since, {
+      hitsOnlyCalls: fault.of === 'webhook' || fault.of === 'clock',
+    });
+    this.nodeFault = fault;
+    this.#isNodeFaultSole = wasWell;
+  }
+
+  /** The present fault of one API server, if it is the only fault. */
+  get soleNodeFault(): NodeFault | null {
+    const { nodeFault } = this;
+    const lasts = nodeFault !== null && this.#cluster.scheduler.now < nodeFault.until;
+    return lasts && this.#isNodeFaultSole && this.resumedAt < nodeFault.since && this.suspendedAt === null
+      ? nodeFault
+      : null;
+  }
+
+  /** Like `soleNodeFault`, but only if lockwarden must have noticed it by `time`. */
+  noticedNodeFaultAt(time: number): NodeFault | null {
+    const fault = this.soleNodeFault;
+    return fault !== null && time - fault.since > findsNodeMs ? fault : null;
   }
 
   /** Whether there was a fault after `time`, or there is one now. */

@@ -112,7 +112,7 @@ export async function randomFaults(cluster: Cluster): Promise<void> {
 /** Starts the workloads and lockwarden. Some leaders are there first. */
 async function install(cluster: Cluster, theme: Theme): Promise<void> {
   const { random, scheduler, trace, protection } = cluster;
-  const nodes = random.pick([1, 2, 3]);
+  const nodes = random.pick(theme.hasSeveralNodes === true ? [2, 3] : [1, 1, 2, 3]);
   cluster.exposure = random.pick(exposures);
   while (cluster.nodes.length < nodes) cluster.addNode();
   cluster.service.keepsConnections = random.chance(0.25);

@@ -52,7 +52,7 @@ export class Service {
           timeout.run = null;
           resolve(result);
         });
-      if (this.isBlocked || node.cutOffAt !== null || process.isCutOff) return;
+      if (this.isBlocked || node.isCutOffFromPods || process.isCutOff) return;
       // A paused replica judges the review when it wakes up, although the API server has given up by then.
       process.receive(network.latencyMs(), () => {
         const failure = scheduler.now < timeout.at ? this.#shakeHands(node, replica, webhook) : null;

@@ -28,6 +28,8 @@ export interface Theme {
   readonly hasPrograms?: boolean;
   /** Programs with unusual habits use locks of their own. They expect that lockwarden answers. */
   readonly hasHabits?: boolean;
+  /** There are at least two API servers. */
+  readonly hasSeveralNodes?: boolean;
   readonly bringsCertificates?: boolean;
   /** Some requests fail while the first replicas start. */
   readonly startsBadly?: boolean;

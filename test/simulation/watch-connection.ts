@@ -30,6 +30,7 @@ export class WatchConnection implements KubeStream {
   /** Those of its client. */
   readonly connections: Connections;
   readonly path: string;
+  readonly openedAt: number;
   readonly chunks: AsyncIterable<Buffer> = { [Symbol.asyncIterator]: () => ({ next: () => this.#next() }) };
   /** Nothing arrives any more, not even the end of the stream. */
   isSilent = false;
@@ -49,6 +50,7 @@ export class WatchConnection implements KubeStream {
     this.node = options.connection.node;
     this.connections = options.connections;
     this.path = request.path;
+    this.openedAt = scheduler.now;
     watches.add(this);
     request.signal?.addEventListener('abort', this.close);
     if (request.signal?.aborted === true) this.close();

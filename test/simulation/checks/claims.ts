@@ -93,10 +93,16 @@ export async function compareWithClaim(
     check(cluster, theft, claim, hasPassed);
 }
 
-function check({ trace }: Cluster, theft: Theft, claim: Protection, hasPassed: boolean): void {
+function check({ trace, protection }: Cluster, theft: Theft, claim: Protection, hasPassed: boolean): void {
   const passes = predicted(claim, theft);
   if (passes === null) return;
   const what = `a thief ${theft.intent} (${theft.dialect.kind} ${theft.workload.lock.name}), and the leader said ${JSON.stringify(claim)}`;
+  // The claim is about the weakest API server, and the thief may have met another one.
+  if (protection.soleNodeFault !== null) {
+    if (!passes)
+      trace.check('a theft through any API server is refused if lockwarden says so', !hasPassed, what);
+    return;
+  }
   trace.count(`thefts that were predicted in the state ${claim.state}`);
   trace.check(
     passes ? 'a theft passes if lockwarden says so' : 'a theft is refused if lockwarden says so',
@@ -133,13 +139,16 @@ function circumstancesOf(
   const isCalled = protection.hasRecoveredBefore(now);
   const isCutOff =
     service.isBlocked && now - service.answeredAt > 14_000 && !protection.wasHinderedAfter(now - 40_000);
+  const fault = protection.noticedNodeFaultAt(now);
   const changes = [
     suspendedAt ?? resumedAt,
     turnedOff.until,
     workload.otherWebhookUntil,
     workload.slowLookupsUntil,
-    invariants.clockJump.at + 90_000,
+    fault?.of === 'clock' ? fault.since : invariants.clockJump.at + 90_000,
   ];
   const isSettled = protection.knowsPolicyOf(workload) && Math.max(...changes) < now - 3_000;
-  return isSettled && (isCalled || isCutOff) ? [isCalled, workload.policyChangedAt, ...changes].join() : null;
+  return isSettled && (isCalled || isCutOff || fault !== null)
+    ? [isCalled, workload.policyChangedAt, ...changes].join()
+    : null;
 }

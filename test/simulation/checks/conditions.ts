@@ -4,7 +4,7 @@ import type { Cluster } from '../cluster.ts';
 import { refuses, refusesEveryTheft, toleranceMsOf } from '../policies.ts';
 import type { Replica } from '../replica.ts';
 import type { Workload } from '../workload.ts';
-import type { Check } from './check.ts';
+import { impreciseMs, type Check } from './check.ts';
 
 const overstated = 'no protection is reported that is not there';
 /** The canary notices a fault within ten seconds. */
@@ -113,7 +113,11 @@ export class Conditions implements Check {
     const { now } = scheduler;
     if (now - (protection.suspendedAt ?? now) > followsMs) return 'lockwarden is suspended';
     if (now - service.answeredAt > noticesMs + followsMs) return 'lockwarden is not called';
+    const fault = protection.noticedNodeFaultAt(now - followsMs);
+    if (fault?.of === 'webhook') return `${fault.node.name} does not call the webhook`;
     if (now - workload.policyChangedAt <= followsMs) return null;
+    if (fault?.of === 'clock' && Math.abs(fault.node.machine.aheadMs) > toleranceMsOf(policy) + impreciseMs)
+      return `the clock of ${fault.node.name} is wrong`;
     const needed = ['PrematureTakeover', 'ForeignRelease', 'StrippedTiming'];
     if (!refusesEveryTheft(policy, policy.deletion === 'Deny' ? needed : [...needed, 'PrematureRecreation']))
       return 'it lets thefts pass';

@@ -11,12 +11,16 @@ export class Fences implements Check {
   }
 
   judged(write: Write): void {
-    const { workloads, trace, api, protection, scheduler } = this.#cluster;
-    const { attempt, actor, verdict } = write;
+    const { workloads, trace, protection, scheduler } = this.#cluster;
+    const { attempt, actor, verdict, node } = write;
     const workload = workloads.find(({ lock }) => lock.namespace === attempt.namespace);
     if (attempt.resource.kind !== 'Secret' || workload === undefined) return;
-    const { holder, renewedMs, leaseMs } = readingOf(workload.storedAs('Lease'));
-    const leftMs = renewedMs + leaseMs - api.nowMs();
+    // A fence goes by the cache and the clock of its API server.
+    const { cache, nowMs } = node.api;
+    const { holder, renewedMs, leaseMs } = readingOf(
+      cache.get('Lease', attempt.namespace, workload.lock.name),
+    );
+    const leftMs = renewedMs + leaseMs - nowMs();
     const [pod = ''] = holder.split('_');
     const isAnothers = pod !== actor.process.name && pod.startsWith(`${workload.lock.name}-`);
     const isSettled = scheduler.now - workload.fenceChangedAt > 4_000;

@@ -126,7 +126,10 @@ export class Thefts implements Check {
   }
 
   #isBeforeStandIn(write: LockWrite): boolean {
-    const isAwake = write.startedAt - this.#cluster.service.answeredAt > standInWakesMs;
+    const { service, protection } = this.#cluster;
+    // The stand-in judges a write as it arrives, and the call of the webhook hangs after that.
+    const fault = protection.noticedNodeFaultAt(write.startedAt);
+    const isAwake = write.startedAt - service.answeredAt > standInWakesMs || fault?.of === 'webhook';
     return isAwake && isLease(write) && isStamped(write);
   }
 
