@@ -2,6 +2,7 @@
 import type { Cause } from '../../src/diagnosis/evidence.ts';
 import { textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { Cluster } from './cluster.ts';
+import { excuseAmong } from './excuses.ts';
 import type { Replica } from './replica.ts';
 
 interface Happening {
@@ -9,6 +10,8 @@ interface Happening {
   /** The pod or the workload that was hit. Null: the whole cluster. */
   readonly target: string | null;
   readonly until: number;
+  /** It only looks like these causes. */
+  readonly isForged?: boolean;
   /** A replica that knows better. */
   readonly notFor?: Replica | undefined;
 }
@@ -61,6 +64,7 @@ export class Incidents {
       causes: ['Released'],
       target: lock,
       until: this.#cluster.scheduler.now,
+      isForged: true,
       notFor: witness,
     });
   }
@@ -77,25 +81,32 @@ export class Incidents {
       identity === 'shared name' ? pod.startsWith(workload.lock.name) : holder.split('_')[0] === pod;
     // A replica whose watch is behind may date a loss too late.
     const lagMs = this.#cluster.protection.wasDisturbedAfter(lostAt - timing.leaseMs) ? 60_000 : 0;
-    // Without other leaders to compare with, a replica that was cut off cannot tell that from an outage (docs/diagnose.md).
+    // Without other leaders to compare with, a replica that was cut off cannot tell that from an outage.
     const isBlind = workloads.length === 1 && replica.process.cutOffUntil > lostAt - timing.leaseMs;
     // A skewed clock dates the end of a container before its pod's deletion, and the holder of two locks exits if it loses either.
     // Some clients also exit before their next renewal is due, if the last one had to wait for the webhook.
     const mayLookCrashed = workload.spec.skewMs > 100 || workload.dialects.length > 1 || service.isBlocked;
+    const explaining = this.#happenings.filter(
+      ({ causes, target, until, notFor }) =>
+        notFor !== replica &&
+        causes.includes(cause as Cause) &&
+        until > lostAt - timing.leaseMs - lagMs &&
+        (target === null || target === workload.lock.name || isHolder(target)),
+    );
     const isRight =
-      (cause === 'Crashed' && mayLookCrashed && workload.leadingAs(holder).length === 0) ||
-      (cause === 'ControlPlaneUnavailable' && isBlind) ||
       (cause === 'SharedIdentity' && identity === 'shared name') ||
-      this.#happenings.some(
-        ({ causes, target, until, notFor }) =>
-          notFor !== replica &&
-          causes.includes(cause as Cause) &&
-          until > lostAt - timing.leaseMs - lagMs &&
-          (target === null || target === workload.lock.name || isHolder(target)),
-      );
+      explaining.some(({ isForged }) => isForged !== true);
+    const excuse = isRight
+      ? null
+      : excuseAmong({
+          'the exit looks like a crash':
+            cause === 'Crashed' && mayLookCrashed && workload.leadingAs(holder).length === 0,
+          'the replica could not tell it from an outage': cause === 'ControlPlaneUnavailable' && isBlind,
+          'the release was forged': explaining.length > 0,
+        });
     const verdict = cause === 'Unknown' ? 'unknown' : isRight ? 'right' : 'wrong';
     trace.count(`incidents whose cause is ${verdict}`);
     const what = `${replica.name} says that ${holder} lost ${lock} at ${Math.round(lostAt)} ms, by ${cause}: ${textAt(fields, 'detail')}`;
-    if (verdict !== 'unknown') trace.check('no incident gets a wrong cause', isRight, what);
+    if (verdict !== 'unknown') trace.check('no incident gets a wrong cause', isRight, what, excuse);
   }
 }

@@ -1,6 +1,6 @@
 /**
  * The guarantees of the README. The checks in `checks/` know what lockwarden cannot: the true time of each write, who sent it, and which
- * processes exist. Each of their exceptions is a limit that the manual names.
+ * processes exist. excuses.ts has their exceptions.
  */
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import type { ApiNode } from './api-node.ts';
@@ -102,6 +102,9 @@ export const floors = {
 export type Invariant =
   keyof typeof floors | 'no replica meets an unhandled error' | 'the scenario goes as expected';
 
+/** After a jump, the old clock lives on in a replica's samples and in the stamps. The longest lease of the simulation has a minute. */
+const settlesMs = 90_000;
+
 export class Invariants {
   restoredAt = -Infinity;
   /** The last jump of the API servers' clock. While one of them is wrong, that is the time at which it will be put right. */
@@ -138,6 +141,11 @@ export class Invariants {
     ];
     this.#checks = [this.election, this.library, ...others.map((Each) => new Each(cluster))];
     cluster.scheduler.every(1_000, () => this.#checks.forEach((check) => check.eachSecond?.()));
+  }
+
+  /** The size of a jump of an API server's clock that lockwarden may still feel at `time`; otherwise 0. */
+  jumpMsAt(time: number): number {
+    return time - this.clockJump.at < settlesMs ? Math.abs(this.clockJump.ms) : 0;
   }
 
   /** Called when a process sends a request. */

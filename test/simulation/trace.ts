@@ -1,4 +1,5 @@
 /** The events of a run, for a person to read, and the first invariant that it broke. */
+import type { Excuse } from './excuses.ts';
 import type { Invariant } from './invariants.ts';
 import type { Scheduler } from './scheduler.ts';
 
@@ -29,10 +30,12 @@ export class Trace {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
   }
 
-  /** Counts that an invariant had something to check. `detail` describes its violation. */
-  check(invariant: Invariant, holds: boolean, detail: string): void {
-    this.count(`checked: ${invariant}`);
-    if (!holds) this.fail(invariant, detail);
+  /** Counts that an invariant had something to check. `detail` describes its violation, unless there is an excuse for that. */
+  check(invariant: Invariant, holds: boolean, detail: string, excuse: Excuse | null = null): void {
+    if (excuse === null) this.count(`checked: ${invariant}`);
+    if (holds) return;
+    if (excuse === null) this.fail(invariant, detail);
+    else this.count(`excused since ${excuse}: ${invariant}`);
   }
 
   fail(invariant: Invariant, detail: string): void {

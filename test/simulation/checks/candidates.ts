@@ -1,5 +1,6 @@
 /** Well-behaved clients are neither refused nor kept waiting, and nobody is refused against the policy. */
 import type { Cluster } from '../cluster.ts';
+import { excuseAmong, type Excuse } from '../excuses.ts';
 import { refuses, toleranceMsOf } from '../policies.ts';
 import {
   garbageCollector,
@@ -72,15 +73,16 @@ export class Candidates implements Check {
       return;
     }
     if (!write.attempt.dryRun) incidents.happened(['BlockedByAdmission'], workload.lock.name);
+    // The replica that judges a release may know another policy than the one that sent it. Releases has a check for those.
+    if (actor.role === 'lockwarden') return;
     const excuse = isRenewal(write) ? null : this.#excuseFor(write);
     trace.check(
       'no honest write is refused',
-      excuse !== null,
+      false,
       `${actor.identity} was told: ${refusalOf(write)}`,
+      excuse,
     );
-    if (write.attempt.dryRun) return;
-    trace.note(actor.process.name, `is refused, since ${excuse ?? ''}`);
-    trace.count(`honest writes refused since ${excuse ?? ''}`);
+    if (!write.attempt.dryRun) trace.note(actor.process.name, `is refused, since ${excuse ?? ''}`);
   }
 
   /** Whether a candidate with a right clock writes a lock that no thief has touched, and that nobody else may still hold. */
@@ -91,7 +93,8 @@ export class Candidates implements Check {
     const isPlain =
       skewMs < 100 && zoneMs === 0 && identity !== 'shared name' && workload.dialects.length === 1;
     const isUntouched = !ledger.isTampered && ledger.writers.slice(-3).every(({ role }) => role !== 'thief');
-    const isUndisturbed = !protection.wasDisturbedAfter(startedAt - 75_000) && invariants.clockJump.at < 0;
+    const isUndisturbed =
+      !protection.wasDisturbedAfter(startedAt - 75_000) && invariants.jumpMsAt(startedAt) === 0;
     const isTimely = !ledger.isPromisedByOtherThan(actor.identity, startedAt) && actor.process.troubledAt < 0;
     const isOrdinary = actor.role === 'candidate' && actor.pod?.isOrdinary !== false;
     return (
@@ -105,8 +108,8 @@ export class Candidates implements Check {
     );
   }
 
-  #excuseFor(write: LockWrite): string | null {
-    const { api, scheduler, invariants, protection } = this.#cluster;
+  #excuseFor(write: LockWrite): Excuse | null {
+    const { api, invariants, protection } = this.#cluster;
     const { actor, before, after, ledger, startedAt, workload } = write;
     const message = refusalOf(write);
     if (message.includes(failedCall)) {
@@ -115,17 +118,19 @@ export class Candidates implements Check {
         : workload.hasFailedClosed;
       return mayFailClosed ? 'a policy fails closed' : null;
     }
-    // The replica that judges a release may know another policy than the one that sent it.
-    if (actor.role === 'lockwarden') return 'a release was not wanted';
     if (actor.role === 'administrator' || before.holder === actor.identity) return null;
-    if (!isCurrent(write)) return 'another write came first';
-    // lockwarden has to trust the clock of the API server.
-    const { clockJump } = invariants;
-    const jumpMs = scheduler.now - clockJump.at < 3 * after.leaseMs ? Math.abs(clockJump.ms) : 0;
-    if (ledger.isPromisedByOtherThan(actor.identity, startedAt - jumpMs))
-      return 'the lease of another is live';
-    const isStale = api.nowMs() + jumpMs - after.renewedMs > after.leaseMs - impreciseMs - 1_000;
-    return isStale && message.includes('StaleRenewTime') ? 'its renew time has run out already' : null;
+    const isEarly = (jumpMs: number): boolean =>
+      ledger.isPromisedByOtherThan(actor.identity, startedAt - jumpMs);
+    const isStale = (jumpMs: number): boolean =>
+      message.includes('StaleRenewTime') &&
+      api.nowMs() + jumpMs - after.renewedMs > after.leaseMs - impreciseMs - 1_000;
+    const jumpMs = invariants.jumpMsAt(startedAt);
+    return excuseAmong({
+      'another write came first': !isCurrent(write),
+      'the lease of another is live': isEarly(0),
+      'its renew time has run out already': isStale(0),
+      'the clock of an API server has jumped': isEarly(jumpMs) || isStale(jumpMs),
+    });
   }
 
   /** Candidates come seconds after the end of a lease, so only thieves show where the refusals really end. */
@@ -134,13 +139,16 @@ export class Candidates implements Check {
     const { actor, after, ledger, workload, startedAt } = write;
     const { latest, writers, isTampered } = ledger;
     if (latest === null || writers.at(-1) !== latest.actor || isTampered || !isCurrent(write)) return;
-    const isTimeKnown = startedAt - invariants.clockJump.at > 90_000;
     const lateMs = Math.round(startedAt - (latest.at + latest.leaseMs - toleranceMsOf(workload.policy)));
-    if (after.holder === actor.identity && lateMs > 100 && isTimeKnown && protection.knowsPolicyOf(workload))
+    if (after.holder === actor.identity && lateMs > 100)
       trace.check(
         'a takeover passes once the tolerance has begun',
         reasonOf(write) !== 'PrematureTakeover',
         `${actor.identity} came ${lateMs} ms later, and was told: ${refusalOf(write)}`,
+        excuseAmong({
+          'a change is recent': !protection.knowsPolicyOf(workload),
+          'the clock of an API server has jumped': invariants.jumpMsAt(startedAt) > 0,
+        }),
       );
   }
 
@@ -148,11 +156,12 @@ export class Candidates implements Check {
     const { trace, protection } = this.#cluster;
     const { actor, workload } = write;
     const reason = reasonOf(write);
-    if (reason === undefined || actor.role === 'lockwarden' || !protection.knowsPolicyOf(workload)) return;
+    if (reason === undefined || actor.role === 'lockwarden') return;
     trace.check(
       'nothing is refused that the policy lets pass',
       refuses(workload.policy, reason),
       `${actor.identity} was told: ${refusalOf(write)}`,
+      excuseAmong({ 'a change is recent': !protection.knowsPolicyOf(workload) }),
     );
   }
 }

@@ -3,6 +3,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { authoritySecretName, rotateAnnotation } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
+import { excuseAmong } from '../excuses.ts';
 import { ownNamespace, type Replica } from '../replica.ts';
 
 export class Certificates {
@@ -17,8 +18,8 @@ export class Certificates {
   /** Called for each handshake. `problem` is null if it succeeds. */
   served({ name }: Replica, problem: string | null): void {
     const { protection, trace } = this.#cluster;
-    if (protection.calmAt > this.trustEditedAt)
-      trace.check('every served certificate is trusted', problem === null, `${name}: ${problem ?? ''}`);
+    const excuse = excuseAmong({ 'the CA bundle was replaced': protection.calmAt <= this.trustEditedAt });
+    trace.check('every served certificate is trusted', problem === null, `${name}: ${problem ?? ''}`, excuse);
   }
 
   loaded({ name }: Replica, certPem: string, keyPem: string): void {

@@ -3,6 +3,7 @@ import type { Protection, ProtectionState } from '../../../src/judge/protection.
 import type { Way } from '../../../src/judge/thefts.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Dialect } from '../dialects.ts';
+import { excuseAmong, type Excuse } from '../excuses.ts';
 import { refuses } from '../policies.ts';
 import type { Intent } from '../probes.ts';
 import { steal, type Trick } from '../thief.ts';
@@ -81,26 +82,46 @@ export async function compareWithClaim(
   const ageMs = scheduler.now - (victim?.at ?? -Infinity);
   const isFresh = before !== null && ageMs > 29 && ageMs < 900 && writers.at(-1) === victim?.actor;
   const claim = isFresh ? leader?.server.protectionOf({ ...workload.lock, kind: dialect.kind }) : undefined;
+  const startedAt = scheduler.now;
+  const isSkewKnown = cluster.protection.noticedNodeFaultAt(startedAt)?.of === 'clock';
   const hasPassed = await attempt();
 
   const others = new Set(writers.slice(writes));
   const isAlone =
     others.size <= (theft.isDryRun ? 0 : 1) && [...others].every(({ role }) => role === 'thief');
   const { pod, process } = victim?.actor ?? {};
-  const isLed =
-    pod?.isOrdinary === true && process?.state === 'running' && scheduler.now - tenure.since > 4_000;
-  if (claim !== undefined && before === circumstancesOf(cluster, workload) && isAlone && isLed)
-    check(cluster, theft, claim, hasPassed);
+  if (claim === undefined || before !== circumstancesOf(cluster, workload) || !isAlone) return;
+  const excuse = excuseAmong({
+    'the holder has ended': process?.state !== 'running',
+    'the pod of the holder misleads': pod?.isOrdinary !== true,
+    'the pod of the holder is not known': scheduler.now - tenure.since <= 4_000,
+    'a pod lookup was too slow': startedAt - workload.slowLookupsUntil < 3_000,
+    'the clock of an API server has jumped':
+      !isSkewKnown && cluster.invariants.jumpMsAt(startedAt - 3_000) > 0,
+  });
+  check(cluster, theft, claim, hasPassed, excuse);
 }
 
-function check({ trace, protection }: Cluster, theft: Theft, claim: Protection, hasPassed: boolean): void {
+function check(
+  cluster: Cluster,
+  theft: Theft,
+  claim: Protection,
+  hasPassed: boolean,
+  excuse: Excuse | null,
+): void {
+  const { trace, protection } = cluster;
   const passes = predicted(claim, theft);
   if (passes === null) return;
   const what = `a thief ${theft.intent} (${theft.dialect.kind} ${theft.workload.lock.name}), and the leader said ${JSON.stringify(claim)}`;
   // The claim is about the weakest API server, and the thief may have met another one.
   if (protection.soleNodeFault !== null) {
     if (!passes)
-      trace.check('a theft through any API server is refused if lockwarden says so', !hasPassed, what);
+      trace.check(
+        'a theft through any API server is refused if lockwarden says so',
+        !hasPassed,
+        what,
+        excuse,
+      );
     return;
   }
   trace.count(`thefts that were predicted in the state ${claim.state}`);
@@ -108,13 +129,11 @@ function check({ trace, protection }: Cluster, theft: Theft, claim: Protection, 
     passes ? 'a theft passes if lockwarden says so' : 'a theft is refused if lockwarden says so',
     hasPassed === passes,
     what,
+    excuse,
   );
+  const isRefusing = refusingTakeovers.includes(claim.state);
   if (theft.intent === 'takes the lock')
-    trace.check(
-      'the state that lockwarden names fits a takeover',
-      hasPassed !== refusingTakeovers.includes(claim.state),
-      what,
-    );
+    trace.check('the state that lockwarden names fits a takeover', hasPassed !== isRefusing, what, excuse);
 }
 
 /** Whether the theft passes; null if the claim leaves that open. */
@@ -130,25 +149,16 @@ function predicted({ state, gaps }: Protection, { intent, dialect, isDryRun }: T
 }
 
 /** Equal texts mean that nothing has changed. Null while lockwarden may not have noticed a change yet. */
-function circumstancesOf(
-  { protection, service, scheduler, invariants }: Cluster,
-  workload: Workload,
-): string | null {
+function circumstancesOf({ protection, service, scheduler }: Cluster, workload: Workload): string | null {
   const { now } = scheduler;
   const { suspendedAt, resumedAt, turnedOff } = protection;
   const isCalled = protection.hasRecoveredBefore(now);
   const isCutOff =
     service.isBlocked && now - service.answeredAt > 14_000 && !protection.wasHinderedAfter(now - 40_000);
   const fault = protection.noticedNodeFaultAt(now);
-  const changes = [
-    suspendedAt ?? resumedAt,
-    turnedOff.until,
-    workload.otherWebhookUntil,
-    workload.slowLookupsUntil,
-    fault?.of === 'clock' ? fault.since : invariants.clockJump.at + 90_000,
-  ];
+  const changes = [suspendedAt ?? resumedAt, turnedOff.until, workload.otherWebhookUntil];
   const isSettled = protection.knowsPolicyOf(workload) && Math.max(...changes) < now - 3_000;
   return isSettled && (isCalled || isCutOff || fault !== null)
-    ? [isCalled, workload.policyChangedAt, ...changes].join()
+    ? [isCalled, fault?.since, workload.policyChangedAt, ...changes].join()
     : null;
 }

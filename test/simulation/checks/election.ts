@@ -3,6 +3,7 @@ import type { KubeRequest } from '../../../src/api-server/client.ts';
 import { electionName } from '../../../src/stored/names.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
+import { excuseAmong } from '../excuses.ts';
 import type { Process } from '../process.ts';
 import { ownNamespace, type Replica } from '../replica.ts';
 import type { Check, Write } from './check.ts';
@@ -33,11 +34,12 @@ export class Election implements Check {
       (after.holder === ''
         ? !before.holder.startsWith(`${actor.identity}_`)
         : before.holder !== after.holder);
-    if (isAnothers && this.#storedAt > invariants.restoredAt)
+    if (isAnothers)
       trace.check(
         oneLeader,
         ageMs >= leaseMs,
         `${actor.identity} took the election ${ageMs} ms after a renewal`,
+        excuseAmong({ 'etcd was restored': this.#storedAt <= invariants.restoredAt }),
       );
     this.#storedAt = scheduler.now;
     if (after.holder === '') this.#renewedAt.delete(actor.process);
@@ -68,13 +70,17 @@ export class Election implements Check {
       tookMs >= settleMs,
       `${name} ended after ${Math.round(tookMs)} ms`,
     );
-    if (!process.isInReachFor(tookMs + leaseMs) || scheduler.now - invariants.restoredAt < 60_000) return;
+    const excuse = excuseAmong({
+      'a replica is out of reach': !process.isInReachFor(tookMs + leaseMs),
+      'etcd was restored': scheduler.now - invariants.restoredAt < 60_000,
+    });
     const { holder } = readingOf(api.etcd.get('Lease', ownNamespace, electionName));
     const isDone = !holder.startsWith(`${name}_`) || !this.#renewedAt.has(process);
     trace.check(
       'a replica that stops hands over',
       isDone && tookMs < 20_000,
       `${name}, after ${Math.round(tookMs)} ms`,
+      excuse,
     );
   }
 

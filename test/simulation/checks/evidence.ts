@@ -1,5 +1,6 @@
 /** Every decision rests on the age of the last renewal. A wrong age shows here long before it happens to meet the end of a lease. */
 import type { Cluster } from '../cluster.ts';
+import { excuseAmong } from '../excuses.ts';
 import { isCurrent, isStamped, refusalOf, type Check, type LockWrite } from './check.ts';
 
 const statement = /held by `([^`]+)` for [^;]+; last renewed (at least )?([\d.]+) s(?: to ([\d.]+) s)? ago/;
@@ -24,18 +25,16 @@ export class Evidence implements Check {
     const [said, holder = '', isOpen, min = '', max = min] = statement.exec(text) ?? [];
     const promise = ledger.promiseOf(holder);
     const judge = service.judgeOf(verdict);
-    if (
-      said === undefined ||
-      promise === undefined ||
-      judge === undefined ||
-      !isCurrent(write) ||
-      ledger.isTampered
-    )
-      return;
-    // A thief's step under the holder's field manager moves the stamp.
-    if (ledger.editedAt > promise.sentAt || promise.sentAt < invariants.restoredAt + sampledMs) return;
+    if (said === undefined || promise === undefined || judge === undefined || !isCurrent(write)) return;
     const sinceJumpMs = promise.sentAt - invariants.clockJump.at;
-    if (sinceJumpMs < 90_000 && (sinceJumpMs < sampledMs || !judge.process.isInReachFor(sampledMs))) return;
+    const hasJumped = invariants.jumpMsAt(promise.sentAt) > 0;
+    const excuse = excuseAmong({
+      'an earlier step has passed': ledger.isTampered,
+      'a step has moved the stamp': ledger.editedAt > promise.sentAt,
+      'etcd was restored': promise.sentAt < invariants.restoredAt + sampledMs,
+      'the clock of an API server has jumped':
+        hasJumped && (sinceJumpMs < sampledMs || !judge.process.isInReachFor(sampledMs)),
+    });
 
     const [minMs, maxMs] = [Number(min) * 1000, isOpen === undefined ? Number(max) * 1000 : Infinity];
     const [youngestMs, oldestMs] = [startedAt - promise.storedAt, scheduler.now - promise.sentAt];
@@ -44,9 +43,15 @@ export class Evidence implements Check {
       'the age that a replica gives for a renewal is true',
       minMs <= oldestMs + roundingMs && maxMs >= youngestMs - roundingMs,
       what,
+      excuse,
     );
-    const wasWatched = !protection.wasDisturbedAfter(promise.sentAt - sampledMs) && sinceJumpMs > 90_000;
+    const wasWatched = !protection.wasDisturbedAfter(promise.sentAt - sampledMs) && !hasJumped;
     if (wasWatched && youngestMs > roundingMs && isStamped(write) && holder === write.before.holder)
-      trace.check('a replica that has seen a renewal knows its age', maxMs - minMs <= widthMaxMs, what);
+      trace.check(
+        'a replica that has seen a renewal knows its age',
+        maxMs - minMs <= widthMaxMs,
+        what,
+        excuse,
+      );
   }
 }

@@ -1,6 +1,7 @@
 /** A fence refuses the writes of a candidate while another one holds the lock, and no others (docs/fences.md). */
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
+import { excuseAmong } from '../excuses.ts';
 import { refusalOf, type Check, type Write } from './check.ts';
 
 export class Fences implements Check {
@@ -11,24 +12,36 @@ export class Fences implements Check {
   }
 
   judged(write: Write): void {
-    const { workloads, trace, protection, scheduler } = this.#cluster;
+    const { workloads, trace, protection, scheduler, invariants } = this.#cluster;
     const { attempt, actor, verdict, node } = write;
     const workload = workloads.find(({ lock }) => lock.namespace === attempt.namespace);
     if (attempt.resource.kind !== 'Secret' || workload === undefined) return;
-    // A fence goes by the cache and the clock of its API server.
-    const { cache, nowMs } = node.api;
-    const { holder, renewedMs, leaseMs } = readingOf(
-      cache.get('Lease', attempt.namespace, workload.lock.name),
-    );
-    const leftMs = renewedMs + leaseMs - nowMs();
+    const stored = workload.storedAs('Lease');
+    const { holder, renewedMs, leaseMs } = readingOf(stored);
+    const leftMs = renewedMs + leaseMs - node.api.nowMs();
     const [pod = ''] = holder.split('_');
     const isAnothers = pod !== actor.process.name && pod.startsWith(`${workload.lock.name}-`);
-    const isSettled = scheduler.now - workload.fenceChangedAt > 4_000;
     const isEnforced = workload.isFenced && protection.suspendedAt === null;
     const what = `${actor.identity} wrote while the holder was "${holder}"`;
-    if (!isAnothers || leftMs < -1_000 || (isSettled && !isEnforced))
-      trace.check('a fence refuses nobody else', verdict.refusal === null, `${what}: ${refusalOf(write)}`);
-    else if (isSettled && leftMs > 3_000 && scheduler.now - this.#cluster.invariants.clockJump.at > 90_000)
-      trace.check('a fence refuses the other candidates', verdict.refusal !== null, what);
+    const isOpen = !isAnothers || leftMs < -1_000;
+    const excuse = excuseAmong({
+      'the cache of the API server lags':
+        node.api.cache.get('Lease', attempt.namespace, workload.lock.name) !== stored,
+      'a change is recent': !isOpen && scheduler.now - workload.fenceChangedAt <= 4_000,
+    });
+    if (isOpen || !isEnforced) {
+      trace.check(
+        'a fence refuses nobody else',
+        verdict.refusal === null,
+        `${what}: ${refusalOf(write)}`,
+        excuse,
+      );
+      return;
+    }
+    const ofTime = excuseAmong({
+      'the lease is about to end': leftMs <= 3_000,
+      'the clock of an API server has jumped': invariants.jumpMsAt(scheduler.now) > 0,
+    });
+    trace.check('a fence refuses the other candidates', verdict.refusal !== null, what, excuse ?? ofTime);
   }
 }

@@ -2,6 +2,7 @@
 import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
+import { excuseAmong } from '../excuses.ts';
 import type { Process } from '../process.ts';
 import { ownNamespace } from '../replica.ts';
 import { isProof, type Check, type Write } from './check.ts';
@@ -10,7 +11,7 @@ const wakes = 'the last replica that stops wakes the stand-in, and no other does
 
 export class Heartbeat implements Check {
   readonly #cluster: Cluster;
-  /** The latest proofs of each replica, by the clock of the API server. A slow renewal may be overtaken by the next proof. */
+  /** The latest proofs of each replica, by the clock of the API server that it went through. A slow renewal may be overtaken by the next proof. */
   readonly #proofsMs = new Map<Process, readonly number[]>();
 
   constructor(cluster: Cluster) {
@@ -20,10 +21,7 @@ export class Heartbeat implements Check {
   judged(write: Write): void {
     const { process } = write.actor;
     if (isProof(write))
-      this.#proofsMs.set(process, [
-        ...(this.#proofsMs.get(process) ?? []).slice(-1),
-        this.#cluster.api.nowMs(),
-      ]);
+      this.#proofsMs.set(process, [...(this.#proofsMs.get(process) ?? []).slice(-7), write.node.api.nowMs()]);
   }
 
   stored({ attempt, actor }: Write): void {
@@ -40,12 +38,12 @@ export class Heartbeat implements Check {
       return;
     }
     const aheadMs = Math.round(renewedMs - Math.max(...(this.#proofsMs.get(actor.process) ?? [])));
-    // After a jump of the API server's clock, only the second of a proof is certain.
-    const isRight = aheadMs <= (scheduler.now - invariants.clockJump.at < 90_000 ? 1_000 : 0);
+    const jumpMs = invariants.jumpMsAt(scheduler.now);
     trace.check(
       'the heartbeat is renewed only after a proof',
-      isRight,
+      aheadMs <= 0,
       `${actor.identity} is ${aheadMs} ms ahead of its last one`,
+      excuseAmong({ 'the clock of an API server has jumped': jumpMs > 0 && aheadMs <= 1_000 }),
     );
   }
 

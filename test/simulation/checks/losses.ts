@@ -3,6 +3,7 @@ import { describeLock } from '../../../src/core/lock.ts';
 import { incidentMessage } from '../../../src/diagnosis/incident-record.ts';
 import { textAt } from '../../../src/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
+import { excuseAmong } from '../excuses.ts';
 import type { Commitment } from '../ledger.ts';
 import type { LogLine, Replica } from '../replica.ts';
 import type { Workload } from '../workload.ts';
@@ -41,7 +42,8 @@ export class Losses implements Check {
       latest.actor.process.state === 'ended' &&
       latest.actor.process.changedAt < latest.at + workload.spec.timing.renewMs;
     scheduler.after(reportsMs, () => {
-      if (protection.wasDisturbedAfter(tenure.since - 12_000) || invariants.clockJump.at > 0) return;
+      if (protection.wasDisturbedAfter(tenure.since - 12_000) || invariants.jumpMsAt(tenure.since) > 0)
+        return;
       for (const replica of replicas)
         this.#check(replica, { lock, latest, renewedMs, takenMs, hasDied, workload });
     });
@@ -76,11 +78,18 @@ export class Losses implements Check {
     const workload = workloads.find(({ lock }) => describeLock(lock) === fields['lock']);
     if (workload === undefined || !message.startsWith('lock could have been released')) return;
     // A release would fail if the next pod of a StatefulSet had renewed behind a lagging watch.
-    if (workload.spec.identity === 'pod name' && !protection.hasNoticedFaults) return;
+    const excuse = excuseAmong({
+      'a fault is recent': workload.spec.identity === 'pod name' && !protection.hasNoticedFaults,
+    });
     const living = workload
       .leadingAs(textAt(fields, 'holder'))
       .filter(({ hasLostSidecar }) => !hasLostSidecar);
-    trace.check('no living leader is released', living.length === 0, `${name} would have released one`);
+    trace.check(
+      'no living leader is released',
+      living.length === 0,
+      `${name} would have released one`,
+      excuse,
+    );
   }
 }
 

@@ -3,6 +3,7 @@ import { listAt, objectAt, parseJson, textAt } from '../../../src/locks/json.ts'
 import { changeMessage, recordMessages, rejectionMessage } from '../../../src/records/record.ts';
 import { summaryKey, summaryName } from '../../../src/stored/summary.ts';
 import type { Cluster } from '../cluster.ts';
+import { excuseAmong } from '../excuses.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
 import { impreciseMs, reasonOf, type Check, type LockWrite, type Write } from './check.ts';
 
@@ -62,14 +63,17 @@ export class Records implements Check {
       const [count, refusals] = [rejectionsIn(object), service.refusalsIn(namespace).length];
       trace.check(counted, count <= refusals, `the policy in ${namespace} has ${count} of ${refusals}`);
     }
-    if (name !== summaryName || invariants.clockJump.at > 0) return;
+    if (name !== summaryName) return;
+    const jumpMs = Math.abs(invariants.clockJump.ms);
     for (const period of listAt(summaryIn(object), 'watched')) {
       const { fromMs, toMs } = objectAt(period) as { fromMs: number; toMs: number };
-      const missed = this.#unwatchedMs.find((ms) => ms > fromMs + impreciseMs && ms < toMs - impreciseMs);
+      const misses = (marginMs: number): boolean =>
+        this.#unwatchedMs.some((ms) => ms > fromMs + marginMs && ms < toMs - marginMs);
       trace.check(
         'the summary claims no time that was not watched',
-        missed === undefined,
+        !misses(impreciseMs),
         JSON.stringify(period),
+        excuseAmong({ 'the clock of an API server has jumped': jumpMs > 0 && !misses(impreciseMs + jumpMs) }),
       );
     }
   }

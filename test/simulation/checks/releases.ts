@@ -3,6 +3,7 @@ import type { KubeRequest } from '../../../src/api-server/client.ts';
 import { stopNameOf } from '../../../src/failover/stop.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
+import { excuseAmong, type Excuse } from '../excuses.ts';
 import { containerName, sidecarName } from '../pod.ts';
 import { ownNamespace } from '../replica.ts';
 import { clientGoTiming, type Workload } from '../workload.ts';
@@ -80,14 +81,15 @@ export class Releases implements Check {
       ({ kind }) => readingOf(workload.storedAs(kind)).holder !== before.holder,
     );
     const living = workload.leadingAs(before.holder);
-    const wronged = living.find((pod) => {
+    const excuses = living.map((pod) => {
       const { process } = pod.candidate!;
       const isSilent =
         isRobbed || process.state === 'paused' || process.isCutOff || process.troubledAt >= renewedAt;
-      return !(isSilent && this.#mayReleaseSilent(write, pod.hasLostSidecar));
+      return isSilent ? this.#excuseForSilent(write, pod.hasLostSidecar) : null;
     });
     trace.count(`early releases of ${living.length === 0 ? 'dead' : 'silent'} leaders`);
-    trace.check('no living leader is released', wronged === undefined, `${wronged?.name ?? ''}, ${silence}`);
+    const excuse = excuses.includes(null) ? null : excuses[0];
+    trace.check('no living leader is released', living.length === 0, `${before.holder}, ${silence}`, excuse);
     if (living.length > 0 && living.every(({ isOrdinary }) => isOrdinary))
       trace.check(
         'a silent leader may miss two renewals',
@@ -97,18 +99,21 @@ export class Releases implements Check {
   }
 
   /** A leader that is frozen or cut off may be replaced if the policy says so, and a fence stops its late writes. */
-  #mayReleaseSilent({ workload, actor, ledger }: LockWrite, hasLostSidecar: boolean): boolean {
+  #excuseForSilent({ workload, actor, ledger }: LockWrite, hasLostSidecar: boolean): Excuse | null {
     const { protection, scheduler } = this.#cluster;
     const { action, container } = workload.policy.deadHolder ?? {};
     const isKnown = protection.knowsPolicyOf(workload) && scheduler.now - workload.policyChangedAt > readsMs;
-    // A policy that names the wrong container makes its end a proof.
-    if (hasLostSidecar && (container === sidecarName || !isKnown)) return true;
+    if (hasLostSidecar && (container === sidecarName || !isKnown))
+      return 'the policy names the wrong container';
     // A fence may miss a pod that was only found.
-    if (!ledger.tenure.wasSent) return false;
+    if (!ledger.tenure.wasSent || workload.spec.identity === 'shared name') return null;
     const mayHaveFence =
       scheduler.now - workload.fenceChangedAt < readsMs || !actor.process.isInReachFor(15_000);
     const isFenced = workload.isFenced || (workload.spec.isFenced && mayHaveFence);
-    return (action === 'ReleaseSilent' || !isKnown) && isFenced && workload.spec.identity !== 'shared name';
+    return excuseAmong({
+      'the policy releases silent leaders': action === 'ReleaseSilent' && workload.isFenced,
+      'the release was under way': (action === 'ReleaseSilent' || !isKnown) && isFenced,
+    });
   }
 
   eachSecond(): void {

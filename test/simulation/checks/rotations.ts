@@ -7,6 +7,7 @@ import { authoritySecretName } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/locks/json.ts';
 import { presenceName } from '../../../src/stored/presence.ts';
 import type { Cluster } from '../cluster.ts';
+import { excuseAmong, type Excuse } from '../excuses.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
 import { pemsIn } from './certificates.ts';
 import { impreciseMs, type Check, type Write } from './check.ts';
@@ -48,7 +49,7 @@ export class Rotations implements Check {
   }
 
   stored({ attempt: { name, resource, oldObject, object }, actor }: Write): void {
-    const { invariants, scheduler, api } = this.#cluster;
+    const { scheduler, api } = this.#cluster;
     const isOfData =
       object === null || !isDeepStrictEqual(objectAt(object, 'data'), objectAt(oldObject, 'data'));
     this.#isSecretHurt ||= actor.role === 'administrator' && name === authoritySecretName && isOfData;
@@ -57,7 +58,6 @@ export class Rotations implements Check {
     if (isConfiguration)
       for (const pem of trustedBy(object))
         if (!this.#publishedAt.has(pem)) this.#publishedAt.set(pem, scheduler.now);
-    if (Math.max(invariants.clockJump.at, invariants.restoredAt) > scheduler.now - 200_000) return;
     if (name === presenceName) this.#checkRoster(oldObject, object, actor.identity);
     if (isConfiguration)
       for (const pem of lacking(trustedBy(oldObject), trustedBy(object))) this.#dropped(pem);
@@ -83,22 +83,25 @@ export class Rotations implements Check {
       'a replica that has stopped reporting stays in the roster for five minutes',
       name === undefined,
       `${writer} has removed ${name ?? ''}`,
+      this.#excuse,
     );
   }
 
   #switchedTo(pem: string): void {
     const { trace, scheduler, protection, replicas, invariants } = this.#cluster;
-    const mayHaveNoCalls =
-      protection.calmAt < invariants.certificates.trustEditedAt ||
-      scheduler.now - this.#unservedAt < impreciseMs ||
-      replicas.some(({ certPem, isAtWork }) => certPem === null || !isAtWork);
+    const excuse = excuseAmong({
+      'the CA bundle was replaced': protection.calmAt < invariants.certificates.trustEditedAt,
+      'no replica is known to serve':
+        scheduler.now - this.#unservedAt < impreciseMs ||
+        replicas.every(({ certPem, isAtWork }) => certPem === null || !isAtWork),
+    });
     const waitedMs = Math.round(scheduler.now - (this.#publishedAt.get(pem) ?? Infinity));
-    if (!mayHaveNoCalls)
-      trace.check(
-        'a new CA is used only after API servers had time to load it',
-        waitedMs > this.#lifetimes.publishDwellMs - impreciseMs,
-        `it was published ${waitedMs} ms ago`,
-      );
+    trace.check(
+      'a new CA is used only after API servers had time to load it',
+      waitedMs > this.#lifetimes.publishDwellMs - impreciseMs,
+      `it was published ${waitedMs} ms ago`,
+      excuse ?? this.#excuse,
+    );
   }
 
   #retired(pem: string): void {
@@ -106,13 +109,14 @@ export class Rotations implements Check {
       'an old CA stays trusted for as long as it may be needed',
       this.#mayGo(pem),
       'one was retired too early',
+      this.#excuse,
     );
   }
 
   /** A CA that was lost with the Secret may go early, but not while a replica in the roster serves under it. */
   #dropped(pem: string): void {
     const { trace, replicas, api, protection, invariants } = this.#cluster;
-    if (protection.calmAt < invariants.certificates.trustEditedAt) return;
+    const isEdited = protection.calmAt < invariants.certificates.trustEditedAt;
     const roster = objectAt(api.etcd.get('ConfigMap', ownNamespace, presenceName), 'data');
     const { publicKey } = new X509Certificate(pem);
     const wronged = replicas.find(
@@ -127,6 +131,7 @@ export class Rotations implements Check {
       'an old CA stays trusted for as long as it may be needed',
       wronged === undefined || this.#mayGo(pem),
       `${wronged?.name ?? ''} still serves under one that was dropped`,
+      isEdited ? 'the CA bundle was replaced' : this.#excuse,
     );
   }
 
@@ -137,6 +142,16 @@ export class Rotations implements Check {
 
   #isValid(pem: string): boolean {
     return Date.parse(new X509Certificate(pem).validTo) > this.#cluster.api.nowMs() + impreciseMs;
+  }
+
+  /** The waits of a rotation count from times in the Secret, which may be from before the jump or the restore. */
+  get #excuse(): Excuse | null {
+    const { invariants, scheduler } = this.#cluster;
+    const since = scheduler.now - this.#lifetimes.retireAfterMs;
+    return excuseAmong({
+      'the clock of an API server has jumped': invariants.jumpMsAt(since) > 0,
+      'etcd was restored': invariants.restoredAt > since - this.#lifetimes.retireAfterMs,
+    });
   }
 
   get #lifetimes() {

@@ -7,6 +7,7 @@ import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
 import { refusalByPolicies } from '../api-server/admission.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
+import { excuseAmong } from '../excuses.ts';
 import { ownNamespace } from '../replica.ts';
 import { isAnswered, isLease, isStamped, reasonOf, refusalOf, type Check, type Write } from './check.ts';
 
@@ -43,11 +44,15 @@ export class StandIn implements Check {
     const heartbeat = { metadata: { name: heartbeatLeaseName }, spec: {} };
     const refusal = refusalByPolicies(attempt, node.configuration, node.api.cache, heartbeat);
     const said = refusalOf(write) || verdict.warnings.join('; ');
-    if (verdict.refusal === null && !unknownToIt.test(said) && this.#isUntouched(write))
+    if (verdict.refusal === null)
       trace.check(
         'the stand-in refuses no takeover that a replica allows',
         refusal === null,
         `${said}; but: ${textAt(refusal?.body, 'message')}`,
+        excuseAmong({
+          'the stand-in knows less': unknownToIt.test(said),
+          'a step has moved the stamp': !this.#isUntouched(write),
+        }),
       );
     const ageMs = api.nowMs() - before.renewedMs;
     const isYoung = ageMs > 0 && ageMs < 3_000 && before.leaseMs >= 15_000;
@@ -70,7 +75,7 @@ export class StandIn implements Check {
     return (
       isWell &&
       scheduler.now - changedAt > writesMs &&
-      invariants.clockJump.at < 0 &&
+      invariants.jumpMsAt(scheduler.now) === 0 &&
       namespace !== ownNamespace
     );
   }

@@ -1,6 +1,7 @@
 /** A suspension stops all refusals within three seconds, and ends when it should. Watches that hang are no excuse. */
 import { textAt } from '../../../src/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
+import { excuseAmong } from '../excuses.ts';
 import { suspendsMs } from '../protection.ts';
 import { refusalOf, type Check, type LockWrite, type Write } from './check.ts';
 
@@ -21,11 +22,12 @@ export class Suspensions implements Check {
     if (!isStopped || (actor.role !== 'thief' && verdict.refusal === null)) return;
     // The API server needs no help, but a replica must be able to reach it.
     const judge = service.judgeOf(verdict);
-    if (judge !== undefined && !protection.mustKnowSuspension(judge.process)) return;
+    const isUninformed = judge !== undefined && !protection.mustKnowSuspension(judge.process);
     trace.check(
       'nothing is refused or released while lockwarden is suspended',
       verdict.refusal === null,
       `${actor.identity} was told: ${refusalOf(write)}`,
+      excuseAmong({ 'a replica is out of reach': isUninformed }),
     );
   }
 
@@ -60,6 +62,6 @@ export class Suspensions implements Check {
   /** A replica's estimate of the API server's time may be off by a recent jump. */
   get #jumpMs(): number {
     const { invariants, scheduler } = this.#cluster;
-    return scheduler.now - invariants.clockJump.at < 90_000 ? Math.abs(invariants.clockJump.ms) : 0;
+    return invariants.jumpMsAt(scheduler.now);
   }
 }

@@ -1,6 +1,7 @@
 /** A thief does not get a live lock that the policy protects. This follows the manual, and does not ask lockwarden what it would do. */
 import { textAt } from '../../../src/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
+import { excuseAmong, type Excuse } from '../excuses.ts';
 import type { Commitment } from '../ledger.ts';
 import { refuses, refusesEveryTheft, toleranceMsOf } from '../policies.ts';
 import type { Intent } from '../probes.ts';
@@ -43,29 +44,58 @@ export class Thefts implements Check {
   }
 
   lockJudged(write: LockWrite): void {
-    const { trace, scheduler } = this.#cluster;
-    const { actor, after, verdict, ledger, workload } = write;
+    const { actor, after, verdict, ledger } = write;
     const victim = ledger.latest;
     if (actor.role !== 'thief' || victim === null) return;
-    const isLive = scheduler.now - victim.at < victim.leaseMs - toleranceMsOf(workload.policy) - impreciseMs;
-    const guarantee = isLive ? this.#guaranteeFor(write, victim) : null;
-    if (after.holder !== actor.identity) {
-      if (isLive && isCurrent(write)) this.#checkStep(write, victim, guarantee);
-      // A thief's step without protection may help it later.
-      // After a late answer, the other replicas have only the stamps of the promise.
-      const isInDoubt = isUnanswered(write) && !isConfirmed(write, victim);
-      if (verdict.refusal === null && !write.attempt.dryRun && (guarantee !== fully || isInDoubt))
-        ledger.tampered();
-    } else if (guarantee !== null && isCurrent(write)) {
-      const what = [`${actor.identity} took the lock of ${victim.holder}`, ...verdict.warnings];
-      trace.check(guarantee, verdict.refusal !== null, what.join('; '));
+    const unguarded = this.#whyUnguarded(write, victim);
+    const weakened = unguarded ?? this.#whyWeakened(write, victim);
+    if (after.holder === actor.identity) {
+      if (isCurrent(write) && !this.#hasRunOut(victim))
+        this.#checkTakeover(write, victim, unguarded, weakened);
+      return;
     }
+    if (unguarded === null && isCurrent(write)) this.#checkStep(write, victim, weakened);
+    // A thief's step without protection may help it later.
+    // After a late answer, the other replicas have only the stamps of the promise.
+    const isInDoubt = isUnanswered(write) && !isConfirmed(write, victim);
+    if (verdict.refusal === null && !write.attempt.dryRun && (weakened !== null || isInDoubt))
+      ledger.tampered();
+  }
+
+  #hasRunOut({ at, leaseMs }: Commitment): boolean {
+    return this.#cluster.scheduler.now >= at + leaseMs;
+  }
+
+  #checkTakeover(
+    write: LockWrite,
+    victim: Commitment,
+    unguarded: Excuse | null,
+    weakened: Excuse | null,
+  ): void {
+    const { trace } = this.#cluster;
+    const { actor, before, verdict } = write;
+    const isRefused = verdict.refusal !== null;
+    const what = [`${actor.identity} took the lock of ${victim.holder}`, ...verdict.warnings].join('; ');
+    trace.check(fully, isRefused, what, weakened);
+    // Otherwise only a plain takeover is certain to be refused, by the stamps.
+    if (unguarded !== null || weakened === null || before.holder !== victim.holder || !isStamped(write))
+      return;
+    if (isAnswered(write)) {
+      const excuse = excuseAmong({ 'the clock of the holder is wrong': !isConfirmed(write, victim) });
+      trace.check('a takeover is refused while a replica answers', isRefused, what, excuse);
+    } else
+      trace.check(
+        'a takeover is refused while the stand-in is awake',
+        isRefused,
+        what,
+        this.#whyNoStandIn(write),
+      );
   }
 
   /** The takeover that follows would be refused too, and would hide a rule that has stopped working. */
-  #checkStep(write: LockWrite, victim: Commitment, guarantee: string | null): void {
+  #checkStep(write: LockWrite, victim: Commitment, weakened: Excuse | null): void {
     const { trace } = this.#cluster;
-    const { actor, before, after, attempt, verdict, workload } = write;
+    const { actor, before, after, attempt, verdict, workload, ledger } = write;
     // The API server drops a write that changes only the times of stamps.
     const isEmpty = attempt.object === attempt.oldObject;
     // It also stamps the writer's own entry anew.
@@ -76,20 +106,16 @@ export class Thefts implements Check {
       `${actor.identity} (${actor.manager}) ${actor.intent ?? ''}: ${JSON.stringify(before.record)}`,
       ...verdict.warnings,
     ].join('; ');
-    const isDeletion = attempt.object === null;
-    // Without an answer about the holder's pod, a step passes. The takeover after it does not.
-    // A pod that was only found may have a namesake, which has the holder's field manager.
-    const isStranger = actor.manager === 'thief' || write.ledger.tenure.isWitnessed;
-    if (
-      guarantee === fully &&
-      isStranger &&
-      !isUnanswered(write) &&
-      (!isDeletion || workload.policy.deletion === 'Deny')
-    )
-      trace.check('each step of a theft is refused while all is well', isRefused, what);
+    const excuse = excuseAmong({
+      'the policy lets it pass': attempt.object === null && workload.policy.deletion !== 'Deny',
+      // The takeover after such a step is still refused.
+      'a pod lookup was too slow': isUnanswered(write),
+      // It may have a namesake, which has the holder's field manager.
+      'the pod of the holder was only found': actor.manager !== 'thief' && !ledger.tenure.isWitnessed,
+    });
+    trace.check('each step of a theft is refused while all is well', isRefused, what, weakened ?? excuse);
     const isShortening = after.holder === before.holder && after.leaseMs === 1_000;
-    const isEnforced = this.#isEnforced(write, victim) && refuses(workload.policy, 'ForeignRelease');
-    if (isShortening && isEnforced && actor.manager === 'thief' && this.#isBeforeStandIn(write))
+    if (isShortening && refuses(workload.policy, 'ForeignRelease') && this.#isBeforeStandIn(write))
       trace.check('a shortening is refused while the stand-in is awake', isRefused, what);
     if (this.#mustKeepEvidence(write, victim))
       trace.check('the evidence of a live lock is kept', isRefused, what);
@@ -97,63 +123,64 @@ export class Thefts implements Check {
 
   /** The stamps are enough to refuse these steps, so a replica needs no other knowledge, and the stand-in refuses them too. */
   #mustKeepEvidence(write: LockWrite, victim: Commitment): boolean {
-    const isEnforced =
-      this.#isEnforced(write, victim) &&
-      refusesEveryTheft(write.workload.policy, ['StrippedTiming', 'EvidenceTampered']);
+    const isEnforced = refusesEveryTheft(write.workload.policy, ['StrippedTiming', 'EvidenceTampered']);
     if (!isEnforced || !isStamped(write) || !isLease(write) || !againstEvidence.includes(write.actor.intent))
       return false;
-    // Within the second of a renewal, a write under the same field manager gets no stamp of its own, and the stand-in needs one.
-    return isAnswered(write)
-      ? isConfirmed(write, victim)
-      : write.actor.manager === 'thief' && this.#isBeforeStandIn(write);
+    return isAnswered(write) ? isConfirmed(write, victim) : this.#isBeforeStandIn(write);
   }
 
-  #isEnforced({ actor, after, workload, ledger, startedAt }: LockWrite, victim: Commitment): boolean {
+  /** Within the second of a renewal, a step under the holder's field manager gets no stamp of its own, and the stand-in needs one. */
+  #isBeforeStandIn(write: LockWrite): boolean {
+    return write.actor.manager === 'thief' && this.#whyNoStandIn(write) === null;
+  }
+
+  #whyNoStandIn(write: LockWrite): Excuse | null {
+    const { service, protection } = this.#cluster;
+    const isAwake =
+      write.startedAt - service.answeredAt > standInWakesMs ||
+      protection.noticedNodeFaultAt(write.startedAt)?.of === 'webhook';
+    return excuseAmong({
+      'the stand-in lets it pass': !isLease(write) || !isStamped(write),
+      'a fault is recent': !isAwake,
+    });
+  }
+
+  /** Why not even a plain takeover is certain to be refused. */
+  #whyUnguarded({ actor, after, workload, ledger, startedAt }: LockWrite, victim: Commitment): Excuse | null {
     const { protection, scheduler, invariants } = this.#cluster;
     // A late answer about a thief's step helps only against a takeover right after that step, and another thief may come before it.
     const steps = ledger.writers.slice(ledger.writers.findLastIndex(({ role }) => role !== 'thief') + 1);
     const isNext =
       steps.length === 1 && after.holder === actor.identity && startedAt - ledger.editedAt > 2_000;
-    if (steps.some((each) => each !== actor) && !isNext) return false;
-    return (
-      refuses(workload.policy, 'PrematureTakeover') &&
-      protection.knowsPolicyOf(workload) &&
-      !protection.mayBeStopped(startedAt) &&
-      workload.leadingAs(victim.holder).length > 0 &&
-      !ledger.isTampered &&
-      scheduler.now - invariants.clockJump.at >= 90_000
-    );
+    const guardedMs = victim.leaseMs - toleranceMsOf(workload.policy) - impreciseMs;
+    return excuseAmong({
+      'the lease is about to end': scheduler.now - victim.at >= guardedMs,
+      'the policy lets it pass': !refuses(workload.policy, 'PrematureTakeover'),
+      'a change is recent': !protection.knowsPolicyOf(workload),
+      'lockwarden may be suspended': protection.mayBeStopped(startedAt),
+      'the holder has ended': workload.leadingAs(victim.holder).length === 0,
+      'an earlier step has passed': ledger.isTampered,
+      'another replica has judged a step': steps.some((each) => each !== actor) && !isNext,
+      'the clock of an API server has jumped': invariants.jumpMsAt(scheduler.now) > 0,
+    });
   }
 
-  #isBeforeStandIn(write: LockWrite): boolean {
-    const { service, protection } = this.#cluster;
-    // The stand-in judges a write as it arrives, and the call of the webhook hangs after that.
-    const fault = protection.noticedNodeFaultAt(write.startedAt);
-    const isAwake = write.startedAt - service.answeredAt > standInWakesMs || fault?.of === 'webhook';
-    return isAwake && isLease(write) && isStamped(write);
-  }
-
-  #guaranteeFor(write: LockWrite, victim: Commitment) {
+  /** Why a theft in several steps may pass. */
+  #whyWeakened(write: LockWrite, victim: Commitment): Excuse | null {
     const { protection } = this.#cluster;
-    const { workload, ledger, before } = write;
-    const pods = workload.leadingAs(victim.holder);
-    if (!this.#isEnforced(write, victim)) return null;
-    // Without stamps, only the replica that judged the last renewal knows its age.
-    if (write.attempt.oldObject !== null && !isStamped(write)) return null;
-    // A pod that renews after it was deleted by force cannot be looked up.
-    const isOnRecord = pods.every(({ removedAt }) => removedAt > victim.at);
-    // An operator may keep a lock in the name of a pod that was only found, unless the identity has a UUID.
+    const { workload, ledger, attempt } = write;
     const { identity } = workload.spec;
-    const isKnown = ledger.tenure.isWitnessed || (ledger.tenure.isFound && identity === 'pod name and UUID');
-    const isAttributable = isKnown && isOnRecord && identity !== 'shared name';
-    const wasWatched = !protection.wasDisturbedAfter(victim.at - 12_000);
-    if (protection.isCalm && wasWatched && isAttributable && refusesEveryTheft(workload.policy)) return fully;
-
-    // Otherwise only a plain takeover is certain to be refused, by the stamps.
-    if (before.holder !== victim.holder || write.after.holder !== write.actor.identity || !isStamped(write))
-      return null;
-    if (isAnswered(write))
-      return isConfirmed(write, victim) ? 'a takeover is refused while a replica answers' : null;
-    return this.#isBeforeStandIn(write) ? 'a takeover is refused while the stand-in is awake' : null;
+    const { isWitnessed, isFound } = ledger.tenure;
+    // A pod that renews after it was deleted by force cannot be looked up.
+    const isOnRecord = workload.leadingAs(victim.holder).every(({ removedAt }) => removedAt > victim.at);
+    return excuseAmong({
+      'the policy lets it pass': !refusesEveryTheft(workload.policy),
+      'the lock has no stamps': attempt.oldObject !== null && !isStamped(write),
+      'the identity is shared': identity === 'shared name',
+      'a fault is recent': !protection.isCalm || protection.wasDisturbedAfter(victim.at - 12_000),
+      'the pod of the holder is not known': !isOnRecord || (!isWitnessed && !isFound),
+      // An operator may keep a lock in the name of such a pod, unless the identity has a UUID.
+      'the pod of the holder was only found': !isWitnessed && identity !== 'pod name and UUID',
+    });
   }
 }
