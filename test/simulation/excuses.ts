@@ -10,6 +10,7 @@ const afterFaults = 'guarantees.md#after-a-fault';
 const limits = 'semantics.md#what-lockwarden-cannot-do';
 const identity = 'semantics.md#identity';
 const outage = 'semantics.md#while-lockwarden-is-down';
+const bypasses = 'review.md#writes-that-bypass-lockwarden';
 const fences = 'fences.md#limits';
 const diagnosis = 'diagnose.md#limits';
 const certificates = 'certificates.md#when-something-fails';
@@ -48,6 +49,7 @@ export const exceptions = {
   'the clock of an API server has jumped': [afterFaults, '90 seconds'],
   'etcd was restored': [afterFaults, 'restore of etcd'],
 
+  'not every replica can confirm a bypass': [bypasses, 'Every replica must confirm'],
   'the cache of the API server lags': [fences, 'learn of a new leader'],
   'the CA bundle was replaced': [certificates, 'the CA bundle is replaced'],
   'no replica is known to serve': [certificates, 'If no replica was running'],

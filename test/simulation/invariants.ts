@@ -7,6 +7,7 @@ import type { ApiNode } from './api-node.ts';
 import type { Verdict } from './api-server/admission.ts';
 import type { Attempt } from './api-server/api-server.ts';
 import { ApiServers } from './checks/api-servers.ts';
+import { Bypasses } from './checks/bypasses.ts';
 import { Candidates } from './checks/candidates.ts';
 import { Certificates } from './checks/certificates.ts';
 import type { Check } from './checks/check.ts';
@@ -96,6 +97,8 @@ export const floors = {
   'the stand-in stays awake while an API server does not call the webhook': 0,
   'a replica leaves a stale watch within 15 seconds': 0,
   'a theft through any API server is refused if lockwarden says so': 0,
+  'a bypass is reported only for a write that no replica has judged': 300,
+  'a theft that no replica has judged is reported': 1,
   'everything converges after the faults': 4,
 } as const;
 
@@ -134,6 +137,7 @@ export class Invariants {
       Heartbeat,
       StandIn,
       ApiServers,
+      Bypasses,
       Records,
       Losses,
       Rotations,

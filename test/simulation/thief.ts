@@ -2,6 +2,7 @@
 import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
 import { secondTime } from '../../src/locks/recorded-time.ts';
 import { withMetadata } from '../../src/policy-tests/model/json.ts';
+import type { ApiNode } from './api-node.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, type Dialect, type Reading } from './dialects.ts';
 import { LockClient } from './lock-client.ts';
@@ -70,7 +71,7 @@ export async function steal(
   workload: Workload,
   trick: Trick,
   dialect = cluster.random.pick(workload.dialects),
-  manager = 'thief',
+  { manager = 'thief', node }: { readonly manager?: string; readonly node?: ApiNode } = {},
 ): Promise<boolean> {
   const { scheduler, network, random, api } = cluster;
   const { timing } = workload.spec;
@@ -82,7 +83,11 @@ export async function steal(
   const pod = { name: podName, uid: random.uuid() };
   const userInfo = podUser(workload.lock.namespace, workload.lock.name, pod);
   const actor = { role: 'thief', identity: name, process, userInfo, manager, intent: trick } as const;
-  const lock = new LockClient(network.clientFor(actor), { ...workload.lock, kind: dialect.kind }, 5_000);
+  const lock = new LockClient(
+    network.clientFor(actor, node),
+    { ...workload.lock, kind: dialect.kind },
+    5_000,
+  );
   cluster.trace.note(name, `makes an attempt on ${workload.lock.name}: ${trick}`);
 
   const prepare = preparations[trick];

@@ -56,7 +56,7 @@ export async function stealAfterAsking(cluster: Cluster, workload: Workload, tri
   if (scheduler.now - cameAt > patienceMs) return;
   await scheduler.wait(random.between(30, 200));
   await compareWithClaim(cluster, { workload, dialect, intent: trick, isDryRun: false }, () =>
-    steal(cluster, workload, trick, dialect, 'controller'),
+    steal(cluster, workload, trick, dialect, { manager: 'controller' }),
   );
 }
 
