@@ -32,13 +32,20 @@ function afterHandover() {
 
 test.for([
   { write: 'a deletion', request: { method: 'DELETE' }, reviews: ['old', 'new'] },
-  { write: 'a patch', request: { method: 'PATCH', body: { spec: { leaseTransitions: 1 } } }, reviews: ['old', 'new'] },
+  {
+    write: 'a patch',
+    request: { method: 'PATCH', body: { spec: { leaseTransitions: 1 } } },
+    reviews: ['old', 'new'],
+  },
   { write: 'a dry run', request: { method: 'DELETE', query: { dryRun: 'All' } }, reviews: ['new'] },
-] as const)('$write is reviewed on the objects $reviews, and the last verdict counts', async ({ request, reviews }) => {
-  const { lagging, reviewed } = afterHandover();
-  const { status } = await lagging.handle({ ...request, path: `${leases}/lock` }, caller);
-  expect([status, reviewed]).toEqual([200, reviews]);
-});
+] as const)(
+  '$write is reviewed on the objects $reviews, and the last verdict counts',
+  async ({ request, reviews }) => {
+    const { lagging, reviewed } = afterHandover();
+    const { status } = await lagging.handle({ ...request, path: `${leases}/lock` }, caller);
+    expect([status, reviewed]).toEqual([200, reviews]);
+  },
+);
 
 test('an update of the stored version is reviewed once', async () => {
   const { lagging, reviewed, stored } = afterHandover();
@@ -49,7 +56,11 @@ test('an update of the stored version is reviewed once', async () => {
 
 test('a watch gets bookmarks while the cache is behind, and the missed changes afterwards', () => {
   const { lagging } = afterHandover();
-  const request: KubeRequest = { method: 'GET', path: leases, query: { watch: 'true', allowWatchBookmarks: 'true' } };
+  const request: KubeRequest = {
+    method: 'GET',
+    path: leases,
+    query: { watch: 'true', allowWatchBookmarks: 'true' },
+  };
   const watch = lagging.watch(request, caller) as OpenWatch;
   const events: string[] = [];
   watch.start(({ type, object }) => events.push(`${type} ${holderOf(object)}`));
