@@ -1,12 +1,12 @@
 /**
  * Measures what it costs to follow locks that are renewed: a whole replica, a client-go informer, and a floor that only parses events.
- * The replica also answers takeovers meanwhile. The last rate is meant to be more than a replica can follow.
+ * Each rate is measured by itself, and for the replica again with takeovers. The last rate is meant to be more than a replica can follow.
  *
- *   node bench/renewals.ts [--locks 100000] [--rates 1000,10000,50000] [--seconds 30] [--runs 2] [--only lockwarden]
+ *   node bench/renewals.ts [--locks 100000] [--rates 1000,10000,50000] [--seconds 30] [--runs 2] [--only lockwarden] [--label renewals]
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -35,6 +35,7 @@ const { values: flags } = parseArgs({
     seconds: { type: 'string', default: '30' },
     runs: { type: 'string', default: '2' },
     only: { type: 'string' },
+    label: { type: 'string', default: 'renewals' },
   },
 });
 const [locks, seconds] = [Number(flags.locks), Number(flags.seconds)];
@@ -47,11 +48,31 @@ interface Follower {
   readonly port?: number;
   /** Whether it has done the work that follows its list. Default: it has none. */
   readonly isSettled?: () => Promise<boolean>;
+  /** The heap after a full garbage collection. */
+  readonly heapMiB?: () => Promise<number>;
 }
 
 await buildProgram(program);
 const plane = await startPlane();
 const caFile = join(dirname(plane.kubeconfig), 'feed-ca.pem');
+
+const heapFile = join(dirname(plane.kubeconfig), 'heap');
+/** Plain JavaScript, because stripping types would add to the replica's memory. */
+const heapOnSignal = [
+  '--expose-gc',
+  `--import=data:text/javascript,import { writeFileSync } from 'node:fs'; process.on('SIGUSR2', () => { gc(); writeFileSync(${JSON.stringify(heapFile)}, String(process.memoryUsage().heapUsed)); });`,
+];
+
+async function heapMiBIn(replica: ChildProcess): Promise<number> {
+  await writeFile(heapFile, '');
+  replica.kill('SIGUSR2');
+  for (;;) {
+    await sleep(100);
+    const bytes = Number(await readFile(heapFile, 'utf8'));
+    if (bytes > 0) return bytes / 2 ** 20;
+    if (replica.exitCode !== null || replica.signalCode !== null) throw new Error('the replica has ended');
+  }
+}
 
 const followers: Readonly<Record<string, (feed: Feed) => Promise<Follower>>> = {
   lockwarden: async ({ url: server, caPem: authority }) => {
@@ -61,11 +82,12 @@ const followers: Readonly<Record<string, (feed: Feed) => Promise<Follower>>> = {
       kubeconfig,
       formatKubeconfig({ name: 'feed', server, authority, user: { token: 'none' } }),
     );
-    const nodeFlags = [`--max-old-space-size=${heapMiBOf(limitFor(locks))}`];
+    const nodeFlags = [`--max-old-space-size=${heapMiBOf(limitFor(locks))}`, ...heapOnSignal];
     const replica = await startReplica({ name: 'bench', kubeconfig, leaderElect: false, nodeFlags });
     // The first count of protection tries every theft on every lock.
     const counted = () => metricOf(replica, 'lockwarden_locks_by_protection', 'state="Enforcing"');
-    return { ...replica, isSettled: async () => (await counted()) > locks / 2 };
+    const isSettled = async () => (await counted()) > locks / 2;
+    return { ...replica, isSettled, heapMiB: () => heapMiBIn(replica.process) };
   },
   informer: async ({ url }) => {
     const source = {
@@ -83,24 +105,18 @@ const followers: Readonly<Record<string, (feed: Feed) => Promise<Follower>>> = {
     Promise.resolve({ process: spawn(process.execPath, [peerFile('watch-floor.ts'), url, caFile]) }),
 };
 
-async function measure(
-  feed: Feed,
-  { process: { pid = NaN }, port }: Follower,
-  rate: number,
-): Promise<object> {
-  // Without a webhook there is no percentile, and a shorter time is enough.
-  const lasts = port === undefined ? seconds / 3 : seconds;
-  const before = await cpuSecondsOf(pid);
-  const [taken, took] = await Promise.all([
-    feed.renew(rate, lasts),
-    port === undefined ? null : takeOver(feed, port, lasts),
-  ]);
-  return {
-    followedPerSecond: taken / lasts,
-    cores: ((await cpuSecondsOf(pid)) - before) / lasts,
-    residentMiB: await residentMiBOf(pid),
-    ...(took !== null && { p50Ms: median(took), p99Ms: quantile(took, 0.99), maxMs: Math.max(...took) }),
+async function measure(feed: Feed, follower: Follower, rate: number): Promise<object> {
+  const { process: { pid = NaN }, port, heapMiB } = follower;
+  const follow = async (): Promise<{ followedPerSecond: number; cores: number }> => {
+    const before = await cpuSecondsOf(pid);
+    const taken = await feed.renew(rate, seconds);
+    return { followedPerSecond: taken / seconds, cores: ((await cpuSecondsOf(pid)) - before) / seconds };
   };
+  const alone = { ...(await follow()), residentMiB: await residentMiBOf(pid) };
+  if (port === undefined) return alone;
+  const [{ cores: coresWithTakeovers }, took] = await Promise.all([follow(), takeOver(feed, port, seconds)]);
+  const latencies = { p50Ms: median(took), p99Ms: quantile(took, 0.99), maxMs: Math.max(...took) };
+  return { ...alone, coresWithTakeovers, ...latencies, heapMiB: await heapMiB?.() };
 }
 
 const rows: object[] = [];
@@ -133,4 +149,4 @@ try {
 } finally {
   await plane.stop();
 }
-await writeResult('renewals', { locks, seconds, rows });
+await writeResult(flags.label, { locks, seconds, rows });
