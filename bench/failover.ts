@@ -12,6 +12,7 @@ import { readLock } from '../src/locks/registry.ts';
 import { waiting, type DeadHolder } from '../src/policy/policy.ts';
 import { LockMemories } from '../src/judge/lock-memories.ts';
 import { writeResult } from './support/result.ts';
+import { trackerOf } from '../test/support/renewals.ts';
 
 const [count = 10_000, seconds = 60] = process.argv.slice(2).map(Number);
 const startMs = Date.parse('2026-01-01T00:00:00Z');
@@ -50,7 +51,13 @@ async function measure(
   };
   const client: KubeClient = { server: '', request: refuse, stream: refuse, close: () => undefined };
   const log = (): void => undefined;
+  const memories = new LockMemories();
+  const renewals = trackerOf(memories, {
+    nowMs: () => startMs + nowMs,
+    isCovered: () => deadHolder.action !== 'Wait',
+  });
   const failover = new Failover({
+    renewals,
     client,
     namespace: 'lockwarden-system',
     nowMs: () => startMs + nowMs,
@@ -63,8 +70,7 @@ async function measure(
     clock: { monotonicMs: () => monotonicMs(nowMs) },
     logger: { info: log, warn: log, error: log },
   });
-  const memories = new LockMemories();
-  memories.onShown((lock, before, after) => failover.shown(lock, before, after));
+  renewals.onChange(({ tracked, before }) => failover.changed(tracked, before));
   const term = new AbortController();
   const { signal } = term;
   const running = failover.run({ signal, fence: 0, token: '0', guard: log, remainingMs: () => Infinity });

@@ -24,7 +24,7 @@ import { drawChart, type Series } from './support/scale/chart.ts';
 import { describeRow } from './support/scale/figures.ts';
 import { growPolicies, Locks } from './support/scale/locks.ts';
 import { limitFor, renewalsBytes } from './support/scale/memory.ts';
-import { measureStep, type Effort, type Row, type Step } from './support/scale/steps.ts';
+import { measureStep, type Effort, type Row, type ScaleStep } from './support/scale/steps.ts';
 import { Testbed } from './support/scale/testbed.ts';
 
 const { values: flags } = parseArgs({
@@ -55,7 +55,7 @@ const dueMax = 250;
 
 async function measure(testbed: Testbed): Promise<Series> {
   const locks = new Locks(testbed.client, dueMax);
-  const rowOf = async (step: Omit<Step, 'limitMiB'>): Promise<Row> => {
+  const rowOf = async (step: Omit<ScaleStep, 'limitMiB'>): Promise<Row> => {
     const limitMiB = flags.memory === undefined ? limitFor(locks.count) : Number(flags.memory);
     const row = await measureStep(testbed, locks, { ...step, limitMiB }, effort);
     process.stdout.write(`${describeRow(row)}\n`);

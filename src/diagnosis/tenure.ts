@@ -30,7 +30,7 @@ export interface WatchedTenure {
   readonly release: Pick<TenureWrite, 'atMs' | 'isNext' | 'by'> | null;
 }
 
-export interface Step {
+export interface TenureChange {
   readonly tenure: WatchedTenure | null;
   readonly loss: Loss | null;
 }
@@ -40,7 +40,7 @@ export const toleranceMs = 1_500;
 /** LIMIT: some clients release a lock by shortening its lease to one second. */
 const releasedLeaseMs = 1_000;
 
-export function afterWrite(lock: string, tenure: WatchedTenure | null, write: TenureWrite): Step {
+export function afterWrite(lock: string, tenure: WatchedTenure | null, write: TenureWrite): TenureChange {
   const { holder, leaseDurationMs: leaseMs } = write.record;
   const isSame = holder === tenure?.holder;
   if (holder === null || (isSame && leaseMs === releasedLeaseMs && tenure.leaseMs > leaseMs))

@@ -1,37 +1,45 @@
 /**
  * Releases the lock of a leader that has died, so that the next one need not wait for the lease to run out.
  *
- * While leaders are healthy, this only records when they renew. From when a renewal is late until the lease expires, it asks `plan.ts` for
+ * While leaders are healthy, this does nothing. From when a renewal is late until the lease expires, it asks `plan.ts` for
  * the next step. `inquiries.ts` finds the evidence that the plan asks for, and `releaser.ts` writes.
  */
 import { Loop } from '../api-server/loop.ts';
-import { describeLock, type LockRef } from '../core/lock.ts';
+import type { LockRef } from '../core/lock.ts';
 import { tenancyOf } from '../core/process.ts';
 import { samePair, type Stored } from '../core/stored.ts';
 import { isKind } from '../api-server/errors.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
 import type { Term } from '../election/term.ts';
 import { Fences } from './fences.ts';
-import { Holding } from './holding.ts';
+import { Holding, type CoveredLock, type CoveredLocks } from './holding.ts';
 import { Inquiries } from './inquiries.ts';
 import { Obstacles } from './obstacles.ts';
 import { outlookOf, type Outlook } from './outlook.ts';
-import { crowdMin, fellSilentTogether, planRelease, type Evidence, type Silence, type Step } from './plan.ts';
+import {
+  crowdMin,
+  fellSilentTogether,
+  planRelease,
+  type Evidence,
+  type Silence,
+  type ReleaseStep,
+} from './plan.ts';
 import { Releaser, type ReleaserOptions } from './releaser.ts';
 import { deadlinesOf } from './rhythm.ts';
 import { Surveys } from './surveys.ts';
 
-export type FailoverOptions = ReleaserOptions;
+export interface FailoverOptions extends ReleaserOptions {
+  readonly renewals: CoveredLocks;
+}
 
 /** LIMIT: scanning 10,000 locks takes a fraction of a millisecond. */
 const sweepMs = 100;
 /** LIMIT: after an idle period, a late renewal is noticed within a second. */
 const idleMs = 1_000;
 
-/** Tracks lock writes on every replica. Only the leader watches pods and releases locks. */
+/** Only the leader watches pods and releases locks. Every replica tracks renewals, so a new leader knows their rhythm. */
 export class Failover implements LeaderTask {
   readonly #options: FailoverOptions;
-  readonly #holdings = new Map<string, Holding>();
   /** The late locks that a fence would allow to release without proof. */
   readonly #fencedAndLate = new Map<Holding, Silence>();
   readonly #obstacles: Obstacles;
@@ -40,7 +48,6 @@ export class Failover implements LeaderTask {
   readonly #surveys: Surveys;
   readonly #loop: Loop;
   #isLeading = false;
-  #lastWriteAt = -Infinity;
 
   constructor(options: FailoverOptions) {
     const { logger, sleep } = options;
@@ -54,7 +61,7 @@ export class Failover implements LeaderTask {
     this.#inquiries = new Inquiries({
       ...options,
       fences,
-      lastWriteAt: () => this.#lastWriteAt,
+      lastWriteAt: () => options.renewals.lastLeaseWriteAt,
       onEvidence: (holding, evidence) => this.#takeEvidence(holding, evidence),
       onError: (holding, error) => {
         if (isKind(error, 'forbidden')) holding.refusal = error.message;
@@ -68,7 +75,7 @@ export class Failover implements LeaderTask {
     this.#isLeading = true;
     await this.#loop.run(term.signal);
     this.#isLeading = false;
-    for (const holding of this.#holdings.values()) holding.pause();
+    for (const { holding } of this.#options.renewals.covered) holding?.pause();
     this.#surveys.clear();
   }
 
@@ -78,15 +85,15 @@ export class Failover implements LeaderTask {
 
   /** What would happen if the holder of a lock died now; null: nobody holds it. */
   outlook(lock: LockRef): Outlook | null {
-    const holding = this.#holdings.get(describeLock(lock));
-    if (holding === undefined) return null;
+    const renewed = this.#options.renewals.get(lock)?.pace?.renewed;
+    if (renewed?.holder == null) return null;
     const [pod, deadHolder] = [this.#options.holderPodOf(lock), this.#options.deadHolderFor(lock)];
     const survey =
-      pod === null ? null : this.#surveys.cached({ lock, holder: holding.tenancy.holder, pod }, deadHolder);
+      pod === null ? null : this.#surveys.cached({ lock, holder: renewed.holder, pod }, deadHolder);
     const hindrances = { obstacle: this.#obstacles.cached(lock), olderKind: this.#options.olderKindOf(lock) };
     return outlookOf({
       kind: lock.kind,
-      state: holding.renewed.state,
+      state: renewed.state,
       pod,
       deadHolder,
       ...hindrances,
@@ -99,44 +106,35 @@ export class Failover implements LeaderTask {
     return this.#obstacles.lacksRight(namespace);
   }
 
-  /** Called with the previous and the new state of a lock. Null means unknown or deleted. */
-  shown(lock: LockRef, before: Stored | null, after: Stored | null): void {
-    if (lock.kind !== 'Lease') return;
-    const key = describeLock(lock);
-    const known = this.#holdings.get(key);
-    if (before !== null && after !== null && samePair(before, after)) {
-      if (known === undefined) return;
-      known.state = after.state;
-      if (known.isExamined) this.#check(known);
+  /** Takes the changes that the renewal tracker reports. `before` is null if the lock was unknown or deleted. */
+  changed(covered: CoveredLock, before: Stored | null): void {
+    const { lock, latest, pace, holding } = covered;
+    if (before !== null && latest !== null && samePair(before, latest)) {
+      if (holding === null) return;
+      holding.state = latest.state;
+      if (holding.isExamined) this.#check(holding);
       return;
     }
-    if (before !== null && after !== null) this.#lastWriteAt = this.#options.clock.monotonicMs();
-    if (known !== undefined) this.#end(known);
-    const isCovered = after !== null && this.#options.deadHolderFor(lock).action !== 'Wait';
-    const tenancy = isCovered ? tenancyOf(after.state) : null;
-    if (after === null || tenancy === null) {
-      this.#holdings.delete(key);
-      this.#surveys.forget(lock);
-      if (after === null) this.#releaser.forget(lock);
-      return;
-    }
-    const holding = new Holding(lock, tenancy, after, known);
-    this.#holdings.set(key, holding);
-    this.#releaser.checkWrite(holding);
+    if (holding !== null) this.#end(holding);
+    covered.holding = null;
+    if (latest === null) covered.declaration = null;
+    if (pace === null) this.#surveys.forget(lock);
+    else this.#releaser.checkWrite(covered, pace.renewed.state);
   }
 
   /** Checks the locks that are due. Returns the delay before the next sweep, in milliseconds. */
   #sweep(): number {
     const now = this.#options.clock.monotonicMs();
     let next = now + idleMs;
-    for (const holding of this.#holdings.values()) {
-      if (holding.dueAt <= now) this.#check(holding);
-      next = Math.min(next, holding.dueAt);
+    for (const covered of this.#options.renewals.covered) {
+      const holding = dueAtOf(covered) <= now ? (covered.holding ??= holdingOf(covered)) : null;
+      if (holding !== null) this.#check(holding);
+      next = Math.min(next, dueAtOf(covered));
     }
     return Math.max(sweepMs, next - now);
   }
 
-  #plan({ lock, tenancy, leaseMs, rhythm, evidence }: Holding): Step {
+  #plan({ lock, tenancy, leaseMs, rhythm, evidence }: Holding): ReleaseStep {
     const { deadHolderFor, holderPodOf, clock } = this.#options;
     const known = { deadHolder: deadHolderFor(lock), pod: holderPodOf(lock), tenancy, leaseMs, rhythm };
     return planRelease({ ...known, ...evidence }, clock.monotonicMs());
@@ -188,4 +186,14 @@ export class Failover implements LeaderTask {
     holding.settle();
     this.#fencedAndLate.delete(holding);
   }
+}
+
+function dueAtOf({ holding, pace }: CoveredLock): number {
+  return (holding ?? pace)?.dueAt ?? Infinity;
+}
+
+function holdingOf(covered: CoveredLock): Holding | null {
+  const { pace } = covered;
+  const tenancy = pace && tenancyOf(pace.renewed.state);
+  return pace && tenancy && new Holding(covered, pace, tenancy);
 }

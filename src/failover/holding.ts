@@ -1,4 +1,4 @@
-/** The state that early release keeps for one held lock, from one renewal to the next. */
+/** The state that early release keeps for a lock that a policy covers. */
 import type { LockRef, LockState } from '../core/lock.ts';
 import type { Tenancy } from '../core/process.ts';
 import type { ResourceVersion } from '../core/resource-version.ts';
@@ -6,9 +6,55 @@ import { recordOf } from '../core/stamps.ts';
 import type { Stored } from '../core/stored.ts';
 import { noEvidence, type Evidence, type Inquiry } from './plan.ts';
 import { afterRenewal, lookAt, renewalOf, type Rhythm } from './rhythm.ts';
+import type { DeathDeclaration } from './self-check.ts';
 
-/** INVARIANT: each renewal gets a new object, so an answer that arrives late cannot count against a later renewal. */
+/** The part of the renewal tracker that early release reads. */
+export interface CoveredLocks {
+  /** The held Leases that a policy covers. */
+  readonly covered: Iterable<CoveredLock>;
+  /** When the watch last showed a write to any Lease, on the monotonic clock. */
+  readonly lastLeaseWriteAt: number;
+  get(lock: LockRef): CoveredLock | undefined;
+}
+
+export interface CoveredLock {
+  readonly lock: LockRef;
+  /** Null once the lock is gone. */
+  latest: Stored | null;
+  /** Null unless the lock is held and covered. */
+  pace: Pace | null;
+  /** Set from when the next renewal is due until it comes. */
+  holding: Holding | null;
+  /** Set once a holder was declared dead. */
+  declaration: DeathDeclaration | null;
+}
+
+export interface Pace {
+  /** The lock as its last renewal stored it. */
+  readonly renewed: Stored;
+  readonly rhythm: Rhythm;
+  /** When to begin to look at the holder, on the monotonic clock. */
+  readonly dueAt: number;
+}
+
+export function paceAfter(known: Pace | null, before: Stored | null, renewed: Stored): Pace {
+  const leaseMs = leaseMsOf(renewed.state);
+  // A holder that changes its lease may change its rhythm with it.
+  const goesOn = before?.holder === renewed.holder && leaseMsOf(before.state) === leaseMs;
+  const rhythm = afterRenewal(goesOn ? (known?.rhythm ?? null) : null, renewalOf(renewed));
+  return { renewed, rhythm, dueAt: lookAt(rhythm, leaseMs) };
+}
+
+function leaseMsOf(state: LockState): number {
+  return recordOf(state)?.leaseDurationMs ?? 0;
+}
+
+/**
+ * The search for a dead holder, after one renewal.
+ * INVARIANT: the next renewal ends it, so an answer that arrives late cannot count against a later renewal.
+ */
 export class Holding {
+  readonly covered: CoveredLock;
   readonly lock: LockRef;
   readonly tenancy: Tenancy;
   /** The lock as the renewal stored it. */
@@ -31,31 +77,29 @@ export class Holding {
   isSettled = false;
   /** The version at which a release met a conflict. The watch will show a later one. */
   outdated: ResourceVersion | null = null;
-  /** Created on demand, because most renewals are on time. */
-  #tasks: Map<Inquiry | 'release', AbortController> | null = null;
+  readonly #tasks = new Map<Inquiry | 'release', AbortController>();
 
-  constructor(lock: LockRef, tenancy: Tenancy, renewed: Stored, before: Holding | undefined) {
-    this.lock = lock;
+  constructor(covered: CoveredLock, { renewed, rhythm, dueAt }: Pace, tenancy: Tenancy) {
+    this.covered = covered;
+    this.lock = covered.lock;
     this.tenancy = tenancy;
     this.renewed = renewed;
-    this.state = renewed.state;
-    // A holder that changes its lease may change its rhythm with it.
-    const goesOn = before?.tenancy.holder === tenancy.holder && before.leaseMs === this.leaseMs;
-    this.rhythm = afterRenewal(goesOn ? before.rhythm : null, renewalOf(renewed));
-    this.dueAt = lookAt(this.rhythm, this.leaseMs);
+    this.state = (covered.latest ?? renewed).state;
+    this.rhythm = rhythm;
+    this.dueAt = dueAt;
   }
 
   get leaseMs(): number {
-    return recordOf(this.state)?.leaseDurationMs ?? 0;
+    return leaseMsOf(this.state);
   }
 
   isRunning(task: Inquiry | 'release'): boolean {
-    return this.#tasks?.has(task) ?? false;
+    return this.#tasks.has(task);
   }
 
   /** Runs `work` unless the task is running already. Its signal aborts when the holding ends. */
   async run(task: Inquiry | 'release', work: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    const tasks = (this.#tasks ??= new Map());
+    const tasks = this.#tasks;
     if (tasks.has(task)) return;
     const controller = new AbortController();
     tasks.set(task, controller);
@@ -67,12 +111,12 @@ export class Holding {
   }
 
   stop(task: Inquiry): void {
-    this.#tasks?.get(task)?.abort();
+    this.#tasks.get(task)?.abort();
   }
 
   /** Stops all tasks. */
   pause(): void {
-    for (const controller of this.#tasks?.values() ?? []) controller.abort();
+    for (const controller of this.#tasks.values()) controller.abort();
   }
 
   settle(): void {

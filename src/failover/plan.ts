@@ -40,7 +40,7 @@ export type Ground = EndProof | 'Silent';
 /** `pod`: watch the holder's pod. `fence`: look for a fence. `lock`: read the lock again and again. */
 export type Inquiry = 'pod' | 'fence' | 'lock';
 
-export type Step =
+export type ReleaseStep =
   | { readonly kind: 'release'; readonly ground: Ground }
   | Wait
   /** The lease has run out, so there is nothing to gain. */
@@ -77,7 +77,7 @@ export function fellSilentTogether(a: Silence, b: Silence): boolean {
 }
 
 /** The next step for a lock at `now`, on the monotonic clock. */
-export function planRelease(situation: Situation, now: number): Step {
+export function planRelease(situation: Situation, now: number): ReleaseStep {
   const { deadHolder, pod, rhythm, leaseMs } = situation;
   const endsAt = rhythm.last.shownAt + leaseMs;
   if (now >= endsAt) return { kind: 'expired' };
@@ -96,7 +96,7 @@ export function planRelease(situation: Situation, now: number): Step {
   return wait(Math.min(soon, dead.until, silent.until), [...dead.inquiries, ...silent.inquiries], why);
 }
 
-type Verdict = Exclude<Step, { kind: 'expired' }>;
+type Verdict = Exclude<ReleaseStep, { kind: 'expired' }>;
 
 const unknownRhythm = 'it has not renewed often enough to tell when it is late';
 

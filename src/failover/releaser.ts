@@ -3,18 +3,18 @@ import { isKind, isTransient, isUnanswered } from '../api-server/errors.ts';
 import type { EventContent } from '../api-server/event.ts';
 import type { Sleep } from '../api-server/ports.ts';
 import type { PodRef } from '../core/facts.ts';
-import { describeLock, type LockRef, type LockKind } from '../core/lock.ts';
+import { describeLock, type LockRef, type LockKind, type LockState } from '../core/lock.ts';
 import { quote, seconds, shortened } from '../core/message.ts';
-import { clockBehindMs } from '../core/process.ts';
+import { clockBehindMs, tenancyOf } from '../core/process.ts';
 import { messageOf } from '../errors.ts';
 import type { DeadHolder } from '../policy/policy.ts';
 import { whyNotAlone } from './dual-lock.ts';
 import type { Fences } from './fences.ts';
-import type { Holding } from './holding.ts';
+import type { CoveredLock, Holding } from './holding.ts';
 import type { Obstacles, ObstaclesOptions } from './obstacles.ts';
-import type { Ground, Step } from './plan.ts';
+import type { Ground, ReleaseStep } from './plan.ts';
 import { releaseLease } from './release.ts';
-import { isRefuted, type DeathDeclaration } from './self-check.ts';
+import { isRefuted } from './self-check.ts';
 import { stopNameOf } from './stop.ts';
 
 /** The outcome for a holder that did not renew in time. */
@@ -37,7 +37,7 @@ interface Parts {
   readonly obstacles: Obstacles;
   readonly fences: Fences;
   /** The step for a lock at this moment. */
-  readonly plan: (holding: Holding) => Step;
+  readonly plan: (holding: Holding) => ReleaseStep;
 }
 
 /** LIMIT: one attempt a second for a lease of fifteen seconds, and no more attempts for a longer one. */
@@ -49,7 +49,6 @@ const whyLengthMax = 1_024;
 export class Releaser {
   readonly #options: ReleaserOptions;
   readonly #parts: Parts;
-  readonly #declared = new Map<string, DeathDeclaration>();
 
   constructor(options: ReleaserOptions, parts: Parts) {
     this.#options = options;
@@ -124,12 +123,12 @@ export class Releaser {
     holding.settle();
     if (evidence.report !== null && proof !== 'Silent') {
       const tenancy = { ...holding.tenancy, container: deadHolderFor(lock).container };
-      this.#declared.set(describeLock(lock), {
+      holding.covered.declaration = {
         tenancy,
         version: state.version,
         behindMs: clockBehindMs(state),
         report: evidence.report,
-      });
+      };
     }
     const fields = this.#logFields(holding, pod);
     const savedMs = Math.max(0, Math.round(holding.leaseMs - fields.silentMs));
@@ -168,15 +167,16 @@ export class Releaser {
   }
 
   /** Stops early releases in the lock's namespace if a holder that was declared dead has written the lock. */
-  checkWrite({ lock, tenancy, state }: Holding): void {
+  checkWrite(covered: CoveredLock, state: LockState): void {
     const { holderPodOf, count, logger } = this.#options;
+    const { lock, declaration } = covered;
+    const tenancy = declaration && tenancyOf(state);
+    if (declaration === null || tenancy === null) return;
     const key = describeLock(lock);
-    const declaration = this.#declared.get(key);
-    if (declaration === undefined) return;
     const podUid = holderPodOf(lock)?.uid ?? null;
     if (!isRefuted(declaration, { tenancy, version: state.version, behindMs: clockBehindMs(state), podUid }))
       return;
-    this.#declared.delete(key);
+    covered.declaration = null;
     count('wrong');
     const { namespace } = lock;
     const holder = shortened(tenancy.holder);
@@ -185,9 +185,5 @@ export class Releaser {
       'dead holder writes again: no lock is released early any more',
     );
     this.#parts.obstacles.stop(namespace, `${holder} had been declared dead, and has written ${key} again`);
-  }
-
-  forget(lock: LockRef): void {
-    this.#declared.delete(describeLock(lock));
   }
 }

@@ -15,7 +15,7 @@ export interface Survey {
   readonly fencing: Fencing | null;
 }
 
-interface Entry {
+interface CachedSurvey {
   readonly question: FenceQuestion;
   survey: Survey;
   /** When to read again. */
@@ -36,7 +36,7 @@ const unfencedMs = 10_000;
 
 export class Surveys {
   readonly #options: SurveysOptions;
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, CachedSurvey>();
   /** One survey runs at a time, so that a new leader does not ask for thousands of pods at once. */
   #queue: Promise<void> = Promise.resolve();
 
@@ -69,7 +69,7 @@ export class Surveys {
   }
 
   /** Never rejects. */
-  async #read(entry: Entry, needsFence: boolean): Promise<void> {
+  async #read(entry: CachedSurvey, needsFence: boolean): Promise<void> {
     const { client, clock, logger, fences } = this.#options;
     const { question } = entry;
     if (this.#entries.get(describeLock(question.lock)) !== entry) return;

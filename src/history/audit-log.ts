@@ -7,7 +7,7 @@ import { piecesByChunk } from '../input/log-pieces.ts';
 import type { JsonObject } from '../locks/json.ts';
 import { isWriteVerb } from './audit-event.ts';
 import { requestIn, type EventFilter } from './audit-filters.ts';
-import { inStorageOrder, UnparsedLine, type Entry } from './audit-order.ts';
+import { inStorageOrder, UnparsedLine, type AuditEntry } from './audit-order.ts';
 import { AuditReader, ReadCounts } from './audit-reader.ts';
 
 /** LIMIT: about 500 events per read. Smaller reads cost time, and larger ones gain nothing. */
@@ -81,7 +81,7 @@ async function* entriesOf(
   work: Work,
   counts: ReadCounts,
   filter: EventFilter,
-): AsyncGenerator<readonly Entry[], void, void> {
+): AsyncGenerator<readonly AuditEntry[], void, void> {
   const { wrongFiles } = counts;
   const levels: unknown[] = [];
   for (const file of files) {
@@ -102,7 +102,7 @@ async function* entriesOf(
   if (wrongFiles.length === files.length) throw new LockwardenError('StorageFailed', wrongFiles.join('; '));
 }
 
-function levelOfLeaseWrite(entry: Entry): readonly unknown[] {
+function levelOfLeaseWrite(entry: AuditEntry): readonly unknown[] {
   const { resource, verb, level } =
     entry instanceof UnparsedLine ? entry.outline : { ...requestIn(entry), level: entry['level'] };
   return resource === 'leases' && isWriteVerb(verb) ? [level] : [];

@@ -25,7 +25,7 @@ export class UnparsedLine {
 }
 
 /** An event must have been repaired, so that its times sort as text. */
-export type Entry = JsonObject | UnparsedLine;
+export type AuditEntry = JsonObject | UnparsedLine;
 
 export interface OrderSink {
   /** Returns the repaired events of an `UnparsedLine`. */
@@ -36,7 +36,7 @@ export interface OrderSink {
 
 /** @throws LockwardenError if the disk is needed and fails */
 export async function inStorageOrder(
-  batches: AsyncIterable<readonly Entry[]>,
+  batches: AsyncIterable<readonly AuditEntry[]>,
   { parse, onEvent, onRepeated }: OrderSink,
 ): Promise<void> {
   const window = new VersionWindow(onEvent);
@@ -97,7 +97,7 @@ function rankOfLevel(level: unknown): number {
  * Lines of the form `TIMES RANK POSITION#NUMBER{…}`. So between events with the same times, the rank decides, and then the position in the
  * input. Only an unparsed line has a number.
  */
-async function* linesOf(batches: AsyncIterable<readonly Entry[]>): AsyncGenerator<readonly string[]> {
+async function* linesOf(batches: AsyncIterable<readonly AuditEntry[]>): AsyncGenerator<readonly string[]> {
   let position = 0;
   for await (const entries of batches)
     yield entries.map((entry) => {

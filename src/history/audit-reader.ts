@@ -9,7 +9,7 @@ import { readAuditEvent, type LoggedWrite } from './audit-event.ts';
 import { requestIn, type EventFilter } from './audit-filters.ts';
 import { csvReaderFor, eventsOfRecord, googleApiVersion, type CsvReader } from './audit-formats.ts';
 import { outlineOf } from './audit-line.ts';
-import { UnparsedLine, type Entry } from './audit-order.ts';
+import { UnparsedLine, type AuditEntry } from './audit-order.ts';
 import { repaired, withRequestRepaired } from './audit-repair.ts';
 
 /** SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/ */
@@ -86,7 +86,7 @@ export class AuditReader {
    * Like `eventsIn`, with a short way for lines in the API server's own layout. Those of no interest are only counted. Those about
    * Leases are passed on unparsed, because they would be written as text again for sorting.
    */
-  entriesIn(piece: Piece): readonly Entry[] {
+  entriesIn(piece: Piece): readonly AuditEntry[] {
     if ('tooLong' in piece || !piece.complete || !this.format.hasRecords) return this.eventsIn(piece);
     const text = piece.bytes.toString('utf8');
     const outline = text.includes(refusalMark) ? null : outlineOf(text);

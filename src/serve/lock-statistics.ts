@@ -31,8 +31,6 @@ export class LockStatistics {
 
   /** Records a change of a lock. Null: the lock is absent or unknown. */
   record(lock: LockRef, before: Stored | null, after: Stored | null): void {
-    if (before !== null && after !== null && samePair(before, after)) return;
-    if (after?.stampedAt != null) this.#measureLag(lock.kind, after.stampedAt);
     const previous = before?.holder ?? null;
     const holder = after?.holder ?? null;
     if (previous === holder) return;
@@ -41,8 +39,10 @@ export class LockStatistics {
     this.#recordChange(lock, previous, holder);
   }
 
-  /** Stamps have whole seconds, so one second is subtracted to get a lower bound on the lag. */
-  #measureLag(kind: LockKind, stampedAt: number): void {
+  /** Takes every write. Stamps have whole seconds, so one second is subtracted to get a lower bound on the lag. */
+  measureLag({ kind }: LockRef, before: Stored | null, after: Stored | null): void {
+    if (after?.stampedAt == null || (before !== null && samePair(before, after))) return;
+    const { stampedAt } = after;
     const { serverTime, metrics } = this.#context;
     const now = serverTime.bounds;
     if (now === null) return;

@@ -15,7 +15,7 @@ import { lockViewOf } from '../judge/lock-view.ts';
 import { pulseMs } from '../judge/pauses.ts';
 import type { Protection } from '../judge/protection.ts';
 import { Metrics } from '../metrics/metrics.ts';
-import { waiting } from '../policy/policy.ts';
+import { waiting, type DeadHolder } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
 import { ReadApi } from '../read-api/read-api.ts';
 import { DecisionReporter } from '../records/decision-reporter.ts';
@@ -45,6 +45,7 @@ import { ProtectionReport } from './canary/protection-report.ts';
 import { ReplicaCertificates } from './certificates/replica-certificates.ts';
 import { Roster } from './certificates/roster.ts';
 import { SharedFacts } from './facts/shared-facts.ts';
+import { RenewalTracker } from './renewal-tracker.ts';
 import { shutDown } from './shutdown.ts';
 import { StandInKeeper } from '../stand-in/keeper.ts';
 import { SummaryWriter } from './summary/writer.ts';
@@ -93,13 +94,18 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
 
   context.memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
   context.memories.onShown((lock, before, after) => {
-    statistics.record(lock, before, after);
-    state.nearMisses.shown(lock, before, after);
-    checks.holders.shown(lock, before, after);
+    state.renewals.shown(lock, before, after);
+    statistics.measureLag(lock, before, after);
     state.holderSearch.shown(lock, before, after);
-    failover.shown(lock, before, after);
     lockouts.shown(lock, before, after);
-    incidents.shown(lock, before, after);
+  });
+  state.renewals.onChange((change) => {
+    const { lock, before, after, tracked } = change;
+    statistics.record(lock, before, after);
+    state.nearMisses.changed(change);
+    checks.holders.shown(lock, before, after);
+    failover.changed(tracked, before);
+    incidents.changed(change);
     protection.shown(before, after);
   });
   policies.on('change', () => leadership.wakeTasks());
@@ -133,7 +139,9 @@ function createState(context: Context) {
   const lockEvents = createEventRecorder(context);
   const locks = new LockWatches(context);
   const policies = new Policies(context, locks);
+  const renewals = createRenewalTracker(context, policies.store);
   return {
+    renewals,
     events,
     lockEvents,
     locks,
@@ -146,7 +154,7 @@ function createState(context: Context) {
     nearMisses: new NearMisses(context, lockEvents),
     lockouts: new Lockouts(context),
     summary: new SummaryWriter(context),
-    failover: createFailover(context, policies.store, lockEvents),
+    failover: createFailover(context, policies.store, renewals, lockEvents),
   };
 }
 
@@ -321,12 +329,30 @@ function stopOf({ controls }: Context): FenceStop | null {
   return controls.suspension === null ? null : 'Suspended';
 }
 
-function createFailover(context: Context, store: PolicyStore, events: EventRecorder): Failover {
+function deadHolderFor(context: Context, store: PolicyStore, lock: LockRef): DeadHolder {
+  return (stopOf(context) === null ? store.effectiveFor(lock)?.deadHolder : null) ?? waiting;
+}
+
+function createRenewalTracker(context: Context, store: PolicyStore): RenewalTracker {
+  return new RenewalTracker({
+    ownNamespace: context.config.namespace,
+    nowMs: () => context.serverTime.estimateMs,
+    holderPodOf: (lock) => context.memories.holderPod(lock),
+    isCovered: (lock) => deadHolderFor(context, store, lock).action !== 'Wait',
+  });
+}
+
+function createFailover(
+  context: Context,
+  store: PolicyStore,
+  renewals: RenewalTracker,
+  events: EventRecorder,
+): Failover {
   return new Failover({
     ...context,
+    renewals,
     namespace: context.config.namespace,
-    deadHolderFor: (lock) =>
-      (stopOf(context) === null ? store.effectiveFor(lock)?.deadHolder : null) ?? waiting,
+    deadHolderFor: (lock) => deadHolderFor(context, store, lock),
     holderPodOf: (lock) => context.memories.holderPod(lock),
     olderKindOf: (lock) =>
       olderKindOf(lock, (each) => context.memories.shown(each, context.clock.monotonicMs())?.state ?? null),
@@ -348,11 +374,14 @@ function createFenceKeeper(context: Context, store: PolicyStore, checks: PolicyC
   });
 }
 
-function createIncidentRecorder(context: Context, { recent, lockEvents, summary }: State): IncidentRecorder {
+function createIncidentRecorder(
+  context: Context,
+  { recent, lockEvents, summary, renewals }: State,
+): IncidentRecorder {
   const recorder = new IncidentRecorder({
     ...context,
     ownNamespace: context.config.namespace,
-    holderPodOf: (lock) => context.memories.holderPod(lock),
+    renewals,
     nowMs: () => context.serverTime.estimateMs,
     reporter: new IncidentReporter(context, lockEvents, (observed) => summary.observed(observed)),
   });

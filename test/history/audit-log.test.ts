@@ -6,7 +6,7 @@ import { refusalMark } from '../../src/fence/expressions.ts';
 import { eventsOfUser, lockAndPodEvents, type EventFilter } from '../../src/history/audit-filters.ts';
 import { outlineOf } from '../../src/history/audit-line.ts';
 import { readAuditLogs } from '../../src/history/audit-log.ts';
-import type { Entry } from '../../src/history/audit-order.ts';
+import type { AuditEntry } from '../../src/history/audit-order.ts';
 import { AuditReader, ReadCounts } from '../../src/history/audit-reader.ts';
 import type { Piece } from '../../src/input/piece.ts';
 import type { JsonObject } from '../../src/locks/json.ts';
@@ -28,7 +28,7 @@ async function read(text: string, filter: EventFilter = lockAndPodEvents) {
 }
 
 async function readTolerantly(text: string, filter: EventFilter) {
-  function tolerantly(this: AuditReader, piece: Piece): readonly Entry[] {
+  function tolerantly(this: AuditReader, piece: Piece): readonly AuditEntry[] {
     return this.eventsIn(piece);
   }
   const spy = vi.spyOn(AuditReader.prototype, 'entriesIn').mockImplementation(tolerantly);

@@ -60,7 +60,10 @@ function reviewOf(index: number): Buffer {
 function replica() {
   const { metrics, memories } = context;
   const statistics = new LockStatistics(context);
-  memories.onShown((...change) => statistics.record(...change));
+  memories.onShown((...change) => {
+    statistics.record(...change);
+    statistics.measureLag(...change);
+  });
   const judge = new Judge({
     memories,
     monotonicNow: () => context.clock.monotonicMs(),

@@ -14,6 +14,7 @@ import { ManualTime } from '../api-server/support/manual-time.ts';
 import { leaseObject, nodeLease, podObject, type PodState } from '../diagnosis/objects.ts';
 import { t0 } from '../history/support/leases.ts';
 import { metricOf, testContext } from './context.ts';
+import { trackerOf } from '../support/renewals.ts';
 
 /** A recorder in a cluster that the test moves on by seconds. */
 class World {
@@ -48,14 +49,15 @@ class World {
       { record: (event) => void this.events.push(event) },
     );
     const nowMs = (): number => t0 + this.second * 1_000;
+    const renewals = trackerOf(this.context.memories, { nowMs });
     this.recorder = new IncidentRecorder({
       ...this.context,
       ownNamespace: 'own',
-      holderPodOf: () => null,
+      renewals,
       nowMs,
       reporter,
     });
-    this.context.memories.onShown((lock, before, after) => this.recorder.shown(lock, before, after));
+    renewals.onChange((change) => this.recorder.changed(change));
     this.recorder.start();
     started.push(this);
   }

@@ -10,7 +10,10 @@ let memories: LockMemories;
 beforeEach(() => {
   const statistics = new LockStatistics(context);
   memories = new LockMemories({ locksMax: 5 });
-  memories.onShown((...change) => statistics.record(...change));
+  memories.onShown((...change) => {
+    statistics.record(...change);
+    statistics.measureLag(...change);
+  });
 });
 
 /** Each letter is a watch event with that holder. `-` releases the lock, and `x` deletes it. */

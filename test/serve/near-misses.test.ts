@@ -5,13 +5,14 @@ import { readLock } from '../../src/locks/registry.ts';
 import { NearMisses } from '../../src/serve/near-misses.ts';
 import { lease, orders } from '../history/support/leases.ts';
 import { context, metric, time } from './fixture.ts';
+import { trackerOf } from '../support/renewals.ts';
 
 /** Each number is a gap in seconds before a renewal. `listed` and `taken` come after ten seconds. Returns the Events. */
 function watch(steps: readonly (number | 'listed' | 'taken')[], names = ['orders']): readonly EventContent[] {
   const events: EventContent[] = [];
   const nearMisses = new NearMisses(context, { record: (event) => events.push(event) });
   const memories = new LockMemories();
-  memories.onShown((...change) => nearMisses.shown(...change));
+  trackerOf(memories, {}).onChange((change) => nearMisses.changed(change));
   let [atMs, holder] = [137, 'a'];
   for (const [index, step] of [0, ...steps].entries()) {
     atMs += 1_000 * (typeof step === 'number' ? step : 10);

@@ -14,7 +14,7 @@ export interface Effort {
   readonly eventSeconds: number;
 }
 
-export interface Step {
+export interface ScaleStep {
   readonly policies: number;
   /** The memory limit from which the size of the heap is derived. It is not enforced. */
   readonly limitMiB: number;
@@ -29,7 +29,7 @@ export interface Disturbed {
   readonly peakMiB: number;
 }
 
-export interface Row extends Omit<Step, 'disturbs'> {
+export interface Row extends Omit<ScaleStep, 'disturbs'> {
   /** The Leases that lockwarden tracks, including those of the control plane. */
   readonly watched: number;
   /** Until the first replica has written the status of all new policies; null without policies. */
@@ -48,7 +48,12 @@ export interface Row extends Omit<Step, 'disturbs'> {
 }
 
 /** Measures with the existing locks and policies. */
-export async function measureStep(testbed: Testbed, locks: Locks, step: Step, effort: Effort): Promise<Row> {
+export async function measureStep(
+  testbed: Testbed,
+  locks: Locks,
+  step: ScaleStep,
+  effort: Effort,
+): Promise<Row> {
   const { policies, limitMiB } = step;
   const statusesMs = policies === 0 ? null : await writeStatuses(testbed, step);
   const starts: InspectedReplica[] = [];
@@ -92,7 +97,7 @@ export async function measureStep(testbed: Testbed, locks: Locks, step: Step, ef
 }
 
 /** Lets a replica of its own write the statuses, so that the measured one is idle. Resolves to the milliseconds since that was ready. */
-async function writeStatuses(testbed: Testbed, { policies, limitMiB }: Step): Promise<number> {
+async function writeStatuses(testbed: Testbed, { policies, limitMiB }: ScaleStep): Promise<number> {
   const replica = await testbed.start(limitMiB);
   const startedMs = performance.now();
   await untilPoliciesInForce(testbed.client, policies);

@@ -13,6 +13,7 @@ import { LockMemories } from '../../../src/judge/lock-memories.ts';
 import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { readLock } from '../../../src/locks/registry.ts';
 import type { DeadHolder } from '../../../src/policy/policy.ts';
+import { trackerOf } from '../../support/renewals.ts';
 
 export const startMs = Date.parse('2026-03-01T12:00:00Z');
 export const pod: PodRef = { namespace: 'team', name: 'op-0', uid: 'uid-1' };
@@ -85,11 +86,17 @@ export class Bench {
       stream: (request) => Promise.resolve(this.#watchPod(request)),
       close: () => undefined,
     };
+    const deadHolderFor = ({ name }: LockRef): DeadHolder =>
+      name === heartbeat.name ? { action: 'Wait', container: null } : this.deadHolder;
+    const renewals = trackerOf(this.#memories, {
+      nowMs: () => Date.now(),
+      isCovered: (lock) => deadHolderFor(lock).action !== 'Wait',
+    });
     this.failover = new Failover({
+      renewals,
       client,
       namespace: heartbeat.namespace,
-      deadHolderFor: ({ name }) =>
-        name === heartbeat.name ? { action: 'Wait', container: null } : this.deadHolder,
+      deadHolderFor,
       holderPodOf: () => this.holderPod,
       olderKindOf: () => null,
       nowMs: () => Date.now(),
@@ -99,7 +106,7 @@ export class Bench {
       sleep: (ms, signal) => sleep(ms, signal).then(() => this.#after('replica')),
       logger: { info: log, warn: log, error: log },
     });
-    this.#memories.onShown((lock, before, after) => this.failover.shown(lock, before, after));
+    renewals.onChange(({ tracked, before }) => this.failover.changed(tracked, before));
     const { signal } = this.#term;
     void this.failover.run({
       signal,

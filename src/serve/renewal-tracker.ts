@@ -1,0 +1,171 @@
+/**
+ * Follows the renewals of all locks, so that no other component has to. They ask it which locks are late. Its listeners hear of every write
+ * except a plain renewal that is on time, and of that too while the lock's entry has a note.
+ */
+import type { PodRef } from '../core/facts.ts';
+import { isOfOnePod } from '../core/identity.ts';
+import { describeLock, type LockRef } from '../core/lock.ts';
+import { promisedAt, recordOf } from '../core/stamps.ts';
+import { samePair, type Stored } from '../core/stored.ts';
+import { stampResolutionMs } from '../core/time.ts';
+import { Contact } from '../diagnosis/contact.ts';
+import { mayElect } from '../diagnosis/elections.ts';
+import { afterWrite, type TenureWrite, type WatchedTenure } from '../diagnosis/tenure.ts';
+import { tenureWriteOf } from '../diagnosis/watched-write.ts';
+import { paceAfter, type CoveredLocks } from '../failover/holding.ts';
+import { isPlainRenewal } from '../locks/renewal.ts';
+import type { ForeignEnd, LockChange, TrackedLock } from './tracked-lock.ts';
+
+export interface RenewalTrackerOptions {
+  readonly ownNamespace: string;
+  /** The API server's time, in Unix milliseconds. */
+  readonly nowMs: () => number;
+  readonly holderPodOf: (lock: LockRef) => PodRef | null;
+  /** Whether a policy wants the lock to be released early if its holder dies. */
+  readonly isCovered: (lock: LockRef) => boolean;
+}
+
+export class RenewalTracker implements CoveredLocks {
+  /** Each stored write shows that the API server works. */
+  readonly contact = new Contact({ isAudited: false, periodsMax: 256 });
+  readonly covered = new Set<TrackedLock>();
+  lastLeaseWriteAt = -Infinity;
+  readonly #options: RenewalTrackerOptions;
+  readonly #locks = new Map<string, TrackedLock>();
+  readonly #listeners: ((change: LockChange) => void)[] = [];
+
+  constructor(options: RenewalTrackerOptions) {
+    this.#options = options;
+  }
+
+  onChange(listener: (change: LockChange) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  get(lock: LockRef): TrackedLock | undefined {
+    return this.#locks.get(describeLock(lock));
+  }
+
+  all(): Iterable<TrackedLock> {
+    return this.#locks.values();
+  }
+
+  /** The elections that were not renewed for a third of their lease, before which none is late. Drops deleted locks whose lease is over. */
+  silent(nowMs: number): readonly TrackedLock[] {
+    const silent: TrackedLock[] = [];
+    for (const tracked of this.#locks.values()) {
+      const { tenure } = tracked;
+      if (tenure === null || nowMs - tenure.renewedMs < tenure.leaseMs / 3) continue;
+      if (tenure.release?.by !== 'deleter') {
+        if (tenure.gapsMs.length > 0) silent.push(tracked);
+      } else if (nowMs - tenure.renewedMs > tenure.leaseMs) this.#endDeleted(tracked);
+    }
+    return silent;
+  }
+
+  /** Takes each change of a lock. Null: the lock is absent or unknown. */
+  shown(lock: LockRef, before: Stored | null, after: Stored | null): void {
+    const tracked = this.get(lock) ?? (after === null ? undefined : this.#add(lock, after));
+    if (tracked === undefined) return;
+    tracked.latest = after;
+    const wasCovered = tracked.pace !== null;
+    if (lock.kind === 'Lease') this.#followPace(tracked, before, after);
+    const leads =
+      after === null ? this.#deleted(tracked, before) : this.#followTenure(tracked, before, after);
+    const isNews = leads?.loss != null || wasCovered !== (tracked.pace !== null) || hasNotes(tracked);
+    if (!isNews && before !== null && after !== null && isOnTime(before, after)) return;
+    for (const listener of this.#listeners) listener({ lock, before, after, tracked, leads });
+  }
+
+  #add(lock: LockRef, stored: Stored): TrackedLock {
+    const tracked = {
+      lock,
+      latest: stored,
+      renewed: stored,
+      tenure: null,
+      pace: null,
+      holding: null,
+      declaration: null,
+      trouble: null,
+      suspect: null,
+    };
+    this.#locks.set(describeLock(lock), tracked);
+    return tracked;
+  }
+
+  #followPace(tracked: TrackedLock, before: Stored | null, after: Stored | null): void {
+    if (before !== null && after !== null) {
+      if (samePair(before, after)) return;
+      this.lastLeaseWriteAt = after.since.max;
+    }
+    const isCovered = after?.holder != null && this.#options.isCovered(tracked.lock);
+    if (isCovered) this.covered.add(tracked);
+    else if (tracked.pace !== null) this.covered.delete(tracked);
+    tracked.pace = isCovered ? paceAfter(tracked.pace, before, after) : null;
+  }
+
+  #followTenure(tracked: TrackedLock, before: Stored | null, after: Stored): LockChange['leads'] {
+    const { lock, tenure: known, renewed } = tracked;
+    const write = tenureWriteOf(before, after, this.#options.nowMs);
+    if (write === null) return null;
+    if (after.stampedAt !== null) this.contact.served(write.atMs, known?.renewedMs);
+    if (known === null && !mayElect(lock, this.#options.ownNamespace)) return null;
+    const { tenure, loss } = afterWrite(describeLock(lock), known, withTrouble(write, tracked, before));
+    // The pod is known soon after it has taken the lock, and no longer once another has.
+    tracked.tenure = tenure?.pod === null && tenure.gapsMs.length < 3 ? this.#withPod(lock, tenure) : tenure;
+    if (tenure?.release !== null) return null;
+    tracked.renewed = after;
+    return { loss, renewed };
+  }
+
+  #withPod(lock: LockRef, tenure: WatchedTenure): WatchedTenure {
+    const pod = tenure.release === null ? this.#options.holderPodOf(lock) : null;
+    // A pod may also write a lock for somebody else.
+    return pod !== null && isOfOnePod(tenure.holder, pod)
+      ? { ...tenure, pod: `${pod.namespace}/${pod.name}` }
+      : tenure;
+  }
+
+  /** A deletion may be a release, a theft or a cleanup. Only its review can tell, and only the next holder makes it an incident. */
+  #deleted(tracked: TrackedLock, before: Stored | null): null {
+    const { by, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
+    if (by === 'deleter' && tracked.tenure !== null && tracked.trouble?.vacancy === null)
+      tracked.tenure = { ...tracked.tenure, release: { atMs, isNext: true, by } };
+    else this.#endDeleted(tracked);
+    return null;
+  }
+
+  /** The lock may have been created again, without a holder. */
+  #endDeleted(tracked: TrackedLock): void {
+    tracked.tenure = null;
+    if (tracked.latest === null) this.#locks.delete(describeLock(tracked.lock));
+  }
+}
+
+function hasNotes({ holding, declaration, trouble, suspect }: TrackedLock): boolean {
+  return (holding ?? declaration ?? trouble ?? suspect) !== null;
+}
+
+/** Whether the stamps prove a plain renewal in the first half of the lease. A list proves nothing, because it may skip writes. */
+function isOnTime(before: Stored, after: Stored): boolean {
+  const gapMs = (after.stampedAt ?? Infinity) - (promisedAt(before.state) ?? -Infinity) + stampResolutionMs;
+  const leaseMs = recordOf(before.state)?.leaseDurationMs ?? 0;
+  return gapMs <= leaseMs / 2 && isPlainRenewal(before.state, after.state);
+}
+
+function foreignEndAfter(before: Stored | null, { trouble }: TrackedLock): ForeignEnd | null {
+  const foreignEnd = trouble?.foreignEnd ?? null;
+  return foreignEnd?.version === before?.state.version ? foreignEnd : null;
+}
+
+/** Adds what the watch does not show. */
+function withTrouble(write: TenureWrite, tracked: TrackedLock, before: Stored | null): TenureWrite {
+  if (tracked.trouble === null) return write;
+  const isForeign = foreignEndAfter(before, tracked)?.by === 'stranger';
+  return {
+    ...write,
+    isNext: write.isNext || tracked.trouble.vacancy?.isConfirmed === true,
+    // The watch cannot tell the pods of one program apart.
+    by: isForeign && write.by === 'holder' ? 'stranger' : write.by,
+  };
+}

@@ -1,0 +1,67 @@
+/** A replica's entry for the renewals of one lock. The notes in it are null while the lock is renewed on time. */
+import type { LockRef } from '../core/lock.ts';
+import type { ResourceVersion } from '../core/resource-version.ts';
+import type { Stored } from '../core/stored.ts';
+import type { Fact, Loss } from '../diagnosis/evidence.ts';
+import type { WatchedTenure } from '../diagnosis/tenure.ts';
+import type { CoveredLock } from '../failover/holding.ts';
+import type { gapBetween } from '../records/near-miss.ts';
+
+export interface TrackedLock extends CoveredLock {
+  /** Null if the lock elects nobody, or nobody was seen to hold it. */
+  tenure: WatchedTenure | null;
+  /** The state of the tenure's last renewal. After a release, it is not the latest. */
+  renewed: Stored;
+  trouble: Trouble | null;
+  suspect: LongGap | null;
+}
+
+/** A write that is more than a renewal on time. `before` and `after` are null if the lock is absent or unknown. */
+export interface LockChange {
+  readonly lock: LockRef;
+  readonly before: Stored | null;
+  readonly after: Stored | null;
+  readonly tracked: TrackedLock;
+  /** Set if the write shows that somebody leads. `loss` says how the tenure before it ended or paused, after the renewal `renewed`. */
+  readonly leads: { readonly loss: Loss | null; readonly renewed: Stored } | null;
+}
+
+/** The evidence about a lock that may lose its leader. */
+export interface Trouble {
+  /** The writes that this replica has refused since the last one that was stored. */
+  refusals: readonly Fact[];
+  /** The last write by another than the holder that this replica has let release or delete the lock. */
+  foreignEnd: ForeignEnd | null;
+  /** Set while nobody leads. */
+  vacancy: LossCase | null;
+}
+
+export interface ForeignEnd {
+  readonly by: 'stranger' | 'deleter';
+  readonly atMs: number;
+  /** The version that it replaces. Its time would not identify it, because such a write may have no stamp, and the watch may lag. */
+  readonly version: ResourceVersion | null;
+}
+
+/** A loss whose cause is being looked for. */
+export interface LossCase {
+  readonly tracked: TrackedLock;
+  readonly renewed: Stored;
+  loss: Loss;
+  facts: readonly Fact[];
+  /** When it is looked at next, and how often it was, since the lock was taken or due to be. */
+  dueMs: number;
+  looks: number;
+  /** A read past the watch has shown that the lock ran out. */
+  isConfirmed: boolean;
+  /** Set once it is reported: until when a lock that stays without a leader counts as such. */
+  countsUntilMs: number | null;
+}
+
+/** A long gap between renewals. It is a near miss once the holder has gone on with much shorter ones. */
+export interface LongGap {
+  readonly gap: NonNullable<ReturnType<typeof gapBetween>>;
+  /** The version of the renewal that ended the gap. All replicas agree on it. */
+  readonly version: ResourceVersion;
+  readonly laterGapsMs: readonly number[];
+}

@@ -1,0 +1,10 @@
+import type { LockMemories } from '../../src/judge/lock-memories.ts';
+import { RenewalTracker, type RenewalTrackerOptions } from '../../src/serve/renewal-tracker.ts';
+
+/** A tracker that follows `memories`, as in a replica. By default no pod is known, and no lock is released early. */
+export function trackerOf(memories: LockMemories, options: Partial<RenewalTrackerOptions>): RenewalTracker {
+  const defaults = { ownNamespace: 'own', nowMs: () => 0, holderPodOf: () => null, isCovered: () => false };
+  const tracker = new RenewalTracker({ ...defaults, ...options });
+  memories.onShown((lock, before, after) => tracker.shown(lock, before, after));
+  return tracker;
+}
