@@ -1,6 +1,6 @@
 /** Collections that can be listed and watched, and the fields that identify their objects. */
 import { parseVersion } from '../core/resource-version.ts';
-import { isObject, objectAt, textAt, type JsonObject } from '../locks/json.ts';
+import { asText, fieldsOf, isObject, objectAt, type JsonObject } from '../locks/json.ts';
 
 /** A collection of the API, as this layer reads it. */
 export interface WatchedResource {
@@ -65,17 +65,15 @@ export type VanishedObject = Pick<WatchedObject, 'namespace' | 'name' | 'uid'>;
 /** Null if the object lacks a name or a version. */
 export function watchedObject(value: unknown): WatchedObject | null {
   if (!isObject(value)) return null;
-  const metadata = objectAt(value, 'metadata');
-  const name = textAt(metadata, 'name');
-  const resourceVersion = textAt(metadata, 'resourceVersion');
-  if (name === '' || resourceVersion === '') return null;
-  return {
-    namespace: textAt(metadata, 'namespace'),
-    name,
-    uid: textAt(metadata, 'uid'),
-    resourceVersion,
-    object: value,
-  };
+  const { namespace, name, uid, resourceVersion } = fieldsOf(value['metadata']);
+  if (
+    typeof name !== 'string' ||
+    typeof resourceVersion !== 'string' ||
+    name === '' ||
+    resourceVersion === ''
+  )
+    return null;
+  return { namespace: asText(namespace), name, uid: asText(uid), resourceVersion, object: value };
 }
 
 /**

@@ -5,7 +5,8 @@ import type { VanishedObject, WatchedObject } from './resource.ts';
 /** The objects that passed the filter, so that one that stops passing, or is missing from a list, is noticed. */
 export class Tracked {
   readonly #passes: (object: JsonObject) => boolean;
-  readonly #known = new Map<string, VanishedObject>();
+  /** The uids by key. */
+  readonly #known = new Map<string, string>();
   #listed: Set<string> | null = null;
 
   constructor(passes: (object: JsonObject) => boolean) {
@@ -21,9 +22,8 @@ export class Tracked {
     const key = keyOf(object);
     this.#listed?.add(key);
     if (!this.#passes(object.object)) return this.#known.delete(key);
-    const { namespace, name, uid } = object;
     // A new entry for each renewal would only add work for the garbage collector.
-    if (this.#known.get(key)?.uid !== uid) this.#known.set(key, { namespace, name, uid });
+    if (this.#known.get(key) !== object.uid) this.#known.set(key, object.uid);
     return true;
   }
 
@@ -34,8 +34,10 @@ export class Tracked {
 
   /** The known object that `object` has replaced under the same name, or null. */
   replacedBy(object: WatchedObject): VanishedObject | null {
-    const known = this.#known.get(keyOf(object));
-    return known === undefined || known.uid === object.uid ? null : known;
+    const uid = this.#known.get(keyOf(object));
+    return uid === undefined || uid === object.uid
+      ? null
+      : { namespace: object.namespace, name: object.name, uid };
   }
 
   /** Starts collecting the keys of a list. Discards those of an earlier, unfinished list. */
@@ -49,7 +51,10 @@ export class Tracked {
     this.#listed = null;
     const vanished = [...this.#known].filter(([key]) => !listed.has(key));
     for (const [key] of vanished) this.#known.delete(key);
-    return vanished.map(([, object]) => object);
+    return vanished.map(([key, uid]) => {
+      const slash = key.indexOf('/');
+      return { namespace: key.slice(0, slash), name: key.slice(slash + 1), uid };
+    });
   }
 }
 

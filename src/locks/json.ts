@@ -21,8 +21,18 @@ export function asText(value: unknown): string {
   return typeof value === 'string' ? value : '';
 }
 
+/** `known` if it is equal. Parsing makes a new copy of each string, and a table of locks would keep several copies of each. */
+export function shared(text: string, known: string | null | undefined): string {
+  return text === known ? known : text;
+}
+
 /** The value at `path`, or undefined. */
 export function at(value: unknown, ...path: readonly string[]): unknown {
+  return follow(value, path);
+}
+
+/** Like `at`. Passing a path on as a list is much faster than spreading it. */
+export function follow(value: unknown, path: readonly string[]): unknown {
   let current = value;
   for (const key of path) {
     if (!isObject(current) || !Object.hasOwn(current, key)) return undefined;
@@ -33,7 +43,7 @@ export function at(value: unknown, ...path: readonly string[]): unknown {
 
 /** The string at `path`, or the empty string if there is none. */
 export function textAt(value: unknown, ...path: readonly string[]): string {
-  return asText(at(value, ...path));
+  return asText(follow(value, path));
 }
 
 /** The time at `path` in Unix milliseconds, or null. */
@@ -44,13 +54,13 @@ export function timeAt(value: unknown, ...path: readonly string[]): number | nul
 
 /** The list at `path`, or an empty one. */
 export function listAt(value: unknown, ...path: readonly string[]): readonly unknown[] {
-  const found: unknown = at(value, ...path);
+  const found: unknown = follow(value, path);
   return Array.isArray(found) ? found : [];
 }
 
 /** The object at `path`, or an empty one. */
 export function objectAt(value: unknown, ...path: readonly string[]): JsonObject {
-  const found = at(value, ...path);
+  const found = follow(value, path);
   return isObject(found) ? found : {};
 }
 

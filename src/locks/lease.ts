@@ -3,17 +3,19 @@
  * SOURCE: https://github.com/kubernetes/api/blob/master/coordination/v1/types.go (LeaseSpec)
  */
 import type { LockState } from '../core/lock.ts';
-import { asText, fieldsOf } from './json.ts';
+import { parseVersion } from '../core/resource-version.ts';
+import { recordOf } from '../core/stamps.ts';
+import { asText, fieldsOf, shared } from './json.ts';
 import { instantOf, readRecordedTime } from './recorded-time.ts';
 import { readStamps, type OwnedFields } from './stamps.ts';
-import { readVersion } from './version.ts';
 
 const owned: OwnedFields = { renewTime: ['f:spec', 'f:renewTime'], holder: ['f:spec', 'f:holderIdentity'] };
 
 /** Never throws. A field of the wrong type counts as absent, because the API server would not store it. */
-export function readLease(object: unknown): LockState {
+export function readLease(object: unknown, known: LockState | null = null): LockState {
+  const earlier = recordOf(known);
   const { metadata, spec } = fieldsOf(object);
-  const { uid, creationTimestamp, deletionTimestamp } = fieldsOf(metadata);
+  const { uid, resourceVersion, creationTimestamp, deletionTimestamp, managedFields } = fieldsOf(metadata);
   const {
     holderIdentity,
     leaseDurationSeconds: durationS,
@@ -22,19 +24,19 @@ export function readLease(object: unknown): LockState {
     acquireTime,
   } = fieldsOf(spec);
   return {
-    uid: asText(uid),
-    version: readVersion(object),
+    uid: shared(asText(uid), known?.uid),
+    version: parseVersion(asText(resourceVersion)),
     reading: {
       kind: 'record',
       record: {
-        holder: asText(holderIdentity) || null,
+        holder: shared(asText(holderIdentity), earlier?.holder) || null,
         leaseDurationMs: typeof durationS === 'number' && durationS > 0 ? durationS * 1000 : null,
         renewTime: readRecordedTime(renewTime),
-        acquireTime: readRecordedTime(acquireTime),
+        acquireTime: readRecordedTime(acquireTime, earlier?.acquireTime),
         transitions: typeof transitions === 'number' ? transitions : null,
       },
     },
-    stamps: readStamps(object, owned),
+    stamps: readStamps(managedFields, owned, known?.stamps),
     createdAt: instantOf(asText(creationTimestamp)),
     terminating: asText(deletionTimestamp) !== '',
   };

@@ -14,7 +14,8 @@ const secondEnd = 19;
 const zeroTime = /^0001-01-01[Tt ]00:00:00(?:\.0+)?[Zz]$/;
 
 /** Reads a recorded time; null for an absent, empty or zero one. Anything else is kept, if only as text. */
-export function readRecordedTime(value: unknown): RecordedTime | null {
+export function readRecordedTime(value: unknown, known?: RecordedTime | null): RecordedTime | null {
+  if (known != null && value === known.raw) return known;
   if (typeof value !== 'string' || value === '') return null;
   return zeroTime.test(value) ? null : { raw: value, at: instantOf(value) };
 }

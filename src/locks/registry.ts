@@ -3,15 +3,15 @@ import type { LockKind, LockState } from '../core/lock.ts';
 import { carriesRecord, readAnnotated } from './annotation.ts';
 import { readLease } from './lease.ts';
 
-const readers: Readonly<Record<LockKind, (object: unknown) => LockState>> = {
+const readers: Readonly<Record<LockKind, (object: unknown, known: LockState | null) => LockState>> = {
   Lease: readLease,
   ConfigMap: readAnnotated,
   Endpoints: readAnnotated,
 };
 
-/** Reads an object of the given kind, of any version that the API serves. Never throws. */
-export function readLock(kind: LockKind, object: unknown): LockState {
-  return readers[kind](object);
+/** Reads an object of the given kind, of any version that the API serves. The result shares what is equal with `known`. Never throws. */
+export function readLock(kind: LockKind, object: unknown, known: LockState | null = null): LockState {
+  return readers[kind](object, known);
 }
 
 /** The kind of lock that a Kubernetes kind is, or null. */

@@ -91,7 +91,7 @@ export class LockWatches {
     const kind = watchName === 'NodeLease' ? 'Lease' : watchName;
     const store = ({ namespace, name, object }: WatchedObject, isEvent: boolean): void => {
       const lock = { kind, namespace, name };
-      const state = readLock(kind, object);
+      const state = readLock(kind, object, memories.memoryOf(lock).stored?.state);
       if (isEvent) this.#onEvent(lock, state, false);
       memories.stored(lock, state, clock.monotonicMs(), isEvent);
       this.#warnOfNeighbour(lock);
