@@ -134,8 +134,8 @@ export class AuditedLocks {
     this.#timed(write);
     // A write that took seconds does not show that a leader could have renewed.
     if (doneMs - arrivedMs < slowMs) this.#served(doneMs);
-    if (!mayElect(lock, this.#ownNamespace)) return;
     const key = describeLock(lock);
+    if (!this.#followed.has(key) && !mayElect(lock, this.#ownNamespace)) return;
     const followed = this.#open(key);
     if (client.pod !== null) setNewest(this.#pods, client.pod, true, locksMax);
     const { tenure, writer, pending, isBlind } = followed;

@@ -2,12 +2,12 @@
  * Extracts the writes to locks from an audit event. Never throws, because a log file may contain anything.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/apis/audit/v1/types.go
  */
-import { at, isObject, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
+import { asText, fieldsOf, isObject, listAt, metadataOf, textAt, type JsonObject } from '../locks/json.ts';
 import type { LockKind, LockRef, Requester } from '../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../core/time.ts';
 import { instantOf as millisecondsOf } from '../locks/recorded-time.ts';
 import { lockKindOf } from '../locks/registry.ts';
-import { requesterOf } from '../locks/write.ts';
+import { requesterKeys, requesterOf } from '../locks/write.ts';
 import type { Request } from './audit-line.ts';
 import { keepingLast } from './last-result.ts';
 import type { AuditedRequest, SeenWrite } from './seen-write.ts';
@@ -48,7 +48,7 @@ export function isAuditEvent(value: JsonObject): boolean {
 
 /** Whether an event is about a write to a kind of lock, in any stage and with any result. */
 export function isLockWrite(event: JsonObject): boolean {
-  return kindOf(event) !== null && isWriteVerb(textAt(event, 'verb'));
+  return kindOf(event) !== null && isWriteVerb(asText(event['verb']));
 }
 
 export function isWriteVerb(verb: string): boolean {
@@ -57,7 +57,7 @@ export function isWriteVerb(verb: string): boolean {
 
 /** Whether the API server has left out the objects, because the event was too large. */
 export function isTruncated(event: JsonObject): boolean {
-  return at(event, 'annotations', 'audit.k8s.io/truncated') === 'true';
+  return fieldsOf(event['annotations'])['audit.k8s.io/truncated'] === 'true';
 }
 
 /** `event` must be as an API server writes it. `AuditReader` makes it so. */
@@ -65,15 +65,16 @@ export const readAuditEvent = keepingLast(writesOf);
 
 function writesOf(event: JsonObject): readonly LoggedWrite[] | SkipReason {
   const kind = kindOf(event);
-  const verb = textAt(event, 'verb');
+  const { stage, responseStatus, requestReceivedTimestamp, stageTimestamp } = event;
+  const verb = asText(event['verb']);
   if (kind === null || !verbs.includes(verb)) return 'other';
-  if (textAt(event, 'stage') !== 'ResponseComplete') return 'unfinished';
-  const status = Number(at(event, 'responseStatus', 'code') ?? NaN);
+  if (stage !== 'ResponseComplete') return 'unfinished';
+  const status = Number(fieldsOf(responseStatus)['code'] ?? NaN);
   if (Number.isNaN(status)) return 'notEvents';
   if (status < 200 || status >= 300) return failureOf(event, status);
-  const arrivedAt = instantOf(textAt(event, 'requestReceivedTimestamp'));
+  const arrivedAt = instantOf(asText(requestReceivedTimestamp));
   if (arrivedAt === null) return 'notEvents';
-  const storedAt = instantOf(textAt(event, 'stageTimestamp')) ?? arrivedAt;
+  const storedAt = instantOf(asText(stageTimestamp)) ?? arrivedAt;
 
   const isCreate = verb === 'create' || status === 201;
   const operation = verb.startsWith('delete') ? 'DELETE' : isCreate ? 'CREATE' : 'UPDATE';
@@ -86,10 +87,11 @@ function writesOf(event: JsonObject): readonly LoggedWrite[] | SkipReason {
 }
 
 export function kindOf({ objectRef }: JsonObject): LockKind | null {
+  const { apiGroup, resource, subresource } = fieldsOf(objectRef);
   return lockKindIn({
-    apiGroup: textAt(objectRef, 'apiGroup'),
-    resource: textAt(objectRef, 'resource'),
-    subresource: textAt(objectRef, 'subresource'),
+    apiGroup: asText(apiGroup),
+    resource: asText(resource),
+    subresource: asText(subresource),
   });
 }
 
@@ -111,7 +113,7 @@ function failureOf(event: JsonObject, status: number): SkipReason {
 
 /** The objects that an event shows. If it has none that can be used, returns a description of its audit level. */
 function contentsOf(event: JsonObject, kind: LockKind, isCreate: boolean): readonly Content[] | string {
-  const level = textAt(event, 'level');
+  const level = asText(event['level']);
   if (isTruncated(event)) return 'truncated';
   if (level === 'Request') return fromRequest(event, kind, isCreate) ?? level;
   if (level !== 'RequestResponse') return level;
@@ -125,7 +127,7 @@ function fromResponse(event: JsonObject, kind: LockKind): readonly Content[] | n
     const items = listAt(response, 'items').filter(isObject);
     return items.map((object) => ({ shows: 'deleted', object }));
   }
-  const responseKind = textAt(response, 'kind');
+  const responseKind = asText(response['kind']);
   if (verb === 'delete' && !(responseKind === kind && isTerminating(response))) return null;
   // A client that asks for metadata only, such as the garbage collector, gets a Lease without its spec. The other kinds keep their
   // record in the metadata.
@@ -162,24 +164,26 @@ function unseenWrite(event: JsonObject, kind: LockKind, level: string): UnseenWr
 
 /** `index` is the position in a deleted collection. It makes the audit ID unique, which identifies records. */
 function requestOf(event: JsonObject, index: number): AuditedRequest {
-  const { user, impersonatedUser } = event;
+  const { auditID, user, impersonatedUser, userAgent, requestObject } = event;
   return {
-    auditId: `${textAt(event, 'auditID')}${index === 0 ? '' : `#${index + 1}`}`,
+    auditId: `${asText(auditID)}${index === 0 ? '' : `#${index + 1}`}`,
     requester: userOf(isObject(impersonatedUser) ? impersonatedUser : user),
-    agent: textAt(event, 'userAgent'),
-    basedOn: textAt(event, 'requestObject', 'metadata', 'resourceVersion'),
+    agent: asText(userAgent),
+    basedOn: asText(metadataOf(requestObject)['resourceVersion']),
     dryRun: isDryRun(event),
   };
 }
 
 export function userOf(user: unknown): Requester {
-  const strings = (list: unknown): string[] => listAt(list).filter((each) => typeof each === 'string');
-  const extra = Object.entries(objectAt(user, 'extra')).map(([key, list]) => [key, strings(list)] as const);
-  return requesterOf({
-    username: textAt(user, 'username'),
-    groups: strings(at(user, 'groups')),
-    extra: Object.fromEntries(extra),
-  });
+  const { username, groups, extra } = fieldsOf(user);
+  const given = fieldsOf(extra);
+  const lists: Record<string, readonly string[]> = {};
+  for (const key of requesterKeys) lists[key] = textsIn(given[key]);
+  return requesterOf({ username: asText(username), groups: textsIn(groups), extra: lists });
+}
+
+function textsIn(list: unknown): readonly string[] {
+  return Array.isArray(list) ? list.filter((each) => typeof each === 'string') : [];
 }
 
 /** SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/strategicpatch/patch.go (directiveMarker and those after it) */
@@ -200,15 +204,15 @@ function isTerminating(object: JsonObject): boolean {
 /** A deletion carries `dryRun` in its body (DeleteOptions). */
 function isDryRun(event: JsonObject): boolean {
   return (
-    /[?&]dryRun=All(&|$)/.test(textAt(event, 'requestURI')) ||
-    (textAt(event, 'verb').startsWith('delete') && listAt(event, 'requestObject', 'dryRun').includes('All'))
+    /[?&]dryRun=All(&|$)/.test(asText(event['requestURI'])) ||
+    (asText(event['verb']).startsWith('delete') && listAt(event, 'requestObject', 'dryRun').includes('All'))
   );
 }
 
 function lockOf(event: JsonObject, kind: LockKind, object: JsonObject | null): LockRef {
-  const named = (field: 'namespace' | 'name'): string =>
-    textAt(object, 'metadata', field) || textAt(event, 'objectRef', field);
-  return { kind, namespace: named('namespace'), name: named('name') };
+  const [own, asked] = [metadataOf(object), fieldsOf(event['objectRef'])];
+  const namespace = asText(own['namespace']) || asText(asked['namespace']);
+  return { kind, namespace, name: asText(own['name']) || asText(asked['name']) };
 }
 
 /** Parses a time to fractional Unix milliseconds, because two writes may arrive in the same millisecond. Null if invalid. */

@@ -1,5 +1,5 @@
 /** The events of an audit log that each command needs. Most events are of no interest, and are recognised without being parsed. */
-import { at, textAt, type JsonObject } from '../locks/json.ts';
+import { asText, fieldsOf, type JsonObject } from '../locks/json.ts';
 import { isWriteVerb, lockKindIn } from './audit-event.ts';
 import type { Request } from './audit-line.ts';
 
@@ -9,14 +9,15 @@ export interface EventFilter {
   readonly matches: (request: Request) => boolean;
 }
 
-export function requestIn(event: JsonObject): Request {
+export function requestIn({ verb, user, objectRef, responseStatus }: JsonObject): Request {
+  const { apiGroup, resource, subresource } = fieldsOf(objectRef);
   return {
-    verb: textAt(event, 'verb'),
-    username: textAt(event, 'user', 'username'),
-    apiGroup: textAt(event, 'objectRef', 'apiGroup'),
-    resource: textAt(event, 'objectRef', 'resource'),
-    subresource: textAt(event, 'objectRef', 'subresource'),
-    code: Number(at(event, 'responseStatus', 'code') ?? NaN),
+    verb: asText(verb),
+    username: asText(fieldsOf(user)['username']),
+    apiGroup: asText(apiGroup),
+    resource: asText(resource),
+    subresource: asText(subresource),
+    code: Number(fieldsOf(responseStatus)['code'] ?? NaN),
   };
 }
 

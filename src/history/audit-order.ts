@@ -1,7 +1,9 @@
 /** Puts audit events into the order in which their writes were stored, and drops repeated ones. */
+import type { ResourceVersion } from '../core/resource-version.ts';
 import { sortLines } from '../input/sort-lines.ts';
-import { isObject, listAt, textAt, type JsonObject } from '../locks/json.ts';
+import { asText, fieldsOf, isObject, listAt, metadataOf, textAt, type JsonObject } from '../locks/json.ts';
 import { instantOf } from '../locks/recorded-time.ts';
+import { readVersion } from '../locks/version.ts';
 import { isTruncated } from './audit-event.ts';
 import type { Outline } from './audit-line.ts';
 import { levels } from './audit-repair.ts';
@@ -55,7 +57,7 @@ export async function inStorageOrder(
 
 /** Two backends may log one request at different levels. The copy with less content would make the state of its lock unknown. */
 class Copies {
-  readonly #requests = new Map<string, { readonly rank: number; readonly versions: Set<string> }>();
+  readonly #requests = new Map<string, { readonly rank: number; readonly versions: Set<ResourceVersion> }>();
   #times = '';
   /** Copies have the same times. Few events do, so the first is looked at only if a second follows. */
   #first: JsonObject | null = null;
@@ -124,21 +126,19 @@ function withoutData(object: unknown): unknown {
   return { ...object, data: undefined, binaryData: undefined, items };
 }
 
-function objectKeyOf(event: JsonObject): string {
-  const name = textAt(event, 'objectRef', 'name') || textAt(event, 'responseObject', 'metadata', 'name');
-  return `${textAt(event, 'objectRef', 'resource')}/${textAt(event, 'objectRef', 'namespace')}/${name}`;
+function objectKeyOf({ objectRef, responseObject }: JsonObject): string {
+  const { resource, namespace, name } = fieldsOf(objectRef);
+  return `${asText(resource)}/${asText(namespace)}/${asText(name) || asText(metadataOf(responseObject)['name'])}`;
 }
 
-/** The version that a write stored, padded so that versions compare as text. Empty for any other event. */
-function versionOf(event: JsonObject): string {
-  const version = textAt(event, 'responseObject', 'metadata', 'resourceVersion');
-  const isWrite = ['create', 'update', 'patch'].includes(textAt(event, 'verb'));
-  return isWrite && /^\d+$/.test(version) ? version.padStart(20, '0') : '';
+/** The version that a write stored. Zero for any other event. */
+function versionOf({ verb, responseObject }: JsonObject): ResourceVersion {
+  return verb === 'create' || verb === 'update' || verb === 'patch' ? (readVersion(responseObject) ?? 0) : 0;
 }
 
 interface Slot {
   event: JsonObject;
-  version: string;
+  version: ResourceVersion;
   readonly key: string;
   readonly atMs: number;
   /** The previous write to the same object, while it is in the window. */
@@ -157,10 +157,10 @@ class VersionWindow {
 
   push(event: JsonObject): void {
     const [key, version] = [objectKeyOf(event), versionOf(event)];
-    const atMs = instantOf(textAt(event, 'stageTimestamp')) ?? NaN;
+    const atMs = instantOf(asText(event['stageTimestamp'])) ?? NaN;
     const added: Slot = { event, version, key, atMs, previous: undefined };
     this.#slots.push(added);
-    if (version !== '') {
+    if (version !== 0) {
       added.previous = this.#newest.get(key);
       this.#newest.set(key, added);
       moveBack(added);
@@ -176,8 +176,8 @@ class VersionWindow {
     for (let [slot] = this.#slots; slot !== undefined && isDue(slot); [slot] = this.#slots) {
       this.#slots.shift();
       if (this.#newest.get(slot.key) === slot) this.#newest.delete(slot.key);
-      // No write moves back past an empty version.
-      [slot.version, slot.previous] = ['', undefined];
+      // No write moves back past version zero.
+      [slot.version, slot.previous] = [0, undefined];
       this.#onLeave(slot.event);
     }
   }

@@ -9,7 +9,8 @@ import {
   type Client,
 } from '../diagnosis/audited-locks.ts';
 import type { Evidence } from '../diagnosis/evidence.ts';
-import { at, listAt, textAt, type JsonObject } from '../locks/json.ts';
+import { asText, fieldsOf, listAt, metadataOf, textAt, type JsonObject } from '../locks/json.ts';
+import { instantOf } from '../locks/recorded-time.ts';
 import { setNewest } from '../records/lru.ts';
 import { kindOf, readAuditEvent, type LoggedWrite } from './audit-event.ts';
 import { stateAfter, type KnownState, type SeenWrite } from './seen-write.ts';
@@ -27,12 +28,13 @@ export class IncidentAudit {
   }
 
   read(event: JsonObject): void {
-    const doneMs = Date.parse(textAt(event, 'stageTimestamp') || textAt(event, 'requestReceivedTimestamp'));
-    const status = Number(at(event, 'responseStatus', 'code') ?? NaN);
-    if (!(doneMs > 0) || Number.isNaN(status) || textAt(event, 'requestURI').includes('dryRun=All')) return;
+    const { stageTimestamp, requestReceivedTimestamp, responseStatus, requestURI, objectRef } = event;
+    const doneMs = instantOf(asText(stageTimestamp) || asText(requestReceivedTimestamp)) ?? 0;
+    const status = Number(fieldsOf(responseStatus)['code'] ?? NaN);
+    if (doneMs <= 0 || Number.isNaN(status) || asText(requestURI).includes('dryRun=All')) return;
     this.#lastMs = Math.max(this.#lastMs, doneMs);
     if (status >= 400) this.#failed(event, status, doneMs);
-    else if (textAt(event, 'objectRef', 'resource') === 'pods') this.#podDeleted(event, doneMs);
+    else if (fieldsOf(objectRef)['resource'] === 'pods') this.#podDeleted(event, doneMs);
     else {
       const writes = readAuditEvent(event);
       if (typeof writes !== 'string') for (const write of writes) this.#wrote(event, write, doneMs);
@@ -55,7 +57,7 @@ export class IncidentAudit {
     const isDeletion =
       write.shows === 'nothing' ? textAt(event, 'verb') === 'delete' : write.shows === 'deleted';
     const content = write.shows === 'nothing' ? null : contentOf(write, before, after);
-    this.locks.wrote({ ...requestOf(event, lock, doneMs), isDeletion, content });
+    this.locks.wrote(Object.assign(requestOf(event, lock, doneMs), { isDeletion, content }));
   }
 
   #failed(event: JsonObject, status: number, doneMs: number): void {
@@ -97,7 +99,7 @@ function contentOf(
 ): AuditedWrite['content'] {
   const record = recordOf(after?.state ?? null);
   const { basedOn = '', requester } = request ?? {};
-  const version = before?.isSent === false ? textAt(before.object, 'metadata', 'resourceVersion') : '';
+  const version = before?.isSent === false ? asText(metadataOf(before.object)['resourceVersion']) : '';
   const pod = requester === undefined ? null : podOf(requester);
   return {
     record,
@@ -110,15 +112,16 @@ function contentOf(
 const noneSpent = { queue: 0, webhooks: 0, etcd: 0 };
 
 function requestOf(event: JsonObject, lock: LockRef, doneMs: number): AuditedRequest {
-  const arrivedMs = Date.parse(textAt(event, 'requestReceivedTimestamp')) || doneMs;
+  const { requestReceivedTimestamp, annotations, responseStatus } = event;
+  const arrivedMs = instantOf(asText(requestReceivedTimestamp)) ?? doneMs;
   const isSlow =
-    at(event, 'annotations', `${latencyPrefix}total`) !== undefined ||
-    at(event, 'responseStatus', 'code') === 504;
+    fieldsOf(annotations)[totalLatency] !== undefined || fieldsOf(responseStatus)['code'] === 504;
   return { lock, client: clientOf(event), arrivedMs, doneMs, spentMs: isSlow ? spentMsOf(event) : noneSpent };
 }
 
 /** SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/endpoints/request/webhook_duration.go */
 const latencyPrefix = 'apiserver.latency.k8s.io/';
+const totalLatency = `${latencyPrefix}total`;
 
 function spentMsOf(event: JsonObject): AuditedRequest['spentMs'] {
   // Go writes less than a second with other units, which count as nothing here.
@@ -134,16 +137,15 @@ function spentMsOf(event: JsonObject): AuditedRequest['spentMs'] {
   };
 }
 
-function clientOf(event: JsonObject): Client {
-  const user = at(event, 'impersonatedUser') ?? at(event, 'user');
-  const name = textAt(user, 'username');
-  const [pod] = listAt(user, 'extra', 'authentication.kubernetes.io/pod-name');
-  const [address] = listAt(event, 'sourceIPs');
-  const [, , namespace] = name.startsWith('system:serviceaccount:') ? name.split(':') : [];
+function clientOf({ impersonatedUser, user, sourceIPs, userAgent }: JsonObject): Client {
+  const { username, extra } = fieldsOf(impersonatedUser ?? user);
+  const name = asText(username);
+  const pod = listAt(fieldsOf(extra)['authentication.kubernetes.io/pod-name'])[0];
+  const namespace = /^system:serviceaccount:([^:]*)/.exec(name)?.[1];
   return {
     pod: typeof pod === 'string' && namespace !== undefined ? `${namespace}/${pod}` : null,
     user: name,
-    address: typeof address === 'string' ? address : '',
-    agent: textAt(event, 'userAgent'),
+    address: asText(listAt(sourceIPs)[0]),
+    agent: asText(userAgent),
   };
 }

@@ -1,7 +1,7 @@
 /** One write as a watch or an audit log shows it, and the state of its lock before and after it. Pure. */
 import type { LockRef, LockState, LockWrite, Requester } from '../core/lock.ts';
 import type { MonotonicMs } from '../core/time.ts';
-import { at, textAt, type JsonObject } from '../locks/json.ts';
+import { asText, metadataOf, type JsonObject } from '../locks/json.ts';
 import { readLock } from '../locks/registry.ts';
 import { readVersion } from '../locks/version.ts';
 import { mergePatch } from '../locks/merge-patch.ts';
@@ -60,11 +60,11 @@ export interface Change {
 /** Only a Lease keeps more than its metadata, because a ConfigMap may hold a mebibyte of data. */
 export function storedState({ kind }: LockRef, object: JsonObject): KnownState {
   if (kind === 'Lease') return leaseState(object);
-  return { object: { kind, metadata: at(object, 'metadata') }, state: readLock(kind, object), isSent: false };
+  return { object: { kind, metadata: object['metadata'] }, state: readLock(kind, object), isSent: false };
 }
 
 const leaseState = keepingLast((object: JsonObject): KnownState => {
-  const kept = { kind: 'Lease', metadata: at(object, 'metadata'), spec: at(object, 'spec') };
+  const kept = { kind: 'Lease', metadata: object['metadata'], spec: object['spec'] };
   return { object: kept, state: readLock('Lease', object), isSent: false };
 });
 
@@ -80,7 +80,7 @@ export function stateBefore(seen: SeenWrite, known: KnownState | null): KnownSta
   if (known === null) return 'unknown';
   const basedOn = seen.request?.basedOn ?? '';
   if (known.isSent || seen.shows !== 'stored' || basedOn === '') return known;
-  return basedOn === textAt(known.object, 'metadata', 'resourceVersion') ? known : 'unknown';
+  return basedOn === asText(metadataOf(known.object)['resourceVersion']) ? known : 'unknown';
 }
 
 export function stateAfter({ shows, lock, object }: SeenWrite, known: KnownState | null): KnownState | null {

@@ -16,6 +16,10 @@ export function fieldsOf(value: unknown): JsonObject {
   return Object.getPrototypeOf(value) === Object.prototype ? value : { ...value };
 }
 
+export function metadataOf(object: unknown): JsonObject {
+  return fieldsOf(fieldsOf(object)['metadata']);
+}
+
 /** `value` if it is a string, or else the empty one. */
 export function asText(value: unknown): string {
   return typeof value === 'string' ? value : '';

@@ -32,6 +32,8 @@ export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 const podNameKey = 'authentication.kubernetes.io/pod-name';
 const podUidKey = 'authentication.kubernetes.io/pod-uid';
 const nodeNameKey = 'authentication.kubernetes.io/node-name';
+/** The keys of a user's `extra` that `requesterOf` reads. */
+export const requesterKeys = [podNameKey, podUidKey, nodeNameKey];
 
 /** Returns the write, or the reason why the request is not a write to a lock. */
 export function toLockWrite(request: LockRequest): LockWrite | { readonly notALock: string } {
