@@ -52,6 +52,8 @@ export interface LossCase {
   /** When it is looked at next, and how often it was, since the lock was taken or due to be. */
   dueMs: number;
   looks: number;
+  /** How many reads have failed to confirm the loss. Such a loss is never reported. */
+  doubts: number;
   /** A read past the watch has shown that the lock ran out. */
   isConfirmed: boolean;
   /** Set once it is reported: until when a lock that stays without a leader counts as such. */

@@ -27,6 +27,7 @@ class World {
   readonly context;
   readonly recorder;
   isAway = false;
+  isOverloaded = false;
   /** Watch events that have not arrived yet; null while the watch is current. */
   lagging: (() => void)[] | null = null;
   second = 0;
@@ -127,6 +128,7 @@ class World {
   #answer({ path, query }: KubeRequest): object {
     this.requests.push(path);
     if (this.isAway) throw new KubeError('unreachable', 'connection refused');
+    if (this.isOverloaded) throw new KubeError('throttled', 'too many requests');
     if (path.includes('kube-node-lease'))
       return nodeLease(this.nodeSilentSince ?? this.second - (this.second % 10));
     const found = this.objects.get(query?.['fieldSelector'] ?? path);
@@ -305,6 +307,30 @@ describe('the incident recorder', () => {
     else world.write('orders', 'a', { isLive: false });
     await world.pass(60);
     expect([world.lines, world.recorder.leaderless]).toEqual([[], 0]);
+  });
+
+  it('pauses its looks while the API server is overloaded, and reports the losses afterwards', async () => {
+    const world = new World();
+    for (let index = 0; index < 20; index += 1) world.renewing.set(`lock-${index}`, `pod-${index}`);
+    await world.pass(8);
+    world.renewing.clear();
+    world.isOverloaded = true;
+    await world.pass(120);
+    // At most ten rounds of eight, where the rate limit alone would allow 550.
+    expect(world.requests.filter((path) => path.endsWith('/team/leases')).length).toBeLessThanOrEqual(80);
+    expect(world.lines).toEqual([]);
+    world.isOverloaded = false;
+    await world.pass(90);
+    expect(world.recorder.leaderless).toBe(20);
+  });
+
+  it('reads a lock only once a minute if its watch keeps lagging', async () => {
+    const world = await new World().lead();
+    world.lagging = [];
+    await world.pass(60);
+    world.requests.length = 0;
+    await world.pass(120);
+    expect(world.requests.filter((path) => path.endsWith('/team/leases'))).toHaveLength(2);
   });
 
   it('blames no healthy leader if the clock of the API server jumps', async () => {

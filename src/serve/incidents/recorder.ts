@@ -2,9 +2,11 @@
  * Keeps the evidence of lost locks that would be gone by the morning. If the tracker shows that renewals have stopped, it
  * samples the API server and the other leaders, reads the holder's pod, and reports the incident once its cause is settled.
  *
- * INVARIANT: while all renewals come in time, it makes no request. Otherwise its requests have a fixed rate, however many locks are lost.
+ * INVARIANT: while all renewals come in time, it makes no request. Otherwise its requests have a fixed rate, however many locks are lost, and
+ * pause while the API server is overloaded.
  */
-import { KubeError } from '../../api-server/errors.ts';
+import { Backoff } from '../../api-server/backoff.ts';
+import { isTransient, KubeError } from '../../api-server/errors.ts';
 import { Loop } from '../../api-server/loop.ts';
 import type { Logger, MonotonicClock } from '../../api-server/ports.ts';
 import type { Decision } from '../../core/decision.ts';
@@ -47,6 +49,8 @@ const lookRate: RateLimit = { burst: 50, perSecond: 5 };
 const looksAtOnce = 8;
 /** LIMIT: a silent node counts as lost after 24 s, and is looked at every few seconds until then. */
 const [lookEveryMs, looksMax] = [3_000, 12];
+/** LIMIT: a watch that lags makes every lock look lost, and may do so for long. */
+const unconfirmedEveryMs = 60_000;
 /** LIMIT: about 1 KiB each, and as many as the locks of a large cluster. */
 const casesMax = 20_000;
 /** LIMIT: classifying these takes a few milliseconds, so that reviews do not wait. */
@@ -65,7 +69,10 @@ export class IncidentRecorder {
   readonly #cases = new Set<LossCase>();
   readonly #contact: Contact;
   readonly #looks = new TokenBucket(lookRate);
+  readonly #backoff = new Backoff({ baseMs: lookEveryMs, capMs: 30_000 });
   readonly #loop: Loop;
+  /** No look begins before this time, on the monotonic clock. */
+  #pausedUntil = -Infinity;
 
   constructor(options: IncidentRecorderOptions) {
     this.#options = options;
@@ -136,7 +143,7 @@ export class IncidentRecorder {
       if (loss.next !== null) this.#options.reporter.dropped();
       return null;
     }
-    const state = { dueMs: 0, looks: 0, isConfirmed: false, countsUntilMs: null };
+    const state = { dueMs: 0, looks: 0, doubts: 0, isConfirmed: false, countsUntilMs: null };
     const opened = { tracked, renewed, loss: withPod(loss), facts, ...state };
     this.#cases.add(opened);
     return opened;
@@ -149,17 +156,32 @@ export class IncidentRecorder {
     const startMs = nowMs();
     const due = [...this.#cases].filter(({ dueMs }) => dueMs <= startMs);
     const looks: Promise<void>[] = [];
+    const at = this.#options.clock.monotonicMs();
+    const looksNow = at < this.#pausedUntil ? 0 : looksAtOnce;
     for (const each of due.slice(0, casesPerTick)) {
       const { loss } = each;
       const causes = causesOf(this.#circumstancesOf(each));
       const isTaken = loss.next !== null;
       if (isTaken && causes[0] === 'Released') this.#report(each);
-      else if (looks.length < looksAtOnce && this.#looks.take(this.#options.clock.monotonicMs()))
-        looks.push(this.#look(each, signal));
+      else if (looks.length < looksNow && this.#looks.take(at)) looks.push(this.#look(each, signal));
       else if (isTaken && causes[0] === 'ControlPlaneUnavailable') this.#report(each);
       else if (this.#cases.delete(each)) this.#cases.add(each);
     }
     await Promise.all(looks);
+    if (looks.length > 0 && this.#pausedUntil <= at) this.#backoff.reset();
+  }
+
+  /** Null if the API server fails the lookup. If that may be from overload, all looks pause. */
+  async #orNull<Found>(lookup: Promise<Found>): Promise<Found | null> {
+    try {
+      return await lookup;
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      const at = this.#options.clock.monotonicMs();
+      if (isTransient(error) && at >= this.#pausedUntil)
+        this.#pausedUntil = at + this.#backoff.nextMs(error.retryAfterMs);
+      return null;
+    }
   }
 
   async #checkServer(late: Lateness, signal: AbortSignal): Promise<void> {
@@ -222,16 +244,19 @@ export class IncidentRecorder {
     const { nowMs } = this.#options;
     const { pod, next } = open.loss;
     open.dueMs = nowMs() + lookEveryMs;
-    if (next === null && !(await this.#confirm(open, signal))) return;
+    if (next === null && !(await this.#confirm(open, signal))) {
+      if (++open.doubts >= looksMax) open.dueMs = nowMs() + unconfirmedEveryMs;
+      return;
+    }
     const version = String(open.renewed.version);
     const none = { facts: [], place: null };
-    const found = pod === null ? none : await this.#lookups.factsAbout(pod, version, signal).catch(orNull);
+    const found = pod === null ? none : await this.#orNull(this.#lookups.factsAbout(pod, version, signal));
     open.facts = distinct([...open.facts, ...(found?.facts ?? [])]);
     if (found !== null && !open.facts.some(({ kind }) => kind === 'meanwhile')) {
       const isOpen = ['Unknown', 'HolderStalled'].includes(
         causesOf(this.#circumstancesOf(open))[0] ?? 'Unknown',
       );
-      const meanwhile = await this.#surroundings.during(open.loss, found.place, isOpen, signal).catch(orNull);
+      const meanwhile = await this.#orNull(this.#surroundings.during(open.loss, found.place, isOpen, signal));
       if (meanwhile !== null) open.facts = [...open.facts, meanwhile];
     }
     if (!this.#cases.has(open)) return;
@@ -245,7 +270,7 @@ export class IncidentRecorder {
     const { lock, tenure, latest } = open.tracked;
     if (tenure === null || latest === null) return false;
     const askedMs = this.#options.nowMs();
-    const state = await this.#lookups.stored(lock, signal).catch(orNull);
+    const state = await this.#orNull(this.#lookups.stored(lock, signal));
     if (recordOf(state) === null || !samePair(pairOf(state), latest)) return false;
     const loss = vacancyOf(open.loss.lock, tenure, askedMs);
     if (loss === null || open.tracked.trouble?.vacancy !== open) return false;
@@ -286,11 +311,6 @@ function troubleOf(tracked: TrackedLock): Trouble {
 
 function withPod(loss: Loss): Loss {
   return { ...loss, pod: loss.pod ?? podOfHolder(loss.lock, loss.holder ?? '') };
-}
-
-function orNull(error: unknown): null {
-  if (error instanceof KubeError) return null;
-  throw error;
 }
 
 /** Of facts that differ only in when they were seen, the last one stays. */
