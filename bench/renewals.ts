@@ -106,7 +106,11 @@ const followers: Readonly<Record<string, (feed: Feed) => Promise<Follower>>> = {
 };
 
 async function measure(feed: Feed, follower: Follower, rate: number): Promise<object> {
-  const { process: { pid = NaN }, port, heapMiB } = follower;
+  const {
+    process: { pid = NaN },
+    port,
+    heapMiB,
+  } = follower;
   const follow = async (): Promise<{ followedPerSecond: number; cores: number }> => {
     const before = await cpuSecondsOf(pid);
     const taken = await feed.renew(rate, seconds);
