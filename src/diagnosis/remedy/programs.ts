@@ -130,7 +130,7 @@ export const programs: readonly Program[] = [
     name: 'Kyverno',
     locks: /^kyverno(?:-(?:background|cleanup|reports)-controller)?$/,
     settings: { retryPeriodMs: '--leaderElectionRetryPeriod' },
-    fit: ({ renewDeadlineMs: ms }) => {
+    fit: ({ renewDeadlineMs: ms }: Durations): Durations => {
       const retryPeriodMs = Math.ceil(ms / 5_000) * 1_000;
       return { leaseMs: 6 * retryPeriodMs, renewDeadlineMs: 5 * retryPeriodMs, retryPeriodMs };
     },

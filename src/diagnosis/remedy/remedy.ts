@@ -162,7 +162,7 @@ function settingStep({ program, deployed, settings, around }: Subject, durations
   );
   const owner = program === null ? 'the pod' : program.name;
   const place = program?.place === undefined ? '' : `, in ${program.place}`;
-  const now = listed(changes.flatMap(({ present }) => present?.value || []));
+  const now = listed(changes.map(({ present }) => present?.value ?? '').filter((value) => value !== ''));
   const sentences = [
     command === null
       ? `Give ${owner} ${listed(assignments)}${place}.`
