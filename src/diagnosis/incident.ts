@@ -45,7 +45,11 @@ export interface Diagnosis {
   readonly otherFailures: readonly OtherFailures[];
 }
 
-const unknownSite: Site = { ownNamespace: 'lockwarden-system', candidateOf: () => null };
+const unknownSite: Site = {
+  ownNamespace: 'lockwarden-system',
+  candidateOf: () => null,
+  leaseMsOf: () => null,
+};
 
 export function incidentsIn(evidence: Evidence): readonly Incident[] {
   return diagnosisOf(evidence).incidents;

@@ -128,7 +128,7 @@ const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
   replaced: ({ holder, pod }) => `How the term of ${holder ?? pod ?? 'the last holder'} ended was not seen.`,
   failing: (loss) => `${lastRenewalOf(loss)}, and its renewals still fail where the log ends.`,
   blocked: (loss) =>
-    `${candidateOf(loss)} could not read or write the lock${loss.failing === null || isUndated(loss.atMs) || loss.failing.toMs === loss.atMs ? '' : ` for ${duration(loss.failing.toMs - loss.atMs)}`}.`,
+    `${candidateOf(loss)} could not use the lock${loss.failing === null || isUndated(loss.atMs) || loss.failing.toMs === loss.atMs ? '' : ` for ${duration(loss.failing.toMs - loss.atMs)}`}.`,
   waiting: (loss) =>
     loss.owner === undefined
       ? `${candidateOf(loss)} kept waiting for a holder whose renew time did not change.`
@@ -142,11 +142,8 @@ const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
 function failuresOf(around: Circumstances): string | null {
   const failure = tellingFailure(around);
   if (failure === null) return null;
-  const count = counted(
-    around.failures.filter((each) => each.isAudited === failure.isAudited).length,
-    'request',
-  );
-  return `${count} for the lock failed${isUndated(failure.atMs) ? '' : ','}${at(failure.atMs)} with: ${failure.message}`;
+  const count = around.failures.filter((each) => each.isAudited === failure.isAudited).length;
+  return `${counted(count, 'request')} for the lock failed${count === 1 ? '' : ', one'}${at(failure.atMs)} with: ${failure.message}`;
 }
 
 function containerOf(cause: Cause, { end, loss, ranUntilMs }: Circumstances): string | null {

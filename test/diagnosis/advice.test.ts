@@ -27,7 +27,7 @@ it.each([
 it('counts the failed requests of a log without times in any order', () => {
   const { incidents, otherFailures } = diagnosed([[gaveUp, read, write]]);
   expect(incidents.map(({ evidence }) => evidence.join(' '))).toEqual([
-    expect.stringContaining('2 requests for the lock failed with'),
+    expect.stringContaining('2 requests for the lock failed, one with'),
   ]);
   expect(otherFailures).toEqual([]);
 });

@@ -21,13 +21,13 @@ export interface Deployed extends Candidate {
   readonly path: string | null;
 }
 
-/** `logged` names the container whose log has the election. */
-export function deployedOf(candidate: Candidate, logged: string | undefined): Deployed {
+/** `electing` names the container that runs the election, if that is known. */
+export function deployedOf(candidate: Candidate, electing: string | undefined): Deployed {
   const { pod, workload } = candidate;
   const ofPod = listAt(pod, 'spec', 'containers');
   const ofTemplate = listAt(workload?.object, 'spec', 'template', 'spec', 'containers');
   const only = [ofPod, ofTemplate].find((containers) => containers.length === 1)?.[0];
-  const name = logged ?? textAt(only, 'name');
+  const name = electing ?? textAt(only, 'name');
   const isIt = (container: unknown): boolean => textAt(container, 'name') === name;
   const index = ofTemplate.findIndex(isIt);
   const container = ofTemplate[index] ?? ofPod.find(isIt);

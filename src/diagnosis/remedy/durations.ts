@@ -76,13 +76,13 @@ export function describeDurations(
   const lasted = fault.isMeasured
     ? `The API server was away for ${duration(fault.ms)}`
     : `The fault lasted at least ${duration(fault.ms)}`;
-  const usual = `${seconds(assumedFaultMs)}, as OpenShift’s conventions ask of every operator`;
+  const usual = `${seconds(assumedFaultMs)}, the disruption that OpenShift’s conventions expect`;
   if (fault.ms > outlastMaxMs)
     return `${lasted}, and no useful lease outlasts that. A ${these} outlasts ${usual}.`;
   if (!fault.isMeasured)
     return fault.ms > assumedFaultMs
       ? `${lasted}; a ${these} outlasts that.`
-      : `A ${these} outlasts a fault of ${usual}. The length of this fault is not known.`;
+      : `The length of the fault is not known, so assume ${usual}. A ${these} outlasts that.`;
   const isLongEnough = leaseMs === past.leaseMs;
   const retry = isLongEnough ? ', if the program retries until that deadline' : '';
   return `${lasted}; a ${these} would have kept this leader${retry}.`;

@@ -40,18 +40,16 @@ function failoverMs(retryPeriodMs: number): number {
   return Math.round(3.45 * (retryPeriodMs / 1_000) + 1.5) * 1_000;
 }
 
-export function releaseStep({
-  lock,
-  deployed,
-  ownNamespace,
-  leaseMs,
-  retryPeriodMs,
-}: ReleaseQuestion): RemedyStep {
+/** Null if it would save too little, because the candidates try so seldom. */
+export function releaseStep(question: ReleaseQuestion): RemedyStep | null {
+  const { lock, deployed, ownNamespace, leaseMs, retryPeriodMs } = question;
+  if (failoverMs(retryPeriodMs) > (2 / 3) * leaseMs) return null;
   const [, inNamespace = '', called = ''] = lock.split('/');
   // The API server refuses these capitals, so a policy cannot be applied before they are filled in.
   const namespace = isPartial(inNamespace) ? 'NAMESPACE' : inNamespace;
   const name = isPartial(called) ? 'NAME' : called;
-  const container = textAt(deployed?.container, 'name');
+  const isAmbiguous = deployed !== null && deployed.container === null;
+  const container = isAmbiguous ? 'CONTAINER' : textAt(deployed?.container, 'name');
   const isClusterWide = isUnguardedNamespace(namespace);
   const policyName = `failover-${isClusterWide ? `${namespace}.` : ''}${name}`.slice(0, 253);
   const parts = {
@@ -65,13 +63,11 @@ export function releaseStep({
   "spec": { "match": ${JSON.stringify(parts.match)}, "deadHolder": ${JSON.stringify(parts.deadHolder)} } }`;
   const account = shellWord(`${ownNamespace}:lockwarden`);
   const sentences = [
-    `After a crash, or a rollout without a release, the next leader waits up to ${seconds(leaseMs)}.`,
-    `With this policy and lockwarden’s component \`failover\` (Helm: failover=true), a standby leads within about ${seconds(failoverMs(retryPeriodMs))}.`,
-    'A frozen leader or a lost node still costs the whole lease.',
-    'Do not use the policy if the leader’s work outlives its process, such as calls to a cloud API.',
-    isClusterWide && 'It also makes lockwarden guard this lock.',
+    'Do not use this policy if the leader’s work outlives its process, such as calls to a cloud API.',
+    `With it and lockwarden’s component \`failover\` (Helm: failover=true), a standby replaces a dead leader within about ${seconds(failoverMs(retryPeriodMs))}.`,
+    isClusterWide && 'lockwarden then also refuses thefts of this lock, which it leaves alone by default.',
     container === '' && 'If the pod has sidecars, add `container` to `deadHolder`.',
-    isPartial(inNamespace + called) && 'Fill in the capitals.',
+    (isAmbiguous || isPartial(inNamespace + called)) && 'Fill in the capitals.',
   ];
   return {
     text: sentences.filter((each) => each !== false).join(' '),

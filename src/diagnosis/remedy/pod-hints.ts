@@ -8,7 +8,7 @@ import { flagsOf } from './settings.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/#recreate-deployment */
 export const stillGuards =
-  'The election still guards against two processes when the pod is deleted or evicted, when its node is cut off, and when somebody scales it up.';
+  'You would lose its guard against two processes when the pod is deleted or evicted, when its node is cut off, and when somebody scales it up.';
 
 export function offSwitchOf(deployed: Deployed | null, program: Program | null): string | null {
   const flag = flagsOf(deployed?.container).find(
@@ -31,7 +31,7 @@ export function cpuHint({ container }: Deployed): RemedyStep | null {
   const limit = textAt(container, 'resources', 'limits', 'cpu');
   const cores = limit.endsWith('m') ? Number(limit.slice(0, -1)) / 1_000 : Number(limit);
   if (!(cores > 0 && cores < smallCores)) return null;
-  const text = `The CPU limit of ${limit} is a suspect: a throttled process renews late. If container_cpu_cfs_throttled_periods_total rose at that time, raise or remove the limit.`;
+  const text = `The CPU limit of ${limit} is a suspect: a throttled process renews and answers probes late. If container_cpu_cfs_throttled_periods_total rose at that time, raise or remove the limit.`;
   return { text, command: null };
 }
 

@@ -70,10 +70,12 @@ export const programs: readonly Program[] = [
   {
     // SOURCE: https://github.com/kubernetes-csi/csi-lib-utils/blob/master/standardflags/flags.go
     name: 'the CSI sidecar',
-    locks: /^external-(?:attacher-leader|resizer|snapshotter-leader)-|^snapshot-controller-leader$/,
+    locks:
+      /^external-(?:attacher-leader|resizer|snapshotter-leader)-|^snapshot-controller-leader$|(?:^|-)csi-.*(?:com|io|org)$/,
     images: /csi-(?:provisioner|attacher|resizer|snapshotter)[:@]/,
     client: 'the CSI sidecars',
     settings: flags('leader-election'),
+    noRelease: 'do not release the lock early, because calls to the storage outlive the process',
   },
   {
     // SOURCE: https://github.com/cilium/cilium/blob/main/Documentation/cmdref/cilium-operator.md

@@ -1,10 +1,11 @@
 /** The cure for a lost election. It seldom depends on the cause: longer durations outlast a fault, and an early release takes their price away. Pure. */
 import { seconds } from '../../core/message.ts';
 import { at, listAt, textAt } from '../../locks/json.ts';
+import { openShiftPrefix } from '../../policy/built-in.ts';
 import { listed } from '../../print/words.ts';
 import type { Circumstances } from '../circumstances.ts';
 import type { Cause, Loss } from '../evidence.ts';
-import { tellingFailure, wasKilled } from '../failed-requests.ts';
+import { isTimeout, tellingFailure, wasKilled } from '../failed-requests.ts';
 import { isPassing } from '../failure.ts';
 import { podKey, timeAt } from '../pod-facts.ts';
 import { deployedOf, type Candidate, type Deployed } from './deployed.ts';
@@ -16,6 +17,7 @@ import {
   changeCommand,
   changesFor,
   durationSettingsOf,
+  electingContainerOf,
   presentDurations,
   type DurationSettings,
 } from './settings.ts';
@@ -33,6 +35,8 @@ export interface Remedy {
 export interface Site {
   readonly ownNamespace: string;
   readonly candidateOf: (loss: Loss) => Candidate | null;
+  /** The lease that a lock has now. */
+  readonly leaseMsOf: (lock: string) => number | null;
 }
 
 interface Subject {
@@ -52,7 +56,8 @@ export function remedyOf(cause: Cause, around: Circumstances, site: Site): Remed
   const { program, settings, obstacle } = subject;
   const { loss } = around;
   const past = pastDurations(subject);
-  const present = { ...past, ...presentDurations(settings) };
+  const leaseMs = Math.max(site.leaseMsOf(loss.lock) ?? 0, past.leaseMs ?? 0);
+  const present = { ...past, ...(leaseMs > 0 && { leaseMs }), ...presentDurations(settings) };
   const fault = faultLengthOf(around, past);
   const isEndless = loss.ending === 'blocked' && fault.ms > outlastMaxMs;
   if (!wasFault(cause, around) || isEndless) {
@@ -66,13 +71,16 @@ export function remedyOf(cause: Cause, around: Circumstances, site: Site): Remed
     ...hintsFor(cause, subject, durations),
     ...idleSteps(around),
   ];
-  return { durations, summary: describeDurations(fault, durations, past), steps };
+  const sentences = [doubtAbout(cause, around), describeDurations(fault, durations, past)];
+  return { durations, summary: sentences.filter((each) => each !== null).join(' '), steps };
 }
 
 function subjectOf(around: Circumstances, { ownNamespace, candidateOf }: Site): Subject {
   const { loss } = around;
   const candidate = candidateOf(loss);
-  const deployed = candidate && deployedOf(candidate, loss.container);
+  const deployed =
+    candidate &&
+    deployedOf(candidate, loss.container ?? electingContainerOf(candidate.pod) ?? around.end?.container);
   const program = programOf(loss.lock.split('/')[2] ?? '', loss.client, textAt(deployed?.container, 'image'));
   const settings = durationSettingsOf(deployed?.container, program);
   return {
@@ -85,8 +93,12 @@ function subjectOf(around: Circumstances, { ownNamespace, candidateOf }: Site): 
   };
 }
 
+/** SOURCE: https://github.com/openshift/library-go/blob/master/pkg/config/leaderelection/leaderelection.go */
+const openShiftDurations = { leaseMs: 137_000, renewDeadlineMs: 107_000 };
+
 /** The durations at the time of the loss. The workload may have been changed since, as by this very remedy. */
 function pastDurations({ around: { loss }, deployed, program }: Subject): Partial<Durations> {
+  const usual = loss.lock.includes(`/${openShiftPrefix}`) ? openShiftDurations : {};
   const createdMs = timeAt(deployed?.pod, 'metadata', 'creationTimestamp') ?? 0;
   const isLoser = podKey(deployed?.pod) === loss.pod && createdMs <= loss.atMs;
   const name = textAt(deployed?.container, 'name');
@@ -94,7 +106,7 @@ function pastDurations({ around: { loss }, deployed, program }: Subject): Partia
     (each) => isLoser && textAt(each, 'name') === name,
   );
   return {
-    ...(loss.leaseMs !== null && { leaseMs: loss.leaseMs }),
+    ...(loss.leaseMs === null ? usual : { leaseMs: loss.leaseMs }),
     ...presentDurations(durationSettingsOf(container, program)),
   };
 }
@@ -125,6 +137,16 @@ function wasFault(cause: Cause, around: Circumstances): boolean {
   return end === null ? ['expired', 'paused'].includes(loss.ending) : !wasKilled(end) && end.exitCode !== 0;
 }
 
+/** The condition under which longer durations help, if the evidence does not show that a leader tried to renew. */
+function doubtAbout(cause: Cause, { loss, failures, end }: Circumstances): string | null {
+  if (loss.ending === 'blocked')
+    return failures.some(({ isAfterRead }) => isAfterRead)
+      ? null
+      : 'This helps only if the process was leading.';
+  const isUnseen = cause === 'Unknown' && failures.length === 0 && loss.gaveUpMs === null && end === null;
+  return isUnseen ? 'This helps only if the leader was alive, and not after a crash.' : null;
+}
+
 function durationSteps(subject: Subject, durations: Durations): readonly RemedyStep[] {
   const { program, deployed, obstacle, ownNamespace, around } = subject;
   const { leaseMs } = durations;
@@ -133,14 +155,15 @@ function durationSteps(subject: Subject, durations: Durations): readonly RemedyS
     const text = `No flag of ${program.name} sets them, so ask its maintainers for ${optionsOf('client-go')}. Until then, a second replica shortens the gap. Or run one replica with the strategy Recreate and ${off}. ${stillGuards}`;
     return [{ text, command: null }];
   }
-  const price =
-    obstacle === null
-      ? releaseStep({ lock: around.loss.lock, deployed, ownNamespace, ...durations })
-      : {
-          text: `After a crash, the next leader then waits up to ${seconds(leaseMs)}; ${obstacle}.`,
-          command: null,
-        };
-  return [settingStep(subject, durations), price];
+  const price = `After a crash, or a rollout without a release, the next leader then waits up to ${seconds(leaseMs)}`;
+  if (obstacle !== null)
+    return [settingStep(subject, durations), { text: `${price}; ${obstacle}.`, command: null }];
+  const release = releaseStep({ lock: around.loss.lock, deployed, ownNamespace, ...durations });
+  const text =
+    release === null
+      ? `${price}.`
+      : `${price}. The next step removes that price, but a frozen leader or a lost node still costs the whole lease.`;
+  return [settingStep(subject, durations), { text, command: null }, ...(release === null ? [] : [release])];
 }
 
 function settingStep({ program, deployed, settings, around }: Subject, durations: Durations): RemedyStep {
@@ -148,11 +171,10 @@ function settingStep({ program, deployed, settings, around }: Subject, durations
   const options = optionsOf(around.loss.client);
   // One of the two alone helps nothing, or keeps the program from starting.
   if (program === null && (settings.leaseMs === undefined || settings.renewDeadlineMs === undefined)) {
-    const seen = deployed?.container == null ? '' : 'Its pod does not set all of them. ';
-    return {
-      text: `${seen}Look for them in the program’s --help or chart. They are called ${options}.`,
-      command: null,
-    };
+    const found = changes.map(({ name }) => name);
+    const seen = found.length === 0 ? '' : ` The pod sets only ${listed(found)}, which is not enough.`;
+    const text = `Look for these durations in the program’s --help or chart, and keep any that is longer already. They are called ${options}.${seen}`;
+    return { text, command: null };
   }
   if (changes.every(({ value, present }) => value === present?.value))
     return { text: 'The workload has these durations now.', command: null };
@@ -160,15 +182,18 @@ function settingStep({ program, deployed, settings, around }: Subject, durations
   const assignments = changes.map(
     ({ name, value, present }) => `${name}=${value}${present?.value ? ` (now ${present.value})` : ''}`,
   );
-  const owner = program === null ? 'the pod' : program.name;
-  const place = program?.place === undefined ? '' : `, in ${program.place}`;
-  const now = listed(changes.map(({ present }) => present?.value ?? '').filter((value) => value !== ''));
+  const before = changes.map((each) =>
+    each.present?.value ? `${each.name} from ${each.present.value}` : each.name,
+  );
+  const isVariable = changes.every(({ name }) => !name.startsWith('-'));
+  const place =
+    program?.place ?? `the ${isVariable ? 'environment' : 'flags'} of ${program?.name ?? 'the pod'}`;
   const sentences = [
     command === null
-      ? `Give ${owner} ${listed(assignments)}${place}.`
-      : `Set them${now === '' ? '' : ` (now ${now})`}, and copy the change into your chart or manifests.`,
+      ? `Set ${listed(assignments)} in ${place}.`
+      : `Change ${listed(before)}, and copy that into your chart or manifests.`,
     program !== null &&
-      changes.some(({ present }) => present === undefined) &&
+      changes.some((each) => each.present === undefined) &&
       'Check that your version has these settings.',
     program === null &&
       settings.retryPeriodMs === undefined &&
@@ -188,7 +213,9 @@ function hintsFor(
   const hasStandby = Number(at(deployed.workload?.object, 'status', 'readyReplicas')) > 1;
   const isFixed = program !== null && Object.keys(program.settings).length === 0;
   const hints = [
-    cause === 'Unknown' || cause === 'HolderStalled' ? cpuHint(deployed) : null,
+    around.outage === null && (around.failures.every(isTimeout) || cause === 'Unknown')
+      ? cpuHint(deployed)
+      : null,
     hasStandby || isFixed ? null : probeHint(deployed, leaseMs, around.probeKill !== null),
     isFixed ? null : aloneHint(deployed, program),
   ];
@@ -213,8 +240,8 @@ function stepsAfterEnd(
   const { loss, leaseMs, end } = around;
   const retryPeriodMs = loss.everyMs ?? usualRetryMs;
   const isVacant = loss.next === null && loss.vacantMs !== null;
-  const wasProbed =
-    cause === 'ProbeFailed' || (isVacant && end !== null && end.restarts > 1 && end.reason !== 'OOMKilled');
+  // A single restart shows no loop.
+  const wasProbed = end === null ? cause === 'ProbeFailed' : end.restarts > 1 && end.reason !== 'OOMKilled';
   const hasWaited = ends.includes(cause) && loss.releasedMs === null && loss.ending !== 'replaced';
   const steps = [
     deployed && wasProbed && isVacant ? probeHint(deployed, leaseMs, true) : null,

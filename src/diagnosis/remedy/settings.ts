@@ -36,6 +36,13 @@ export function flagsOf(container: unknown): readonly Setting[] {
   );
 }
 
+function variablesOf(container: unknown): readonly Setting[] {
+  return listAt(container, 'env').map((each) => ({
+    name: textAt(each, 'name'),
+    value: textAt(each, 'value'),
+  }));
+}
+
 const meanings: Readonly<Record<keyof Durations, RegExp>> = {
   leaseMs: /leaseduration/,
   renewDeadlineMs: /renew(?:al)?(?:deadline|duration)/,
@@ -51,16 +58,22 @@ function means(key: keyof Durations, name: string): boolean {
 
 /** The last one counts, and a flag beats a variable. */
 export function durationSettingsOf(container: unknown, program: Program | null): DurationSettings {
-  const variables = listAt(container, 'env').map((each) => ({
-    name: textAt(each, 'name'),
-    value: textAt(each, 'value'),
-  }));
-  const all = [...variables, ...flagsOf(container)];
+  const all = [...variablesOf(container), ...flagsOf(container)];
   const isFor = (key: keyof Durations, setting: Setting): boolean =>
     program === null
       ? means(key, setting.name) && unitOf(setting) !== null
       : setting.name.replace(/^-+/, '--') === program.settings[key];
   return Object.fromEntries(keys.map((key) => [key, all.findLast((each) => isFor(key, each))]));
+}
+
+/** The name of the only container whose flags or variables mention an election. */
+export function electingContainerOf(pod: unknown): string | undefined {
+  const elects = (container: unknown): boolean =>
+    [...variablesOf(container), ...flagsOf(container)].some(
+      ({ name }) => /leader.?elect/i.test(name) || means('leaseMs', name),
+    );
+  const [only, ...others] = listAt(pod, 'spec', 'containers').filter(elects);
+  return only === undefined || others.length > 0 ? undefined : textAt(only, 'name');
 }
 
 /** Null for a value that the pod takes from elsewhere. */

@@ -53,6 +53,7 @@ export class ClusterEvidence {
   nowMs = 0;
   /** The holder of each lock that is asked about. */
   readonly holders = new Map<string, string | null>();
+  readonly leasesMs = new Map<string, number | null>();
   /** The kinds of lock that could not be listed. */
   unlistedKinds: readonly LockKind[] = [];
   /** The incidents that the present state of a lock shows by itself. */
@@ -149,6 +150,7 @@ export class ClusterEvidence {
     for (const { lock, last, record } of locks.all()) {
       if (last === null || !isAsked(lock)) continue;
       this.holders.set(describeLock(lock), record?.holder ?? null);
+      this.leasesMs.set(describeLock(lock), record?.leaseDurationMs ?? null);
       addStored(this.#evidence, lock, last.state, this.nowMs);
       const broken = brokenRecordOf(lock, last, this.nowMs);
       // A program that has moved to a Lease leaves its old lock behind.

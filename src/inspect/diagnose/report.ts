@@ -66,7 +66,11 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
   await cluster?.read();
   const nowMs = cluster?.nowMs ?? clock.wallMs();
   const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
-  const site: Site = { ownNamespace, candidateOf: (loss) => cluster?.candidateOf(loss) ?? null };
+  const site: Site = {
+    ownNamespace,
+    candidateOf: (loss) => cluster?.candidateOf(loss) ?? null,
+    leaseMsOf: (lock) => cluster?.leasesMs.get(lock) ?? null,
+  };
   const { incidents: lost, otherFailures } = diagnosisOf(evidence, sinceMs ?? 0, site);
   const incidents = withStuck(lost, cluster?.stuck ?? [], sinceMs ?? 0);
   const seen = [...files.seen, ...(cluster?.coverage?.seen ?? [])];
@@ -83,7 +87,7 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
         `the files have ${counted(elsewhere.length, 'incident')} of other locks than were asked about, such as ${lock}`,
     );
   const hasLock = cluster && hasLockIn(cluster, scope);
-  const absent = hasLock === 'no' ? [noSuchLock] : [];
+  const absent = hasLock === 'no' ? [isPartial(scope.name) ? noLock : noSuchLock] : [];
   return {
     sinceMs,
     incidents: incidents.filter(({ lock }) => isWanted(lock)),
@@ -116,6 +120,7 @@ function withStuck(
   ].sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
 }
 
+const noLock = 'there is no lock there now; check the name of the namespace if you expected one';
 const noSuchLock =
   'there is no such lock in the cluster now; check its name and namespace if you expected one';
 

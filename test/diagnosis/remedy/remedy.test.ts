@@ -4,7 +4,7 @@ import { noEvidence, lossOf, type Fact, type Loss } from '../../../src/diagnosis
 import { diagnosisOf, type Incident } from '../../../src/diagnosis/incident.ts';
 import { clients } from '../../../src/diagnosis/logs/wordings.ts';
 import { clientWithoutDurations, libraryOptions, programs } from '../../../src/diagnosis/remedy/programs.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
+import { at, type JsonObject } from '../../../src/locks/json.ts';
 import { lockPolicy } from '../../../src/policy/api.ts';
 import { diagnosed, klog, startMs } from '../support.ts';
 
@@ -15,9 +15,10 @@ interface Case {
   /** Without it, no cluster was read. */
   readonly container?: JsonObject;
   readonly spec?: JsonObject;
+  readonly storedLeaseMs?: number;
 }
 
-function incidentOf({ name = 'orders', loss, facts = [], container, spec }: Case): Incident {
+function incidentOf({ name = 'orders', loss, facts = [], container, spec, storedLeaseMs }: Case): Incident {
   const known = { lock: `lease/team/${name}`, pod: 'team/a', atMs: startMs, isElection: true };
   const losses = [lossOf({ ...known, ending: 'gaveUp', gaveUpMs: startMs, ...loss })];
   const containers = [{ name: 'main', ...container }];
@@ -27,7 +28,11 @@ function incidentOf({ name = 'orders', loss, facts = [], container, spec }: Case
   };
   const object = { spec: { template: { spec: { containers } }, ...spec } };
   const candidate = container && { pod, workload: { kind: 'deployment' as const, name: 'orders', object } };
-  const site = { ownNamespace: 'guard', candidateOf: () => candidate ?? null };
+  const site = {
+    ownNamespace: 'guard',
+    candidateOf: () => candidate ?? null,
+    leaseMsOf: () => storedLeaseMs ?? null,
+  };
   const [incident] = diagnosisOf({ ...noEvidence(), losses, facts: [...facts] }, 0, site).incidents;
   if (incident === undefined) throw new Error('no incident');
   return incident;
@@ -61,7 +66,15 @@ const flags = (lease: string, deadline: string) => [
 
 describe('the durations', () => {
   it.each<[string, Case, readonly number[], RegExp]>([
-    ['an unknown length', {}, [135, 90, 1], /a fault of 60 s, as OpenShift.*is not known/],
+    ['an unknown length', {}, [135, 90, 1], /not known, so assume 60 s.*OpenShift/],
+    ['a lock whose lease is longer', { storedLeaseMs: 180_000 }, [180, 120, 1], /60 s/],
+    [
+      'an operator of OpenShift',
+      { loss: { lock: 'lease/openshift-dns/orders' } },
+      [250, 165, 1],
+      /at least 1m 47s/,
+    ],
+    ['a lease that ran out unseen', { loss: expired }, [135, 90, 1], /only if the leader was alive/],
     [
       'a measured outage',
       { loss: expired, facts: [outage(20)] },
@@ -176,7 +189,7 @@ describe('the settings', () => {
     const words = wordsOf(stepsOf(known)[0]?.command);
     expect(words.slice(0, -1)).toEqual(['-n', 'team', 'patch', 'deployment/orders', '--type=json', '-p']);
     expect(JSON.parse(words.at(-1) ?? '')).toEqual(
-      changes.map(([op, at, value]) => ({ op, path: `${path}/${at}`, value })),
+      changes.map(([op, place, value]) => ({ op, path: `${path}/${place}`, value })),
     );
   });
 
@@ -201,7 +214,7 @@ describe('the settings', () => {
     [
       'only one of the flags',
       { container: { args: ['--leader-elect-lease-duration=15s'] } },
-      /does not set all of them/,
+      /sets only --leader-elect-lease-duration/,
     ],
     [
       'the flags of another lease',
@@ -252,7 +265,7 @@ describe('the policy', () => {
       match: { kinds: ['Lease'], names: ['orders'] },
       deadHolder: { action: 'Release', container: 'main' },
     });
-    expect(textOf({})).toMatch(/up to 135 s.*within about 5 s.*frozen leader or a lost node.*Do not use/);
+    expect(textOf({})).toMatch(/up to 135 s.*frozen leader or a lost node.*\nDo not use.*within about 5 s/);
   });
 
   it('names a namespace that is not guarded by default', () => {
@@ -261,6 +274,19 @@ describe('the policy', () => {
       spec: { match: { namespaces: ['kube-system'] } },
     });
   });
+
+  it('names the container with the flags among several, and guesses none', () => {
+    const containerOf = (container: JsonObject) =>
+      at(policyOf({ container, spec: { template: {} } }), 'spec', 'deadHolder', 'container');
+    expect([{ args: ['--leader-elect'] }, {}].map(containerOf)).toEqual(['main', 'CONTAINER']);
+  });
+
+  it.each(['ingress-nginx-leader', 'ebs-csi-aws-com'])(
+    'is left out where it gains little or is unsafe: %s',
+    (name) => {
+      expect(stepsOf({ name }).map(({ command }) => command)).toEqual([null, null]);
+    },
+  );
 
   it('runs nothing from a log', () => {
     const name = `a'; echo "$(echo b)`;
@@ -280,7 +306,7 @@ describe('the pod', () => {
   it.each<[Case, RegExp, boolean]>([
     [
       { container: { args: ['--leader-elect'] }, spec: recreate },
-      /off instead \(--leader-elect=false\).*still guards/,
+      /off instead \(--leader-elect=false\).*lose its guard/,
       true,
     ],
     [{ container: {}, spec: { ...recreate, replicas: 2 } }, /off instead/, false],
