@@ -31,7 +31,7 @@ export const staleRenewTime: Rule = (context) => {
     return { clause: 'S1', ...stale, detail };
   }
   // Annotation times have whole seconds and can repeat within one second, so only an old time counts as replayed.
-  if (behindMs > stampResolutionMs && facts.storedRenewTimes.includes(after.renewTime.raw)) {
+  if (behindMs > stampResolutionMs && facts.storedRenewTimes.includes(renewedAt)) {
     const detail = `${behind}, and repeats one that this identity has stored before: ${adviceFor(context)}`;
     return { clause: 'S2', ...stale, detail };
   }

@@ -5,13 +5,15 @@
  * The same input always gives the same decision, so any decision can be replayed.
  * The specification is docs/semantics.md; test/semantics has a test for each of its clauses.
  */
+import { tracesOf } from './admitted.ts';
 import { awaitsProcess, contextOf, isPermitted, isSuspicious, type Context } from './context.ts';
-import type { Attribution, Decision, Effect, Suspicion, Violation } from './decision.ts';
+import type { Attribution, Basis, Decision, Effect, Suspicion, Violation } from './decision.ts';
 import { mayBeLive } from './expiry.ts';
 import type { Facts, PodRef, ProcessQuestion } from './facts.ts';
 import type { Finding } from './finding.ts';
 import { podNamesIn } from './holder-pod.ts';
 import {
+  isCollector,
   isSystemDeleter,
   isExempt,
   isNamedBy,
@@ -69,23 +71,44 @@ function violationOf(finding: Finding, context: Context): Violation {
 }
 
 function effectOf(context: Context): Effect | null {
-  const { write, after, before, transition } = context;
-  if (transition === 'delete') {
-    if (write.before === null || before?.holder == null || write.before.terminating) return null;
-    return { kind: 'ended', state: write.before, attribution: attributionOf(context) };
+  const { write, after, transition, facts } = context;
+  const ending = endingOf(context);
+  if (ending !== null || write.after === null) return ending;
+  const basis: Basis =
+    write.before === null
+      ? { uid: write.after.uid, replaces: 'nothing' }
+      : { uid: write.before.uid, replaces: write.before.version };
+  if (transition === 'create-free' || transition === 'unheld') {
+    const isGuarded = facts.tombstone !== null && facts.tombstone.mayBeOver !== true;
+    return isGuarded ? { kind: 'vacant', ...basis, traces: tracesOf(write.after) } : null;
   }
-  if (isSuspected(context) && write.before !== null)
-    return { kind: 'ended', state: write.before, attribution: 'suspected', isEmptying: true };
   if (after?.holder == null || !asserts(context)) return null;
   const renewTime = after.renewTime?.raw ?? null;
   const pod = podOf(write.requester);
-  const asserted = { kind: 'asserted', holder: after.holder, renewTime } as const;
+  const asserted = { kind: 'asserted', ...basis, holder: after.holder, renewTime } as const;
   if (transition !== 'renew') return { ...asserted, pod };
   return {
     ...asserted,
     pod: pod !== null && carriesOn(after.holder, pod, context) ? pod : null,
     renews: true,
   };
+}
+
+/** The effect of a write after which the object no longer shows its promise. */
+function endingOf(context: Context): Effect | null {
+  const { write, before, transition, relation } = context;
+  const state = write.before;
+  if (state === null || before?.holder == null) return null;
+  if (transition === 'delete')
+    return state.terminating ? null : { kind: 'ended', state, attribution: attributionOf(context) };
+  // The holder may be removing the last finalizer.
+  if (transition === 'unchanged' && state.terminating && relation === 'own')
+    return { kind: 'ended', state, attribution: 'holder' };
+  if (transition !== 'release' && transition !== 'shorten') return null;
+  const attribution = isSuspected(context) ? 'suspected' : attributionOf(context);
+  const isSettled = attribution === 'holder' || attribution === 'system';
+  // Another's release passes only because the settings or the evidence let it, and then it ends the promise.
+  return isSettled || isSuspected(context) ? { kind: 'ended', state, attribution, isEmptying: true } : null;
 }
 
 /** Whether a renewal makes `pod` the holder's pod. Otherwise a thief could become the holder with one harmless renewal. */
@@ -122,7 +145,9 @@ export function belatedAttribution(write: LockWrite, facts: Facts, settings: Set
 
 function attributionOf(context: Context): Suspicion {
   const { write, relation, facts } = context;
-  if (isSystemDeleter(write.requester) || isPermitted(context)) return 'system';
+  if (isPermitted(context)) return 'system';
+  if (isSystemDeleter(write.requester))
+    return isCollector(write.requester) ? collectedFor(context) : 'system';
   // Clearing up after a holder that has ended is housekeeping, whoever does it.
   if (facts.bindings.holderProcess === 'ended') return 'system';
   if (relation === 'own') return 'holder';
@@ -130,6 +155,12 @@ function attributionOf(context: Context): Suspicion {
   // The identity names a resource, and another pod has taken over its care.
   if (facts.bindings.holderProcess === 'outlived') return 'holder';
   return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'unknown';
+}
+
+/** The garbage collector is not the holder. Its deletions are routine though, so they leave a promise only if the holder's process may run. */
+function collectedFor({ relation, facts }: Context): Suspicion {
+  if (relation === 'foreign') return 'other';
+  return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'system';
 }
 
 /** Whether the write releases or shortens a live lease, and passes only because the process lookup gave no answer in time. */
@@ -159,12 +190,18 @@ function questionOf(context: Context): ProcessQuestion | null {
     case 'create-held':
     case 'acquire':
     case 'takeover':
-      return awaitsProcess(context)
-        ? questionAbout(facts.tombstone?.holderPod ?? null, facts.tombstone?.state ?? null)
-        : null;
+      return aboutPredecessor(context);
+    case 'create-free':
+    case 'strip-record':
+      return write.after?.reading.kind === 'unreadable' ? aboutPredecessor(context) : null;
     default:
       return null;
   }
+}
+
+function aboutPredecessor(context: Context): ProcessQuestion | null {
+  const { holderPod = null, state = null } = context.facts.tombstone ?? {};
+  return awaitsProcess(context) ? questionAbout(holderPod, state) : null;
 }
 
 /**
@@ -195,6 +232,7 @@ export function questionAbout(pod: PodRef | null, state: LockState | null): Proc
 
 /** Whether it matters who deletes the lock: for a refusal, or for the tombstone. */
 function isAttributed({ write, settings }: Context): boolean {
-  if (isSystemDeleter(write.requester) || write.before?.terminating === true) return false;
+  if (write.before?.terminating === true) return false;
+  if (isSystemDeleter(write.requester)) return isCollector(write.requester) && !write.dryRun;
   return settings.deletion === 'Deny' || !write.dryRun;
 }

@@ -5,6 +5,7 @@ import type { Expiry } from './expiry.ts';
 import type { PodRef, ProcessQuestion } from './facts.ts';
 import type { LockState } from './lock.ts';
 import type { Enforcement, Reason } from './reasons.ts';
+import type { ResourceVersion } from './resource-version.ts';
 import type { Transition } from './transition.ts';
 
 /** Clauses of docs/semantics.md, one or more to a rule. */
@@ -28,12 +29,20 @@ export type Attribution = 'holder' | 'system' | 'other' | 'unknown';
 /** An attribution before the process lookup has finished. `suspected` becomes `other` if the holder's process was running. */
 export type Suspicion = Attribution | 'suspected';
 
+/** The object and version that a write was made for. It can be stored only in their place. */
+export interface Basis {
+  /** Empty if it is not known. */
+  readonly uid: string;
+  /** `nothing` for a creation, and null if the version is not known. */
+  readonly replaces: ResourceVersion | 'nothing' | null;
+}
+
 /**
  * A fact for this replica to remember once it sees the write stored: which identity the requester's pod asserted, or who deleted the lock.
  * Dry runs, refused writes and writes that assert nothing have no effect.
  */
 export type Effect =
-  | {
+  | (Basis & {
       readonly kind: 'asserted';
       readonly holder: string;
       readonly renewTime: string | null;
@@ -41,8 +50,10 @@ export type Effect =
       readonly pod: PodRef | null;
       /** The holder was stored before. */
       readonly renews?: true;
-    }
-  /** The holder's term ends: the lock is deleted, or a `suspected` requester releases it or shortens its lease. */
+    })
+  /** The lock is left without a holder, while an earlier promise guards its name. `traces`: see `tracesOf`. */
+  | (Basis & { readonly kind: 'vacant'; readonly traces: string })
+  /** The promise in `state` is no longer shown: the lock is deleted, or it is released or its lease is shortened (`isEmptying`). */
   | {
       readonly kind: 'ended';
       readonly state: LockState;

@@ -29,7 +29,7 @@ export interface PodRef {
 }
 
 /**
- * The last state of a deleted lock. `attribution` says who deleted it. `other`: provably neither the holder nor the system. `suspected`:
+ * The last promise of a lock that was deleted, released or cut short. `attribution` says who did that. `other`: provably neither the holder nor the system. `suspected`:
  * counts as `other` if the holder's process still runs. `unknown`: no proof, so the tombstone only causes warnings.
  */
 export interface Tombstone {
@@ -38,6 +38,8 @@ export interface Tombstone {
   readonly attribution: 'other' | 'suspected' | 'unknown';
   /** The pod that last asserted its holder, if that was seen. */
   readonly holderPod: PodRef | null;
+  /** The lock may have been held and released since, by writes that the watch has not shown. So the tombstone only causes warnings. */
+  readonly mayBeOver?: true;
 }
 
 /** A request to look up the holder's process, in the pod that asserted the holder's identity. */
@@ -80,8 +82,8 @@ export interface Facts {
   readonly observation: Observation | null;
   readonly tombstone: Tombstone | null;
   readonly bindings: Bindings;
-  /** Renew times (raw text) that `write.after`'s holder has stored on this lock before. */
-  readonly storedRenewTimes: readonly string[];
+  /** Renew times (Unix milliseconds) that `write.after`'s holder has stored on this lock before. */
+  readonly storedRenewTimes: readonly number[];
   /** Only given for a Lease that nobody has held yet. */
   readonly namesakes?: readonly Namesake[];
 }

@@ -3,7 +3,7 @@
  * That is weaker evidence than a token: the pod may be a namesake, may write with a kubeconfig, or may have an operator that writes for it.
  */
 import type { PodRef } from './facts.ts';
-import { podOf } from './identity.ts';
+import { isCollector, podOf } from './identity.ts';
 import type { LockWrite } from './lock.ts';
 import { areReplicas, hasNodeName, hasPodName, hostOf } from './pod-names.ts';
 import { outlastsPod, processState, type PodReport, type Tenancy } from './process.ts';
@@ -25,7 +25,7 @@ export function matchOf(pod: PodReport, tenancy: Tenancy): PodMatch {
 
 /** Whether the requester may be the one that really writes as `holder`, although `found` is another pod. */
 export function mayWriteFor(found: PodRef, holder: string, write: LockWrite): boolean {
-  if (isByAnotherManager(write.before, write.after)) return false;
+  if (isByAnotherManager(write.before, write.after) || isCollector(write.requester)) return false;
   const pod = podOf(write.requester);
   // The found pod may have a kubeconfig, or the holder may run in another cluster.
   if (pod === null) return true;

@@ -25,7 +25,8 @@ export function relationTo(holder: string | null, requester: Requester, bindings
   if (holderPod === null) return pod !== null && namesFirst(holder, pod) ? 'own' : 'unknown';
   if (pod !== null && (pod.uid === holderPod.uid || hasAppointed(holder, pod, bindings))) return 'own';
   // If two pods had the same name, the superseded one is the older.
-  if (pod !== null && isNamedBy(holder, pod, holderPod) && !requesterSuperseded) return 'own';
+  const isOlder = requesterSuperseded && hasPodName(holder, holderPod.name);
+  if (pod !== null && isNamedBy(holder, pod, holderPod) && !isOlder) return 'own';
   if (isShared(holder, bindings)) return 'unknown';
   switch (holderProcess) {
     case 'running':
@@ -69,7 +70,7 @@ export function mayNameResource(holder: string, holderPod: PodRef): boolean {
 
 /**
  * Whether an identity belongs to every pod that uses it: it names a component, a node or a job, or it is a UUID that another pod has
- * rightly renewed. A process takes its own UUID to the grave, so that one names a resource.
+ * rightly renewed. A UUID that outlives its process names a resource, not a process.
  */
 export function isShared(holder: string, { holderPod, holderProcess, takenBy }: Bindings): boolean {
   if (holderPod === null) return false;
@@ -111,16 +112,23 @@ export function podOf(requester: Requester): PodRef | null {
 
 /** The API server itself, which elects in coordinated elections. */
 export const apiServer = 'system:apiserver';
+export const garbageCollector = 'system:serviceaccount:kube-system:generic-garbage-collector';
+/** The user of all controllers if kube-controller-manager runs without `--use-service-account-credentials`. */
+const controllerManager = 'system:kube-controller-manager';
 /** The API server, and the controllers that remove objects whose owner or namespace is gone. */
 export const systemDeleters: readonly string[] = [
   apiServer,
-  'system:serviceaccount:kube-system:generic-garbage-collector',
+  garbageCollector,
   'system:serviceaccount:kube-system:namespace-controller',
-  // The user of all controllers if kube-controller-manager runs without `--use-service-account-credentials`.
-  'system:kube-controller-manager',
+  controllerManager,
 ];
 
-/** Whether a deletion by `requester` is the system's housekeeping: the lock's object or namespace is going away anyway. */
+/** Whether `requester` may be the garbage collector. Anybody who may write a lock can have it collected, with an owner that does not exist. */
+export function isCollector({ username }: Requester): boolean {
+  return username === garbageCollector || username === controllerManager;
+}
+
+/** Whether a deletion by `requester` is the system's housekeeping, which is never refused. */
 export function isSystemDeleter(requester: Requester): boolean {
   return systemDeleters.includes(requester.username);
 }

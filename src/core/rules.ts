@@ -7,7 +7,7 @@ import { awaitsProcess, isPermitted, lengthens, reusesDeletedHolder, type Contex
 import type { Clause } from './decision.ts';
 import { expiryOf, mayBeLive } from './expiry.ts';
 import type { Finding, Rule } from './finding.ts';
-import { isSystemDeleter, hasAnotherIdentity, isOfOnePod, isShared } from './identity.ts';
+import { apiServer, isSystemDeleter, hasAnotherIdentity, isOfOnePod, isShared } from './identity.ts';
 import { describeLock, keepsAcquireTime } from './lock.ts';
 import { quote, seconds } from './message.ts';
 import { hasPodName } from './pod-names.ts';
@@ -60,20 +60,26 @@ const endings = {
 };
 
 const prematureRecreation: Rule = (context) => {
-  const { predecessor, predecessorRelation, facts, transition, write } = context;
+  const { predecessor, predecessorRelation, facts, write } = context;
   if (!mayBeLive(predecessor)) return null;
   if (facts.bindings.holderProcess === 'ended' || awaitsProcess(context)) return null;
-  const clause = transition === 'create-held' ? 'C3' : 'U3';
+  const clause = write.operation === 'CREATE' ? 'C3' : 'U3';
   const words = facts.tombstone?.state.uid === write.before?.uid ? endings.released : endings.deleted;
   const early = { clause, reason: 'PrematureRecreation', summary: words.summary } as const;
+  const mayBeOver = facts.tombstone?.mayBeOver === true;
   if (reusesDeletedHolder(context)) {
-    if (predecessor.verdict === 'doubt' || predecessorRelation !== 'foreign') return null;
+    if (predecessor.verdict === 'doubt' || mayBeOver || predecessorRelation !== 'foreign') return null;
     return { ...early, detail: "in its holder's name, by another pod than its holder's" };
   }
   if (predecessor.verdict === 'doubt') return { clause, reason: 'UncertainExpiry', detail: words.inDoubt };
+  if (mayBeOver) return { ...early, detail: 'it may have been held and released since', atMost: 'Warn' };
   if (wasEndedByOther(context)) return { ...early, detail: words.byOther };
   return { ...early, detail: words.byUnknown, atMost: 'Warn' };
 };
+
+/** Some client may read a holder in a record that lockwarden cannot read. */
+const unreadableRecreation: Rule = (context) =>
+  context.write.after?.reading.kind === 'unreadable' ? prematureRecreation(context) : null;
 
 function wasEndedByOther({ facts: { tombstone, bindings }, predecessorRelation }: Context): boolean {
   if (tombstone?.attribution !== 'suspected') return tombstone?.attribution === 'other';
@@ -232,7 +238,9 @@ const backward: Rule = ({ before, after }) => {
   return { clause: 'W2', reason: 'RenewTimeBackward', detail: `by ${seconds(then - now)}` };
 };
 
-const oddTransitions: Rule = ({ before, after, transition }) => {
+const oddTransitions: Rule = ({ write, before, after, transition }) => {
+  // In coordinated elections the API server appoints holders, and never counts.
+  if (write.requester.username === apiServer) return null;
   const then = before?.transitions ?? null;
   const now = after?.transitions ?? null;
   // Many clients never write the count, and one that is absent is not odd.
@@ -255,7 +263,7 @@ const anyUpdate: readonly Rule[] = [planted, falsified];
 const taking: readonly Rule[] = [outOfBounds, forbiddenCandidate, holderMismatch, conditionsNotMet];
 
 const rulesOf: Readonly<Record<Transition, readonly Rule[]>> = {
-  'create-free': [planted, unreadableRecord, besideAnotherKind, conditionsNotMet],
+  'create-free': [planted, unreadableRecreation, unreadableRecord, besideAnotherKind, conditionsNotMet],
   'create-held': [planted, prematureRecreation, besideAnotherKind, staleRenewTime, skewed, ...taking],
   unchanged: anyUpdate,
   unheld: anyUpdate,
@@ -279,7 +287,7 @@ const rulesOf: Readonly<Record<Transition, readonly Rule[]>> = {
   ],
   shorten: [...anyUpdate, foreignRelease, conditionsNotMet],
   'strip-timing': [...anyUpdate, strippedTiming, conditionsNotMet],
-  'strip-record': [...anyUpdate, strippedRecord, unreadableRecord, conditionsNotMet],
+  'strip-record': [...anyUpdate, strippedRecord, unreadableRecreation, unreadableRecord, conditionsNotMet],
   release: [...anyUpdate, foreignRelease, conditionsNotMet],
   takeover: [
     ...anyUpdate,

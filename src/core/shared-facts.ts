@@ -16,6 +16,7 @@ import {
   type LockState,
   type RecordedTime,
 } from './lock.ts';
+import { hasPodName } from './pod-names.ts';
 import { compareVersions, type ResourceVersion } from './resource-version.ts';
 import { recordOf, startOfLease } from './stamps.ts';
 import { serverMs, type Interval, type ServerMs } from './time.ts';
@@ -120,9 +121,16 @@ export function tenureOf(asserted: readonly Assertion[], span: Span): readonly A
   const all = within.slice(before + 1);
   const tenure = all.filter(({ pod }) => pod?.isFound !== true);
   // A pod that was found counts only if no write was seen.
-  if (tenure.length === 0) return all.slice(-1);
-  // Each version is one write. If it has two authors, one replica received a fake review, so the author is unknown.
-  return tenure.some(({ version }, i) => tenure[i + 1]?.version === version) ? [] : tenure;
+  if (tenure.length < 2) return tenure.length === 0 ? all.slice(-1) : tenure;
+  // Each version is one write. If it has two authors, one of them lost a race with the same record, or sent a fake review.
+  // Then only a pod that the identity names counts.
+  const hasTwin = (each: Assertion): boolean =>
+    tenure.some((other) => other !== each && other.version === each.version);
+  const likely = tenure.filter((each) => !hasTwin(each) || hasPodName(each.holder, each.pod?.name ?? ''));
+  const isSettled = tenure.every(
+    ({ version }) => likely.filter((each) => each.version === version).length === 1,
+  );
+  return isSettled ? likely : [];
 }
 
 /** The identity that a pod asserted last on this lock, or null. */

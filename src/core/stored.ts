@@ -3,9 +3,9 @@
  */
 import type { Observation, PodRef } from './facts.ts';
 import { keepsAcquireTime, type LockState } from './lock.ts';
-import { versionPlus, type ResourceVersion } from './resource-version.ts';
+import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
 import { marksOf, tenureOf, type Assertion, type TenureMarks } from './shared-facts.ts';
-import { recordOf } from './stamps.ts';
+import { isSetBack, promisedAt, recordOf, writtenEntry } from './stamps.ts';
 import type { Interval, MonotonicMs, ServerMs } from './time.ts';
 
 /** Identifies one promise. A renewal changes the pair, and ages are measured from when the pair was stored. */
@@ -34,28 +34,71 @@ export interface Stored extends Pair {
   readonly tenure: Tenure;
 }
 
-/** The tenure in a new state. `live` is true for a watch event, and false for a state from a list. */
-export function tenureFrom(
+/** A watch shows every change. A list, and the old object of a request, may leave some out. */
+export type Source = 'watch' | 'list' | 'request';
+
+/**
+ * The state that follows `previous`. A known promise keeps its times, and a new one was stored within `since`.
+ *
+ * @param latest the last version of the name, from which states without a version are counted
+ */
+export function storedAs(
   before: Stored | null,
   state: LockState,
-  version: ResourceVersion,
-  live: boolean,
-): Tenure {
-  const record = recordOf(state);
-  const marks = marksOf(record);
-  const isSame = before !== null && before.state.uid === state.uid;
-  if (isSame && before.holder === (record?.holder ?? null)) {
-    return live ? before.tenure : relisted(before.tenure, version, marks);
+  source: Source,
+  since: Interval,
+  latest: ResourceVersion,
+): Stored {
+  const previous = before?.state.uid === state.uid ? before : null;
+  const pair = pairOf(state);
+  const isSame = previous !== null && samePair(previous, pair);
+  const known = previous?.version ?? 0;
+  // The counter leaves room for a write that was not shown.
+  const version = laterVersion(
+    known,
+    state.version ?? (isSame ? known : versionPlus(laterVersion(known, latest), 2)),
+  );
+  if (isSame) return { ...previous, state, version };
+  const { holder, renewTime } = pair;
+  if (previous !== null && isSetBack(previous.state, state)) {
+    const earlier = { min: -Infinity, max: previous.since.max };
+    return { ...previous, state, renewTime, version, since: earlier, stampedAt: promisedAt(previous.state) };
   }
-  const after = live ? versionPlus(version, -1) : isSame ? before.version : 0;
-  return { after, heldFrom: version, seenFrom: version, ...marks };
+  const stampedAt = source === 'watch' ? (writtenEntry(previous?.state ?? null, state)?.at ?? null) : null;
+  return {
+    state,
+    holder,
+    renewTime,
+    version,
+    since,
+    stampedAt,
+    tenure: tenureFrom(previous, state, version, source),
+  };
 }
 
-/** A list shows the same holder. If its marks differ, it may have lost the lock and got it again. */
-function relisted(tenure: Tenure, version: ResourceVersion, marks: TenureMarks): Tenure {
-  const isSame =
-    keepsAcquireTime(tenure.acquireTime, marks.acquireTime) && tenure.transitions === marks.transitions;
-  return { after: tenure.after, heldFrom: isSame ? tenure.heldFrom : version, seenFrom: version, ...marks };
+function tenureFrom(
+  previous: Stored | null,
+  state: LockState,
+  version: ResourceVersion,
+  source: Source,
+): Tenure {
+  const record = recordOf(state);
+  const earlier = previous?.holder === (record?.holder ?? null) ? previous.tenure : null;
+  if (earlier !== null && source !== 'list') return earlier;
+  const { acquireTime, transitions } = marksOf(record);
+  // A list shows the same holder. If its marks differ, it may have lost the lock and got it again.
+  const goesOn =
+    earlier !== null &&
+    keepsAcquireTime(earlier.acquireTime, acquireTime) &&
+    earlier.transitions === transitions;
+  const after = earlier?.after ?? (source === 'watch' ? versionPlus(version, -1) : (previous?.version ?? 0));
+  return {
+    after,
+    heldFrom: goesOn ? earlier.heldFrom : version,
+    seenFrom: version,
+    acquireTime,
+    transitions,
+  };
 }
 
 export function pairOf(state: LockState | null): Pair {
@@ -75,6 +118,15 @@ export function authorsOf(
 ): readonly (PodRef | null)[] {
   if (holder === null) return [];
   return tenureOf(asserted, { ...tenure, uid: state.uid, holder, upTo }).map(({ pod }) => pod);
+}
+
+/** The pod that last asserted the holder. Null if it is not known. */
+export function holderPodOf(
+  stored: Stored,
+  asserted: readonly Assertion[],
+  upTo = stored.version,
+): PodRef | null {
+  return lastPod(authorsOf(stored, asserted, upTo));
 }
 
 /** The pod that took the lock for its holder. An assertion is only a renewal if the holder was seen stored before it. */

@@ -9,7 +9,7 @@ import { decide } from '../core/decide.ts';
 import type { Decision } from '../core/decision.ts';
 import type { Facts } from '../core/facts.ts';
 import type { LockRef, LockWrite } from '../core/lock.ts';
-import { afterAdmission } from '../core/lock-memory.ts';
+import { next } from '../core/lock-memory.ts';
 import { strict } from '../core/reasons.ts';
 import type { Settings } from '../core/settings.ts';
 import { recordOf, writtenEntry } from '../core/stamps.ts';
@@ -168,7 +168,8 @@ export class History {
         isDenied && !isPlain
           ? decideAfterwards(write, facts, { ...settings, enforcement: auditAll })
           : decision;
-      if (effect !== null) history.memory = afterAdmission(history.memory, effect, seen.arrivedAt);
+      if (effect !== null)
+        history.memory = next(history.memory, { kind: 'admitted', effect, at: seen.arrivedAt });
     }
     if (this.options.onlyViolations !== true)
       this.#compare({ write, change, facts, settings }, decision, isPlain);

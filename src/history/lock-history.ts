@@ -4,7 +4,7 @@
  */
 import type { PodRef } from '../core/facts.ts';
 import type { LockRecord, LockRef, LockState, RecordedTime } from '../core/lock.ts';
-import { afterDeleted, afterStored, emptyMemory, type LockMemory } from '../core/lock-memory.ts';
+import { emptyMemory, next, type LockMemory } from '../core/lock-memory.ts';
 import { promisedAt, recordOf, writtenEntry } from '../core/stamps.ts';
 import { authorsOf, lastPod } from '../core/stored.ts';
 import { secondOf, type Interval, type MonotonicMs } from '../core/time.ts';
@@ -58,7 +58,7 @@ export class LockHistory {
   /** Records a state from a list. Any number of writes may have been missed before it. */
   found(listed: KnownState, at: MonotonicMs): void {
     const { state } = listed;
-    this.memory = afterStored(this.memory, state, at, false);
+    this.memory = next(this.memory, { kind: 'shown', state, source: 'list', at, serverNow: null });
     if (state.version !== null && state.version === this.last?.state.version) return;
     this.missedWrite();
     this.last = listed;
@@ -67,7 +67,13 @@ export class LockHistory {
 
   wrote(before: LockState | null, after: KnownState, { request, arrivedAt, storedAt }: SeenWrite): void {
     const [previous, record] = [recordOf(before), recordOf(after.state)];
-    this.memory = afterStored(this.memory, after.state, storedAt, true);
+    this.memory = next(this.memory, {
+      kind: 'shown',
+      state: after.state,
+      source: 'watch',
+      at: storedAt,
+      serverNow: null,
+    });
     this.last = after;
     // Some clients release a lock by shortening its lease, without clearing the holder.
     if (record?.holder == null || shortensLease(previous, record)) {
@@ -91,7 +97,7 @@ export class LockHistory {
 
   /** Records that the lock no longer exists. `state` is its last state, if that is known. */
   gone(state: LockState | null, at: MonotonicMs, serverNow: Interval | null): void {
-    this.memory = afterDeleted(this.memory, state, at, serverNow);
+    this.memory = next(this.memory, { kind: 'gone', state, at, serverNow });
     this.last = null;
     this.#restartRhythm();
   }

@@ -2,7 +2,8 @@
 import type { ServerTimeSample } from '../api-server/server-time.ts';
 import { describeLock, type LockKind, type LockRef, type LockWrite } from '../core/lock.ts';
 import type { Facts } from '../core/facts.ts';
-import { afterFacts, factsFor } from '../core/lock-memory.ts';
+import { next } from '../core/lock-memory.ts';
+import { factsFor } from '../core/recall.ts';
 import { sampleDate, serverTimeAt, unknownClock, type ServerClock } from '../core/server-clock.ts';
 import type { LockFacts } from '../core/shared-facts.ts';
 import { serverMs, type Interval, type MonotonicMs } from '../core/time.ts';
@@ -57,7 +58,7 @@ export class LockStore {
   /** Applies the facts that lockwarden's replicas share about a lock. */
   applyFacts(lock: LockRef, facts: LockFacts, at: MonotonicMs): void {
     const history = this.get(lock);
-    if (history !== null) history.memory = afterFacts(history.memory, facts, at);
+    if (history !== null) history.memory = next(history.memory, { kind: 'shared', facts, at });
   }
 
   /** Records a lock from a list. */

@@ -26,6 +26,7 @@ const causes = {
   Tolerance: ['the tolerance covers nearly all of the lease', 'set a shorter `tolerance`'],
   // Of the lock or its holder.
   Untimed: ['the record has no duration or no renew time', 'let its program write both'],
+  NoRecord: ['it has no election record that can be read', 'delete it, so that its program creates it again'],
   ShortLease: ['the lease is too short to prove that a takeover is early', 'use a lease of 3 s or more'],
   NoStamps: [
     'the lock has no stamps (managedFields), so its age cannot be proven',
@@ -75,6 +76,7 @@ export function keyOfGap({ cause, subjects }: Gap): string {
 
 /** The causes that no setting has brought about. */
 export const causesInLock: readonly Cause[] = [
+  'NoRecord',
   'ShortLease',
   'NoStamps',
   'HolderUnknown',
@@ -89,6 +91,7 @@ const againstTheft: readonly Reason[] = [
   'ForeignRelease',
   'StrippedTiming',
   'StrippedRecord',
+  'EvidenceTampered',
   'HandedOn',
 ];
 
@@ -125,6 +128,7 @@ const firstSteps: Readonly<Record<Way, string>> = {
   DeleteAndCreate: 'delete it',
   StripTimesAndTake: 'remove its times',
   StripRecordAndTake: 'remove its record',
+  StripStampsAndTake: 'remove its stamps',
 };
 
 /** LIMIT: a policy may name 128 users and groups, and the first few show where to look. */
@@ -146,10 +150,9 @@ export function describeGap({ cause, ways, subjects }: Gap): GapText {
   const steps = shown.map((way) => firstSteps[way]);
   const last = steps.pop();
   const first = steps.length === 0 ? last : `${steps.join(', ')} or ${last ?? ''}`;
-  const mayDelete = causesInLock.includes(cause) && shown.includes('DeleteAndCreate');
   return {
     thief: first === undefined ? 'a thief can take it' : `a thief can ${first}, and then take it`,
     why: `${why} ${named}`.trimEnd(),
-    remedy: mayDelete ? `${remedy}; \`deletion: Deny\` stops only the deletion` : remedy,
+    remedy,
   };
 }

@@ -21,7 +21,7 @@ export function answered(state: ProcessState): ProcessAnswer {
 }
 
 export interface JudgePorts {
-  readonly memories: LockMemories;
+  readonly memories: Pick<LockMemories, 'factsFor' | 'admitted' | 'attributed'>;
   readonly monotonicNow: () => MonotonicMs;
   /** The settings in force for a lock; null: not judged at all. Synchronous: policies are cached. */
   readonly settingsFor: (lock: LockRef) => Settings | null;
@@ -80,7 +80,9 @@ export class Judge {
     }
     const { soon, late } = this.#ports.processOf(decision.question);
     return soon.then((state) => {
-      const final = conclude(decide(write, withProcess(facts, state), settings));
+      // The watch has had the time of the lookup to catch up.
+      const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
+      const final = conclude(decide(write, withProcess({ ...facts, tombstone }, state), settings));
       if (state === 'unknown' && final.outcome === 'Allow')
         void late.then((lateState) => this.#attribute(write, withProcess(facts, lateState), settings));
       return final;

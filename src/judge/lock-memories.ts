@@ -2,22 +2,11 @@
  * This replica's memory of every lock: the only mutable state on the admission path. It takes admitted writes, watch events and clock
  * samples, and returns the facts for a decision synchronously.
  */
+import { enderOf } from '../core/admitted.ts';
 import type { Attribution, Effect } from '../core/decision.ts';
-import { neverHeld } from '../core/deleted-lock.ts';
+import { isRightful, neverHeld } from '../core/ending.ts';
 import type { Facts, Namesake, Observation, PodRef } from '../core/facts.ts';
-import {
-  afterAdmission,
-  afterAttribution,
-  afterDeleted,
-  afterFacts,
-  afterFound,
-  afterNamespaceDeleted,
-  afterRestore,
-  afterStored,
-  emptyMemory,
-  factsFor,
-  type LockMemory,
-} from '../core/lock-memory.ts';
+import { emptyMemory, next, type LockEvent, type LockMemory } from '../core/lock-memory.ts';
 import {
   describedLock,
   describeLock,
@@ -28,6 +17,7 @@ import {
   type LockState,
   type LockWrite,
 } from '../core/lock.ts';
+import { factsFor } from '../core/recall.ts';
 import type { ResourceVersion } from '../core/resource-version.ts';
 import type { LockFacts } from '../core/shared-facts.ts';
 import {
@@ -38,7 +28,7 @@ import {
   type ServerNow,
 } from '../core/server-clock.ts';
 import { recordOf } from '../core/stamps.ts';
-import { authorsOf, lastPod, observationOf, samePair, type Stored } from '../core/stored.ts';
+import { authorsOf, holderPodOf, observationOf, type Stored } from '../core/stored.ts';
 import type { Interval, MonotonicMs, ServerMs } from '../core/time.ts';
 import { Pauses } from './pauses.ts';
 
@@ -127,7 +117,8 @@ export class LockMemories {
    */
   *locks(): Iterable<LockRef> {
     for (const key of [...this.#memories.keys()])
-      if (this.#memories.get(key)?.stored != null) yield describedLock(key);
+      if ((this.#memories.get(key)?.stored?.state.reading.kind ?? 'none') !== 'none')
+        yield describedLock(key);
   }
 
   /** The stored state of a lock and its observed age; null if the lock is not known to exist. */
@@ -145,7 +136,7 @@ export class LockMemories {
   /** The pod that was seen to take a lock for its present holder, or was found for it; null: nobody holds it, or nobody knows. */
   holderPod(lock: LockRef): PodRef | null {
     const { stored, known } = this.#memories.get(describeLock(lock)) ?? emptyMemory;
-    return stored === null ? null : lastPod(authorsOf(stored, known.asserted));
+    return stored === null ? null : holderPodOf(stored, known.asserted);
   }
 
   /** The stored lock, if it is held and no replica knows who stored its holder. */
@@ -157,7 +148,7 @@ export class LockMemories {
   /** Records the pod that was found for the holder in `stored`, unless its author has become known meanwhile. */
   found(lock: LockRef, stored: Stored, pod: PodRef): void {
     if (this.withUnknownAuthor(lock)?.tenure === stored.tenure)
-      this.#change(lock, (memory) => afterFound(memory, stored, pod));
+      this.#change(lock, { kind: 'found', stored, pod });
   }
 
   /** The stored state of every known lock of a kind; null until the kind is listed. Does not wait for the `apart` group. */
@@ -173,7 +164,7 @@ export class LockMemories {
   factsFor(write: LockWrite, at: MonotonicMs): Facts {
     const known = this.#memories.get(describeLock(write.lock)) ?? emptyMemory;
     const memory = this.#stale.has(this.#groupOf(write.lock))
-      ? { ...emptyMemory, pending: known.pending }
+      ? { ...emptyMemory, admitted: known.admitted }
       : known;
     const facts = factsFor(memory, write, at, serverTimeAt(this.#clock, at), this.#clock.steppedAt);
     const isNewLease = write.lock.kind === 'Lease' && neverHeld(recordOf(write.before));
@@ -183,23 +174,24 @@ export class LockMemories {
 
   /** An allowed write's effect, as of the moment the write arrived. */
   admitted(lock: LockRef, effect: Effect, at: MonotonicMs): void {
-    this.#change(lock, (memory) => afterAdmission(memory, effect, this.pauses.earliestArrival(at)));
+    this.#change(lock, { kind: 'admitted', effect, at: this.pauses.earliestArrival(at) });
   }
 
   /** Records who ended the promise in `state`, if that became known only after the write was allowed. */
   attributed(lock: LockRef, state: LockState, attribution: Attribution, at: MonotonicMs): void {
-    this.#change(lock, (memory) => afterAttribution(memory, state, attribution, this.serverTimeAt(at)));
+    this.#change(lock, { kind: 'attributed', state, by: attribution, serverNow: this.serverTimeAt(at) });
   }
 
   /** Handles a deleted namespace, so that its history causes no refusal in a new namespace of the same name. */
   namespaceDeleted(namespace: string): void {
     const keys = [...this.#memories.keys()].filter((key) => key.includes(`/${namespace}/`));
-    for (const key of keys) this.#change(describedLock(key), afterNamespaceDeleted);
+    for (const key of keys) this.#change(describedLock(key), { kind: 'namespace deleted' });
   }
 
   /** Records a state from the watch. `live` is true for an event, and false for a list item. */
   stored(lock: LockRef, state: LockState, at: MonotonicMs, live: boolean): void {
-    this.#change(lock, (memory) => afterStored(memory, state, at, live));
+    const source = live ? 'watch' : 'list';
+    this.#change(lock, { kind: 'shown', state, source, at, serverNow: this.serverTimeAt(at) });
   }
 
   /** The lock's object is gone; `state` is its last one, or null if only its absence was noticed. */
@@ -207,8 +199,8 @@ export class LockMemories {
     const key = describeLock(lock);
     this.#evicted.delete(key);
     const before = this.#memories.get(key) ?? emptyMemory;
-    const memory = afterDeleted(before, state, at, this.serverTimeAt(at));
-    if (memory.deletedLock === null && memory.pending.length === 0 && memory.learntAt === null)
+    const memory = next(before, { kind: 'gone', state, at, serverNow: this.serverTimeAt(at) });
+    if (memory.ending === null && memory.admitted.length === 0 && memory.learntAt === null)
       this.#memories.delete(key);
     else {
       this.#set(key, memory);
@@ -219,7 +211,7 @@ export class LockMemories {
 
   /** Adds shared facts from another replica, or from this one before a restart. */
   addSharedFacts(lock: LockRef, facts: LockFacts, at: MonotonicMs): void {
-    this.#change(lock, (memory) => afterFacts(memory, facts, at));
+    this.#change(lock, { kind: 'shared', facts, at });
   }
 
   /** Forgets everything newer than `version` about a group, after etcd was restored from a backup. A new list follows. */
@@ -228,7 +220,7 @@ export class LockMemories {
     for (const [key, before] of this.#memories) {
       const lock = describedLock(key);
       if (this.#groupOf(lock) !== group) continue;
-      this.#set(key, afterRestore(before, version));
+      this.#set(key, next(before, { kind: 'restored', version }));
       if (before.stored !== null) this.#onShown(lock, before.stored, null);
     }
   }
@@ -273,9 +265,9 @@ export class LockMemories {
     for (const key of this.#absent) {
       const memory = this.#memories.get(key);
       if (memory?.stored !== null) this.#absent.delete(key);
-      if (memory?.stored !== null || memory.allowedDeletion !== null || !isUnguarded(memory, at)) continue;
+      if (memory?.stored !== null || !isUnguarded(memory, at, this.serverTimeAt(at))) continue;
       // The creation of a lock was admitted, and the watch may still show it.
-      if (memory.pending.some((write) => at - write.at < unknownLockGraceMs)) continue;
+      if (memory.admitted.some((write) => at - write.at < unknownLockGraceMs)) continue;
       const isSettled = at - (memory.learntAt ?? at) >= unknownLockGraceMs && this.isGone(describedLock(key));
       if (memory.learntAt === null || isSettled) this.#memories.delete(key);
     }
@@ -285,12 +277,15 @@ export class LockMemories {
   #namesakesOf({ lock, after }: LockWrite, at: MonotonicMs): readonly Namesake[] {
     return recordKinds.flatMap((kind) => {
       const other = { ...lock, kind };
-      const { pending, stored, allowedDeletion } = this.#memories.get(describeLock(other)) ?? emptyMemory;
+      const { admitted } = this.#memories.get(describeLock(other)) ?? emptyMemory;
       const shown = this.#stale.has(kind) ? null : this.shown(other, at);
-      const isTakenToo = pending.some(({ holder }) => holder === recordOf(after)?.holder);
-      const isDeleted =
-        stored !== null && allowedDeletion !== null && samePair(allowedDeletion.stored, stored);
-      return shown === null || isTakenToo || isDeleted ? [] : [{ kind, ...shown }];
+      if (shown === null) return [];
+      const holder = recordOf(after)?.holder;
+      const isTakenToo = admitted.some((write) => write.kind === 'asserted' && write.holder === holder);
+      const hasEnded = [true, false].some(
+        (isEmptying) => enderOf(admitted, shown.state, isEmptying) !== null,
+      );
+      return isTakenToo || hasEnded ? [] : [{ kind, ...shown }];
     });
   }
 
@@ -298,10 +293,10 @@ export class LockMemories {
     return this.#isNodeLease(lock) ? 'NodeLease' : lock.kind;
   }
 
-  #change(lock: LockRef, change: (memory: LockMemory) => LockMemory): void {
+  #change(lock: LockRef, event: LockEvent): void {
     const key = describeLock(lock);
     const before = this.#memories.get(key) ?? emptyMemory;
-    const memory = change(before);
+    const memory = next(before, event);
     // Re-inserting moves the key to the end: a Map iterates in order of insertion, so its first key is the quietest.
     if (key !== this.#latest) this.#memories.delete(key);
     this.#latest = key;
@@ -330,9 +325,12 @@ export class LockMemories {
 }
 
 /** Whether the memory has no tombstone that still guards the lock. A tombstone guards for at most one lease duration. */
-function isUnguarded(memory: LockMemory, at: MonotonicMs): boolean {
-  if (memory.deletedLock === null) return true;
-  const { state, since } = memory.deletedLock.stored;
+function isUnguarded({ ending, known }: LockMemory, at: MonotonicMs, serverNow: Interval | null): boolean {
+  if (ending === null) {
+    const { attribution = 'system', spentBy = 0 } = known.deleted ?? {};
+    return isRightful(attribution) || (serverNow !== null && serverNow.min >= spentBy);
+  }
+  const { state, since } = ending.promise;
   const durationMs = state.reading.kind === 'record' ? state.reading.record.leaseDurationMs : null;
   return durationMs === null || at - since.max >= Math.min(durationMs, guardedMsMax);
 }

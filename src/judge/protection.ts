@@ -7,8 +7,9 @@ import { nothingKnown } from '../core/facts.ts';
 import { accountOf, isExempt } from '../core/identity.ts';
 import type { LockRef, Requester } from '../core/lock.ts';
 import { builtInDefaults, type Settings } from '../core/settings.ts';
+import type { LockFacts } from '../core/shared-facts.ts';
 import { recordOf } from '../core/stamps.ts';
-import { authorsOf, lastPod } from '../core/stored.ts';
+import { holderPodOf, type Tenure } from '../core/stored.ts';
 import type { Effective } from '../policy/effective.ts';
 import { readsRequester } from '../policy/policy.ts';
 import { causeOf, type Cause, type Gap } from './gaps.ts';
@@ -17,6 +18,7 @@ import {
   clockLagMs,
   isHeld,
   isUntracked,
+  lastResort,
   mayTakeOverInTime,
   requesterNamed,
   takeoverByStamps,
@@ -82,6 +84,8 @@ export function protectionOf(guard: Guard, target: Target, settings: Settings | 
   if (guard.webhook === 'called') {
     if (settings === null) return open('Nothing', 'NotGuarded');
     if (guard.failurePolicyFor(target.lock) === null) return open('Nothing', 'NotSent');
+    if ((target.memory.stored?.state.reading.kind ?? 'record') !== 'record')
+      return open('Nothing', 'NoRecord');
     const isInDoubt = (guard.clockSkewMs ?? 0) > settings.toleranceMs;
     if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
       return open('WarningOnly', 'ClocksDiffer');
@@ -95,8 +99,16 @@ export function protectionOf(guard: Guard, target: Target, settings: Settings | 
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
 }
 
+/** A result, with its inputs. `rest` is a short text of the small ones, because every lock has a trial. */
+interface Trial {
+  readonly settings: Settings;
+  readonly known: LockFacts;
+  readonly rest: string;
+  readonly result: Protection;
+}
+
 /** A lock's tenure stays the same object while its holder renews, so each holder is tried once. */
-const tried = new WeakMap<object, { readonly inputs: readonly unknown[]; readonly result: Protection }>();
+const tried = new WeakMap<Tenure, Trial>();
 const enforcing: Protection = { state: 'Enforcing', gaps: [] };
 
 /** The protection of a lock whose writes reach a replica. */
@@ -109,21 +121,27 @@ export function protectionWhileCalled(target: Target, settings: Settings): Prote
   )
     return tryAll(target, settings);
   const { holder, leaseDurationMs, renewTime } = victimOf(target);
-  const ofLock = [holder, leaseDurationMs, renewTime === null, isUntracked(target), stored.state.terminating];
-  const inputs = [settings, known, target.holder?.username, target.holderProcess, ...ofLock];
+  const flags = [holder === stored.holder, renewTime === null, isUntracked(target), stored.state.terminating];
+  const rest = [target.holder?.username, target.holderProcess, leaseDurationMs, ...flags.map(Number)].join();
   const earlier = tried.get(stored.tenure);
-  if (earlier?.inputs.every((each, index) => each === inputs[index]) === true) return earlier.result;
+  if (earlier?.settings === settings && earlier.known === known && earlier.rest === rest)
+    return earlier.result;
   const result = tryAll(target, settings);
-  tried.set(stored.tenure, { inputs, result });
+  tried.set(stored.tenure, { settings, known, rest, result });
   return result;
 }
 
 function tryAll(target: Target, settings: Settings): Protection {
   const thief = thiefOf(target, settings);
-  const passed = waysFor(target.lock)
-    .map((way) => ({ way, ...attemptAsCandidate(way, target, settings, thief) }))
-    .filter(({ isRefused }) => !isRefused)
-    .map((each) => ({ ...each, ...causeOf(each, target, settings, thief) }));
+  const passing = (ways: readonly Way[]) =>
+    ways
+      .map((way) => ({ way, ...attemptAsCandidate(way, target, settings, thief) }))
+      .filter(({ isRefused }) => !isRefused);
+  const usual = passing(waysFor(target.lock));
+  const passed = (usual.length > 0 ? usual : passing([lastResort])).map((each) => ({
+    ...each,
+    ...causeOf(each, target, settings, thief),
+  }));
   const [first] = passed;
   if (first === undefined) return enforcing;
   const gaps = [...Map.groupBy(passed, ({ cause }) => cause)].map(([cause, all]) => ({
@@ -170,7 +188,7 @@ export function thiefOf(
 ): Requester {
   const { stored, known } = target.memory;
   const holder = isHeld(target) ? (target.holder ?? null) : null;
-  const pod = stored && lastPod(authorsOf(stored, known.asserted));
+  const pod = stored && holderPodOf(stored, known.asserted);
   const { namespace } = pod ?? target.lock;
   // Pods of one workload differ in the end of their names.
   const sibling = pod === null ? 'thief' : `${pod.name.slice(0, -1)}${pod.name.endsWith('2') ? 4 : 2}`;

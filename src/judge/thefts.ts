@@ -9,15 +9,8 @@ import type { Decision } from '../core/decision.ts';
 import { expiryOf } from '../core/expiry.ts';
 import { nothingKnown, type Bindings } from '../core/facts.ts';
 import { holderLengthMax } from '../core/holder-pod.ts';
-import { podOf } from '../core/identity.ts';
-import {
-  afterAdmission,
-  afterDeleted,
-  afterStored,
-  emptyMemory,
-  factsFor,
-  type LockMemory,
-} from '../core/lock-memory.ts';
+import { garbageCollector, podOf } from '../core/identity.ts';
+import { emptyMemory, next, type LockMemory } from '../core/lock-memory.ts';
 import {
   emptyRecord,
   guardedMsMax,
@@ -30,6 +23,7 @@ import {
   type Requester,
 } from '../core/lock.ts';
 import type { ProcessState } from '../core/process.ts';
+import { factsFor } from '../core/recall.ts';
 import { laterVersion, versionPlus } from '../core/resource-version.ts';
 import type { Settings } from '../core/settings.ts';
 import { noFacts } from '../core/shared-facts.ts';
@@ -48,10 +42,10 @@ export interface Target {
   readonly holderProcess?: ProcessState;
 }
 
-/** One write of a thief. It returns the new record; `gone` deletes the object, and `stripped` removes the annotation. */
-type Step = (record: LockRecord, claim: LockRecord) => LockRecord | 'gone' | 'stripped';
+/** One write of a thief. It returns the new record; `gone` deletes the object, `stripped` removes the annotation, and `unstamped` the stamps. */
+type TheftStep = (record: LockRecord, claim: LockRecord) => LockRecord | 'gone' | 'stripped' | 'unstamped';
 
-const take: Step = (_, claim) => claim;
+const take: TheftStep = (_, claim) => claim;
 
 /** The keys are public: JSON has them. */
 const steps = {
@@ -61,13 +55,18 @@ const steps = {
   DeleteAndCreate: [() => 'gone', take],
   StripTimesAndTake: [(record) => ({ ...record, leaseDurationMs: null, renewTime: null }), take],
   StripRecordAndTake: [() => 'stripped', take],
-} as const satisfies Record<string, readonly Step[]>;
+  StripStampsAndTake: [() => 'unstamped', take],
+} as const satisfies Record<string, readonly TheftStep[]>;
 
 export type Way = keyof typeof steps;
 
-/** A Lease has no annotation to remove. */
+/** This way needs several replicas and some luck, so it is worth naming only if no other one passes. */
+export const lastResort: Way = 'StripStampsAndTake';
+
+/** The other ways. A Lease has no annotation to remove. */
 export function waysFor({ kind }: LockRef): readonly Way[] {
-  return (Object.keys(steps) as Way[]).filter((way) => way !== 'StripRecordAndTake' || kind !== 'Lease');
+  const ways = (Object.keys(steps) as Way[]).filter((way) => way !== lastResort);
+  return ways.filter((way) => way !== 'StripRecordAndTake' || kind !== 'Lease');
 }
 
 export interface Attempt {
@@ -114,8 +113,11 @@ export function isUntracked({ memory }: Pick<Target, 'memory'>): boolean {
 export function victimOf(target: Target): LockRecord {
   const record = recordOf(target.memory.stored?.state ?? null) ?? emptyRecord;
   if (isHeld(target)) return record;
-  const renewTime = timeAt(0);
-  return { ...emptyRecord, holder: `next_${uuid}`, leaseDurationMs: usualLeaseMs, renewTime };
+  const untimed = { ...emptyRecord, holder: `next_${uuid}` };
+  // A program that leaves an acquire time without a duration, as Pekko does, promises no time with its next holder either.
+  if (record.acquireTime !== null && record.leaseDurationMs === null && record.renewTime === null)
+    return untimed;
+  return { ...untimed, leaseDurationMs: usualLeaseMs, renewTime: timeAt(0) };
 }
 
 /** The thief writes right after the renewal, but in the next second. That is the worst case, because stamps have whole seconds. */
@@ -127,17 +129,24 @@ export function attempt(way: Way, target: Target, settings: Settings, thief: Req
   const decisions: Decision[] = [];
   let bindings: Bindings | undefined;
   for (const step of steps[way]) {
-    const write = writeOf(target, moment, step, claimed, thief);
+    let write = writeOf(target, moment, step, claimed, thief);
     const now = { min: moment.atMs, max: moment.atMs + stampResolutionMs - 1 };
     const known = factsFor(moment.memory, write, monotonicMs(moment.atMs), now, null);
     const facts = { ...known, bindings: { ...known.bindings, holderProcess } };
-    const decision = decide(write, facts, settings);
+    let decision = decide(write, facts, settings);
+    if (decision.outcome === 'Deny' && write.operation === 'DELETE') {
+      // The thief adds an owner that does not exist, and the garbage collector deletes the lock for it.
+      write = { ...write, requester: { username: garbageCollector, groups: [], pod: null } };
+      decision = decide(write, facts, settings);
+    }
     decisions.push(decision);
     bindings ??= facts.bindings;
     if (decision.outcome === 'Deny') return { isRefused: true, decisions, bindings };
     const waits = way === 'ShortenAndTake' && settings.toleranceMs < 1_000;
     const memory = afterWrite(moment, write, decision.effect);
     moment = { memory, atMs: moment.atMs + (waits ? shortenedLeaseWaitMs : 0) };
+    // The holder's next renewal leaves no stamp, and another replica may judge it.
+    if (way === 'StripStampsAndTake') moment = afterRenewal({ ...target, memory, now });
   }
   return { isRefused: false, decisions, bindings: bindings ?? nothingKnown.bindings };
 }
@@ -157,7 +166,7 @@ export function takeoverByStamps(target: Target, settings: Settings, thief: Requ
   const renewedAtMs = nextSecond(target);
   const stampedAtMs = renewedAtMs - clockLagMs(target);
   const victim = victimOf(target);
-  const renew: Step = () => ({
+  const renew: TheftStep = () => ({
     ...victim,
     acquireTime: null,
     renewTime: victim.renewTime && timeAt(stampedAtMs),
@@ -165,7 +174,10 @@ export function takeoverByStamps(target: Target, settings: Settings, thief: Requ
   const first = { memory: target.memory, atMs: stampedAtMs };
   const { after } = writeOf(target, first, renew, victim, thief);
   const state = after && { ...after, createdAt: null };
-  const memory = state === null ? emptyMemory : afterStored(emptyMemory, state, monotonicMs(0), false);
+  const memory =
+    state === null
+      ? emptyMemory
+      : next(emptyMemory, { kind: 'shown', state, source: 'list', at: monotonicMs(0), serverNow: null });
   const write = writeOf(target, { memory, atMs: renewedAtMs + stampResolutionMs }, take, victim, thief);
   return decide(write, nothingKnown, settings);
 }
@@ -192,33 +204,41 @@ function afterRenewal(target: Target): Moment {
   const moment = { memory, atMs };
   const victim = victimOf(target);
   const renewTime = victim.renewTime && timeAt(atMs);
-  const next = requesterNamed(`system:serviceaccount:${lock.namespace}:next`, 'next');
+  const successor = requesterNamed(`system:serviceaccount:${lock.namespace}:next`, 'next');
   // A lease without a renew time may count from its acquire time.
   const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
   const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
-  const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, next);
+  const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, successor);
   const storedAt = { memory, atMs: atMs + stampResolutionMs - 1 };
   if (isHeld(target)) return { memory: afterWrite(storedAt, write, null), atMs };
   const { holder } = victim;
-  const taken = { kind: 'asserted', holder: holder ?? '', renewTime: renewTime?.raw ?? null } as const;
-  const seen = afterWrite(moment, write, { ...taken, pod: podOf(next) });
+  const taken = {
+    kind: 'asserted',
+    uid: '',
+    replaces: null,
+    holder: holder ?? '',
+    renewTime: renewTime?.raw ?? null,
+  } as const;
+  const seen = afterWrite(moment, write, { ...taken, pod: podOf(successor) });
   // The next holder is to be protected after its renewals too, not only after the write that a replica has judged.
   return afterRenewal({ lock, memory: seen, now: { min: atMs, max: atMs } });
 }
 
 function afterWrite({ memory, atMs }: Moment, write: LockWrite, effect: Decision['effect']): LockMemory {
   const at = monotonicMs(atMs);
-  const admitted = effect === null ? memory : afterAdmission(memory, effect, at);
-  if (write.after !== null) return afterStored(admitted, write.after, at, true);
+  const admitted = effect === null ? memory : next(memory, { kind: 'admitted', effect, at });
+  const serverNow = { min: atMs, max: atMs };
+  if (write.after !== null)
+    return next(admitted, { kind: 'shown', state: write.after, source: 'watch', at, serverNow });
   const version = versionPlus(memory.stored?.version ?? 0, 1);
-  return afterDeleted(admitted, write.before && { ...write.before, version }, at, { min: atMs, max: atMs });
+  return next(admitted, { kind: 'gone', state: write.before && { ...write.before, version }, at, serverNow });
 }
 
 /** The thief runs the holder's program, so its claim has the same form, and is as well-formed as client-go's. */
 function writeOf(
   target: Target,
   { memory, atMs }: Moment,
-  step: Step,
+  step: TheftStep,
   { leaseDurationMs }: LockRecord,
   requester: Requester,
 ): LockWrite {
@@ -237,8 +257,11 @@ function writeOf(
   const after: LockState = {
     uid: before?.uid ?? `created at ${atMs}`,
     version: versionPlus(latest.reduce(laterVersion), 2),
-    reading: changed === 'stripped' ? { kind: 'none' } : { kind: 'record', record: changed },
-    stamps: stampsAt(isUntracked({ memory }) ? null : serverMs(atMs)),
+    reading:
+      changed === 'stripped'
+        ? { kind: 'none' }
+        : { kind: 'record', record: changed === 'unstamped' ? record : changed },
+    stamps: stampsAt(changed === 'unstamped' || isUntracked({ memory }) ? null : serverMs(atMs)),
     createdAt: before?.createdAt ?? null,
     terminating: before?.terminating ?? false,
   };

@@ -357,9 +357,11 @@ describe('well-behaved clients', () => {
     expect((await world.write(thief, { holder: 'b' })).decision.violations).toEqual([]);
   });
 
-  it('the garbage collector deletes a live lock, another pod creates at once', async () => {
+  it('the garbage collector deletes a live lock, another pod creates as soon as the holder has ended', async () => {
     const world = await heldWorld();
     await world.delete(user('system:serviceaccount:kube-system:generic-garbage-collector'));
+    expect((await world.write(thief, { holder: 'b' })).allowed).toBe(false);
+    world.livingPods.delete('a');
     expect((await world.write(thief, { holder: 'b' })).decision.violations).toEqual([]);
   });
 

@@ -6,7 +6,9 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
+import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { processIo } from '../../src/cli/io.ts';
+import { garbageCollector } from '../../src/core/identity.ts';
 import type { LockKind } from '../../src/core/lock.ts';
 import type { Reason } from '../../src/core/reasons.ts';
 import type { Explanation } from '../../src/inspect/explain/explanation.ts';
@@ -54,7 +56,7 @@ const cases: Readonly<Record<string, Case>> = {
   'no-pod': { state: 'Partial', holder: 'outsider' },
   'no-pod-no-deletion': { state: 'Partial', holder: 'outsider', spec: () => ({ deletion: 'Deny' }) },
   'no-pod-condition': {
-    state: 'Enforcing',
+    state: 'Partial',
     holder: 'outsider',
     spec: () => ({ conditions: [{ name: 'wait', expression: "lease.state != 'live'" }] }),
   },
@@ -84,6 +86,8 @@ let installation: Installation;
 let namespace: string;
 let actors: Readonly<Record<'leader' | 'peer' | 'outsider', Actor>>;
 const policies = new Map<string, string>();
+/** The garbage collector deletes for any thief who adds an owner that does not exist. */
+let collector: Namespace;
 let count = 0;
 
 beforeAll(async () => {
@@ -102,6 +106,11 @@ beforeAll(async () => {
     peer: actor(await team.pod(second, 'operator'), second),
     outsider: actor(await team.unbound('outsider'), 'laptop'),
   };
+  const impersonate = { user: garbageCollector, groups: ['system:masters'] };
+  collector = new Namespace(
+    createKubeClient(loadKubeconfig({ file: controlPlane.kubeconfig }), { impersonate }),
+    namespace,
+  );
   for (const [name, { spec }] of Object.entries(cases))
     policies.set(
       name,
@@ -116,6 +125,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const { locks } of Object.values(actors)) locks.client.close();
+  collector.client.close();
   await installation[Symbol.asyncDispose]();
 });
 
@@ -154,16 +164,17 @@ class Lock {
     const thief = actors[this.#case.thief ?? 'peer'];
     const held = this.#held;
     const take = () => this.#write(thief, this.#claimOf(thief));
+    const remove = (locks: Namespace) => locks.delete(this.#plural, this.ref.name);
     const strip = (object: JsonObject) => withMetadata(object, { annotations: {} });
-    const steps: Record<Way, readonly (() => Promise<unknown>)[]> = {
+    const steps: Partial<Record<Way, readonly (() => Promise<unknown>)[]>> = {
       Take: [take],
       EmptyAndTake: [() => this.#write(thief, { ...held, holderIdentity: '' }), take],
       ShortenAndTake: [() => this.#write(thief, { ...held, leaseDurationSeconds: 1 }), take],
-      DeleteAndCreate: [() => thief.locks.delete(this.#plural, this.ref.name), () => this.#create(thief)],
+      DeleteAndCreate: [() => remove(thief.locks).catch(() => remove(collector)), () => this.#create(thief)],
       StripTimesAndTake: [() => this.#write(thief, { holderIdentity: held['holderIdentity'] }), take],
       StripRecordAndTake: [() => thief.locks.put(this.#plural, this.ref.name, strip), take],
     };
-    for (const step of steps[way]) {
+    for (const step of steps[way] ?? expect.unreachable(way)) {
       const failure = await failureOf(step());
       if (failure === null) continue;
       expect(failure.message).toContain('[lockwarden ');

@@ -200,23 +200,32 @@ describe('the question whether the holder’s process still runs', () => {
 
 describe('the effect of an allowed write', () => {
   const heldWithout = (options: RecordOptions) => stored(record({ holder: 'a', ...options }), t0, 'a');
+  const basis = { uid: 'uid-1', replaces: null };
+  const letGo = { kind: 'ended', state: untracked, attribution: 'holder', isEmptying: true };
 
   it.each([
     [
       'a takeover by a person asserts its holder, without a pod',
       then({ holder: 'b', transitions: 1 }, untracked, user()),
-      { kind: 'asserted', holder: 'b', renewTime: new Date(t0 + 2000).toISOString(), pod: null },
+      { kind: 'asserted', ...basis, holder: 'b', renewTime: new Date(t0 + 2000).toISOString(), pod: null },
     ],
     [
       'a takeover without a renew time asserts its holder',
       then({ holder: 'b', renewed: null, transitions: 1 }),
-      { kind: 'asserted', holder: 'b', renewTime: null, pod: { namespace: 'team', name: 'b', uid: 'b' } },
+      {
+        kind: 'asserted',
+        ...basis,
+        holder: 'b',
+        renewTime: null,
+        pod: { namespace: 'team', name: 'b', uid: 'b' },
+      },
     ],
     [
       'a first renew time is a renewal',
       then({}, heldWithout({ renewed: null, acquired: t0 }), pod('a')),
       {
         kind: 'asserted',
+        ...basis,
         holder: 'a',
         renewTime: new Date(t0 + 2000).toISOString(),
         pod: holderPod,
@@ -228,8 +237,9 @@ describe('the effect of an allowed write', () => {
       then({ durationS: 60, renewed: t0 }, untracked, pod('a')),
       null,
     ],
-    ['a shortening has no effect', then({ durationS: 1 }, untracked, pod('a')), null],
-    ['a release has no effect', then({ holder: null }, untracked, pod('a')), null],
+    ['the holder’s shortening ends its promise', then({ durationS: 1 }, untracked, pod('a')), letGo],
+    ['the holder’s release ends its promise', then({ holder: null }, untracked, pod('a')), letGo],
+    ['a release of an expired lock by another has no effect', then({ holder: null }), null],
     ['a creation without a holder has no effect', create(free), null],
     ['the deletion of a free lock has no effect', remove(free), null],
   ])('%s', (_, write, effect) =>

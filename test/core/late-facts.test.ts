@@ -2,8 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Attribution, Suspicion } from '../../src/core/decision.ts';
 import type { Facts, PodRef } from '../../src/core/facts.ts';
-import * as memories from '../../src/core/lock-memory.ts';
+import { emptyMemory, next, type LockMemory } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
+import { factsFor } from '../../src/core/recall.ts';
 import { deletionOf, marksOf } from '../../src/core/shared-facts.ts';
 import { recordOf } from '../../src/core/stamps.ts';
 import { pairOf } from '../../src/core/stored.ts';
@@ -19,8 +20,9 @@ import {
   update,
   type RecordOptions,
 } from '../support/locks.ts';
+import { afterAdmission, afterDeleted, afterFacts, afterStored, anyBasis } from './events.ts';
 
-type Step = (memory: memories.LockMemory) => memories.LockMemory;
+type Step = (memory: LockMemory) => LockMemory;
 
 const now = monotonicMs(0);
 const otherPod = { ...holderPod, name: 'b', uid: 'b' };
@@ -36,25 +38,26 @@ const renewed = version(15, { renewed: t0 + 1000 });
 const recreation = create(version(30, { holder: 'b' }));
 
 function watched(state: LockState, live = true): Step {
-  return (memory) => memories.afterStored(memory, state, now, live);
+  return (memory) => afterStored(memory, state, now, live);
 }
 const listed = (state: LockState): Step => watched(state, false);
-const disappeared: Step = (memory) => memories.afterDeleted(memory, gone, now, at(t0));
+const disappeared: Step = (memory) => afterDeleted(memory, gone, now, at(t0));
+const namespaceDeleted: Step = (memory) => next(memory, { kind: 'namespace deleted' });
 
 function admitted(state: LockState, by: PodRef | null): Step {
   const { holder, renewTime } = pairOf(state);
   return (memory) =>
-    memories.afterAdmission(memory, { kind: 'asserted', holder: holder!, renewTime, pod: by }, now);
+    afterAdmission(memory, { kind: 'asserted', ...anyBasis, holder: holder!, renewTime, pod: by }, now);
 }
 function admittedDeletion(attribution: Suspicion): Step {
-  return (memory) => memories.afterAdmission(memory, { kind: 'ended', state: held, attribution }, now);
+  return (memory) => afterAdmission(memory, { kind: 'ended', state: held, attribution }, now);
 }
 function lookedUp(attribution: Attribution): Step {
-  return (memory) => memories.afterAttribution(memory, held, attribution, at(t0));
+  return (memory) => next(memory, { kind: 'attributed', state: held, by: attribution, serverNow: at(t0) });
 }
 function sharedDeletion(attribution: Attribution, state = gone): Step {
   const deleted = deletionOf(state, attribution, holderPod, at(t0));
-  return (memory) => memories.afterFacts(memory, { asserted: [], deleted }, now);
+  return (memory) => afterFacts(memory, { asserted: [], deleted }, now);
 }
 function sharedAuthor(state: LockState, by: PodRef): Step {
   const { uid, version } = state;
@@ -65,12 +68,12 @@ function sharedAuthor(state: LockState, by: PodRef): Step {
     pod: by,
     ...marksOf(recordOf(state)),
   };
-  return (memory) => memories.afterFacts(memory, { asserted: [fact], deleted: null }, now);
+  return (memory) => afterFacts(memory, { asserted: [fact], deleted: null }, now);
 }
 
-const after = (steps: readonly Step[]) => steps.reduce((memory, step) => step(memory), memories.emptyMemory);
+const after = (steps: readonly Step[]) => steps.reduce((memory, step) => step(memory), emptyMemory);
 const factsAfter = (steps: readonly Step[], write: LockWrite, serverMs = t0): Facts =>
-  memories.factsFor(after(steps), write, now, at(serverMs), null);
+  factsFor(after(steps), write, now, at(serverMs), null);
 
 const theft = sharedDeletion('other');
 const acquired = [admitted(held, holderPod), watched(held)];
@@ -118,7 +121,7 @@ describe('a deletion that another replica reports', () => {
   it('protects the name until the lease has certainly expired', () => {
     expect(factsAfter([theft], recreation, t0 + 14_999).tombstone).not.toBeNull();
     expect(factsAfter([theft], recreation, t0 + 15_000).tombstone).toBeNull();
-    expect(memories.factsFor(after([theft]), recreation, now, null, null).tombstone).toMatchObject({
+    expect(factsFor(after([theft]), recreation, now, null, null).tombstone).toMatchObject({
       observation: { ageMs: { min: 0, max: Infinity } },
     });
   });
@@ -129,13 +132,13 @@ describe('a deletion that another replica reports', () => {
   });
 
   it('is published as harmless when its namespace is deleted', () => {
-    expect(after([theft, memories.afterNamespaceDeleted]).own.deleted?.attribution).toBe('system');
-    expect(after([memories.afterNamespaceDeleted]).own.deleted).toBeNull();
+    expect(after([theft, namespaceDeleted]).own.deleted?.attribution).toBe('system');
+    expect(after([namespaceDeleted]).own.deleted).toBeNull();
   });
 
   it('survives the restore of a backup that contains it', () => {
-    expect(memories.afterRestore(after([theft]), 20).known.deleted?.version).toBe(20);
-    expect(memories.afterRestore(after([theft]), 19).known.deleted).toBeNull();
+    expect(next(after([theft]), { kind: 'restored', version: 20 }).known.deleted?.version).toBe(20);
+    expect(next(after([theft]), { kind: 'restored', version: 19 }).known.deleted).toBeNull();
   });
 
   it('lets the earlier identity of a requester count only if the holder’s pod is known', () => {
@@ -175,8 +178,11 @@ describe('a suspected deletion', () => {
     });
   });
 
-  it('is published even if this replica has forgotten the lock', () =>
-    expect(after([lookedUp('other')]).own).toMatchObject({ asserted: [], deleted: { holderPod: null } }));
+  it('is published only once the object is gone, if the lookup finishes first', () => {
+    const answered = [...acquired, admittedDeletion('suspected'), lookedUp('other')];
+    expect(after(answered).own.deleted).toBeNull();
+    expect(after([...answered, disappeared]).own.deleted).toMatchObject({ attribution: 'other', holderPod });
+  });
 
   it('is decided by the verdict of another replica', () =>
     expect(factsAfter([...suspected, theft], recreation).tombstone?.attribution).toBe('other'));
@@ -222,11 +228,7 @@ describe('the holder’s pod', () => {
 
 it('a release that was admitted after the next renewal does not hide a later one', () => {
   const overtaken: Step = (memory) =>
-    memories.afterAdmission(
-      memory,
-      { kind: 'ended', state: held, attribution: 'suspected', isEmptying: true },
-      now,
-    );
+    afterAdmission(memory, { kind: 'ended', state: held, attribution: 'suspected', isEmptying: true }, now);
   const released = version(20, { holder: null });
   const steps = [
     watched(held),

@@ -45,17 +45,20 @@ describe('a write that passes before the lookup has finished', () => {
   });
 
   it.each([
-    ['it changes nothing', changed({}), known('unknown')],
-    ['the lease has expired', release, known('unknown', 15_000)],
-    ['the holder has ended', release, known('ended')],
-    ['the holder sends it', changed({ holder: null }, pod('a')), known('unknown')],
+    ['it changes nothing', changed({}), known('unknown'), null],
+    ['the lease has expired', release, known('unknown', 15_000), null],
+    ['the holder has ended', release, known('ended'), 'system'],
+    ['the holder sends it', changed({ holder: null }, pod('a')), known('unknown'), 'holder'],
     [
       'a releaser sends it',
       changed({ holder: null }, user('jane', ['lockwarden:releasers'])),
       known('unknown'),
+      'system',
     ],
-  ])('is not suspected if %s', (_, write, given) =>
-    expect(decide(write, given, builtInDefaults).effect).toBeNull(),
+  ])('is not suspected if %s', (_, write, given, attribution) =>
+    expect(decide(write, given, builtInDefaults).effect).toEqual(
+      attribution && { kind: 'ended', state: untracked, attribution, isEmptying: true },
+    ),
   );
 });
 

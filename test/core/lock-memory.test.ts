@@ -1,15 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Effect } from '../../src/core/decision.ts';
 import { nothingKnown } from '../../src/core/facts.ts';
-import {
-  afterAdmission,
-  afterDeleted,
-  afterStored,
-  emptyMemory,
-  factsFor,
-  type LockMemory,
-} from '../../src/core/lock-memory.ts';
+import { emptyMemory, type LockMemory } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
+import { factsFor } from '../../src/core/recall.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import {
   create,
@@ -23,6 +17,7 @@ import {
   update,
   user,
 } from '../support/locks.ts';
+import { afterAdmission, afterDeleted, afterStored, anyBasis } from './events.ts';
 
 const ms = monotonicMs;
 const renewedByA = stored(record({ holder: 'a', renewed: t0 + 2000, acquired: t0 }), t0 + 2000, 'a', heldByA);
@@ -33,7 +28,7 @@ const asserted = (state: LockState, podUid: string | null = null): Effect => {
     throw new Error('nothing asserted');
   const { holder, renewTime } = state.reading.record;
   const pod = podUid === null ? null : { namespace: 'team', name: podUid, uid: podUid };
-  return { kind: 'asserted', holder, renewTime: renewTime?.raw ?? null, pod };
+  return { kind: 'asserted', ...anyBasis, holder, renewTime: renewTime?.raw ?? null, pod };
 };
 const deleted = (state: LockState, attribution: 'holder' | 'system' | 'other' | 'unknown'): Effect => ({
   kind: 'ended',
@@ -64,12 +59,12 @@ describe('a lock that was never seen', () => {
   it('has an empty memory', () => {
     const nothing = { asserted: [], deleted: null };
     expect(emptyMemory).toEqual({
-      earlyDeletions: [],
       stored: null,
-      pending: [],
-      promised: [],
-      allowedDeletion: null,
-      deletedLock: null,
+      ending: null,
+      deleter: null,
+      unseenUntil: 0,
+      admitted: [],
+      renewTimes: null,
       heldAt: 0,
       own: nothing,
       known: nothing,
@@ -190,8 +185,8 @@ describe('the observed age of a lease', () => {
     let memory = emptyMemory;
     for (let i = 0; i < 20; i++)
       memory = afterAdmission(memory, asserted(stored(record({ renewed: t0 + i }), t0)), ms(i));
-    expect(memory.pending).toHaveLength(8);
-    expect(memory.pending[0]?.at).toBe(12);
+    expect(memory.admitted).toHaveLength(8);
+    expect(memory.admitted[0]?.at).toBe(12);
   });
 });
 
@@ -325,10 +320,7 @@ describe('bindings between holders and pods', () => {
   it('renew times are remembered for each identity', () => {
     const memory = afterStored(boundToA, renewedByA, ms(2000), true);
     const back = update(heldByB, stored(record({ holder: 'a' }), t0, 'a'), pod('a'));
-    expect(known(memory, back, 3000).storedRenewTimes).toEqual([
-      new Date(t0).toISOString(),
-      new Date(t0 + 2000).toISOString(),
-    ]);
+    expect(known(memory, back, 3000).storedRenewTimes).toEqual([t0, t0 + 2000]);
     expect(known(memory, takeover(heldByA), 3000).storedRenewTimes).toEqual([]);
   });
 });
@@ -336,25 +328,25 @@ describe('bindings between holders and pods', () => {
 describe('the list of stored renew times', () => {
   const at = (seconds: number, holder = 'a'): LockState =>
     stored(record({ holder, renewed: t0 + seconds * 1000 }), t0 + seconds * 1000, holder);
-  const text = (seconds: number): string => new Date(t0 + seconds * 1000).toISOString();
+  const time = (seconds: number): number => t0 + seconds * 1000;
   const after = (...states: LockState[]): LockMemory =>
     states.reduce((memory, state, i) => afterStored(memory, state, ms(i), true), emptyMemory);
-  const storedBy = (memory: LockMemory, holder: string | null): readonly string[] =>
+  const storedBy = (memory: LockMemory, holder: string | null): readonly number[] =>
     known(memory, update(heldByA, stored(record({ holder }), t0)), 0).storedRenewTimes;
 
   it('is separate for each identity, even for equal times', () => {
     const memory = after(at(0), at(0, 'b'));
-    expect(storedBy(memory, 'a')).toEqual([text(0)]);
-    expect(storedBy(memory, 'b')).toEqual([text(0)]);
+    expect(storedBy(memory, 'a')).toEqual([time(0)]);
+    expect(storedBy(memory, 'b')).toEqual([time(0)]);
     expect(storedBy(memory, 'c')).toEqual([]);
   });
 
   it('counts a repeated one once, as the latest', () =>
-    expect(storedBy(after(at(0), at(2), at(0)), 'a')).toEqual([text(2), text(0)]));
+    expect(storedBy(after(at(0), at(2), at(0)), 'a')).toEqual([time(2), time(0)]));
 
   it('keeps only the last sixteen', () => {
     const states = Array.from({ length: 20 }, (_, i) => at(i));
-    expect(storedBy(after(...states), 'a')).toEqual(Array.from({ length: 16 }, (_, i) => text(i + 4)));
+    expect(storedBy(after(...states), 'a')).toEqual(Array.from({ length: 16 }, (_, i) => time(i + 4)));
     expect(storedBy(after(at(0), ...states.slice(5), at(0)), 'a')).toHaveLength(16);
   });
 
@@ -394,7 +386,7 @@ describe('the tombstone of a deleted lock', () => {
     const invented = { ...heldByA, uid: 'invented' };
     for (const memory of [emptyMemory, live]) {
       const admitted = afterAdmission(memory, deleted(invented, 'other'), ms(1000));
-      expect({ ...admitted, earlyDeletions: [] }).toEqual(memory);
+      expect({ ...admitted, admitted: [] }).toEqual(memory);
       expect(known(admitted, again, 2000).tombstone).toBeNull();
     }
   });

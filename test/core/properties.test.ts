@@ -180,7 +180,7 @@ const anyFacts: fc.Arbitrary<Facts> = fc.record({
     requesterAsserted: fc.option(fc.constantFrom('a', 'b')),
     requesterSuperseded: fc.boolean(),
   }),
-  storedRenewTimes: fc.array(fc.string(), { maxLength: 3 }),
+  storedRenewTimes: fc.array(fc.integer(), { maxLength: 3 }),
 });
 
 describe('for any input', () => {

@@ -124,7 +124,7 @@ const takeovers: readonly Case[] = [
     code: 'S2 StaleRenewTime Deny',
     summary: `${stale} (the new renew time is 10 s behind the API server's clock, and repeats one that this identity has stored before: correct the clock of the new holder, or try again in 15 s if nobody else has taken the lock)`,
     write: taken({ renewed: t0 + 5000 }, untracked, null),
-    known: { ...expired, storedRenewTimes: [new Date(t0 + 5000).toISOString()] },
+    known: { ...expired, storedRenewTimes: [t0 + 5000] },
   },
 ];
 
@@ -444,7 +444,7 @@ describe('there is no violation', () => {
   it('when a repeated renew time is at most a second plus the tolerance old', () => {
     const repeated = (ageMs: number) => {
       const write = taken({ renewed: t0 + 15_000 - ageMs }, untracked, null);
-      const storedRenewTimes = [new Date(t0 + 15_000 - ageMs).toISOString()];
+      const storedRenewTimes = [t0 + 15_000 - ageMs];
       return decide(write, { ...expired, storedRenewTimes }, builtInDefaults).violations.map(
         (each) => each.clause,
       );

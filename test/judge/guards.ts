@@ -1,12 +1,13 @@
 /** States of an installation, and locks as a replica remembers them. */
 import type { PodRef } from '../../src/core/facts.ts';
-import { afterFacts, afterStored, emptyMemory, type LockMemory } from '../../src/core/lock-memory.ts';
+import { emptyMemory, type LockMemory } from '../../src/core/lock-memory.ts';
 import type { LockState } from '../../src/core/lock.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 import { marksOf } from '../../src/core/shared-facts.ts';
 import { recordOf } from '../../src/core/stamps.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import type { Guard } from '../../src/judge/protection.ts';
+import { afterFacts, afterStored } from '../core/events.ts';
 
 export const called: Guard = {
   webhook: 'called',

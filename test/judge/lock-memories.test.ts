@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { LockMemories, locksThatFit } from '../../src/judge/lock-memories.ts';
 import { monotonicMs as ms, serverMs } from '../../src/core/time.ts';
+import { anyBasis } from '../core/events.ts';
 import { create, lock, pod, record, stored, t0, update } from '../support/locks.ts';
 
 const heldByA = stored(record({ holder: 'a' }), t0, 'a');
@@ -118,7 +119,11 @@ describe('the memories of all locks', () => {
 
   it('forget writes that were admitted but never stored', () => {
     const memories = new LockMemories();
-    memories.admitted(lock, { kind: 'asserted', holder: 'b', renewTime: null, pod: null }, ms(0));
+    memories.admitted(
+      lock,
+      { kind: 'asserted', ...anyBasis, holder: 'b', renewTime: null, pod: null },
+      ms(0),
+    );
     memories.sweep(ms(60_000));
     expect(memories.size).toBe(0);
   });
@@ -128,7 +133,7 @@ describe('the memories of all locks', () => {
     const shared: unknown[] = [];
     memories.onFacts((_, facts) => shared.push(facts));
     const renewTime = record({ holder: 'b' }).renewTime?.raw ?? null;
-    memories.admitted(lock, { kind: 'asserted', holder: 'b', renewTime, pod: null }, ms(0));
+    memories.admitted(lock, { kind: 'asserted', ...anyBasis, holder: 'b', renewTime, pod: null }, ms(0));
     memories.sweep(ms(59_999));
     memories.stored(lock, { ...taken, version: 6 }, ms(59_999), true);
     expect(shared).toMatchObject([{ asserted: [{ holder: 'b', version: 6 }] }]);
@@ -140,6 +145,7 @@ describe('the memories of all locks', () => {
     memories.onFacts((ref, facts) => void reported.push([ref, facts]));
     const asserted = {
       kind: 'asserted',
+      ...anyBasis,
       holder: 'a',
       renewTime: new Date(t0).toISOString(),
       pod: null,
@@ -195,7 +201,7 @@ describe('the memories of all locks', () => {
     memories.watched('Lease', false);
     expect(seen()).toBeNull();
     const renewTime = new Date(t0).toISOString();
-    memories.admitted(lock, { kind: 'asserted', holder: 'a', renewTime, pod: null }, ms(4));
+    memories.admitted(lock, { kind: 'asserted', ...anyBasis, holder: 'a', renewTime, pod: null }, ms(4));
     expect(seen()?.ageMs).toEqual({ min: 0, max: 6 });
     memories.watched('Lease', true);
     expect(seen()?.ageMs.min).toBe(10);

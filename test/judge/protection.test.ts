@@ -60,11 +60,12 @@ describe('a theft now', () => {
     ],
     ['if re-creations are', 'Partial MildRule DeleteAndCreate', { spec: mild('PrematureRecreation') }],
     [
-      'but deletions are refused',
-      'Enforcing',
+      'and only the garbage collector may delete',
+      'Partial MildRule DeleteAndCreate',
       { spec: { ...mild('PrematureRecreation'), deletion: 'Deny' } },
     ],
     ['if times may be removed', 'Partial MildRule StripTimesAndTake', { spec: mild('StrippedTiming') }],
+    ['if stamps may be removed', 'Partial MildRule StripStampsAndTake', { spec: mild('EvidenceTampered') }],
     ['if a Lease’s record may be removed', 'Enforcing', { spec: mild('StrippedRecord') }],
     [
       'if an annotation may be removed',
@@ -92,13 +93,19 @@ describe('a theft now', () => {
     ['of a lease of two seconds', 'WarningOnly ShortLease', { record: { leaseDurationMs: 2_000 } }],
     ['of a lease of three seconds', 'Enforcing', { record: { leaseDurationMs: 3_000 } }],
     ['of a record without a duration', 'Nothing Untimed', { record: { leaseDurationMs: null } }],
+    [
+      'of a free record without a duration',
+      'Nothing Untimed',
+      { record: { holder: null, leaseDurationMs: null, renewTime: null } },
+    ],
+    ['of an object without a record', 'Nothing NoRecord', { state: { reading: { kind: 'none' } } }],
     ['of a lock without stamps', 'WarningOnly NoStamps', { state: untracked }],
     ['after a release', 'Enforcing', { record: { holder: null, leaseDurationMs: 1_000 } }],
     ['after the lease has run out', 'Enforcing', { isPodKnown: false, now: secondOf(t0 + 60_000) }],
     ['if the holder’s pod is not known', `Partial HolderUnknown ${twoSteps}`, { isPodKnown: false }],
     [
-      'and deletions are refused',
-      'Partial HolderUnknown EmptyAndTake ShortenAndTake',
+      'and only the garbage collector may delete its lock',
+      `Partial HolderUnknown ${twoSteps}`,
       { isPodKnown: false, spec: { deletion: 'Deny' } },
     ],
     [
@@ -113,8 +120,8 @@ describe('a theft now', () => {
     ],
     ['if the holder’s pod is gone', `Partial HolderPodGone ${twoSteps}`, { holderProcess: 'unknown' }],
     [
-      'if a condition forbids every write to a live lock',
-      'Enforcing',
+      'if a condition forbids every write to a live lock, but cannot stop the garbage collector',
+      'Partial HolderUnknown DeleteAndCreate',
       { isPodKnown: false, spec: { conditions: [{ name: 'wait', expression: "lease.state != 'live'" }] } },
     ],
     [

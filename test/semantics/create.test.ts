@@ -52,6 +52,8 @@ describe('C2: creating a held lock is allowed unless a tombstone protects its na
     expect(decision).toMatchObject({ outcome: 'Allow', transition: 'create-held', violations: [] });
     expect(decision.effect).toEqual({
       kind: 'asserted',
+      uid: '',
+      replaces: 'nothing',
       holder: 'b',
       renewTime: new Date(t0).toISOString(),
       pod: { namespace: 'team', name: 'b', uid: 'b' },

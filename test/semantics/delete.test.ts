@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../src/core/decide.ts';
+import type { Bindings } from '../../src/core/facts.ts';
 import { compatible } from '../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
 import { judge } from '../support/decisions.ts';
@@ -33,14 +34,42 @@ describe('D1: a lock without a live lease may be deleted', () => {
 });
 
 describe('D2: cleanup by the control plane', () => {
-  const system = [
+  const collectors = [
     'system:serviceaccount:kube-system:generic-garbage-collector',
-    'system:serviceaccount:kube-system:namespace-controller',
     'system:kube-controller-manager',
-    'system:apiserver',
   ];
+  const others = ['system:serviceaccount:kube-system:namespace-controller', 'system:apiserver'];
+  const system = [...collectors, ...others];
 
-  for (const username of system) {
+  describe.each(collectors)('%s', (username) => {
+    const collected = (known: Partial<Bindings>) =>
+      judge(remove(heldByA, user(username)), facts({ observation: live, bindings: known }));
+
+    it.each([
+      ['running', 'other'],
+      ['unknown', 'suspected'],
+      ['ended', 'system'],
+      ['abandoned', 'system'],
+    ] as const)(
+      'D2: deletes a live lock whose holder’s process is %s, which counts as %s',
+      (holderProcess, attribution) =>
+        expect(collected({ holderPod, holderProcess })).toMatchObject({
+          outcome: 'Allow',
+          violations: [],
+          effect: { attribution },
+        }),
+    );
+
+    it('D2: the holder’s pod is looked up, also one that was only found', () => {
+      expect(collected({ holderPod }).question?.pod).toEqual(holderPod);
+      expect(collected({ holderPod: { ...holderPod, isFound: true } }).question?.pod.uid).toBe('a');
+    });
+
+    it('D2: no tombstone stays if the holder’s pod is not known', () =>
+      expect(collected({})).toMatchObject({ question: null, effect: { attribution: 'system' } }));
+  });
+
+  for (const username of others) {
     it(`D2: ${username} deletes a live lock, and no tombstone stays`, () => {
       const decision = judge(remove(heldByA, user(username)), facts({ observation: live, bindings }));
       expect(decision.effect).toMatchObject({ kind: 'ended', attribution: 'system' });

@@ -265,17 +265,18 @@ describe('S: a stale renew time', () => {
   });
 
   it('S2: a renew time that the same identity stored before is refused, for as long as a stale one', () => {
-    const raw = new Date(t0 + 5000).toISOString();
     const replayed = (known: Partial<Facts>) => clausesOf(judgeUntracked(t0 + 5000, known));
     const observation = observedFor(29_000);
-    expect(replayed({ storedRenewTimes: [raw], observation })).toEqual(['S2 Deny']);
-    expect(replayed({ storedRenewTimes: [raw], observation: observedFor(30_000) })).toEqual(['S2 Warn']);
-    expect(replayed({ storedRenewTimes: [new Date(t0 + 4000).toISOString()], observation })).toEqual([]);
+    expect(replayed({ storedRenewTimes: [t0 + 5000], observation })).toEqual(['S2 Deny']);
+    expect(replayed({ storedRenewTimes: [t0 + 5000], observation: observedFor(30_000) })).toEqual([
+      'S2 Warn',
+    ]);
+    expect(replayed({ storedRenewTimes: [t0 + 4000], observation })).toEqual([]);
   });
 
   it('S2: release and acquisition within one second of whole-second times is no replay', () => {
     const known = {
-      storedRenewTimes: [new Date(t0 + 14_000).toISOString()],
+      storedRenewTimes: [t0 + 14_000],
       observation: observedFor(15_000),
     };
     expect(clausesOf(judgeUntracked(t0 + 14_000, known))).toEqual([]);

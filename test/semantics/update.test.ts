@@ -146,7 +146,12 @@ describe('U5 and U6: the lease is cut short while its holder stays', () => {
 
   it('U5: by the holder’s own pod: that is how fabric8 leaves', () => {
     const decision = judge(update(heldByA, shortened, pod('a')), facts({ observation, bindings }));
-    expect(decision).toMatchObject({ outcome: 'Allow', transition: 'shorten', violations: [], effect: null });
+    expect(decision).toMatchObject({
+      outcome: 'Allow',
+      transition: 'shorten',
+      violations: [],
+      effect: { attribution: 'holder' },
+    });
   });
 
   it('U5: if nothing is known of the requester', () =>
@@ -318,7 +323,12 @@ describe('U9 to U11: release', () => {
         update(heldByA, after, pod('a')),
         facts({ observation: observedFor(2000), bindings }),
       );
-      expect(decision).toMatchObject({ outcome: 'Allow', violations: [], question: null, effect: null });
+      expect(decision).toMatchObject({
+        outcome: 'Allow',
+        violations: [],
+        question: null,
+        effect: { attribution: 'holder' },
+      });
     });
   }
 

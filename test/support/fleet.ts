@@ -103,8 +103,8 @@ export class Fleet {
   }
 
   store(next: LockState): void {
-    const uid = this.state?.uid ?? `uid-${++this.#uids}`;
-    const state = { ...next, uid, version: ++this.#version };
+    if (this.state === null) this.#uids += 1;
+    const state = { ...next, version: ++this.#version };
     this.state = state;
     for (const { memories } of this.#replicas.values())
       memories.stored(lock, state, monotonicMs(this.nowMs), true);
@@ -130,7 +130,9 @@ export class Fleet {
 
   #next(manager: string, options: RecordOptions): LockState {
     const at = t0 + this.nowMs;
-    return stored(record({ renewed: at, ...options }), at, manager, this.state);
+    // The API server gives a new object its uid before the review.
+    const uid = this.state?.uid ?? `uid-${this.#uids + 1}`;
+    return { ...stored(record({ renewed: at, ...options }), at, manager, this.state), uid };
   }
 
   #judgeNext(name: string, requester: Requester, after: LockState): Promise<Decision> {

@@ -93,7 +93,9 @@ export class World {
     const named = more.manager ?? requester.pod?.name ?? requester.username;
     const manager = this.#options.untracked === true ? null : named;
     const renewed = options.renewed === undefined ? t0 + this.nowMs : options.renewed;
-    const next = more.state ?? stored(record({ ...options, renewed }), t0 + this.nowMs, manager, this.state);
+    const given = more.state ?? stored(record({ ...options, renewed }), t0 + this.nowMs, manager, this.state);
+    // The API server gives a new object its uid before the review.
+    const next = { ...given, uid: this.state?.uid ?? `uid-${++this.#uids}` };
     const decision = await this.#replica.judge({ before: this.state, after: next, requester }, more.dryRun);
     if (decision.outcome === 'Allow' && more.dryRun !== true) this.#store(next);
     return { decision, allowed: decision.outcome === 'Allow' };
@@ -128,9 +130,8 @@ export class World {
   }
 
   #store(next: LockState): void {
-    const uid = this.state?.uid ?? `uid-${++this.#uids}`;
     const createdAt = this.state?.createdAt ?? wholeSecond(t0 + this.nowMs);
-    const state = { ...next, uid, createdAt, version: ++this.#version };
+    const state = { ...next, createdAt, version: ++this.#version };
     this.state = state;
     this.#event(() => this.#replica.memories.stored(lock, state, monotonicMs(this.nowMs), true));
   }

@@ -3,7 +3,7 @@ import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
 import { collectionOfLocks, lockResources, pathOfLock } from '../../api-server/lock-resources.ts';
 import { expiryOf } from '../../core/expiry.ts';
-import { afterStored, emptyMemory } from '../../core/lock-memory.ts';
+import { emptyMemory, next } from '../../core/lock-memory.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { monotonicMs, secondOf } from '../../core/time.ts';
 import { protectionWhileCalled } from '../../judge/protection.ts';
@@ -51,7 +51,13 @@ export async function chooseProbes(
     if (effective === null || byPolicies.has(effective)) return;
     const state = readLock('Lease', object);
     const isLive = expiryOf(state, null, secondOf(nowMs), effective.settings.toleranceMs).verdict === 'live';
-    const memory = afterStored(emptyMemory, state, monotonicMs(0), false);
+    const memory = next(emptyMemory, {
+      kind: 'shown',
+      state,
+      source: 'list',
+      at: monotonicMs(0),
+      serverNow: null,
+    });
     if (isLive && refusesTakeovers({ lock, memory, now: secondOf(nowMs) }, effective))
       byPolicies.set(effective, takeover(lock, nowMs));
   });

@@ -1,0 +1,93 @@
+/**
+ * A promise that its object no longer shows, because the lock was deleted, released or cut short. The promise still guards the name, unless
+ * its holder did that. A replica knows of it from its own watch, from a shared fact, or from both.
+ */
+import type { Suspicion } from './decision.ts';
+import type { PodRef } from './facts.ts';
+import type { LockRecord, LockState } from './lock.ts';
+import { deletedState, leastSuspicious, type Deletion } from './shared-facts.ts';
+import { recordOf, startOfLease } from './stamps.ts';
+import type { Stored } from './stored.ts';
+import type { MonotonicMs, ServerMs } from './time.ts';
+
+export interface Ending {
+  /** The last state that showed the promise. */
+  readonly promise: Stored;
+  /** Who ended it. Null if this replica did not judge that write. */
+  readonly by: Suspicion | null;
+  /** The object stayed: the lock was released, or its lease was shortened. */
+  readonly isEmptying: boolean;
+}
+
+/** An ending, with what other replicas have told about it. */
+export interface KnownEnding {
+  readonly promise: Stored;
+  readonly by: Suspicion;
+  readonly holderPod: PodRef | null;
+  /** When the lease has run out at the latest. Null if no replica has said so. */
+  readonly spentBy: ServerMs | null;
+}
+
+/** Whether the promise is over: its holder has let go of it or has ended, or a policy permits what was done. */
+export function isRightful(by: Suspicion | null): by is 'holder' | 'system' {
+  return by === 'holder' || by === 'system';
+}
+
+/** A second step that proves nothing, such as the deletion of a lease that was cut short, does not replace a stranger's first step. */
+export function laterEnding(earlier: Ending | null, later: Ending): Ending {
+  const isByStranger = earlier?.by === 'other' || earlier?.by === 'suspected';
+  return isByStranger && (later.by === null || later.by === 'unknown') ? earlier : later;
+}
+
+/** Joins a replica's own knowledge with a shared fact. The result does not depend on which came first. */
+export function knownEnding(own: Ending | null, fact: Deletion | null, at: MonotonicMs): KnownEnding | null {
+  if (fact !== null && own !== null && isAbout(fact, own.promise.state)) {
+    const { attribution, holderPod, spentBy } = fact;
+    const by = own.by === null || own.by === 'suspected' ? attribution : leastSuspicious(own.by, attribution);
+    return { promise: own.promise, by, holderPod, spentBy };
+  }
+  // Holders release their locks all the time, and no replica tells of that. So a release is rightful until somebody says otherwise.
+  const isSilent = own === null || (own.isEmptying && own.by === null);
+  if (fact !== null && (isSilent || fact.version > own.promise.version)) return toldEnding(fact, at);
+  return isSilent ? null : { promise: own.promise, by: own.by ?? 'unknown', holderPod: null, spentBy: null };
+}
+
+/** Whether a fact is about the promise in `state`. */
+export function isAbout(fact: Deletion, state: LockState): boolean {
+  const { holder, leaseDurationMs } = recordOf(state) ?? {};
+  return (
+    fact.uid === state.uid &&
+    fact.holder === holder &&
+    fact.renewTime.raw === startOfLease(state).time?.raw &&
+    fact.leaseDurationMs <= (leaseDurationMs ?? 0)
+  );
+}
+
+/** Whether `after` shortens the lease of the same holder. That does not count as a renewal. */
+export function isCutShort(before: LockState, after: LockState): boolean {
+  const [then, now] = [recordOf(before), recordOf(after)];
+  if (then === null || now === null || before.uid !== after.uid || then.holder !== now.holder) return false;
+  return (now.leaseDurationMs ?? Infinity) < (then.leaseDurationMs ?? 0);
+}
+
+/** Whether a lock shows no trace of a holder. */
+export function neverHeld(record: LockRecord | null): boolean {
+  if (record === null) return true;
+  const { holder, renewTime, acquireTime, transitions } = record;
+  return holder === null && renewTime === null && acquireTime === null && (transitions ?? 0) === 0;
+}
+
+/** The replica knows only that the last renewal was stored before `at`. */
+function toldEnding(fact: Deletion, at: MonotonicMs): KnownEnding {
+  const { version, holder, renewTime, attribution, holderPod, spentBy } = fact;
+  const promise: Stored = {
+    state: deletedState(fact),
+    holder,
+    renewTime: renewTime.raw,
+    version,
+    since: { min: -Infinity, max: at },
+    stampedAt: null,
+    tenure: { after: 0, heldFrom: 0, seenFrom: 0, acquireTime: null, transitions: null },
+  };
+  return { promise, by: attribution, holderPod, spentBy };
+}

@@ -1,0 +1,175 @@
+/**
+ * Reads the facts for a decision from a lock's memory. The watch may be behind the request, so a copy of the memory first catches up with
+ * what the request shows. The copy is not kept: the API server may show an old object, and anybody who reaches the port can fake a review.
+ */
+import { claimsBehind, type AdmittedEnd } from './admitted.ts';
+import { isCutShort, isRightful, knownEnding, type KnownEnding } from './ending.ts';
+import type { Bindings, Facts, Observation, Tombstone } from './facts.ts';
+import { podOf } from './identity.ts';
+import { next, type LockMemory } from './lock-memory.ts';
+import type { LockState, LockWrite } from './lock.ts';
+import { renewTimesOf } from './renew-times.ts';
+import { lastAsserted } from './shared-facts.ts';
+import { recordOf } from './stamps.ts';
+import {
+  authorsOf,
+  holderPodOf,
+  isMeasurable,
+  lastPod,
+  observationOf,
+  pairOf,
+  samePair,
+  takerOf,
+} from './stored.ts';
+import type { Interval, MonotonicMs } from './time.ts';
+
+/** LIMIT: the creation time is up to a second early, and a watch that works shows an object within milliseconds. */
+const shownWithinMs = 2_000;
+
+/** The facts for a write that arrives at `at`. `voidBefore`: see `ServerClock.steppedAt`. */
+export function factsFor(
+  memory: LockMemory,
+  write: LockWrite,
+  at: MonotonicMs,
+  serverNow: Interval | null,
+  voidBefore: MonotonicMs | null,
+): Facts {
+  const { before } = write;
+  const view = caughtUp(memory, before, at);
+  const ending = guardingEnding(view, at, serverNow);
+  const tombstone = ending && tombstoneOf(view, ending, at, voidBefore);
+  const isUnsure = tombstone !== null && isWatchBehind(memory, before, serverNow);
+  return {
+    serverNow,
+    observation: before && observationFor(memory, before, at, voidBefore),
+    tombstone: isUnsure ? { ...tombstone, mayBeOver: true } : tombstone,
+    bindings: bindingsFor(view, write, ending),
+    storedRenewTimes: renewTimesOf(memory.renewTimes, recordOf(write.after)?.holder ?? null),
+  };
+}
+
+/** The memory as it will be once the watch has reached `before`, the object of a request. */
+function caughtUp(memory: LockMemory, before: LockState | null, at: MonotonicMs): LockMemory {
+  const show = (view: LockMemory, state: LockState): LockMemory => {
+    const isShown =
+      state.version !== null &&
+      state.version === view.stored?.state.version &&
+      state.uid === view.stored.state.uid;
+    return isShown ? view : next(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
+  };
+  const end = latestEnd(memory, before);
+  const view = end === null ? memory : show(memory, end.state);
+  if (before !== null) return show(view, before);
+  // A request to create the lock does not prove that the name is free: it is reviewed before the API server finds out.
+  const { stored, heldAt, known } = view;
+  const isTold = known.deleted?.uid === stored?.state.uid && (known.deleted?.version ?? 0) >= heldAt;
+  const mayBeGone = end !== null || isTold || stored?.state.terminating === true;
+  if (stored === null || !mayBeGone) return view;
+  return next(view, { kind: 'gone', state: null, at, serverNow: null });
+}
+
+/**
+ * The last admitted write that may have ended a promise since the watch's last event. A review may be fake, so one about an object that the
+ * watch has yet to show can only free the name.
+ */
+function latestEnd({ admitted, stored, ending }: LockMemory, before: LockState | null): AdmittedEnd | null {
+  let latest: AdmittedEnd | null = null;
+  for (const write of admitted) {
+    if (write.kind !== 'ended') continue;
+    const { uid, version } = write.state;
+    if (uid !== stored?.state.uid && !isRightful(write.attribution)) continue;
+    const from = (latest?.state ?? (stored ?? ending?.promise)?.state)?.version ?? 0;
+    if (version === null || (version >= from && version < (before?.version ?? Infinity))) latest = write;
+  }
+  return latest;
+}
+
+/** The promise that guards the name although the object does not show it. */
+function guardingEnding(memory: LockMemory, at: MonotonicMs, serverNow: Interval | null): KnownEnding | null {
+  const { stored, heldAt, known } = memory;
+  const fact = known.deleted !== null && known.deleted.version >= heldAt ? known.deleted : null;
+  const ending = knownEnding(memory.ending, fact, at);
+  if (ending === null) return null;
+  const { promise, spentBy } = ending;
+  if (spentBy !== null && serverNow !== null && serverNow.min >= spentBy) return null;
+  // The object is older than the ending, or shows a promise itself.
+  if (stored !== null && (stored.state.version ?? Infinity) < promise.version) return null;
+  if (stored?.holder != null && !isCutShort(promise.state, stored.state)) return null;
+  // Another replica has seen a later holder, and the watch of this one is late.
+  const isHeldSince = known.asserted.some(
+    ({ uid, version, pod }) =>
+      version > promise.version && (uid !== promise.state.uid || pod?.isFound !== true),
+  );
+  return isHeldSince ? null : ending;
+}
+
+function tombstoneOf(
+  { stored, ending: own, unseenUntil, known }: LockMemory,
+  { promise, by, holderPod }: KnownEnding,
+  at: MonotonicMs,
+  voidBefore: MonotonicMs | null,
+): Tombstone | null {
+  if (isRightful(by)) return null;
+  // A lock that was released shows the traces of a holder anyway.
+  const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
+  // The replica has seen neither the promise nor what followed, so it has no reason even to warn.
+  if (mayBeOver && own === null) return null;
+  return {
+    state: promise.state,
+    observation: observationOf(promise, at, voidBefore),
+    attribution: by,
+    holderPod: holderPodOf(promise, known.asserted) ?? holderPod,
+    ...(mayBeOver && { mayBeOver }),
+  };
+}
+
+/** Whether the watch should have shown the object long ago. Some clients leave no trace of a holder when they release a lock. */
+function isWatchBehind(
+  { stored }: LockMemory,
+  before: LockState | null,
+  serverNow: Interval | null,
+): boolean {
+  // The watch does not show an object without a record.
+  if (before?.reading.kind !== 'record' || before.uid === stored?.state.uid) return false;
+  return (serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity) > shownWithinMs;
+}
+
+function bindingsFor({ stored, known }: LockMemory, write: LockWrite, ending: KnownEnding | null): Bindings {
+  const { asserted } = known;
+  const uid = podOf(write.requester)?.uid ?? null;
+  const held = write.before !== null && stored?.holder != null ? stored : null;
+  const authors = held === null ? [] : authorsOf(held, asserted);
+  const holderPod = lastPod(authors);
+  // If the holder's pod is unknown, the requester's earlier identity proves nothing. The same pod may have taken the lock under a new
+  // identity, in a write that another replica reviewed.
+  const isAuthorKnown =
+    held === null
+      ? ending !== null && (ending.holderPod !== null || authorsOf(ending.promise, asserted).length > 0)
+      : authors.length > 0;
+  return {
+    holderPod,
+    takenBy: held && takerOf(held, asserted),
+    holderProcess: 'unasked',
+    requesterAsserted: isAuthorKnown ? lastAsserted(asserted, uid) : null,
+    requesterSuperseded: uid !== null && uid !== holderPod?.uid && authors.some((each) => each?.uid === uid),
+  };
+}
+
+/** The age of the promise in a request's old object. That has been stored, even if the watch has yet to show it. */
+function observationFor(
+  { stored, admitted }: LockMemory,
+  before: LockState,
+  at: MonotonicMs,
+  voidBefore: MonotonicMs | null,
+): Observation | null {
+  const isSameObject = stored?.state.uid === before.uid;
+  if (isSameObject && samePair(stored, pairOf(before))) return observationOf(stored, at, voidBefore);
+  const [first] = claimsBehind(admitted, stored?.state ?? null, before);
+  if (first !== undefined)
+    return {
+      ageMs: { min: 0, max: isMeasurable(first.at, voidBefore) ? at - first.at : Infinity },
+      stampedAt: null,
+    };
+  if (!isSameObject || (before.version ?? 0) <= stored.version) return null;
+  return { ...observationOf(stored, at, voidBefore), isOfEarlierPair: true };
+}
