@@ -1,0 +1,130 @@
+/** A replica in the search: the real judge and the real memory, as a value. */
+import type { Attribution, Decision } from '../../src/core/decision.ts';
+import { emptyMemory, next, type LockMemory } from '../../src/core/lock-memory.ts';
+import type { LockState, LockWrite } from '../../src/core/lock.ts';
+import type { ProcessState } from '../../src/core/process.ts';
+import { factsFor } from '../../src/core/recall.ts';
+import type { Settings } from '../../src/core/settings.ts';
+import type { LockFacts } from '../../src/core/shared-facts.ts';
+import { monotonicMs, type Interval } from '../../src/core/time.ts';
+import { answered, Judge, type JudgePorts } from '../../src/judge/judge.ts';
+
+export interface WatchEvent {
+  readonly state: LockState;
+  readonly isDeleted: boolean;
+}
+
+export interface Replica {
+  readonly memory: LockMemory;
+  /** The events that its watch has yet to show. Null while the watch keeps up. */
+  readonly lateEvents: readonly WatchEvent[] | null;
+  readonly areFactsLate: boolean;
+  /** The answer to a lookup that took too long for its review. */
+  readonly lateAnswer: { readonly state: LockState; readonly attribution: Attribution } | null;
+  /** It has yet to learn of a write that the other replica has judged. This and the next field are the truth, which the replica cannot know. */
+  readonly isBehind: boolean;
+  /** Its watch has not shown the last renewal as it happened. */
+  readonly hasMissedRenewal: boolean;
+}
+
+export const newReplica: Replica = {
+  memory: emptyMemory,
+  lateEvents: null,
+  areFactsLate: false,
+  lateAnswer: null,
+  isBehind: false,
+  hasMissedRenewal: false,
+};
+
+export interface Review {
+  readonly write: LockWrite;
+  readonly settings: Settings;
+  readonly nowMs: number;
+  readonly processOf: (podUid: string) => ProcessState;
+  /** A lookup answers only after the review. */
+  readonly isSlow: boolean;
+}
+
+export interface Reviewed {
+  readonly replica: Replica;
+  readonly decision: Decision;
+  readonly hasLookedUp: boolean;
+}
+
+/** A replica knows the API server's time to a tenth of a second. */
+export function serverTime(nowMs: number): Interval {
+  return { min: nowMs - 50, max: nowMs + 50 };
+}
+
+export async function review(before: Replica, given: Review): Promise<Reviewed> {
+  const { write, settings, nowMs, isSlow } = given;
+  let { memory, lateAnswer } = before;
+  let hasLookedUp = false;
+  const memories: JudgePorts['memories'] = {
+    factsFor: (each, at) => factsFor(memory, each, at, serverTime(at), null),
+    admitted: (_, effect, at) => void (memory = next(memory, { kind: 'admitted', effect, at })),
+    attributed: (_, state, attribution) => void (lateAnswer = { state, attribution }),
+  };
+  const judge = new Judge({
+    memories,
+    monotonicNow: () => monotonicMs(nowMs),
+    settingsFor: () => settings,
+    processOf: ({ pod }) => {
+      hasLookedUp = true;
+      const answer = answered(given.processOf(pod.uid));
+      return isSlow ? { ...answer, soon: Promise.resolve('unknown') } : answer;
+    },
+  });
+  const decision = await judge.judge(write);
+  if (decision === null) throw new Error('the lock is not guarded');
+  return { replica: { ...before, memory, lateAnswer }, decision, hasLookedUp };
+}
+
+export function afterEvent(replica: Replica, event: WatchEvent, nowMs: number): Replica {
+  if (replica.lateEvents !== null) return { ...replica, lateEvents: [...replica.lateEvents, event] };
+  return { ...replica, memory: shown(replica.memory, event, nowMs) };
+}
+
+/** The late watch shows one event. After the last one it keeps up again. */
+export function afterLateEvent(replica: Replica, nowMs: number): Replica {
+  const [event, ...rest] = replica.lateEvents ?? [];
+  if (event === undefined) return replica;
+  const lateEvents = rest.length === 0 ? null : rest;
+  return { ...replica, memory: shown(replica.memory, event, nowMs), lateEvents };
+}
+
+/** A list takes the place of the events that the watch has yet to show. */
+export function afterList(replica: Replica, state: LockState | null, nowMs: number): Replica {
+  const [{ memory }, at] = [replica, monotonicMs(nowMs)];
+  const moment = { at, serverNow: serverTime(at) };
+  const event =
+    state === null ? ({ kind: 'gone', state } as const) : ({ kind: 'shown', state, source: 'list' } as const);
+  const isKnown = state === null && memory.stored === null;
+  return { ...replica, memory: isKnown ? memory : next(memory, { ...event, ...moment }), lateEvents: null };
+}
+
+export function afterLateAnswer(replica: Replica, nowMs: number): Replica {
+  if (replica.lateAnswer === null) return replica;
+  const { state, attribution } = replica.lateAnswer;
+  const memory = next(replica.memory, {
+    kind: 'attributed',
+    state,
+    by: attribution,
+    serverNow: serverTime(nowMs),
+  });
+  return { ...replica, memory, lateAnswer: null };
+}
+
+export function afterSharing(replica: Replica, facts: LockFacts, nowMs: number): Replica {
+  if (replica.areFactsLate) return replica;
+  const memory = next(replica.memory, { kind: 'shared', facts, at: monotonicMs(nowMs) });
+  return memory === replica.memory ? replica : { ...replica, memory };
+}
+
+function shown(memory: LockMemory, { state, isDeleted }: WatchEvent, nowMs: number): LockMemory {
+  const moment = { state, at: monotonicMs(nowMs), serverNow: serverTime(nowMs) };
+  return next(
+    memory,
+    isDeleted ? { kind: 'gone', ...moment } : { kind: 'shown', source: 'watch', ...moment },
+  );
+}

@@ -1,0 +1,13 @@
+import { expect, test } from 'vitest';
+import { depthOf, fixedSearches, usual } from './fixed.ts';
+import { search } from './search.ts';
+
+// LIMIT: the longest search takes a quarter of a minute, and a machine may be busy ten times over.
+test.for(fixedSearches)('$name: no theft and no wrong refusal', { timeout: 300_000 }, async (each) =>
+  expect(await each.run()).toBeNull(),
+);
+
+test('the search reaches the refusals that stop thefts', async () => {
+  const { refusals } = await search({ ...usual, kind: 'ConfigMap' }, depthOf(2, 0, 0, 0));
+  expect([...refusals.keys()].sort()).toEqual(['C3', 'U11', 'U15', 'U16', 'U18', 'U3', 'U6', 'U7', 'U8']);
+});

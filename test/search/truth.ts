@@ -1,0 +1,120 @@
+/**
+ * The promise as it really is, and the two properties that the search checks against it. Nothing here reads a replica's memory, so a bug in
+ * lockwarden cannot excuse itself. Each exception is one that docs/guarantees.md names.
+ */
+import { fieldsOf, type LockObject } from './object.ts';
+import { identityOf, type Pod, type Program, type Write } from './writes.ts';
+
+/** The last promise that an honest pod has stored, until it lets go of it or its process ends. */
+export interface HonestPromise {
+  readonly pod: Pod;
+  readonly untilMs: number;
+}
+
+export interface Truth {
+  readonly promise: HonestPromise | null;
+  /** Until then the name belongs to `holder`. A stranger's renewals count here. */
+  readonly claim: { readonly holder: string; readonly untilMs: number } | null;
+  /** The documented exception that the steps so far have used, if any. */
+  readonly exception: Exception | null;
+  /** Somebody has tried to end the claim who is not its holder. */
+  readonly isDisturbed: boolean;
+  /** A stranger has released the lock or cut it short, because a lookup was slow. */
+  readonly wasEmptied: boolean;
+  /** The holder has deleted the lock, and only a finalizer keeps it. */
+  readonly hasLetGo: boolean;
+  /** The renew time of the last holder does not agree with its stamp. */
+  readonly isStampOff: boolean;
+}
+
+/**
+ * - `window`: a replica has passed a step before it knew of one that the other replica had judged.
+ * - `lost fact`: a replica restarted, or lost its watch, between a stranger's step and telling the other one of it.
+ * - `slow lookup`: a step has passed without an answer about the holder's pod, or the proof of its end did not come in time.
+ * - `stamps alone`: a replica has not seen the last renewal, and the renew time does not agree with its stamp.
+ * - `no stamps`: the lock has lost its stamps while it showed no live promise.
+ * - `appointed`: the stranger has stored the leader's identity itself, when the lock was free.
+ */
+export type Exception = 'window' | 'lost fact' | 'slow lookup' | 'stamps alone' | 'no stamps' | 'appointed';
+
+export const noTruth: Truth = {
+  promise: null,
+  claim: null,
+  exception: null,
+  isDisturbed: false,
+  wasEmptied: false,
+  hasLetGo: false,
+  isStampOff: false,
+};
+
+/** LIMIT: the last second of a lease is open to everybody, and stamps have whole seconds. */
+const impreciseMs = 1_000;
+
+interface Time {
+  readonly nowMs: number;
+  readonly toleranceMs: number;
+}
+
+/** Whether `object` gives the name to somebody else while an honest promise is certainly live. */
+export function isTheft(truth: Truth, object: LockObject | null, program: Program, time: Time): boolean {
+  const { promise } = truth;
+  if (promise === null || !isLive(truth, time)) return false;
+  const { holder } = fieldsOf(object);
+  return object?.record === 'garbled' || (holder !== null && holder !== identityOf(promise.pod, program));
+}
+
+/** Whether an honest pod has every right to its write: no other identity has a claim that may be live. */
+export function isRightful({ claim }: Truth, pod: Pod, program: Program, nowMs: number): boolean {
+  return claim === null || claim.holder === identityOf(pod, program) || nowMs >= claim.untilMs;
+}
+
+export function letsGo({ actor, request }: Write): boolean {
+  if (actor === 'stranger' || actor === 'collector') return false;
+  return request.verb === 'delete' || fieldsOf(request.content).holder === null;
+}
+
+/** The truth after `write` has turned the object `old` into `object`. */
+export function afterWrite(
+  before: Truth,
+  write: Write,
+  [old, object]: readonly [LockObject | null, LockObject | null],
+  program: Program,
+  time: Time,
+): Truth {
+  const [then, now] = [fieldsOf(old), fieldsOf(object)];
+  // A deletion that waits for a finalizer leaves the record, and so the claim, as it is.
+  if (letsGo(write))
+    return now.holder === null
+      ? { ...noTruth, wasEmptied: before.wasEmptied }
+      : { ...before, hasLetGo: true };
+  if (object === null || now.holder === null) {
+    const isGivenUp = before.hasLetGo && object === null;
+    return isGivenUp ? noTruth : { ...before, isDisturbed: true };
+  }
+  const isStampOff = Math.abs((now.renewed ?? 0) - object.stampedAt) > impreciseMs;
+  const isCut = (now.durationS ?? 0) < (then.durationS ?? 0) || object.terminating;
+  const isUnstamped =
+    !object.hasStamps && (now.holder !== then.holder || (old?.hasStamps === true && !isLive(before, time)));
+  const exception = before.exception ?? (isUnstamped ? 'no stamps' : null);
+  const truth = { ...before, exception, isStampOff, isDisturbed: before.isDisturbed || isCut };
+  if (now.holder === then.holder && now.renewed === then.renewed && now.durationS === then.durationS)
+    return truth;
+  const untilMs = time.nowMs + (now.durationS ?? 0) * 1_000;
+  const claim = { holder: now.holder, untilMs };
+  const { actor } = write;
+  if (actor === 'leader' || actor === 'candidate') {
+    // A new tenure owes nothing to earlier steps.
+    const tenure = now.holder === then.holder || isUnstamped ? truth : { ...truth, exception: null };
+    return { ...tenure, promise: { pod: actor, untilMs }, claim, hasLetGo: false };
+  }
+  if (now.holder === then.holder) {
+    const longest = Math.max(untilMs, truth.claim?.untilMs ?? 0);
+    return { ...truth, claim: { ...claim, untilMs: longest }, hasLetGo: false };
+  }
+  const isAppointed = now.holder === identityOf('leader', program) && !isLive(truth, time);
+  return { ...truth, claim, exception: isAppointed ? 'appointed' : truth.exception, hasLetGo: false };
+}
+
+function isLive({ promise }: Truth, { nowMs, toleranceMs }: Time): boolean {
+  return promise !== null && nowMs <= promise.untilMs - toleranceMs - impreciseMs;
+}

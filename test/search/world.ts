@@ -1,0 +1,295 @@
+/** One state of the search: a lock, two replicas and the truth. `after` applies a step to it, and checks both properties. */
+import type { Decision } from '../../src/core/decision.ts';
+import { next } from '../../src/core/lock-memory.ts';
+import type { LockState, LockWrite } from '../../src/core/lock.ts';
+import type { Settings } from '../../src/core/settings.ts';
+import { mergeFacts, noFacts, type LockFacts } from '../../src/core/shared-facts.ts';
+import { fieldsOf, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
+import * as replicas from './replica.ts';
+import type { Replica, WatchEvent } from './replica.ts';
+import { afterWrite, isRightful, isTheft, letsGo, noTruth, type Exception, type Truth } from './truth.ts';
+import {
+  honestWrites,
+  identityOf,
+  namespace,
+  podNames,
+  requesterOf,
+  type Program,
+  type Write,
+} from './writes.ts';
+
+export type Side = 'A' | 'B';
+export const sides: readonly Side[] = ['A', 'B'];
+
+/** The part of a search that no step changes. */
+export interface Setup extends Program {
+  readonly settings: Settings;
+  /** How the replicas know the leader's pod: A saw it take the lock, or found it by its name. */
+  readonly leaderPod: 'seen' | 'found';
+}
+
+export interface World {
+  readonly nowMs: number;
+  readonly object: LockObject | null;
+  /** The objects that a late cache of the API server may still have: the first one, and the one before the last write. */
+  readonly cached: { readonly first: LockObject | null; readonly previous: LockObject | null };
+  readonly A: Replica;
+  readonly B: Replica;
+  /** The facts that the replicas have published. */
+  readonly shared: LockFacts;
+  readonly hasLeaderEnded: boolean;
+  readonly truth: Truth;
+  readonly version: number;
+}
+
+export interface WriteStep {
+  readonly kind: 'write';
+  readonly write: Write;
+  readonly side: Side;
+  /** Only the review takes place, on this object: the write loses a race, or another webhook refuses it. */
+  readonly lostOn?: 'current' | 'previous' | 'first';
+  readonly isSlow?: true;
+}
+
+export type ReplicaChange =
+  | 'watch falls behind'
+  | 'watch shows an event'
+  | 'watch lists again'
+  | 'facts fall behind'
+  | 'facts arrive'
+  | 'lookup is answered'
+  | 'process restarts';
+
+export type SearchStep =
+  | WriteStep
+  | { readonly kind: 'wait'; readonly ms: number }
+  | { readonly kind: 'leader ends' }
+  | { readonly kind: 'replica'; readonly side: Side; readonly change: ReplicaChange };
+
+export interface Result {
+  readonly world: World;
+  /** Null if no review took place. */
+  readonly decision: Decision | null;
+  readonly broken: 'theft' | 'wrong refusal' | null;
+  /** The exception that covers what is broken. */
+  readonly exception: Exception | null;
+}
+
+/** Versions have seven digits and begin with 7, so that `keyOf` in search.ts can tell them from other numbers. */
+const firstVersion = 7_000_000;
+export const startMs = Date.parse('2026-03-01T12:00:00.200Z');
+
+/** The leader created the lock more than a lease ago, and renewed it a second ago. */
+export async function firstWorld(setup: Setup): Promise<World> {
+  let world: World = {
+    nowMs: startMs - 18_000,
+    object: null,
+    cached: { first: null, previous: null },
+    A: replicas.newReplica,
+    B: replicas.newReplica,
+    shared: noFacts,
+    hasLeaderEnded: false,
+    truth: noTruth,
+    version: firstVersion,
+  };
+  for (const ms of [17_000, 1_000]) {
+    const [write] = honestWrites('leader', { ...world, program: setup }, false);
+    if (write !== undefined) ({ world } = await after(world, { kind: 'write', write, side: 'A' }, setup));
+    if (setup.leaderPod === 'found' && world.cached.previous === null) world = installedAfterwards(world);
+    world = { ...world, nowMs: world.nowMs + ms };
+  }
+  return world;
+}
+
+function installedAfterwards(world: World): World {
+  const B = replicas.afterList(replicas.newReplica, watchedState(world.object), world.nowMs);
+  const pod = { namespace, name: podNames.leader, uid: 'leader' };
+  const memory =
+    B.memory.stored === null ? B.memory : next(B.memory, { kind: 'found', stored: B.memory.stored, pod });
+  return settled({ ...world, A: { ...B, memory }, B, shared: noFacts });
+}
+
+/** With `isLast`, the step is only checked, and the resulting world is incomplete. */
+export function after(
+  world: World,
+  step: SearchStep,
+  setup: Setup,
+  isLast = false,
+): Result | Promise<Result> {
+  switch (step.kind) {
+    case 'write':
+      return written(world, step, setup, isLast);
+    case 'wait':
+      return unbroken({ ...world, nowMs: world.nowMs + step.ms });
+    case 'leader ends':
+      return unbroken({ ...world, hasLeaderEnded: true, truth: withoutLeader(world.truth, setup) });
+    case 'replica':
+      return unbroken(withReplicaChanged(world, step.side, step.change));
+  }
+}
+
+function unbroken(world: World, decision: Decision | null = null): Result {
+  return { world, decision, broken: null, exception: null };
+}
+
+function withoutLeader(truth: Truth, setup: Setup): Truth {
+  const isLeaders = truth.claim?.holder === identityOf('leader', setup) && truth.exception !== 'appointed';
+  const promise = truth.promise?.pod === 'leader' ? null : truth.promise;
+  return { ...truth, promise, claim: isLeaders ? null : truth.claim };
+}
+
+function withReplicaChanged(world: World, side: Side, change: ReplicaChange): World {
+  const { lateEvents, lateAnswer } = world[side];
+  const hasUntold = lateEvents !== null || lateAnswer !== null || world.object?.terminating === true;
+  const losesIt = change === 'process restarts' || change === 'watch lists again';
+  const exception =
+    world.truth.exception ?? (hasUntold && losesIt && world.truth.isDisturbed ? 'lost fact' : null);
+  return settled({
+    ...world,
+    [side]: changed(world[side], change, world),
+    truth: { ...world.truth, exception },
+  });
+}
+
+function changed(replica: Replica, change: ReplicaChange, { object, nowMs }: World): Replica {
+  switch (change) {
+    case 'watch falls behind':
+      return { ...replica, lateEvents: [] };
+    case 'watch shows an event':
+      return replicas.afterLateEvent(replica, nowMs);
+    case 'watch lists again':
+      return replicas.afterList(replica, watchedState(object), nowMs);
+    case 'facts fall behind':
+      return { ...replica, areFactsLate: true };
+    case 'facts arrive':
+      return { ...replica, areFactsLate: false };
+    case 'lookup is answered':
+      return replicas.afterLateAnswer(replica, nowMs);
+    case 'process restarts':
+      return replicas.afterList(
+        { ...replicas.newReplica, isBehind: replica.isBehind, hasMissedRenewal: true },
+        watchedState(object),
+        nowMs,
+      );
+  }
+}
+
+async function written(before: World, step: WriteStep, setup: Setup, isLast: boolean): Promise<Result> {
+  const { write, side, lostOn } = step;
+  const old = lostOn === undefined || lostOn === 'current' ? before.object : before.cached[lostOn];
+  const reviewed = await reviewOf(before, old, step, setup);
+  const decision = reviewed?.decision ?? null;
+  if (decision?.outcome === 'Deny') return { ...unbroken(before, decision), ...refusal(before, step, setup) };
+
+  let world = reviewed === null ? before : { ...before, [side]: reviewed.replica };
+  const object = lostOn === undefined ? outcome(old, write.request, world) : before.object;
+  // A leader stops working before it lets go, whether or not that write is stored.
+  if (letsGo(write)) world = { ...world, truth: { ...world.truth, promise: null } };
+  const isUnanswered = step.isSlow === true && reviewed?.hasLookedUp === true;
+  const exception = world.truth.exception ?? exceptionOf(before, step, decision !== null, isUnanswered);
+  if (object === before.object) return unbroken({ ...world, version: world.version + 10 }, decision);
+
+  const time = { nowMs: world.nowMs, toleranceMs: setup.settings.toleranceMs };
+  if (isTheft(world.truth, object, setup, time)) return { world, decision, broken: 'theft', exception };
+  if (isLast) return unbroken(world, decision);
+  const wasEmptied = world.truth.wasEmptied || (isUnanswered && write.request.verb === 'update');
+  const truth = afterWrite({ ...world.truth, exception, wasEmptied }, write, [old, object], setup, time);
+  // The fact about a deletion is told only when the last finalizer has gone.
+  const ignorant = sides.filter((each) => old?.terminating === true || (decision !== null && each !== side));
+  for (const each of ignorant) world = { ...world, [each]: { ...world[each], isBehind: true } };
+  return unbroken(settled(stored({ ...world, truth }, object)), decision);
+}
+
+function reviewOf(world: World, old: LockObject | null, { write, side, isSlow }: WriteStep, setup: Setup) {
+  const { request, actor } = write;
+  const object = proposed(old, request, world);
+  const previous = request.verb === 'create' ? null : old;
+  if (previous !== null && object !== null && !isSent(setup.kind, previous, object)) return null;
+  if (watchedState(previous) === null && watchedState(object) === null) return null;
+  const lockWrite: LockWrite = {
+    operation: ({ create: 'CREATE', update: 'UPDATE', delete: 'DELETE' } as const)[request.verb],
+    lock: { kind: setup.kind, namespace, name: 'election' },
+    before: previous && stateOf(previous),
+    after: object && { ...stateOf(object), version: previous?.version ?? null },
+    requester: requesterOf(actor),
+    dryRun: false,
+  };
+  return replicas.review(world[side], {
+    write: lockWrite,
+    settings: setup.settings,
+    nowMs: world.nowMs,
+    processOf: (uid) => (uid === 'leader' && world.hasLeaderEnded ? 'ended' : 'running'),
+    isSlow: isSlow === true,
+  });
+}
+
+/** The exception under which an admitted write of somebody else than the holder may be part of a theft. */
+function exceptionOf(
+  world: World,
+  { write, side }: WriteStep,
+  isJudged: boolean,
+  isUnanswered: boolean,
+): Exception | null {
+  if (write.actor === world.truth.promise?.pod) return null;
+  if (isJudged && world[side].isBehind) return 'window';
+  if (isJudged && world[side].hasMissedRenewal && world.truth.isStampOff) return 'stamps alone';
+  return isUnanswered ? 'slow lookup' : null;
+}
+
+function refusal(world: World, step: WriteStep, setup: Setup): Pick<Result, 'broken' | 'exception'> {
+  const { actor } = step.write;
+  // The API server tries again if a write was refused on an old object.
+  const isFinal = step.lostOn === undefined;
+  const isHonest =
+    actor === 'collector' || (actor !== 'stranger' && isRightful(world.truth, actor, setup, world.nowMs));
+  if (!isFinal || !isHonest) return { broken: null, exception: null };
+  const broken = 'wrong refusal';
+  if (actor === 'collector') return { broken, exception: null };
+  if (setup.identities === 'UUID' && world.truth.exception === 'appointed')
+    return { broken, exception: 'appointed' };
+  if (step.isSlow && world.hasLeaderEnded) return { broken, exception: 'slow lookup' };
+  const isWindow = world[step.side].isBehind && (world.truth.wasEmptied || !showsHolder(world.object));
+  return { broken, exception: isWindow ? 'window' : null };
+}
+
+/** Whether the request itself shows a replica that the lock may have had a holder since a stranger deleted it. */
+function showsHolder(object: LockObject | null): boolean {
+  return fieldsOf(object).renewed !== null;
+}
+
+/** The watch does not show a ConfigMap without a record. */
+function watchedState(object: LockObject | null): LockState | null {
+  return object === null || object.record === 'missing' ? null : stateOf(object);
+}
+
+function stored(world: World, object: LockObject | null): World {
+  const { nowMs, version, cached, object: old } = world;
+  const [then, now] = [watchedState(old), watchedState(object)];
+  const last = now ?? (then && (object === null ? { ...then, version } : stateOf(object)));
+  const event: WatchEvent | null = last && { state: last, isDeleted: now === null };
+  const isRenewed = fieldsOf(object).holder !== null && fieldsOf(object).renewed !== fieldsOf(old).renewed;
+  const shown = (replica: Replica): Replica => ({
+    ...(event ? replicas.afterEvent(replica, event, nowMs) : replica),
+    hasMissedRenewal: isRenewed ? replica.lateEvents !== null : replica.hasMissedRenewal,
+  });
+  return {
+    ...world,
+    object,
+    cached: { first: cached.first ?? object, previous: old },
+    A: shown(world.A),
+    B: shown(world.B),
+    version: version + 10,
+  };
+}
+
+/** Lets the replicas exchange facts until they have no more to tell. */
+function settled(world: World): World {
+  const shared = mergeFacts(mergeFacts(world.shared, world.A.memory.own), world.B.memory.own);
+  const A = replicas.afterSharing(world.A, shared, world.nowMs);
+  const B = replicas.afterSharing(world.B, shared, world.nowMs);
+  if (A !== world.A || B !== world.B) return settled({ ...world, A, B, shared });
+  const isLate = [A, B].some((each) => each.lateEvents !== null || each.lateAnswer !== null);
+  const informed = (replica: Replica): Replica =>
+    replica.isBehind && !isLate && !replica.areFactsLate ? { ...replica, isBehind: false } : replica;
+  return { ...world, shared, A: informed(A), B: informed(B) };
+}
