@@ -85,7 +85,10 @@ export default tseslint.config(
     files: [
       'src/{api-server,cel,certificates,diagnosis,failover,fence,judge,metrics,policy,records,serve,stand-in}/**/*.ts',
     ],
-    ignores: ['src/api-server/{client,deadline,ports,until}.ts', 'src/records/sink.ts'],
+    ignores: [
+      'src/api-server/{client,deadline,exec-plugin,oidc,ports,stored-login,until}.ts',
+      'src/records/sink.ts',
+    ],
     rules: {
       'no-restricted-globals': [
         'error',
