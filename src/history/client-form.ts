@@ -51,6 +51,11 @@ export function clientFormOf(traits: ClientTraits): ClientForm | null {
   return byRecord(traits);
 }
 
+/** Anybody who may write the lock can set this label, so it only leads to advice. */
+export function isCamel(object: unknown): boolean {
+  return textAt(object, 'metadata', 'labels', 'provider') === 'camel';
+}
+
 function form(name: string, judgesBy: JudgesBy = 'other rules'): ClientForm {
   return { name, by: 'form', judgesBy };
 }
@@ -63,7 +68,7 @@ function specialForm({ lock, object, record }: ClientTraits): ClientForm | null 
     at(object, 'metadata', 'annotations', 'leader.istio.io/holder-key') !== undefined ||
     at(annotationOf(object), 'holderKey') !== undefined;
   if (istio || (lock.namespace === 'istio-system' && lock.name.startsWith('istio-'))) return form('Istio');
-  if (textAt(object, 'metadata', 'labels', 'provider') === 'camel') return form('Apache Camel');
+  if (isCamel(object)) return form('Apache Camel');
   if (lock.namespace === nodeNamespace && record.holder === lock.name) return form('kubelet heartbeat', null);
   // SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/controlplane/instance.go (IdentityLeaseComponentLabelKey)
   if (textAt(object, 'metadata', 'labels', 'apiserver.kubernetes.io/identity') !== '')

@@ -1,11 +1,15 @@
-/** The smallest policy that lets the refused writers of one lock pass. `preflight` and `review` both print it. Pure. */
+/** The smallest policy that lets the refused writers of one lock pass. `preflight`, `review`, `locks` and `explain` print it. Pure. */
 import { createHash } from 'node:crypto';
-import type { LockRef } from '../core/lock.ts';
+import { isExempt } from '../core/identity.ts';
+import type { LockRef, Requester } from '../core/lock.ts';
 import { reasons, type Reason } from '../core/reasons.ts';
+import type { Settings } from '../core/settings.ts';
 import { apiVersion, type ClusterLockPolicySpec } from '../policy/api.ts';
+import type { Effective } from '../policy/effective.ts';
 import type { PolicyRef } from '../policy/policy-ref.ts';
 import { yaml } from '../print/data.ts';
 import { listed } from '../print/words.ts';
+import { isCamel } from './client-form.ts';
 
 export interface RefusedWriter {
   readonly user: string;
@@ -68,8 +72,11 @@ export function exceptionSettings(
 export function describeException({ exempt, rules = [] }: ExceptionSettings): readonly string[] {
   const users = exempt?.users ?? [];
   const sentences = [];
+  const effect = rules.every(({ enforcement }) => enforcement === 'Audit')
+    ? 'are only recorded'
+    : 'only get a warning';
   if (rules.length > 0)
-    sentences.push(`Writes that break ${listed(rules.map(({ reason }) => reason))} only get a warning.`);
+    sentences.push(`Writes that break ${listed(rules.map(({ reason }) => reason))} ${effect}.`);
   if (users.length > 0) sentences.push('The exempt users only get a warning. Others are still refused.');
   if (users.some(isServiceAccount))
     sentences.push('Every pod of an exempt ServiceAccount can take the lock early.');
@@ -99,6 +106,56 @@ export function exceptionOf(kind: PolicyRef['kind'], lock: LockRef, settings: Ex
     spec: { match: { kinds: [lock.kind], ...namespaces, names: [lock.name] }, ...settings },
     comments: describeException(settings),
   };
+}
+
+/**
+ * Camel's new holder waits for a whole lease before it acts, so its early takeover is safe. No rule can allow it by default, because only a
+ * label tells it from a theft.
+ * SOURCE: https://github.com/apache/camel/tree/camel-4.18.0/components/camel-kubernetes (KubernetesLeadershipController.java)
+ */
+export const camelHabit = 'Apache Camel takes the lock as soon as its holder’s pod is not ready';
+
+/** For a lock whose candidates are not known by name. */
+export const lenientTakeovers: ExceptionSettings = {
+  rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }],
+};
+
+/** @param holder null if it is not known. Any exempt ServiceAccount of the namespace then counts as the holder's */
+export function refusesCamel(
+  lock: LockRef,
+  object: unknown,
+  { enforcement, exempt }: Settings,
+  holder: Requester | null,
+): boolean {
+  if (lock.kind !== 'Lease' || !isCamel(object) || enforcement.PrematureTakeover !== 'Deny') return false;
+  if (holder !== null) return !isExempt(holder, exempt);
+  const accounts = `system:serviceaccount:${lock.namespace}:`;
+  const groups = [
+    'system:serviceaccounts',
+    `system:serviceaccounts:${lock.namespace}`,
+    'system:authenticated',
+  ];
+  const anyAccount = { username: '', groups, pod: null };
+  return !isExempt(anyAccount, exempt) && !exempt.usernames.some((each) => each.startsWith(accounts));
+}
+
+/** The policy that a lock needs before its program is refused for the first time, as YAML. Null if it needs none. */
+export function neededPolicy(
+  lock: LockRef,
+  object: unknown,
+  effective: Effective | null,
+  holder: Requester | null,
+): string | null {
+  if (effective === null || !refusesCamel(lock, object, effective.settings, holder)) return null;
+  const { usernames, groups } = effective.settings.exempt;
+  const kept = { exempt: { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) } };
+  const settings =
+    holder === null
+      ? lenientTakeovers
+      : exceptionSettings([{ user: holder.username, reasons: ['PrematureTakeover'] }], kept);
+  // A LockPolicy that covers the lock would override a ClusterLockPolicy.
+  const isLocal = effective.policies.some(({ kind }) => kind === 'LockPolicy');
+  return policyDocument(exceptionOf(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings));
 }
 
 /** One YAML document, ready for `kubectl apply`. */

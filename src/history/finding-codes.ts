@@ -6,6 +6,7 @@ export const findingCodes = [
   'no-candidate',
   'shared-identity',
   'pod-gone',
+  'needs-policy',
   'stuck-rollout',
   'restarts',
   'flapping',

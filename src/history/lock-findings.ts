@@ -8,9 +8,11 @@ import { span } from '../core/span.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
 import { mayElect } from '../diagnosis/elections.ts';
 import type { Incident } from '../diagnosis/incident.ts';
+import { abandonmentsOf, type LeaselessLock } from '../locks/leaseless-holders.ts';
 import { instant } from '../print/words.ts';
 import { printable } from '../print/text.ts';
 import { nearMissRemedy } from '../records/near-miss.ts';
+import { camelHabit } from './exception.ts';
 import { findingCodes, type FindingCode } from './finding-codes.ts';
 import type { HolderPod } from './pods.ts';
 import type { LockHistory } from './lock-history.ts';
@@ -24,6 +26,8 @@ export interface LockFinding {
   readonly message: string;
   /** The remedy, unless the message has it. */
   readonly remedy?: string;
+  /** The policy that the remedy refers to, as YAML. */
+  readonly policy?: string;
 }
 
 /** The evidence for findings that comes from other objects than the lock: webhooks, pods and Events. */
@@ -36,6 +40,7 @@ const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
     'Restart the pods. Then make the program exit, or stand again, when it stops leading. For a lock that is used as a mutex, this is normal.',
   'shared-identity':
     'Give each process its own identity, such as the pod’s name and a UUID. With hostNetwork, the host name is the node’s.',
+  'needs-policy': 'Give this policy to `kubectl apply -f -`.',
   'stuck-rollout':
     'If the readiness probe waits for leadership, make it pass without, or use the strategy Recreate. Deleting the leader’s pod lets a new pod take over.',
   'near-miss': nearMissRemedy,
@@ -54,6 +59,9 @@ interface FindingInputs {
   /** Why the lock is not judged; null if it is. */
   readonly unguardedWhy: string | null;
   readonly ownNamespace: string;
+  readonly leaseless: LeaselessLock | null;
+  /** The policy without which its program is refused. */
+  readonly policy: string | null;
   readonly diagnosed?: Diagnosed | undefined;
   readonly hazards?: Hazards | undefined;
 }
@@ -79,23 +87,41 @@ const sharedShownMs = 60_000;
 const nameMax = 253;
 
 export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
-  const { view, history, settings, unguardedWhy } = inputs;
+  const { view, history, settings, unguardedWhy, leaseless, policy } = inputs;
   const held = history.record?.holder == null ? null : history.record;
   const foreseen = foreseenMessages(history, inputs.ownNamespace, inputs.at, inputs.hazards);
-  return findingsOf({
+  const findings = findingsOf({
     ...foreseen,
     expired: expired(inputs),
     'no-candidate': noCandidate(inputs) ?? foreseen['no-candidate'],
-    'pod-gone': podGone(inputs),
+    'pod-gone': leaseless === null ? podGone(inputs) : abandoned(leaseless),
+    'needs-policy': policy && `${camelHabit}, and lockwarden refuses that while the lease is live`,
     restarts: inputs.diagnosed?.restarts ?? null,
     flapping: flapping(inputs),
     'clock-off': clockRemark(history, ' (--watch tells)'),
     durations: settings && held && durations(held, settings, history),
-    untimed: settings && untimedRemark(held),
+    untimed: settings !== null && leaseless === null && view.lease === 'untimed' ? untimedRemark(held) : null,
     unreadable: unreadableRemark(history),
     'own-namespace': isNeighbour(view, inputs.ownNamespace) ? neighbourAdvice : null,
     unguarded: unguardedWhy && `it is not judged: ${unguardedWhy}`,
   });
+  return findings.map((each) =>
+    each.code === 'needs-policy' && policy !== null ? { ...each, policy } : each,
+  );
+}
+
+/** The findings of a ConfigMap that has no election record. */
+export function leaselessFindings(leaseless: LeaselessLock): readonly LockFinding[] {
+  return findingsOf({ 'pod-gone': abandoned(leaseless) });
+}
+
+/** Each program has its own remedy, so it is part of the message. */
+function abandoned(leaseless: LeaselessLock): string | null {
+  const all = abandonmentsOf(leaseless);
+  const remedies = new Set(all.map(({ remedy }) => remedy));
+  return all.length === 0
+    ? null
+    : `${all.map(({ evidence }) => evidence).join('; ')}. ${[...remedies].join(' ')}`;
 }
 
 /** The findings that warn of a failing election, in all that a history has seen. */

@@ -1,18 +1,33 @@
 /** Builds one row for each lock of a cluster: its holder, lease state, policies and findings. Pure. */
-import { describeLock, type LockRef } from '../core/lock.ts';
+import { describeLock, type LockRef, type Requester } from '../core/lock.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
 import { observationOf } from '../core/stored.ts';
 import { olderKindOf } from '../failover/dual-lock.ts';
+import type { LeaselessProgram } from '../locks/leaseless.ts';
+import type { FoundHolder, LeaselessLock } from '../locks/leaseless-holders.ts';
 import { mayBeLock } from '../locks/registry.ts';
 import { outlookOf, type Outlook } from '../failover/outlook.ts';
 import { whyUnguarded } from '../policy/built-in.ts';
 import { waiting } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
-import { findingsAbout, type Diagnosed, type Hazards, type LockFinding } from './lock-findings.ts';
+import { neededPolicy } from './exception.ts';
+import {
+  findingsAbout,
+  leaselessFindings,
+  type Diagnosed,
+  type Hazards,
+  type LockFinding,
+} from './lock-findings.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { LockStore } from './lock-store.ts';
-import { lockViewOf, type LockView } from '../judge/lock-view.ts';
+import { lockViewOf, printableName, type LockView } from '../judge/lock-view.ts';
 import type { HolderPod, PodIndex } from './pods.ts';
+
+/** A lock of one of the kinds that have no lease semantics. It is printable. */
+export interface LeaselessView {
+  readonly program: LeaselessProgram;
+  readonly holders: readonly Pick<FoundHolder, 'identity' | 'role' | 'pod'>[];
+}
 
 export interface LockRow extends LockView {
   readonly pod: HolderPod | null;
@@ -25,6 +40,7 @@ export interface LockRow extends LockView {
   /** The fences that refuse late writes of its old holders; null without permission to read fences. */
   readonly fences: readonly string[] | null;
   readonly findings: readonly LockFinding[];
+  readonly leaseless: LeaselessView | null;
 }
 
 export interface RowSources {
@@ -40,11 +56,50 @@ export interface RowSources {
   readonly diagnosed?: ReadonlyMap<string, Diagnosed>;
   /** By lock; absent unless they were looked for. */
   readonly hazards?: ReadonlyMap<string, Hazards>;
+  /** By lock; absent unless they were looked for. */
+  readonly leaseless?: ReadonlyMap<string, LeaselessLock>;
+  /** The users that the holders of Camel's locks write as, by lock. */
+  readonly accounts?: ReadonlyMap<string, Requester>;
 }
 
 /** The rows of all locks that exist, by namespace, name and kind. */
 export function rowsAt(at: MonotonicMs, sources: RowSources): readonly LockRow[] {
-  return [...sources.locks.all()].flatMap((history) => rowOf(history, at, sources) ?? []).sort(byName);
+  const withRecord = [...sources.locks.all()].flatMap((history) => rowOf(history, at, sources) ?? []);
+  return [...withRecord, ...withoutRecord(sources).map(leaselessRowOf)].sort(byName);
+}
+
+/** The locks without lease semantics that no replica sees. A watch may have shown a record since they were read. */
+export function withoutRecord({
+  locks,
+  leaseless,
+}: Pick<RowSources, 'locks' | 'leaseless'>): readonly LeaselessLock[] {
+  return [...(leaseless?.values() ?? [])].filter(
+    ({ lock }) => lock.kind !== 'Lease' && !mayBeLock(lock.kind, locks.get(lock)?.last?.object),
+  );
+}
+
+function leaselessRowOf(found: LeaselessLock): LockRow {
+  const { lock, state, program, holders } = found;
+  const identities = [...new Set(holders.map(({ identity }) => identity))];
+  return {
+    ...lockViewOf({ lock, state, observation: null, effective: null }, null),
+    ...(holders.length > 0 && { holder: printableName(identities.join(', ')), lease: 'untimed' }),
+    pod: identities.length === 1 ? (holders[0]?.pod ?? null) : null,
+    renewedEveryMs: null,
+    clockOffsetMs: null,
+    client: program,
+    ifHolderDies: null,
+    fences: [],
+    findings: leaselessFindings(found),
+    leaseless: leaselessViewOf(found),
+  };
+}
+
+export function leaselessViewOf({ program, holders }: LeaselessLock): LeaselessView {
+  return {
+    program,
+    holders: holders.map(({ identity, role, pod }) => ({ identity: printableName(identity), role, pod })),
+  };
 }
 
 function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): LockRow | null {
@@ -57,16 +112,13 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
   const { settings = null, deadHolder = waiting } = effective ?? {};
   const observation = memory.stored && observationOf(memory.stored, at, locks.clock.steppedAt);
   const view = lockViewOf({ lock, state: last.state, observation, effective }, serverNow);
-  const holder = history.record?.holder ?? null;
+  const key = describeLock(lock);
+  const found = lock.kind === 'Lease' ? sources.leaseless?.get(key) : undefined;
+  // A watch may have shown another holder since it was read.
+  const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
   const knownPod = history.holderPod();
-  const isWrittenSince = memory.known.asserted.at(-1)?.version !== last.state.version;
-  const pod =
-    holder === null
-      ? null
-      : knownPod
-        ? pods.byToken(knownPod, last.state, isWrittenSince)
-        : pods.byIdentity(holder, lock.namespace);
-  const diagnosed = sources.diagnosed?.get(describeLock(lock));
+  const pod = leaseless?.holders[0]?.pod ?? podOf(history, pods);
+  const diagnosed = sources.diagnosed?.get(key);
   const unguardedWhy = whyNotJudged(view, sources);
   const olderKind = olderKindOf(lock, (each) => locks.get(each)?.last?.state ?? null);
   return {
@@ -75,7 +127,7 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
     pod,
     renewedEveryMs: history.cadence.typicalMs,
     clockOffsetMs: history.clockOffset(),
-    client: history.client()?.name ?? null,
+    client: leaseless?.program ?? history.client()?.name ?? null,
     ifHolderDies: outlookOf({
       ...lock,
       state: last.state,
@@ -84,7 +136,7 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
       obstacle: null,
       olderKind,
     }),
-    fences: fences && (fences.get(describeLock(lock)) ?? []),
+    fences: fences && (fences.get(key) ?? []),
     findings: findingsAbout({
       view,
       pod,
@@ -95,9 +147,29 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
       unguardedWhy,
       ownNamespace,
       diagnosed,
-      hazards: sources.hazards?.get(describeLock(lock)),
+      hazards: sources.hazards?.get(key),
+      leaseless,
+      policy: neededPolicy(lock, last.object, effective, sources.accounts?.get(key) ?? null),
     }),
+    leaseless: leaseless && leaselessViewOf(leaseless),
   };
+}
+
+function ofHolder(found: LeaselessLock, { record }: LockHistory): LeaselessLock {
+  const identity = record?.holder ?? null;
+  if (identity === (found.holders[0]?.identity ?? null)) return found;
+  return {
+    ...found,
+    holders: identity === null ? [] : [{ identity, role: null, podName: null, pod: null, end: null }],
+  };
+}
+
+function podOf(history: LockHistory, pods: PodIndex): HolderPod | null {
+  const { lock, last, memory, record } = history;
+  if (last === null || record?.holder == null) return null;
+  const knownPod = history.holderPod();
+  if (knownPod === null) return pods.byIdentity(record.holder, lock.namespace);
+  return pods.byToken(knownPod, last.state, memory.known.asserted.at(-1)?.version !== last.state.version);
 }
 
 function whyNotJudged(view: LockView, { registered, ownNamespace }: RowSources): string | null {

@@ -16,7 +16,7 @@ export function unreadableRemark({ last }: LockHistory): string | null {
 /** Reports a lock that is held without a renew time or a duration. */
 export function untimedRemark(held: LockRecord | null): string | null {
   if (held === null || (held.renewTime !== null && held.leaseDurationMs !== null)) return null;
-  return `it is held without ${held.renewTime === null ? 'a renew time' : 'a duration'}: it promises nothing, takeovers of it pass with a warning`;
+  return `it is held without ${held.leaseDurationMs === null ? 'a duration' : 'a renew time'}, so it promises no time: takeovers of it pass, and no setting of lockwarden changes that`;
 }
 
 /** A lease that is too short to be protected. */

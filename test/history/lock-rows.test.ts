@@ -41,7 +41,7 @@ function rowOf(written: Written, sources: Partial<RowSources> = {}, lock = order
 }
 
 function listed(row: LockRow): ListedLock {
-  return { ...row, protection: 'Enforcing', gaps: [] };
+  return { ...row, protection: 'Enforcing', gaps: [], hasLease: true };
 }
 
 function findingsOf(row: LockRow | undefined): readonly string[] {
@@ -188,6 +188,7 @@ describe('the holder’s pod', () => {
       ownNamespace: 'lockwarden-system',
       caveats: [],
       needWatch: [],
+      blindSpots: [],
     });
     expect(io.text.split('\n').slice(5, 7)).toEqual([
       'lease/orders pod-gone: the pod jobs/p took it, and does not run any more',

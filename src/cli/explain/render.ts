@@ -3,6 +3,8 @@ import { protectionStates, protectionsWhileDown, type ProtectionState } from '..
 import { describedLock } from '../../core/lock.ts';
 import { quote } from '../../core/message.ts';
 import { describeOutlook } from '../../failover/outlook.ts';
+import { camelHabit } from '../../history/exception.ts';
+import { leaderAnnotation } from '../../locks/annotation.ts';
 import { isUnguardedNamespace } from '../../policy/built-in.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { Table, type Column } from '../../print/table.ts';
@@ -33,6 +35,8 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
     ...fenceSentences(explanation),
     ...explanation.faults.map((fault) => `Warning: ${printable(fault)}.`),
   ];
+  const brief = withoutLeaseLines(explanation);
+  if (brief !== null) return [...brief, ...warnings, ''].join('\n');
   if (!guarded) {
     const verdict = `${lock} is not guarded: neither the built-in defaults nor a policy covers it.`;
     return [verdict, ...warnings, 'To see which locks a policy can cover, read docs/policies.md.', ''].join(
@@ -45,6 +49,7 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
       verdict,
       holderSentence(explanation),
       ...warnings,
+      ...policyLines(explanation),
       'To see what is missing: lockwarden status',
       '',
     ].join('\n');
@@ -67,9 +72,41 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
     '',
     new Table(valueColumns, { textMax: Infinity }).print(values),
     ruleTable(rules, width),
-    nextSentence(explanation),
+    ...(explanation.neededPolicy === null ? [nextSentence(explanation)] : policyLines(explanation)),
     '',
   ].join('\n');
+}
+
+/** The whole report about an object that no rule for leases applies to; null for any other. */
+function withoutLeaseLines(explanation: Explanation): readonly string[] | null {
+  const { lock, exists, hasRecord, leaseless, protection, limit } = explanation;
+  if (leaseless === null && (hasRecord || !exists)) return null;
+  if (leaseless === null)
+    return [
+      `${lock} is not protected: lockwarden finds no election record there.`,
+      `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not guarded, and no setting changes that.`,
+      'To see the locks that it knows: lockwarden locks -A',
+    ];
+  // The full report names the policy that freezes it.
+  if (protection === 'FailingClosed') return null;
+  const holders = leaseless.holders.map(({ identity, role, pod }) => {
+    const inPod = pod === null || pod.name === identity ? '' : `, in the pod ${pod.name}`;
+    return `${role === null ? 'It' : `Its role ${role}`} is held by ${quote(identity)}${inPod}.`;
+  });
+  return [
+    `${lock} is not protected: it is a lock of ${leaseless.program}, without a lease.`,
+    'It promises no time, so no takeover is early, and no setting can protect it.',
+    '',
+    ...(holders.length === 0 ? ['Nobody holds it.'] : holders),
+    ...leaseless.abandoned.map(({ evidence, remedy }) => `${capitalised(evidence)}. ${remedy}`),
+    ...(limit === null ? [] : [`Not known: ${printable(limit)}.`]),
+  ];
+}
+
+function policyLines({ neededPolicy }: Explanation): readonly string[] {
+  if (neededPolicy === null) return [];
+  const advice = `${camelHabit}, and lockwarden refuses that. To allow it, give this policy to \`kubectl apply -f -\`:`;
+  return [advice, '', neededPolicy];
 }
 
 /** If all rules have one source, it is named once, and in full. */
@@ -116,9 +153,14 @@ function outageSentences({ whileDown, gapWhileDown: gap, gaps }: Explanation): r
   return [`While lockwarden is down, ${protectionsWhileDown[whileDown]}${why}.`];
 }
 
-function nextSentence({ lock, exists, protection, gaps, faults, conflicts }: Explanation): string {
+function nextSentence(explanation: Explanation): string {
+  const { lock, exists, protection, gaps, faults, conflicts, isTakenByDesign } = explanation;
   if (protection === 'Unknown') return 'To know more, ask as a user who may read lockwarden’s namespace.';
   if (protection === 'FailingClosed') return 'To see why lockwarden does not answer: lockwarden status';
+  if (gaps[0]?.cause === 'Untimed') return 'No setting can protect it, because its record promises no time.';
+  const isOpened = gaps[0]?.ways.includes('Take') === true && ['Exempt', 'MildRule'].includes(gaps[0].cause);
+  if (isTakenByDesign && isOpened)
+    return `Leave it like this: ${camelHabit}, and stricter settings would refuse that.`;
   const { namespace } = describedLock(lock);
   if (gaps[0]?.cause === 'MildRule' && isUnguardedNamespace(namespace))
     return 'Before you enforce rules in this namespace, read policies/control-plane-guard/README.md.';

@@ -12,10 +12,7 @@ import { styleOf } from '../shared/finding-text.ts';
 export type RowChange = ListedLock | (LockRef & { readonly deleted: true });
 
 const renewed: Column<ListedLock> = ['RENEWED', ageCell];
-const protection: Column<ListedLock> = [
-  'PROTECTION',
-  (row) => (row.protection === null ? 'not known' : protectionStates[row.protection][0]),
-];
+const protection: Column<ListedLock> = ['PROTECTION', protectionCell];
 const findings: Column<ListedLock> = [
   'FINDINGS',
   (row) =>
@@ -64,6 +61,11 @@ export function columnsOf(isWide: boolean, allNamespaces: boolean): readonly Col
 
 export function shortName({ kind, name }: LockRef): string {
   return `${kind.toLowerCase()}/${name}`;
+}
+
+function protectionCell({ protection, hasLease }: ListedLock): string {
+  if (!hasLease && protection !== 'FailingClosed') return 'none: no lease';
+  return protection === null ? 'not known' : protectionStates[protection][0];
 }
 
 function podCell({ pod, namespace }: LockRow): string {

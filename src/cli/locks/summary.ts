@@ -18,8 +18,8 @@ const states: Readonly<Record<Exclude<InstallationState, 'Running'>, readonly [s
 };
 
 /** Such as the Leases of nodes, of the control plane and of lockwarden itself. */
-export function isUnguardedOnPurpose({ enforcement }: ListedLock): boolean {
-  return enforcement === null;
+export function isUnguardedOnPurpose({ enforcement, hasLease }: ListedLock): boolean {
+  return enforcement === null && hasLease;
 }
 
 export function verdictOf(
@@ -45,8 +45,19 @@ export function verdictOf(
   if (rows.some(({ protection }) => protection === null)) return `${problems} Their protection is not known.`;
   const counts = noLocks();
   for (const row of rows)
-    if (row.protection !== null && !isUnguardedOnPurpose(row)) counts[row.protection] += 1;
-  return `${problems} Against theft: ${describeCounts(counts) || 'unguarded on purpose'}.`;
+    if (row.protection !== null && row.hasLease && !isUnguardedOnPurpose(row)) counts[row.protection] += 1;
+  const leaseless = rows.filter(({ hasLease }) => !hasLease).length;
+  const parts = [describeCounts(counts), leaseless === 0 ? '' : `${leaseless} without a lease`];
+  return `${problems} Against theft: ${parts.filter((part) => part !== '').join(', ') || 'unguarded on purpose'}.`;
+}
+
+/** One line for the locks that promise no time; empty if there are none. */
+export function leaselessLine(rows: readonly ListedLock[]): string {
+  const leaseless = rows.filter(({ hasLease }) => !hasLease);
+  if (leaseless.length === 0) return '';
+  const programs = [...new Set(leaseless.flatMap((row) => row.leaseless?.program ?? []))].sort();
+  const named = programs.length === 0 ? '' : ` (${programs.join('; ')})`;
+  return `A lock without a lease${named} promises no time, so no setting can protect it.`;
 }
 
 /** The rules that are not enforced differ with the kind of lock, but the cause is one. */
@@ -69,7 +80,7 @@ export function gapLines(
     (row.gaps ?? [])
       // The first is the easiest theft, and `explain` has the others.
       .slice(0, 1)
-      // These two are reported as unguarded, and as a finding.
+      // These two have lines of their own.
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
       .map((gap) => {
         const mild = mildRulesOf(row);
@@ -88,14 +99,17 @@ export function nextStep(
   installation: InstallationState,
   scopeFlag: string,
 ): string {
-  const problems = rows.flatMap(problemsOf);
+  // Nothing that the reader can do gives a lock a lease.
+  const problems = rows.flatMap(problemsOf).filter(({ code }) => code !== 'untimed');
   const isBroken = installation === 'Down' || installation === 'Elsewhere';
   if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
     return `\`lockwarden diagnose ${scopeFlag}\` says why leaders were lost.`;
   if (!isBroken && problems.length > 0) return 'correct the problems above.';
   if (installation !== 'Running') return states[installation][1];
   if (rows.some(({ protection }) => protection === null)) return states.Unknown[1];
-  const exposed = rows.find((row) => row.protection !== 'Enforcing' && !isUnguardedOnPurpose(row));
+  const exposed = rows.find(
+    (row) => row.protection !== 'Enforcing' && row.hasLease && !isUnguardedOnPurpose(row),
+  );
   if (exposed === undefined) return 'nothing needs to be done.';
   return exposed.policies.length === 0 && mildRulesOf(exposed) !== undefined
     ? '`lockwarden review --may-enforce` says whether you can enforce the rules, and how.'

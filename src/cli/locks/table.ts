@@ -10,10 +10,10 @@ import { Table } from '../../print/table.ts';
 import { painter, takesColour, widthOf, type Paint } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import type { Io } from '../io.ts';
-import { findingLines, remedyLines, styleOf, unguardedLine } from '../shared/finding-text.ts';
+import { findingLines, policyLines, remedyLines, styleOf, unguardedLine } from '../shared/finding-text.ts';
 import { paragraphs } from '../shared/report-text.ts';
 import { columnsOf, shortName, type RowChange } from './columns.ts';
-import { gapLines, isUnguardedOnPurpose, nextStep, verdictOf } from './summary.ts';
+import { gapLines, isUnguardedOnPurpose, leaselessLine, nextStep, verdictOf } from './summary.ts';
 
 export interface PrintOptions {
   /** `wide` has more columns, `name` prints `lease/NAME`. */
@@ -32,6 +32,8 @@ export interface Listing {
   readonly caveats: readonly string[];
   /** The findings that cannot be made without a watch. */
   readonly needWatch: readonly FindingCode[];
+  /** Clauses about what no request can show. */
+  readonly blindSpots: readonly string[];
 }
 
 /** The lowest rank comes first. Rows with the same rank stay in the order of their names. */
@@ -67,10 +69,10 @@ export class LocksPrinter {
   printAll(listing: Listing): void {
     const { output, watch } = this.#options;
     const { stdout, stderr } = this.#io;
-    const { namespace, caveats, needWatch } = listing;
+    const { namespace, caveats, needWatch, blindSpots } = listing;
     const locks = this.#sorted(listing.rows);
     if (!watch && (output === 'json' || output === 'yaml')) {
-      stdout.write(printData({ locks, limits: caveats, notChecked: needWatch }, output));
+      stdout.write(printData({ locks, limits: caveats, notChecked: needWatch, blindSpots }, output));
       return;
     }
     const isText = (output === 'table' || output === 'wide') && locks.length > 0;
@@ -119,12 +121,13 @@ export class LocksPrinter {
       .flatMap((each) => [
         `  ${this.#paint(styleOf(each.code), each.code)}: ${each.message}`,
         ...remedyLines(each),
+        ...policyLines([each]),
       ]);
     return `${this.#table.print([change])}${sentences.map((line) => `${line}\n`).join('')}`;
   }
 
   #report(rows: readonly ListedLock[], listing: Listing): string {
-    const { installation, needWatch } = listing;
+    const { installation, needWatch, blindSpots } = listing;
     const { output, allNamespaces, watch } = this.#options;
     const nameOf = allNamespaces ? describeLock : shortName;
     const isQuiet = (row: ListedLock): boolean => isUnguardedOnPurpose(row) && problemsOf(row).length === 0;
@@ -133,12 +136,14 @@ export class LocksPrinter {
     const named = rows.map((row) => ({ name: nameOf(row), findings: problemsOf(row) }));
     // A candidate has to wait until the lease has expired. A person can free the lock at once.
     const releasable = rows
-      .filter((row) => row.lease !== 'expired' && codesOf(row).includes('pod-gone'))
+      .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
       .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommand(row)}`);
     const gaps = installation === 'Running' ? gapLines(rows, nameOf) : [];
     const notes = [
+      leaselessLine(rows),
       isFolded ? unguardedLine(rows.filter(isQuiet)) : '',
       watch ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
+      ...blindSpots.map((each) => `Not checked: ${each}.`),
     ];
     return paragraphs([
       verdictOf(rows, listing),

@@ -23,12 +23,18 @@ export function findingLines(locks: readonly NamedFindings[], paint: Paint): rea
         ? `${group.map(({ name }) => name).join(', ')} ${painted}: ${message}`
         : `${painted} on each of ${counted(group.length, 'lock')}: ${message}`;
     });
-    return [...lines, ...remedyLines(found[0])];
+    return [...lines, ...remedyLines(found[0]), ...policyLines(found)];
   });
 }
 
 export function remedyLines(finding: LockFinding | undefined): readonly string[] {
   return finding?.remedy === undefined ? [] : [`  To change: ${finding.remedy}`];
+}
+
+/** The policies are not indented, so that they can be copied. */
+export function policyLines(findings: readonly LockFinding[]): readonly string[] {
+  const policies = findings.flatMap(({ policy }) => policy ?? []);
+  return policies.length === 0 ? [] : ['', policies.join('---\n')];
 }
 
 /** Red means that nobody leads, or several do. */

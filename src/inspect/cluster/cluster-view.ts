@@ -1,15 +1,22 @@
 /** The locks of a cluster with their policies and pods, for `locks`, `status` and `ui`. Denied reads become caveats, and the rest is shown. */
+import { nullIf } from '../../api-server/errors.ts';
+import { requesterOf } from '../../api-server/holder-requester.ts';
 import type { WatchedResource } from '../../api-server/resource.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
+import { resolvePod } from '../../core/holder-pod.ts';
+import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
+import { isCamel } from '../../history/client-form.ts';
 import type { Diagnosed, Hazards } from '../../history/lock-findings.ts';
 import { briefOf } from './brief-diagnosis.ts';
 import { rowsAt, type LockRow, type RowSources } from '../../history/lock-rows.ts';
 import { LockStore } from '../../history/lock-store.ts';
 import type { Workloads } from '../../history/lock-workloads.ts';
 import { PodIndex } from '../../history/pods.ts';
+import type { LeaselessLock } from '../../locks/leaseless-holders.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { readFences, readObject } from './installation.ts';
+import { LeaselessLocks } from './leaseless-locks.ts';
 import { listLocks, readFacts } from './locks.ts';
 import { readPolicies, type RiskyPolicy } from './policies.ts';
 import { caveatIfDenied, type ClusterScope } from './read.ts';
@@ -18,11 +25,15 @@ import { caveatIfUnlisted, listRunningPods } from './running-pods.ts';
 
 /** LIMIT: it lists Events, which is too much for every redraw. */
 const diagnoseEveryMs = 30_000;
+/** LIMIT: each is one request. Further locks get a policy that needs no name. */
+const accountsMax = 100;
 
 export class ClusterView implements RowSources {
   readonly scope: ClusterScope;
   readonly ownNamespace: string;
   readonly locks = new LockStore();
+  readonly leaselessLocks = new LeaselessLocks();
+  accounts: ReadonlyMap<string, Requester> = new Map();
   store: PolicyStore;
   pods = new PodIndex([]);
   /** The collection that `pods` was listed from; null if RBAC denied that. */
@@ -35,6 +46,8 @@ export class ClusterView implements RowSources {
   fences: RowSources['fences'] = null;
   diagnosed = new Map<string, Diagnosed>();
   hazards: ReadonlyMap<string, Hazards> = new Map();
+  /** Sentences about what no request can show. */
+  blindSpots: readonly string[] = [];
   #hazardCaveats: readonly string[] = [];
   /** When the locks were listed; null once a watch keeps them up to date. A listed lock must not age during later reads. */
   listedAt: MonotonicMs | null = null;
@@ -53,13 +66,17 @@ export class ClusterView implements RowSources {
     return [...this.#caveats, ...this.#lastingCaveats, ...this.#hazardCaveats];
   }
 
+  get leaseless(): ReadonlyMap<string, LeaselessLock> {
+    return this.leaselessLocks.found;
+  }
+
   rows(): readonly LockRow[] {
     return rowsAt(this.listedAt ?? this.scope.clock.monotonicMs(), this);
   }
 
   /** @throws KubeError if no kind of lock can be listed */
   async load(): Promise<void> {
-    const caveats = await listLocks(this.scope, this.locks);
+    const caveats = await listLocks(this.scope, this.locks, this.leaselessLocks);
     this.listedAt = this.scope.clock.monotonicMs();
     await this.reloadContext();
     this.#caveats.unshift(...caveats.values());
@@ -70,7 +87,7 @@ export class ClusterView implements RowSources {
     this.#lastingCaveats.push(...(await caveatIfUnlisted(pods)));
   }
 
-  /** Reloads the policies, shared facts, fences and webhook registration. */
+  /** Reloads the policies, shared facts, fences, webhook registration, and the holders that only their pods tell about. */
   async reloadContext(): Promise<void> {
     const { client, namespace, ownNamespace } = this.scope;
     const [policies, factCaveats, configuration, fences] = await Promise.all([
@@ -84,7 +101,8 @@ export class ClusterView implements RowSources {
     this.riskyPolicies = policies.risky;
     this.fences = fences;
     this.registered = configuration.kind === 'refused' ? null : configuration.kind === 'found';
-    this.#caveats = [...policies.caveats, ...factCaveats];
+    this.#caveats = [...policies.caveats, ...factCaveats, ...(await this.#readLeaseless())];
+    this.accounts = await this.#readAccounts();
     if (configuration.kind === 'refused')
       this.#caveats.push(`whether lockwarden is registered is not known: ${configuration.why}`);
   }
@@ -102,7 +120,31 @@ export class ClusterView implements RowSources {
       ],
     );
     this.diagnosed = new Map(entries);
-    ({ byLock: this.hazards, caveats: this.#hazardCaveats } = await readHazards(this));
+    ({
+      byLock: this.hazards,
+      caveats: this.#hazardCaveats,
+      blindSpots: this.blindSpots,
+    } = await readHazards(this));
+  }
+
+  #readLeaseless(): Promise<readonly string[]> {
+    const { clock } = this.scope;
+    const nowMs = this.locks.serverTimeAt(clock.monotonicMs())?.min ?? clock.wallMs();
+    const holderPodOf = (lock: LockRef) => this.locks.get(lock)?.holderPod() ?? null;
+    return this.leaselessLocks.read(this.scope, { nowMs, holderPodOf });
+  }
+
+  async #readAccounts(): Promise<ReadonlyMap<string, Requester>> {
+    const accounts = new Map<string, Requester>();
+    for (const history of [...this.locks.all()]
+      .filter(({ last }) => isCamel(last?.object))
+      .slice(0, accountsMax)) {
+      const { lock, record } = history;
+      const pod = record?.holder == null ? null : resolvePod(lock, record.holder, history.holderPod());
+      const account = pod && (await requesterOf(this.scope.client, pod).catch(nullIf('forbidden')));
+      if (account !== null) accounts.set(describeLock(lock), account);
+    }
+    return accounts;
   }
 
   async #loadFacts(): Promise<void> {

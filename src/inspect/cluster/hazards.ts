@@ -23,7 +23,7 @@ import type { PodIndex } from '../../history/pods.ts';
 import { isObject, listAt, textAt } from '../../locks/json.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { counted } from '../../print/words.ts';
-import { listEach, type ClusterScope } from './read.ts';
+import { getObject, listEach, type ClusterScope } from './read.ts';
 import { readLockEvents, type LockEvents } from './lock-events.ts';
 
 export interface HazardSources {
@@ -41,6 +41,8 @@ export interface FoundHazards {
   readonly byLock: ReadonlyMap<string, Hazards>;
   /** Sentences about the findings that were not checked. */
   readonly caveats: readonly string[];
+  /** Clauses about what no request can show, whatever the user may read. */
+  readonly blindSpots: readonly string[];
 }
 
 /** client-go's default, for a free lock whose holder was never seen. */
@@ -49,6 +51,9 @@ const usualLeaseMs = 15_000;
 const releasedLeaseMs = 1_000;
 /** LIMIT: one small request each, for pods that are already suspect. */
 const podReadsMax = 200;
+
+/** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.37.0/pkg/features/kube_features.go (ManifestBasedAdmissionControlConfig) */
+const webhooksFromFilesMinor = 37;
 
 export function readHazards(sources: HazardSources): Promise<FoundHazards> {
   return new HazardReader(sources).read();
@@ -73,7 +78,7 @@ class HazardReader {
     const elections = [...locks.all()].filter(
       ({ lock, record }) => record !== null && mayElect(lock, scope.ownNamespace),
     );
-    if (elections.length === 0) return { byLock, caveats: [] };
+    if (elections.length === 0) return { byLock, caveats: [], blindSpots: [] };
     const webhooks = await this.#attempt('other webhooks were not checked', this.#readWebhooks());
     const events = await this.#attempt('earlier near misses were not checked', readLockEvents(scope));
     const unchecked = 'stuck rollouts and idle candidates were not checked';
@@ -92,7 +97,19 @@ class HazardReader {
       this.#caveats.add(
         `idle candidates were not checked for ${counted(this.#unknownHolders, 'released lock')}, because the last holder’s pod is not known`,
       );
-    return { byLock, caveats: [...this.#caveats] };
+    return { byLock, caveats: [...this.#caveats], blindSpots: await this.#blindSpots() };
+  }
+
+  async #blindSpots(): Promise<readonly string[]> {
+    const version = await getObject(this.#sources.scope.client, '/version').catch((error: unknown) => {
+      if (error instanceof KubeError) return null;
+      throw error;
+    });
+    // Providers append to it, as in `37+`. An API server that does not say its version may be a new one.
+    const isOlder = Number.parseInt(textAt(version, 'minor')) < webhooksFromFilesMinor;
+    return isOlder
+      ? []
+      : ['webhooks that the API server loads from files, because the API does not list them'];
   }
 
   /** Null if the read fails. These findings are extras, and must not keep the locks from being shown. */

@@ -5,7 +5,7 @@ import { readPodNamed } from '../../api-server/pod-reports.ts';
 import type { PodRef } from '../../core/facts.ts';
 import { describeLock, type LockKind, type LockRef, type LockState } from '../../core/lock.ts';
 import type { FoundHolder, LeaselessLock } from '../../locks/leaseless-holders.ts';
-import { at, textAt, type JsonObject } from '../../locks/json.ts';
+import { textAt, type JsonObject } from '../../locks/json.ts';
 import { endOfPod, leaselessOf, mayBeLeaseless, type LeaselessHolder } from '../../locks/leaseless.ts';
 import { readLock } from '../../locks/registry.ts';
 import { counted } from '../../print/words.ts';
@@ -39,10 +39,9 @@ export class LeaselessLocks {
   readonly #seen = new Set<string>();
   #found: ReadonlyMap<string, LeaselessLock> = new Map();
 
-  /** Takes any object of a list or a watch. */
-  saw(lock: LockRef, object: JsonObject): void {
+  /** Takes any object of a list or a watch, which show only the metadata of ConfigMaps. */
+  saw(lock: LockRef, object: JsonObject, isWhole = lock.kind === 'Lease'): void {
     if (mayBeLeaseless(lock.kind, object)) {
-      const isWhole = lock.kind === 'Lease' || at(object, 'data') !== undefined;
       this.#candidates.set(describeLock(lock), { lock, object, isWhole });
       this.#seen.add(describeLock(lock));
     } else if (this.#candidates.size > 0) this.gone(lock);

@@ -37,7 +37,11 @@ export class LiveClusterView {
       this.#lockCaveats.push(caveat);
       report?.(caveat);
     };
-    this.watching = watchLocks(view.scope, { locks, wrote, onCaveat }, this.#stopped.promise);
+    this.watching = watchLocks(
+      view.scope,
+      { locks, leaseless: view.leaselessLocks, wrote, onCaveat },
+      this.#stopped.promise,
+    );
     // Prevent an unhandled rejection: `stop` may be called before anybody awaits this promise.
     this.watching.catch(() => undefined);
   }

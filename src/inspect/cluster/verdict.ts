@@ -3,6 +3,7 @@ import { describeLock } from '../../core/lock.ts';
 import { emptyMemory } from '../../core/lock-memory.ts';
 import { builtInDefaults } from '../../core/settings.ts';
 import { span } from '../../core/span.ts';
+import { withoutRecord } from '../../history/lock-rows.ts';
 import { causesInLock, describeGap, keyOfGap, type Cause, type GapText } from '../../judge/gaps.ts';
 import {
   noLocks,
@@ -18,7 +19,7 @@ import { counted } from '../../print/words.ts';
 import { gapOf, letsTheftsPass } from './api-servers.ts';
 import type { ClusterView } from './cluster-view.ts';
 import type { GuardReading } from './guard.ts';
-import { protectionIn, type LocksInView } from './protection.ts';
+import { lacksLease, protectionOfListed, type AllLocksInView } from './leaseless-protection.ts';
 
 /** The locks that can be stolen for one cause. The text is about the first of them. */
 export interface Exposure extends GapText {
@@ -27,7 +28,7 @@ export interface Exposure extends GapText {
 }
 
 export interface Verdict {
-  /** `yes` only if every theft of every election lock is refused, except those that are left out on purpose. */
+  /** `yes` only if every theft of every election lock is refused, except those that are left out on purpose or promise no time. */
   readonly answer: 'yes' | 'partly' | 'no' | 'not known';
   readonly sentence: string;
   /** False if the user may not read something that the states depend on. */
@@ -39,14 +40,16 @@ export interface Verdict {
   /** The change that would make it `Enforcing`, if lockwarden runs and it is milder. */
   readonly remedy: string | null;
   readonly locks: ProtectionCounts;
-  /** Of `locks`, those that are left out on purpose: by the built-in defaults, or because they promise no time and so elect nobody. */
+  /** Of `locks`, those that the built-in defaults leave out on purpose. */
   readonly leftOut: ProtectionCounts;
+  /** Of `locks`, those that promise no time, so that there is nothing to enforce. */
+  readonly leaseless: ProtectionCounts;
   /** Empty while lockwarden is suspended or not called, because that is then the one cause. */
   readonly exposed: readonly Exposure[];
 }
 
-type View = Pick<ClusterView, 'ownNamespace' | 'policyDoubt'> & LocksInView;
-type Survey = Pick<Verdict, 'byDefault' | 'locks' | 'leftOut' | 'exposed'>;
+type View = Pick<ClusterView, 'ownNamespace' | 'policyDoubt'> & AllLocksInView;
+type Survey = Pick<Verdict, 'byDefault' | 'locks' | 'leftOut' | 'leaseless' | 'exposed'>;
 
 export function verdictOf(reading: GuardReading, view: View): Verdict {
   const survey = surveyOf(reading, view);
@@ -70,18 +73,20 @@ const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
 
 function surveyOf(reading: GuardReading, view: View): Survey {
   const { guard } = reading;
-  const [locks, leftOut] = [noLocks(), noLocks()];
+  const [locks, leftOut, leaseless] = [noLocks(), noLocks(), noLocks()];
   const exposed = new Map<string, Exposure & { readonly locks: string[] }>();
   const existing = [...view.locks.all()].filter(
     ({ lock, last }) => last !== null && mayBeLock(lock.kind, last.object),
   );
-  for (const { lock } of existing.sort((a, b) => (describeLock(a.lock) < describeLock(b.lock) ? -1 : 1))) {
-    const { state, gaps } = protectionIn(reading, view, lock);
+  const all = [...existing, ...withoutRecord(view)].map(({ lock }) => lock);
+  for (const lock of all.sort((a, b) => (describeLock(a) < describeLock(b) ? -1 : 1))) {
+    const { state, gaps } = protectionOfListed(reading, view, lock);
     locks[state] += 1;
     const isException = builtInSettings(lock, view.ownNamespace) !== builtInDefaults;
     const isMeant =
       isException && view.store.effectiveFor(lock)?.settings.enforcement.PrematureTakeover !== 'Deny';
-    if (isMeant || gaps[0]?.cause === 'Untimed') leftOut[state] += 1;
+    if (lacksLease(view, lock, gaps)) leaseless[state] += 1;
+    else if (isMeant) leftOut[state] += 1;
     else if (guard.webhook === 'called' && !guard.isSuspended)
       for (const gap of gaps) {
         const exposure = exposed.get(keyOfGap(gap)) ?? { cause: gap.cause, ...describeGap(gap), locks: [] };
@@ -97,7 +102,7 @@ function surveyOf(reading: GuardReading, view: View): Survey {
     target,
     view.store.resolve(anyLock)?.settings ?? null,
   );
-  return { byDefault, locks, leftOut, exposed: [...exposed.values()] };
+  return { byDefault, locks, leftOut, leaseless, exposed: [...exposed.values()] };
 }
 
 function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['answer'], string] {

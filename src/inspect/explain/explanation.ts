@@ -16,6 +16,11 @@ import { compatible, type Enforcement, type Reason } from '../../core/reasons.ts
 import type { Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
 import { serverMs } from '../../core/time.ts';
+import { isCamel } from '../../history/client-form.ts';
+import { neededPolicy } from '../../history/exception.ts';
+import { leaselessViewOf, type LeaselessView } from '../../history/lock-rows.ts';
+import { leaderAnnotation } from '../../locks/annotation.ts';
+import { abandonmentsOf, type LeaselessLock } from '../../locks/leaseless-holders.ts';
 import { outlookOf, type Outlook } from '../../failover/outlook.ts';
 import type { Fencing } from '../../failover/plan.ts';
 import { describeGap, type Gap, type GapText } from '../../judge/gaps.ts';
@@ -55,11 +60,24 @@ interface ExplainedTakeover {
 
 export type ExplainedGap = Gap & GapText;
 
+interface ExplainedLeaseless extends LeaselessView {
+  /** The holders whose pods have ended. */
+  readonly abandoned: readonly { readonly evidence: string; readonly remedy: string }[];
+}
+
 /** If the lock is not judged, `guarded` is false and there are no policies, values or rules. */
 export interface Explanation {
   readonly lock: string;
   readonly exists: boolean;
+  /** Whether it is a Lease, or has the annotation of an election. No other object is judged. False if it does not exist. */
+  readonly hasRecord: boolean;
+  /** Its program and holders, if it is one of the kinds of lock without lease semantics. */
+  readonly leaseless: ExplainedLeaseless | null;
   readonly holder: string | null;
+  /** Whether its program takes live locks by design. */
+  readonly isTakenByDesign: boolean;
+  /** The policy without which that program is refused, as YAML; null: it needs none. */
+  readonly neededPolicy: string | null;
   /** Why the lock's record cannot be read; null: it can. */
   readonly unreadable: string | null;
   readonly guarded: boolean;
@@ -97,6 +115,10 @@ export interface Explanation {
 export interface Subject
   extends Omit<FoundLock, 'object' | 'memory'>, Pick<Explanation, 'whileDown' | 'fences'> {
   readonly lock: LockRef;
+  readonly object?: unknown;
+  readonly leaseless?: LeaselessLock | null;
+  /** The user that the holder writes as, if it is known. */
+  readonly account?: Requester | null;
   readonly faults?: readonly string[];
   /** Null if the lock is not judged. */
   readonly effective: Effective | null;
@@ -118,6 +140,9 @@ export interface Subject
 const ofFoundPod =
   'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
 
+const ofMissingRecord = `this holds only if its program writes the annotation ${leaderAnnotation}`;
+const ofMissingDuration = 'it has no duration now, and this holds only if its next holder writes one';
+
 const builtIn = 'built-in defaults';
 
 export function explanationOf(subject: Subject): Explanation {
@@ -126,11 +151,18 @@ export function explanationOf(subject: Subject): Explanation {
   const { deadHolder = waiting, policies = [], conflicts = [] } = effective ?? {};
   const holder = recordOf(state)?.holder ?? null;
   const { state: protection, gaps } = subject.protection ?? { state: 'Unknown' as const, gaps: [] };
-  const { gapWhileDown = null } = subject;
+  const { gapWhileDown = null, leaseless = null, object, account = null } = subject;
   return {
     lock: describeLock(lock),
     exists: state !== null,
+    hasRecord: state !== null && state.reading.kind !== 'none',
+    leaseless: leaseless && {
+      ...leaselessViewOf(leaseless),
+      abandoned: abandonmentsOf(leaseless).map(({ evidence, remedy }) => ({ evidence, remedy })),
+    },
     holder,
+    isTakenByDesign: lock.kind === 'Lease' && isCamel(object),
+    neededPolicy: neededPolicy(lock, object, effective, account),
     unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
     whileDown: subject.whileDown,
     gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
@@ -141,7 +173,7 @@ export function explanationOf(subject: Subject): Explanation {
       state && outlookOf({ kind: lock.kind, state, pod, report, deadHolder, obstacle, olderKind, fencing }),
     releaseCommand: releaseCommand(lock),
     // The shared facts do not affect the takeover of a held lock.
-    limit: holder === null ? subject.caveat : null,
+    limit: holder === null || leaseless !== null ? subject.caveat : null,
     guarded: effective !== null,
     isInstalled: subject.isInstalled ?? true,
     policies: policies.map(describePolicy),
@@ -154,16 +186,20 @@ export function explanationOf(subject: Subject): Explanation {
     takeover: effective && takeoverOf(subject, effective.settings),
     protection,
     gaps: gaps.map(explainGap),
-    exception: protection === 'Enforcing' ? exceptionOf(effective, holder === null ? null : pod) : null,
+    exception: protection === 'Enforcing' ? exceptionOf(subject) : null,
   };
 }
 
-function exceptionOf(effective: Effective | null, pod: Subject['holderPod']): string | null {
+function exceptionOf({ lock, state, effective, holderPod }: Subject): string | null {
+  const record = recordOf(state);
+  const pod = record?.holder == null ? null : holderPod;
   const { usernames = [], groups = [] } = effective?.settings.exempt ?? {};
   const exempt = [...usernames, ...groups];
   const exceptions = [
     ...(exempt.length === 0 ? [] : [`a policy exempts ${listOf(exempt)}`]),
     ...(pod?.isFound === true ? [ofFoundPod] : []),
+    ...(state === null && lock.kind !== 'Lease' ? [ofMissingRecord] : []),
+    ...(record !== null && record.leaseDurationMs === null ? [ofMissingDuration] : []),
   ];
   return exceptions.length === 0 ? null : exceptions.join('; and ');
 }

@@ -2,16 +2,22 @@
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { ProcessState } from '../../core/process.ts';
 import type { Settings } from '../../core/settings.ts';
+import type { Cause } from '../../judge/gaps.ts';
 import { protectionOf, protectionWhileDown, thiefOf } from '../../judge/protection.ts';
-import type { Target } from '../../judge/thefts.ts';
+import { waysFor, type Target } from '../../judge/thefts.ts';
+import type { LeaselessLock } from '../../locks/leaseless-holders.ts';
 import { readGuard, type GuardReading } from '../cluster/guard.ts';
 import { readFences, readObject } from '../cluster/installation.ts';
+import { LeaselessLocks } from '../cluster/leaseless-locks.ts';
+import { withoutLease } from '../cluster/leaseless-protection.ts';
 import { findLock, type FoundLock } from '../cluster/one-lock.ts';
 import { requirePolicies } from '../cluster/policies.ts';
 import type { ClusterScope } from '../cluster/read.ts';
 import { faultsOf, holdingOf } from './cluster-faults.ts';
 import { hindrancesOf } from './early-release.ts';
 import { explanationOf, type Explanation, type Subject } from './explanation.ts';
+
+type Claims = Pick<Subject, 'protection' | 'whileDown' | 'gapWhileDown' | 'thief'>;
 
 /** @throws KubeError */
 export async function readExplanation(scope: ClusterScope, lock: LockRef): Promise<Explanation> {
@@ -21,13 +27,16 @@ export async function readExplanation(scope: ClusterScope, lock: LockRef): Promi
     findLock(scope, lock),
     readFences(client),
   ]);
-  const [reading, holding, holderProcess] = await Promise.all([
+  const [reading, holding, holderProcess, [leaseless, unread]] = await Promise.all([
     readGuard(client, ownNamespace, store),
     holdingOf(client, lock, found),
     processForReplicas(scope, found),
+    readLeaseless(scope, lock, found),
   ]);
   const fences = allFences === null ? null : (allFences.get(describeLock(lock)) ?? []);
-  const effective = store.effectiveFor(lock);
+  // The API server does not send such an object to lockwarden, whatever the policies say.
+  const lacksRecord = found.state?.reading.kind === 'none';
+  const effective = lacksRecord ? null : store.effectiveFor(lock);
   const isSuspended = reading.suspension !== null;
   const known = { client, clock, ownNamespace, found, effective, statuses, isSuspended };
   const target = {
@@ -37,16 +46,44 @@ export async function readExplanation(scope: ClusterScope, lock: LockRef): Promi
     holder: holding?.requester ?? null,
     holderProcess,
   };
+  const claims = claimsOf(reading, target, effective?.settings ?? null, found.caveat === null);
   return explanationOf({
     ...found,
+    caveat: unread ?? found.caveat,
+    leaseless,
+    account: holding?.requester ?? null,
     lock,
     effective,
     fences,
     isInstalled: reading.obstacle?.kind !== 'NotInstalled' && reading.obstacle?.kind !== 'TurnedOff',
     faults: await faultsOf(client, lock, { ...known, store, hasFences: (fences?.length ?? 0) > 0 }),
     ...(await hindrancesOf(lock, known)),
-    ...claimsOf(reading, target, effective?.settings ?? null, found.caveat === null),
+    ...claims,
+    ...(lacksRecord && unprotected(lock, leaseless === null ? 'NotSent' : 'Untimed')),
+    ...(!lacksRecord && leaseless !== null && leaselessClaims(lock, claims)),
   });
+}
+
+/** Also resolves to a caveat, or null. */
+async function readLeaseless(
+  scope: ClusterScope,
+  lock: LockRef,
+  { object, holderPod, now }: FoundLock,
+): Promise<readonly [LeaselessLock | null, string | null]> {
+  const locks = new LeaselessLocks();
+  if (object !== null) locks.saw(lock, object, true);
+  const [caveat = null] = await locks.read(scope, { nowMs: now.min, holderPodOf: () => holderPod });
+  return [locks.found.get(describeLock(lock)) ?? null, caveat];
+}
+
+function unprotected(lock: LockRef, cause: Cause): Claims {
+  const gap = { cause, ways: waysFor(lock), subjects: [] };
+  return { protection: { state: 'Nothing', gaps: [gap] }, whileDown: 'Nothing', gapWhileDown: gap };
+}
+
+function leaselessClaims(lock: LockRef, claims: Claims): Claims {
+  if (claims.whileDown !== 'Closed') return unprotected(lock, 'Untimed');
+  return { ...claims, ...(claims.protection && { protection: withoutLease(lock, claims.protection) }) };
 }
 
 /** A replica may read pods. If this user may not, the holder's pod is taken to run. */
@@ -65,7 +102,7 @@ function claimsOf(
   target: Target,
   settings: Settings | null,
   hasFacts: boolean,
-): Pick<Subject, 'protection' | 'whileDown' | 'gapWhileDown' | 'thief'> {
+): Claims {
   const protection = protectionOf(guard, target, settings);
   const { by, gap } = protectionWhileDown(guard, target, settings);
   // `Unknown` is reported only if the answer depends on something that could not be read.

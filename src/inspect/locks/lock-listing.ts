@@ -5,7 +5,8 @@ import type { LockRow } from '../../history/lock-rows.ts';
 import type { Gap } from '../../judge/gaps.ts';
 import type { ProtectionState } from '../../judge/protection.ts';
 import type { GuardReading } from '../cluster/guard.ts';
-import { protectionIn, readProtection } from '../cluster/protection.ts';
+import { lacksLease, protectionOfListed } from '../cluster/leaseless-protection.ts';
+import { readProtection } from '../cluster/protection.ts';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 
 export interface ListedLock extends LockRow {
@@ -13,6 +14,8 @@ export interface ListedLock extends LockRow {
   readonly protection: ProtectionState | null;
   /** The ways to steal it that pass. Null if its protection is not known. */
   readonly gaps: readonly Gap[] | null;
+  /** False if it promises no time, so that there is nothing to enforce. */
+  readonly hasLease: boolean;
 }
 
 /** The state of lockwarden itself. In every state but `Running`, it is the one cause of all missing protection. */
@@ -77,8 +80,8 @@ export class LockListing {
       (!['Unknown', 'Elsewhere'].includes(installation) && view.policyDoubt === null);
     const reading = isKnown ? this.#reading : null;
     return view.rows().map((row) => {
-      const { state = null, gaps = null } = reading === null ? {} : protectionIn(reading, view, row);
-      return { ...row, protection: state, gaps };
+      const { state = null, gaps = null } = reading === null ? {} : protectionOfListed(reading, view, row);
+      return { ...row, protection: state, gaps, hasLease: !lacksLease(view, row, gaps ?? []) };
     });
   }
 }

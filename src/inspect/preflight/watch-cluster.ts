@@ -80,7 +80,7 @@ async function hazardsAfter(
   scope: ClusterScope,
   { locks, options: { store } }: History,
   policyDoubt: string | null,
-): Promise<FoundHazards> {
+): Promise<Omit<FoundHazards, 'blindSpots'>> {
   // Without these facts, the identities of holders still name most pods.
   for (const { lock, facts } of (await readFacts(scope).catch(nullIf('forbidden'))) ?? [])
     locks.applyFacts(lock, facts, scope.clock.monotonicMs());

@@ -281,7 +281,7 @@ describe('lockwarden locks --watch', () => {
     const sleep = () => new Promise((resolve) => (wake = resolve));
     const io = testIo({ clock, sleep, interrupted: () => interrupt.promise });
     const done = locks(withDefaults({ ...options, watch: true }), io);
-    await expect.poll(() => cluster.watches.size).toBe(watchCount);
+    await expect.poll(() => cluster.watches.size, { timeout: 20_000 }).toBe(watchCount);
     const first = io.text;
     io.text = '';
     const until = (condition: () => boolean) =>

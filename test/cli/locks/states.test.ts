@@ -10,36 +10,29 @@ import { release } from '../../../src/cli/release/release.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import { messageOf } from '../../../src/errors.ts';
 import { suspensionPlace } from '../../../src/judge/suspension.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
-import { webhooksFor } from '../../../src/policy-tests/model/webhooks.ts';
 import { enforcementLabel } from '../../../src/policy/built-in.ts';
-import { PolicyStore } from '../../../src/policy/store.ts';
-import { standInObjects } from '../../../src/stand-in/policies.ts';
-import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
-import { lease, orders, t0 } from '../../history/support/leases.ts';
+import { t0 } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
+import {
+  heartbeat,
+  install,
+  metadataOf,
+  own,
+  ownNamespace,
+  proof,
+  standIn,
+} from '../../inspect/support/installed.ts';
 import { testIo } from '../support/io.ts';
 
-const ownNamespace = 'lockwarden-system';
-const own = `/api/v1/namespaces/${ownNamespace}`;
-const heartbeat = `/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases/lockwarden-guard`;
 const leader = 'orders-controller-manager-7d4b9c6f5d-x2b4k';
 const holder = `${leader}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;
-const standIn = standInObjects({
-  scope: standInScope(new PolicyStore(ownNamespace), ownNamespace),
-  ownNamespace,
-  username: 'lockwarden',
-});
 
 let cluster: Cluster;
 
 const { kubeconfig } = clusterPerTest((started) => {
   cluster = started;
-  cluster.objects.set(own, { metadata: metadataOf(ownNamespace) }).set(heartbeat, proof(2));
-  const webhooks = webhooksFor(new PolicyStore(ownNamespace), ownNamespace);
-  cluster.objects.set(configurationPath, { metadata: metadataOf('lockwarden'), webhooks });
-  for (const object of standIn) cluster.objects.set(pathOf(object), object);
+  install(cluster);
   cluster.leases('team', { orders: { holder } });
   cluster.leases('kube-system', { 'kube-scheduler': {}, 'kube-controller-manager': {} });
   cluster.leases('kube-node-lease', { 'node-a': {}, 'node-b': {} });
@@ -48,10 +41,6 @@ const { kubeconfig } = clusterPerTest((started) => {
   ]);
   cluster.onWrite = (asked) => asked.reply(201, { status: { userInfo: { username: 'jane' } } });
 });
-
-function metadataOf(name: string): JsonObject {
-  return { name, uid: name, resourceVersion: '1' };
-}
 
 /** The user may use the objects that can be locks, except in lockwarden's namespace, and nothing else. */
 function restrict(): void {
@@ -66,11 +55,6 @@ function restrict(): void {
     asked.reply(403, failure(403, 'Forbidden', `${resource} is forbidden: ${said} ${where}`));
     return true;
   };
-}
-
-function proof(agoSeconds: number): JsonObject {
-  const lock = { ...orders, namespace: ownNamespace, name: 'lockwarden-guard' };
-  return lease(lock, { holder: 'replica-a', durationS: 10, renewedAgoMs: agoSeconds * 1_000 });
 }
 
 const states: Readonly<Record<string, () => unknown>> = {
