@@ -20,7 +20,7 @@ import {
   sameManager,
   type Owns,
 } from '../cel/lease-cel.ts';
-import { clockSkewKey } from './server-report.ts';
+import { clockSkewKey, clockSkewPattern } from './server-report.ts';
 import { enforces, isCovered, toleranceMs } from './tables.ts';
 
 /** A promise that can be judged: held, timed and stamped, before the write. */
@@ -71,7 +71,7 @@ const tolerance = "(duration(string(variables.toleranceMs) + 'ms') + variables.c
 
 /** Replicas note in the heartbeat how far the clocks of API servers differ. Stamps are uncertain by that much. */
 const notedSkew = `params.?metadata.?annotations[?'${clockSkewKey}'].orValue('')`;
-const clockSkew = `duration(${notedSkew}.matches('^[0-9]{1,9}s$') ? ${notedSkew} : '0s')`;
+const clockSkew = `duration(${notedSkew}.matches('${clockSkewPattern}') ? ${notedSkew} : '0s')`;
 
 /** Whether the write gives a label or an annotation a new value. */
 function setsKeyIn(map: 'labels' | 'annotations'): string {

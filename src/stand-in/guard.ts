@@ -20,6 +20,8 @@ export interface GuardFacts {
   readonly isProven: boolean | null;
   /** The findings about single API servers. The worst of them decides, because a thief can choose. */
   readonly servers?: ServerReport | null;
+  /** The difference between clocks that the heartbeat notes. Default: that of `servers`. */
+  readonly notedSkewMs?: number;
   readonly isSuspended: boolean;
   /** The scope of the installed objects. Null if the stand-in is off or missing. */
   readonly standIn: StandInScope | null;
@@ -48,7 +50,7 @@ export function guardOf(facts: GuardFacts): Guard {
     standInFor: (lock) => {
       const isSelected = standIn !== null && selects(standIn.selector ?? {}, store.labelsOf(lock.namespace));
       const settings = isSelected ? standInSettingsFor(standIn, lock) : null;
-      return settings && { ...settings, toleranceMs: settings.toleranceMs + skew.max };
+      return settings && { ...settings, toleranceMs: settings.toleranceMs + (facts.notedSkewMs ?? skew.max) };
     },
     isStandInAwake: !isAsleep,
     ...(skew.min > 0 && { clockSkewMs: skew.min }),

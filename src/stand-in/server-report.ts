@@ -10,6 +10,7 @@ import { objectAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
 const reportKey = 'lockwarden.dev/api-servers';
 /** An upper bound on the difference between the clocks, such as `21s`, for the stand-in. It stays while lockwarden is down. */
 export const clockSkewKey = 'lockwarden.dev/clock-skew';
+export const clockSkewPattern = '^[0-9]{1,9}s$';
 
 /** The keys are stored, so they must keep their names. */
 const reportSchema = z.object({
@@ -39,6 +40,12 @@ export function reportIn(lease: JsonObject | null, nowMs: number): NotedReport |
   const { data } = notedSchema.safeParse(parseJson(textAt(lease, 'metadata', 'annotations', reportKey)));
   if (data === undefined) return null;
   return Math.abs(nowMs - data.atMs) <= validMs + (data.clockSkewMs?.max ?? 0) ? data : null;
+}
+
+/** The time that the stand-in adds to its tolerance, however old the report is. */
+export function notedSkewMs(lease: JsonObject | null): number {
+  const noted = textAt(lease, 'metadata', 'annotations', clockSkewKey);
+  return new RegExp(clockSkewPattern, 'u').test(noted) ? Number.parseInt(noted, 10) * 1000 : 0;
 }
 
 export function withReport(lease: JsonObject, report: NotedReport): JsonObject {

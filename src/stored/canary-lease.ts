@@ -29,7 +29,7 @@ export interface CanaryReading {
 /** LIMIT: an hour is longer than most outages, and one write in half an hour costs nothing. */
 const leaseDurationMs = 3_600_000;
 /** LIMIT: the API server itself waits two seconds for the webhook, and must then have time to say so. */
-const timeoutMs = 3_000;
+const timeoutMsDefault = 3_000;
 const rogueName = 'lockwarden-canary-rogue';
 
 /** Methods reject with a KubeError. Concurrent writers cause `conflict`, `already-exists` or `not-found`. */
@@ -38,8 +38,10 @@ export class CanaryLease {
   readonly #collection: string;
   readonly #path: string;
   readonly #configMaps: string;
+  readonly #timeoutMs: number;
 
-  constructor(client: KubeClient, namespace: string) {
+  constructor(client: KubeClient, namespace: string, timeoutMs = timeoutMsDefault) {
+    this.#timeoutMs = timeoutMs;
     this.#client = client;
     this.#collection = `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases`;
     this.#path = `${this.#collection}/${canaryName}`;
@@ -128,7 +130,7 @@ export class CanaryLease {
   #send(request: KubeRequest): Promise<KubeResponse> {
     const writes = request.method === 'PUT' || request.method === 'POST';
     const query = { ...request.query, ...(writes && { fieldManager: 'lockwarden' }) };
-    return this.#client.request({ ...request, query, timeoutMs });
+    return this.#client.request({ ...request, query, timeoutMs: this.#timeoutMs });
   }
 }
 

@@ -15,6 +15,9 @@ import {
 /** `stalled`: no answer in time, as from a server without etcd. `unknown`: an answer that shows nothing about the way to the webhook. */
 export type PathOutcome = 'proven' | 'stalled' | 'unknown' | CanaryFailure;
 
+/** LIMIT: a busy API server needs time beyond its two seconds for the webhook. A timeout here would lose both its answer and the connection. */
+const timeoutMs = 5_000;
+
 export async function tryPath(
   client: KubeClient,
   namespace: string,
@@ -22,7 +25,9 @@ export async function tryPath(
   signal: AbortSignal,
 ): Promise<PathOutcome> {
   try {
-    return outcomeOf(failureOfPass(await new CanaryLease(client, namespace).trySteal(reading, signal)));
+    return outcomeOf(
+      failureOfPass(await new CanaryLease(client, namespace, timeoutMs).trySteal(reading, signal)),
+    );
   } catch (error) {
     if (isProof(error)) return 'proven';
     const failure = failureOfError(error);

@@ -17,7 +17,7 @@ import { isConclusive, remedies, type CanaryFailure } from '../../stored/canary-
 import { guardOf, isBeating, type GuardFacts } from '../../stand-in/guard.ts';
 import { installedScope } from '../../stand-in/installed.ts';
 import { heartbeatLeaseName, inertObjects, standInNames } from '../../stand-in/policies.ts';
-import { reportIn, worseOf, type ServerReport } from '../../stand-in/server-report.ts';
+import { notedSkewMs, reportIn, worseOf, type ServerReport } from '../../stand-in/server-report.ts';
 import { readObject, timeOf, type ObjectReadResult } from './installation.ts';
 import { namespaceOfCanary } from './own-namespace.ts';
 
@@ -101,6 +101,7 @@ export async function readGuard(
     // A user who may not read the configuration can still see a proof.
     configuration: configuration.kind === 'refused' ? 'unread' : objectOf(configuration),
     heartbeat: record,
+    notedSkewMs: notedSkewMs(objectOf(heartbeat)),
     isProven: attempt === 'proven' || isCalledElsewhere ? true : failure && false,
     isSuspended,
     standIn: scope,

@@ -16,7 +16,7 @@ interface Sources {
   readonly connect: (address?: string) => KubeClient;
   readonly canary: Pick<Canary, 'reading'>;
   readonly view: Pick<StaleView, 'move' | 'staysStale'>;
-  readonly heartbeat: Pick<Heartbeat, 'surveyed'> | null;
+  readonly heartbeat: Pick<Heartbeat, 'surveyed' | 'report'> | null;
 }
 
 /** LIMIT: with two failed attempts, a fault is confirmed within ten seconds. Dates have whole seconds, so the fraction narrows them. */
@@ -92,6 +92,7 @@ export class ApiServers {
     if (isAnyProven) this.#provenAt = now;
     this.#isAnyProven = counts.uncalled.length > 0 ? now - this.#provenAt < holdMs : paths.some(isProven);
     this.#logChanges(before, this.#found);
+    if (knowsMore(heartbeat?.report ?? null, this.#found)) this.#survey.search();
     heartbeat?.surveyed(this.report);
     return paths.some(isSuspect) ? confirmMs : intervalMs;
   }
@@ -131,6 +132,12 @@ export class ApiServers {
     if (clockSkewMs === null) logger.info({}, 'clocks of API servers agree');
     else logger.error({ skewMs: clockSkewMs.min }, 'clocks of API servers differ');
   }
+}
+
+function knowsMore(other: ServerReport | null, own: ServerReport): boolean {
+  return (
+    other !== null && (other.count > own.count || (other.clockSkewMs !== null && own.clockSkewMs === null))
+  );
 }
 
 /** A path among namesakes needs one more attempt, because its first failure has no other path beside it. */

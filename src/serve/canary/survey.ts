@@ -36,18 +36,27 @@ interface Path {
 /** LIMIT: new connections in a round that looks for a server: the first rounds, and those after a connection was lost. */
 const searchWidth = 4;
 const firstRounds = 3;
-/** LIMIT: a listed address may be out of reach for good, so it is tried about twice a minute. */
+/**
+ * LIMIT: twice a minute, a round tries the listed addresses that were out of reach, and searches. Replicas that take turns at a round-robin
+ * load balancer could otherwise get the same server each time.
+ */
 const roundsPerRetry = 8;
 
 export class Survey {
   readonly #options: SurveyOptions;
   #paths: Path[] = [];
   #rounds = 0;
+  #searchesUntil = firstRounds;
   #wasAnyProven = true;
   #listed: readonly string[] = [];
 
   constructor(options: SurveyOptions) {
     this.#options = options;
+  }
+
+  /** Makes the next round look for a server that another replica knows. */
+  search(): void {
+    this.#searchesUntil = Math.max(this.#searchesUntil, this.#rounds + 1);
   }
 
   /** Never rejects with a KubeError. @param listed the single addresses of the API servers */
@@ -78,13 +87,15 @@ export class Survey {
 
   /** Opens new connections: through the load balancer, and to the listed addresses that have none. */
   async #meet(listed: readonly string[], signal: AbortSignal): Promise<void> {
-    const isMissing = this.#rounds < firstRounds || this.#paths.some(({ client }) => client === null);
+    const isRetry = this.#rounds % roundsPerRetry === 0;
+    const isMissing =
+      isRetry || this.#rounds < this.#searchesUntil || this.#paths.some(({ client }) => client === null);
     // While no API server works, more connections would only add to their load.
     const balanced = Array<null>(isMissing && this.#wasAnyProven ? searchWidth : 1).fill(null);
     const direct = listed.filter(
       (address) =>
         !this.#paths.some(({ record }) => record.address === address) &&
-        (this.#rounds % roundsPerRetry === 0 || !this.#listed.includes(address)),
+        (isRetry || !this.#listed.includes(address)),
     );
     this.#listed = listed;
     const open = async (address: string | null) => {

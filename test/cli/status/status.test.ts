@@ -225,6 +225,14 @@ describe('lockwarden status with several API servers', () => {
     expect((await run()).text).not.toMatch(/starting or stopping/);
   });
 
+  it('does not count on a stand-in whose tolerance is as long as the lease, while lockwarden is down', async () => {
+    installStandIn();
+    note({}, 60_000, proof(60));
+    expect((await data()).protection.byDefault).toBe('StandInOnly');
+    note({ clockSkewMs: { min: 19_000, max: 21_000 } }, 60_000, proof(60));
+    expect((await data()).protection.byDefault).toBe('Nothing');
+  });
+
   it('ignores findings that are out of date', async () => {
     note(cut, 21_000);
     expect(await data()).toMatchObject({ protected: true, apiServers: null });

@@ -52,13 +52,16 @@ function chooseAtRandom(seed: number): void {
   servers.choose = () => random.pick([0, 1, 2, 3, 4, 5]);
 }
 
+/** One of ten rounds has four new connections. A server that one of them meets needs no other greeting. */
+const extraInSearch = (count: number): number => 4 - count;
+
 describe('healthy API servers', () => {
   test.each([1, 2, 3])('%i are counted, with two requests for each in a round', async (count) => {
     await start(count);
     expect(apiServers.report).toMatchObject({ count, proven: count, uncalled: [], clockSkewMs: null });
     const before = servers.requests;
     await reportsFor(45);
-    expect(servers.requests - before).toBe(10 * 2 * count);
+    expect(servers.requests - before).toBe(10 * 2 * count + extraInSearch(count));
     expect(await metricOf(context, 'api_servers{state="proven"}')).toBe(count);
   });
 
@@ -72,6 +75,18 @@ describe('healthy API servers', () => {
     servers.all[2]!.state = 'cut';
     await reportsFor(7);
     expect(apiServers.report).toMatchObject({ count: 3, proven: 2, uncalled: [{ name: '192.0.2.3:6443' }] });
+  });
+
+  test('are all met by a replica whose turn at the load balancer always leads to the same', async () => {
+    await start(2, () => (servers.all[1]!.state = 'down'));
+    servers.all[1]!.state = 'well';
+    // Another replica opens a connection between any two rounds of this one.
+    let last = { atMs: 0, turn: 0 };
+    servers.choose = () => {
+      last = { atMs: time.monotonicMs(), turn: last.atMs === time.monotonicMs() ? last.turn + 1 : 0 };
+      return last.turn;
+    };
+    expect((await reportsFor(40)).at(-1)).toMatchObject({ count: 2, proven: 2 });
   });
 
   test('are not vouched for if they are listed, and cannot be reached', async () => {
