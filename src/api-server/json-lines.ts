@@ -13,22 +13,34 @@ export async function* jsonLines(
   chunks: AsyncIterable<Buffer>,
   lineBytesMax: number,
 ): AsyncGenerator<unknown, void, void> {
-  let pending: Buffer[] = [];
-  let pendingBytes = 0;
-  for await (const chunk of chunks) {
+  const lines = new JsonLines(lineBytesMax);
+  for await (const chunk of chunks) yield* lines.endedBy(chunk);
+}
+
+/** `jsonLines` for a caller that cannot afford a promise for each value. */
+export class JsonLines {
+  readonly #lineBytesMax: number;
+  readonly #pending: Buffer[] = [];
+  #pendingBytes = 0;
+
+  constructor(lineBytesMax: number) {
+    this.#lineBytesMax = lineBytesMax;
+  }
+
+  /** The values whose lines end in `chunk`. Each is parsed when it is taken, and all must be taken before the next chunk. */
+  *endedBy(chunk: Buffer): Generator<unknown, void, void> {
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {
       const part = chunk.subarray(start, end);
-      const line = pendingBytes === 0 ? part : Buffer.concat([...pending, part]);
-      pending = [];
-      pendingBytes = 0;
+      const line = this.#pendingBytes === 0 ? part : Buffer.concat([...this.#pending.splice(0), part]);
+      this.#pendingBytes = 0;
       start = end + 1;
-      checkSize(line.length, lineBytesMax);
+      checkSize(line.length, this.#lineBytesMax);
       if (line.length > 0) yield parseLine(line);
     }
-    pending.push(chunk.subarray(start));
-    pendingBytes += chunk.length - start;
-    checkSize(pendingBytes, lineBytesMax);
+    if (start < chunk.length) this.#pending.push(chunk.subarray(start));
+    this.#pendingBytes += chunk.length - start;
+    checkSize(this.#pendingBytes, this.#lineBytesMax);
   }
 }
 

@@ -11,9 +11,10 @@ import type { MonotonicMs } from '../core/time.ts';
 import { Backoff, type BackoffOptions } from './backoff.ts';
 import { answerBytesMax, type KubeClient, type KubeStream } from './client.ts';
 import { errorOfEvent, KubeError } from './errors.ts';
-import { isObject, objectAt, textAt } from '../locks/json.ts';
-import { jsonLines } from './json-lines.ts';
+import { asText, fieldsOf, objectAt, textAt } from '../locks/json.ts';
+import { JsonLines } from './json-lines.ts';
 import { listPages, presentVersion } from './list.ts';
+import { Pacer, urgently } from './pacer.ts';
 import type { Logger, MonotonicClock, Sleep } from './ports.ts';
 import { hasMissedNothing } from './quiet.ts';
 import {
@@ -108,8 +109,6 @@ const quietShare = 0.9;
 const stableMs = 10_000;
 /** LIMIT: the API server starts a watch's timeout shortly before its response arrives here. */
 const timeoutSlackMs = 1_000;
-/** LIMIT: a pause takes up to a millisecond, so shorter slices would cost much of the highest rate. */
-const sliceMs = 10;
 
 export class Watch {
   readonly #client: KubeClient;
@@ -289,15 +288,9 @@ export class Watch {
 
   /** A socket delivers thousands of events at once to a process that is behind. The pauses let it answer reviews meanwhile. */
   async #takeAll({ chunks }: KubeStream, over: AbortSignal): Promise<void> {
-    let busyMs = 0;
-    for await (const value of jsonLines(chunks, answerBytesMax)) {
-      const startedAt = this.#clock.monotonicMs();
-      this.#take(value);
-      busyMs += this.#clock.monotonicMs() - startedAt;
-      if (busyMs < sliceMs) continue;
-      busyMs = 0;
-      await this.#sleep(0, over);
-    }
+    const lines = new JsonLines(answerBytesMax);
+    const pacer = new Pacer({ clock: this.#clock, sleep: this.#sleep }, over, urgently);
+    for await (const chunk of chunks) await pacer.forEach(lines.endedBy(chunk), (value) => this.#take(value));
   }
 
   async #readEvents(stream: KubeStream): Promise<void> {
@@ -360,14 +353,13 @@ export class Watch {
   }
 
   #take(value: unknown): void {
-    const type = textAt(value, 'type');
-    const payload = isObject(value) ? value['object'] : undefined;
+    const { type, object: payload } = fieldsOf(value);
     // An error is no sign of life. It must neither reset the back-off nor end a silence.
     if (type === 'ERROR') throw errorOfEvent(payload);
     this.#update({ lastEventAt: this.#clock.monotonicMs() });
     if (this.#isSilent) this.#sink.connected();
     this.#isSilent = false;
-    this.#apply(type, payload);
+    this.#apply(asText(type), payload);
     // An event that could not be taken in is no progress either.
     this.#events += 1;
   }

@@ -25,7 +25,7 @@ import type { StandInKeeper } from '../../stand-in/keeper.ts';
 import type { Proofs } from './proofs.ts';
 import type { Context } from '../context.ts';
 import type { Holders } from '../facts/holders.ts';
-import { Pacer } from '../pacer.ts';
+import { Pacer } from '../../api-server/pacer.ts';
 import type { WebhookWriter } from '../webhook-writer.ts';
 
 interface Sources {

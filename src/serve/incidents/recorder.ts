@@ -21,7 +21,7 @@ import { podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { afterLeaseMs, FactIndex, type Circumstances } from '../../diagnosis/circumstances.ts';
 import { lateAfterMs, vacancyOf } from '../../diagnosis/tenure.ts';
 import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
-import { Pacer } from '../pacer.ts';
+import { Pacer } from '../../api-server/pacer.ts';
 import type { RenewalTracker } from '../renewal-tracker.ts';
 import type { LockChange, LossCase, TrackedLock, Trouble } from '../tracked-lock.ts';
 import { IncidentLookups, type LookupOptions } from './lookups.ts';

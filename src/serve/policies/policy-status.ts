@@ -25,7 +25,7 @@ import type { StoredPolicy } from '../../policy/store.ts';
 import { generationAt } from '../../policy/stored-object.ts';
 import type { Context } from '../context.ts';
 import type { Leadership } from '../leadership.ts';
-import { Pacer } from '../pacer.ts';
+import { Pacer } from '../../api-server/pacer.ts';
 import type { PolicyChecks } from './policy-checks.ts';
 import type { Policies, WatchedPolicy } from './policies.ts';
 import type { StandInKeeper } from '../../stand-in/keeper.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { Pacer } from '../../src/serve/pacer.ts';
-import { ManualTime } from '../api-server/support/manual-time.ts';
+import { Pacer, urgently } from '../../src/api-server/pacer.ts';
+import { ManualTime } from './support/manual-time.ts';
 
 /** Visits items that take a millisecond each. Returns each pause, and the number of items before it. */
 async function pass(items: number) {
@@ -34,4 +34,16 @@ it('a pass slows down after a second of work, and its pauses do not count as wor
   const { pauses, workMs } = await pass(1_200);
   expect(pauses.find(({ ms }) => ms > 0)).toEqual({ after: 1_002, ms: 20 });
   expect(workMs).toBe(1_200);
+});
+
+it('urgent work that comes in batches pauses after each slice of computing, and never slows down', async () => {
+  const clock = new ManualTime();
+  const pauses: number[] = [];
+  const sleep = (ms: number): Promise<void> => Promise.resolve(void pauses.push(ms));
+  const pacer = new Pacer({ clock, sleep }, new AbortController().signal, urgently);
+  for (let batch = 0; batch < 1_100; batch += 1) {
+    clock.advance(100);
+    await pacer.forEach([1, 1], (ms) => clock.advance(ms));
+  }
+  expect(pauses).toEqual(Array.from({ length: 200 }, () => 0));
 });

@@ -1,0 +1,79 @@
+/** Cuts long work into slices, so that reviews are answered in between. */
+import type { MonotonicClock, Sleep } from './ports.ts';
+
+interface Pace {
+  /** The longest that the work keeps a review waiting. */
+  readonly sliceMs: number;
+  /** Work that has computed for this long goes on with a fifth of the replica's time. */
+  readonly unhurriedAfterMs: number;
+}
+
+/** LIMIT: a pass over all locks can wait, and a review cannot. */
+const inBackground: Pace = { sliceMs: 5, unhurriedAfterMs: 1_000 };
+/** LIMIT: a pause takes up to a millisecond, so shorter slices would cost much of the highest rate of a watch. */
+export const urgently: Pace = { sliceMs: 10, unhurriedAfterMs: Infinity };
+
+/** Paces one piece of work, which begins with the constructor. */
+export class Pacer {
+  readonly #clock: MonotonicClock;
+  readonly #sleep: Sleep;
+  readonly #signal: AbortSignal;
+  readonly #pace: Pace;
+  #earlierSlicesMs = 0;
+  /** The part of this slice that lies before `#resumedAt`. */
+  #carriedMs = 0;
+  #resumedAt: number;
+
+  constructor(
+    { clock, sleep }: { readonly clock: MonotonicClock; readonly sleep: Sleep },
+    signal: AbortSignal,
+    pace = inBackground,
+  ) {
+    this.#clock = clock;
+    this.#sleep = sleep;
+    this.#signal = signal;
+    this.#pace = pace;
+    this.#resumedAt = clock.monotonicMs();
+  }
+
+  /** The time that the work has computed, without its waits. */
+  get workMs(): number {
+    return this.#earlierSlicesMs + this.#sliceMs;
+  }
+
+  get isSliceOver(): boolean {
+    return this.#sliceMs > this.#pace.sliceMs;
+  }
+
+  get #sliceMs(): number {
+    return this.#carriedMs + this.#clock.monotonicMs() - this.#resumedAt;
+  }
+
+  /** Successive calls share a slice. The time between them does not count, because the caller waits for more items then. */
+  async forEach<Item>(items: Iterable<Item>, visit: (item: Item) => void): Promise<void> {
+    this.#resumedAt = this.#clock.monotonicMs();
+    for (const item of items) {
+      visit(item);
+      if (this.isSliceOver) await this.pause();
+    }
+    const now = this.#clock.monotonicMs();
+    this.#carriedMs += now - this.#resumedAt;
+    this.#resumedAt = now;
+  }
+
+  pause(): Promise<void> {
+    const { sliceMs, unhurriedAfterMs } = this.#pace;
+    return this.waitFor(this.#sleep(this.workMs < unhurriedAfterMs ? 0 : 4 * sliceMs, this.#signal));
+  }
+
+  /** Ends the slice. The next one begins when `waiting` has settled. */
+  async waitFor(waiting: Promise<unknown>): Promise<void> {
+    this.#earlierSlicesMs = this.workMs;
+    try {
+      await waiting;
+    } finally {
+      this.#carriedMs = 0;
+      this.#resumedAt = this.#clock.monotonicMs();
+    }
+  }
+}
