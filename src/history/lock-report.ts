@@ -6,6 +6,7 @@ import type { Interval } from '../core/time.ts';
 import { whyUnguarded } from '../policy/built-in.ts';
 import { describePolicy } from '../policy/policy-ref.ts';
 import type { ClientForm } from './client-form.ts';
+import { camelHabit, refusesCamel } from './exception.ts';
 import type { HistoryOptions } from './history.ts';
 import { foreseenFindings, type LockFinding } from './lock-findings.ts';
 import type { LockHistory } from './lock-history.ts';
@@ -36,6 +37,8 @@ export interface LockReport extends LockRef, Readonly<Omit<Verdicts, 'add'>> {
   readonly clockOffsetMs: Interval | null;
   /** The holder's clock is so far behind that its next takeover of a lock would be denied. */
   readonly nextTakeoverDenied: boolean;
+  /** Its program takes live locks by design, and would be denied when it next does. */
+  readonly needsPolicy: boolean;
   readonly remarks: readonly string[];
   /** Signs that its election is at risk, with or without lockwarden. */
   readonly findings: readonly LockFinding[];
@@ -44,6 +47,8 @@ export interface LockReport extends LockRef, Readonly<Omit<Verdicts, 'add'>> {
 export function lockReport(history: LockHistory, { store, ownNamespace }: HistoryOptions): LockReport {
   const { lock, record, cadence, verdicts } = history;
   const effective = store.effectiveFor(lock);
+  const needsPolicy =
+    effective !== null && refusesCamel(lock, history.lastHeld?.object, effective.settings, null);
   return {
     ...lock,
     exists: history.last !== null,
@@ -69,7 +74,8 @@ export function lockReport(history: LockHistory, { store, ownNamespace }: Histor
     deniedByStrict: verdicts.deniedByStrict,
     calls: verdicts.calls,
     offences: verdicts.offences.map((offence) => ({ ...offence, by: offence.by.map(printableName) })),
-    remarks: effective === null ? [] : remarksAbout(history, effective.settings),
+    needsPolicy,
+    remarks: effective === null ? [] : remarksAbout(history, effective.settings, needsPolicy),
     findings: foreseenFindings(history, ownNamespace),
   };
 }
@@ -89,7 +95,7 @@ function isNextTakeoverDenied(history: LockHistory, { enforcement, toleranceMs }
   return -offset.max >= leaseMs + toleranceMs;
 }
 
-function remarksAbout(history: LockHistory, settings: Settings): readonly string[] {
+function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boolean): readonly string[] {
   const record = history.lastHeld?.record ?? null;
   const { asked, renewals } = history.verdicts.calls;
   const client = history.client();
@@ -101,7 +107,9 @@ function remarksAbout(history: LockHistory, settings: Settings): readonly string
     cadenceRemark(history.cadence, leaseMsOf(history)),
     clock && withConsequence(clock, history, settings),
     asked > 0 && `${asked} of the first ${renewals} renewals would be sent to lockwarden, as no plain ones`,
-    client?.judgesBy === 'other rules' &&
+    needsPolicy && `${camelHabit}: it would be denied without the policy below`,
+    client?.name === 'Istio' &&
+      settings.enforcement.PrematureTakeover === 'Deny' &&
       `${client.name} takes live locks by rules of its own: it would be denied unless a policy exempts it, as policies/deliberate-stealers does`,
   ].filter((remark) => typeof remark === 'string');
 }

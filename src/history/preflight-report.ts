@@ -157,6 +157,13 @@ function whyAuditOnly(locks: readonly LockReport[], source: ReportSource): Findi
     };
 
   const start = 'lockwarden would deny nothing that was seen, but';
+  const unexempted = locks.filter((lock) => lock.needsPolicy).length;
+  if (unexempted > 0)
+    return {
+      verdict: `${start} ${counted(unexempted, 'lock belongs', 'locks belong')} to a program that takes live locks by design, and would be denied when it does.`,
+      advice: `${auditOnly}. Apply the suggested policies, then enforce.`,
+    };
+
   const slowClocks = locks.filter((lock) => lock.nextTakeoverDenied).length;
   if (slowClocks > 0)
     return {

@@ -4,7 +4,13 @@
  */
 import { severity } from '../core/reasons.ts';
 import type { ClusterLockPolicySpec } from '../policy/api.ts';
-import { describeException, exceptionSettings, policyDocument } from './exception.ts';
+import {
+  camelHabit,
+  describeException,
+  exceptionSettings,
+  lenientTakeovers,
+  policyDocument,
+} from './exception.ts';
 import type { LockReport } from './lock-report.ts';
 import type { Offence } from './verdicts.ts';
 
@@ -28,7 +34,7 @@ const strictProfile: Proposal = {
 
 /** Exceptions for the locks whose clients would be denied, as YAML; empty if none is needed. */
 export function exceptions(locks: readonly LockReport[]): string {
-  const denied = locks.filter((lock) => lock.guarded && lock.denied > 0);
+  const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
   return policiesFor(denied, 'preflight', exceptionFor);
 }
 
@@ -43,7 +49,13 @@ export function strictPolicies(locks: readonly LockReport[]): string {
 
 function exceptionFor(lock: LockReport): Proposal {
   const denials = lock.offences.filter(({ enforcement }) => enforcement === 'Deny');
-  const toleranceMs = toleranceFor(lock, denials);
+  if (lock.needsPolicy && denials.length === 0)
+    return {
+      comments: [`${camelHabit}.`, ...describeException(lenientTakeovers)],
+      settings: lenientTakeovers,
+    };
+  // Camel's next takeover may be earlier than those that were seen.
+  const toleranceMs = lock.needsPolicy ? null : toleranceFor(lock, denials);
   if (toleranceMs !== null) {
     const tolerance = `${toleranceMs / 1_000}s`;
     const why = `Their clients take over less than ${tolerance} early. This much tolerance lets them pass.`;

@@ -92,11 +92,19 @@ const wideColumns: readonly Column<LockReport>[] = [
   ['AGENTS', ({ agents }) => (agents.length === 0 ? nothing : agents.join(','))],
 ];
 
-function verdict({ guarded, denied, nextTakeoverDenied, offences, findings }: LockReport): string {
+function verdict({
+  guarded,
+  denied,
+  nextTakeoverDenied,
+  needsPolicy,
+  offences,
+  findings,
+}: LockReport): string {
   const risks = findings.map(({ code }) => code).join(',');
   if (!guarded) return risks || 'not judged';
   if (denied > 0) return `${denied} would be denied`;
   if (nextTakeoverDenied) return 'next takeover denied';
+  if (needsPolicy) return 'needs a policy';
   const warnings = countWarnings(offences);
   return warnings === 0 ? risks || 'fine' : `${warnings} with a warning`;
 }

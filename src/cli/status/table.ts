@@ -113,16 +113,20 @@ function webhookLines({
 }
 
 function lockLines({
-  protection: { locks, leftOut, isCertain },
+  protection: { locks, leftOut, leaseless, isCertain },
   locks: { count, isComplete },
 }: ClusterStatus): readonly string[] {
   if (count === 0) return [isComplete ? 'none yet' : 'not known'];
   if (!isCertain) return [`${count}, whose protection is not known`];
   const rest = noLocks();
-  for (const state of protectionOrder) rest[state] = locks[state] - leftOut[state];
+  for (const state of protectionOrder) rest[state] = locks[state] - leftOut[state] - leaseless[state];
   const meant = Object.values(leftOut).reduce((sum, each) => sum + each);
   const onPurpose = `${meant} left out on purpose, such as those of nodes and of the control plane`;
-  return [describeCounts(rest), meant === 0 ? '' : onPurpose].filter((line) => line !== '');
+  const untimed = Object.values(leaseless).reduce((sum, each) => sum + each);
+  const withoutLease = `${untimed} without a lease, which no setting can protect: see \`lockwarden locks -A\``;
+  return [describeCounts(rest), untimed === 0 ? '' : withoutLease, meant === 0 ? '' : onPurpose].filter(
+    (line) => line !== '',
+  );
 }
 
 function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {
