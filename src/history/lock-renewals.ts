@@ -10,7 +10,7 @@ import {
   isUnusual,
   tookMostOfLease,
   usualGapsMin,
-  type Gap,
+  type RenewalGap,
 } from '../records/near-miss.ts';
 
 /** Something that was found, and when it was last seen. */
@@ -42,7 +42,7 @@ export class LockRenewals {
   /** The latest gaps of the present holder, oldest first. */
   #gapsMs: readonly number[] = [];
   /** A long gap that cannot be compared with the holder's rhythm yet. */
-  #suspect: Gap | null = null;
+  #suspect: RenewalGap | null = null;
   #series: Series | null = null;
   #lastAtMs: number | null = null;
   /** The pods that renewed last, oldest first. Only an audit log shows them. */
@@ -72,7 +72,7 @@ export class LockRenewals {
     this.sharedIdentity = { message, atMs };
   }
 
-  #addGap(gap: Gap, atMs: number): void {
+  #addGap(gap: RenewalGap, atMs: number): void {
     this.#gapsMs = [...this.#gapsMs, gap.gapMs].slice(-gapsMax);
     if (tookMostOfLease(gap) && gap.gapMs > (this.#suspect?.gapMs ?? 0)) this.#suspect = gap;
     if (this.#suspect === null || this.#gapsMs.length <= usualGapsMin) return;

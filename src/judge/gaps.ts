@@ -62,7 +62,7 @@ const causes = {
 export type Cause = keyof typeof causes;
 
 /** A reason for which thefts pass. */
-export interface Gap {
+export interface ProtectionGap {
   readonly cause: Cause;
   readonly ways: readonly Way[];
   /** The rules, users or settings that the cause refers to. */
@@ -70,7 +70,7 @@ export interface Gap {
 }
 
 /** Locks whose gaps have the same key can be reported in one sentence. */
-export function keyOfGap({ cause, subjects }: Gap): string {
+export function keyOfGap({ cause, subjects }: ProtectionGap): string {
   return JSON.stringify([cause, subjects]);
 }
 
@@ -101,7 +101,7 @@ export function causeOf(
   target: Target,
   settings: Settings,
   thief: Requester,
-): Omit<Gap, 'ways'> {
+): Omit<ProtectionGap, 'ways'> {
   const expiry = decisions[0]?.expiry ?? { verdict: 'free' };
   if (!('holder' in expiry)) return { cause: 'Untimed', subjects: [] };
   const mildRules = decisions
@@ -112,7 +112,7 @@ export function causeOf(
     const groups = thief.groups.filter((group) => settings.exempt.groups.includes(group));
     return { cause: 'Exempt', subjects: groups.length > 0 ? groups : [thief.username] };
   }
-  const inLock = (cause: Cause): Omit<Gap, 'ways'> => ({ cause, subjects: [] });
+  const inLock = (cause: Cause): Omit<ProtectionGap, 'ways'> => ({ cause, subjects: [] });
   if (expiry.verdict !== 'live') {
     if (isUntracked(target)) return inLock('NoStamps');
     return inLock(settings.toleranceMs > builtInDefaults.toleranceMs ? 'Tolerance' : 'ShortLease');
@@ -141,7 +141,7 @@ export interface GapText {
   readonly remedy: string;
 }
 
-export function describeGap({ cause, ways, subjects }: Gap): GapText {
+export function describeGap({ cause, ways, subjects }: ProtectionGap): GapText {
   const [why, remedy] = causes[cause];
   const more = subjects.length > subjectsMax ? [`and ${subjects.length - subjectsMax} more`] : [];
   const named = [...subjects.slice(0, subjectsMax).map((each) => printable(each, 256)), ...more].join(', ');

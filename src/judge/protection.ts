@@ -12,7 +12,7 @@ import { recordOf } from '../core/stamps.ts';
 import { holderPodOf, type Tenure } from '../core/stored.ts';
 import type { Effective } from '../policy/effective.ts';
 import { readsRequester } from '../policy/policy.ts';
-import { causeOf, type Cause, type Gap } from './gaps.ts';
+import { causeOf, type Cause, type ProtectionGap } from './gaps.ts';
 import {
   attempt,
   clockLagMs,
@@ -71,7 +71,7 @@ export interface Guard {
 export interface Protection {
   readonly state: ProtectionState;
   /** The ways to steal that pass, by their cause. Every other way is refused. */
-  readonly gaps: readonly Gap[];
+  readonly gaps: readonly ProtectionGap[];
 }
 
 /** @param settings null if the lock is not judged */
@@ -212,7 +212,7 @@ export const protectionsWhileDown = {
 export interface ProtectionWhileDown {
   readonly by: keyof typeof protectionsWhileDown;
   /** Why an early takeover passes. With `Switch`, it passes only for some users or near the end of the lease. */
-  readonly gap: Gap | null;
+  readonly gap: ProtectionGap | null;
 }
 
 /** The protection that is left if no replica answers. */
@@ -221,7 +221,11 @@ export function protectionWhileDown(
   target: Target,
   settings: Settings | null,
 ): ProtectionWhileDown {
-  const gap = (cause: Cause, subjects: readonly string[] = []): Gap => ({ cause, ways: ['Take'], subjects });
+  const gap = (cause: Cause, subjects: readonly string[] = []): ProtectionGap => ({
+    cause,
+    ways: ['Take'],
+    subjects,
+  });
   if (guard.isSuspended) return { by: 'Nothing', gap: gap('Suspended') };
   // The updates of a lock without stamps always fail open, because its renewals cannot be recognised.
   const failsClosed = guard.failurePolicyFor(target.lock) === 'Fail';

@@ -16,20 +16,24 @@ const causes = {
   Bypassed: 'an API server stored writes that lockwarden had not judged',
 } as const;
 
-export interface Gap extends Period {
+export interface CoverageGap extends Period {
   readonly cause: keyof typeof causes;
 }
 
 /** INVARIANT: `seen` and `gaps` are sorted, do not overlap, and together make up the period. */
 export interface Coverage extends Period {
   readonly seen: readonly Period[];
-  readonly gaps: readonly Gap[];
+  readonly gaps: readonly CoverageGap[];
 }
 
 /** `seen` may overlap, in any order. `lost` counts as not seen even where `seen` covers it: each replica knows only its own calls. */
-export function coverageOf(asked: Period, seen: readonly Period[], lost: readonly Gap[] = []): Coverage {
-  const unseen: Gap[] = without([asked], seen).map((period) => ({ ...period, cause: 'NoRecord' }));
-  const gaps: Gap[] = [];
+export function coverageOf(
+  asked: Period,
+  seen: readonly Period[],
+  lost: readonly CoverageGap[] = [],
+): Coverage {
+  const unseen: CoverageGap[] = without([asked], seen).map((period) => ({ ...period, cause: 'NoRecord' }));
+  const gaps: CoverageGap[] = [];
   // A gate tolerates a short time without records, so a bypass must not be hidden in one.
   const inOrder = [...lost.filter(({ cause }) => cause === 'Bypassed'), ...unseen, ...lost];
   for (const [cause, periods] of Map.groupBy(inOrder, (gap) => gap.cause))

@@ -8,7 +8,7 @@ import { stampResolutionMs } from '../core/time.ts';
 export const nearMissReason = 'LockNearlyLost';
 
 /** The time between two renewals of one holder, and the lease that the first one promised. */
-export interface Gap {
+export interface RenewalGap {
   readonly gapMs: number;
   readonly leaseMs: number;
 }
@@ -28,7 +28,7 @@ export function gapBetween(
   before: LockState,
   after: LockState,
   observedMs: number | null = null,
-): Gap | null {
+): RenewalGap | null {
   const [first, second] = [recordOf(before), recordOf(after)];
   if (first?.holder == null || first.leaseDurationMs === null || second?.holder !== first.holder) return null;
   // A shorter lease is how some clients release.
@@ -49,16 +49,16 @@ export function hasFraction(ms: number): boolean {
 }
 
 /** A gap that outlasts the lease is no near miss: the lock has expired, and is reported as such. */
-export function tookMostOfLease({ gapMs, leaseMs }: Gap): boolean {
+export function tookMostOfLease({ gapMs, leaseMs }: RenewalGap): boolean {
   return gapMs > leaseMs / 2 && gapMs < leaseMs;
 }
 
 /** Some clients always renew late in their lease. That is their design, and no sign of trouble. */
-export function isUnusual({ gapMs }: Gap, usualMs: number): boolean {
+export function isUnusual({ gapMs }: RenewalGap, usualMs: number): boolean {
   return gapMs >= unusualFactor * usualMs;
 }
 
-export function describeNearMiss({ gapMs, leaseMs }: Gap, usualMs: number): string {
+export function describeNearMiss({ gapMs, leaseMs }: RenewalGap, usualMs: number): string {
   return `its holder kept it, but once did not renew for ${seconds(gapMs)} of its lease of ${seconds(leaseMs)}; it usually renews every ${seconds(usualMs)}`;
 }
 

@@ -62,7 +62,7 @@ export interface LossCase {
 
 /** A long gap between renewals. It is a near miss once the holder has gone on with much shorter ones. */
 export interface LongGap {
-  readonly gap: NonNullable<ReturnType<typeof gapBetween>>;
+  readonly gap: RenewalGap;
   /** The version of the renewal that ended the gap. All replicas agree on it. */
   readonly version: ResourceVersion;
   readonly laterGapsMs: readonly number[];

@@ -23,7 +23,7 @@ import { leaderAnnotation } from '../../locks/annotation.ts';
 import { abandonmentsOf, type LeaselessLock } from '../../locks/leaseless-holders.ts';
 import { outlookOf, type Outlook } from '../../failover/outlook.ts';
 import type { Fencing } from '../../failover/plan.ts';
-import { describeGap, type Gap, type GapText } from '../../judge/gaps.ts';
+import { describeGap, type ProtectionGap, type GapText } from '../../judge/gaps.ts';
 import type { Protection, ProtectionState, ProtectionWhileDown } from '../../judge/protection.ts';
 import { suspendedSettings } from '../../judge/suspension.ts';
 import { describeNeed, effectOfRule } from '../../lint/needs.ts';
@@ -58,7 +58,7 @@ interface ExplainedTakeover {
   readonly onlyIf: readonly string[];
 }
 
-export type ExplainedGap = Gap & GapText;
+export type ExplainedGap = ProtectionGap & GapText;
 
 interface ExplainedLeaseless extends LeaselessView {
   /** The holders whose pods have ended. */
@@ -130,7 +130,7 @@ export interface Subject
   readonly fencing?: Fencing | null;
   /** Absent if the state of the installation is not known. */
   readonly protection?: Protection;
-  readonly gapWhileDown?: Gap | null;
+  readonly gapWhileDown?: ProtectionGap | null;
   readonly isInstalled?: boolean;
   /** The candidate with the best chances. Default: somebody who is not exempt. */
   readonly thief?: Requester;
@@ -204,11 +204,11 @@ function exceptionOf({ lock, state, effective, holderPod }: Subject): string | n
   return exceptions.length === 0 ? null : exceptions.join('; and ');
 }
 
-function explainGap(gap: Gap): ExplainedGap {
+function explainGap(gap: ProtectionGap): ExplainedGap {
   return { ...gap, ...describeGap(gap) };
 }
 
-const unjudged: readonly Gap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
+const unjudged: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
 
 function valuesOf({ settings, renewals, failurePolicy, deadHolder, sources }: Effective): ExplainedValue[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;

@@ -2,7 +2,7 @@
 import { KubeError } from '../../api-server/errors.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
-import type { Gap } from '../../judge/gaps.ts';
+import type { ProtectionGap } from '../../judge/gaps.ts';
 import type { ProtectionState } from '../../judge/protection.ts';
 import type { GuardReading } from '../cluster/guard.ts';
 import { lacksLease, protectionOfListed } from '../cluster/leaseless-protection.ts';
@@ -13,7 +13,7 @@ export interface ListedLock extends LockRow {
   /** Null if the user may not read something that it depends on. */
   readonly protection: ProtectionState | null;
   /** The ways to steal it that pass. Null if its protection is not known. */
-  readonly gaps: readonly Gap[] | null;
+  readonly gaps: readonly ProtectionGap[] | null;
   /** False if it promises no time, so that there is nothing to enforce. */
   readonly hasLease: boolean;
 }

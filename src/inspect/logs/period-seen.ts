@@ -5,7 +5,7 @@ import {
   within,
   without,
   type Coverage,
-  type Gap,
+  type CoverageGap,
   type Period,
 } from '../../records/coverage.ts';
 import { saveEveryMs, type Run, type Summary } from '../../stored/summary.ts';
@@ -34,12 +34,12 @@ const lateMs = 20_000;
 export function periodSeen(
   records: ClusterRecords,
   question: PeriodQuestion,
-  gaps: readonly Gap[] = [],
+  gaps: readonly CoverageGap[] = [],
 ): Coverage {
   const { summary, logs } = records;
   const { nowMs, namespace, of } = question;
   const seen = [...summary.watched, ...seenByLogsAlone(records)];
-  const lost: Gap[] = summary.dropped
+  const lost: CoverageGap[] = summary.dropped
     .filter((each) => each.of === of && (namespace === null || ['', namespace].includes(each.namespace)))
     .map(({ fromMs, toMs }) => ({ fromMs, toMs, cause: 'Overflow' }));
   for (const { fromMs, toMs, of: kind } of summary.dropped)

@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { Backoff } from '../../api-server/backoff.ts';
 import { isKind, isTransient, isUnanswered } from '../../api-server/errors.ts';
 import { retryAfterOf } from '../../api-server/loop.ts';
-import { describeGap, type Gap } from '../../judge/gaps.ts';
+import { describeGap, type ProtectionGap } from '../../judge/gaps.ts';
 import { describeCounts, noLocks, protectionOrder, type Guard } from '../../judge/protection.ts';
 import { objectAt } from '../../locks/json.ts';
 import { secondTime } from '../../locks/recorded-time.ts';
@@ -47,8 +47,8 @@ class LockTally {
   readonly conflicts = new Map<string, Conflict>();
   readonly whileDown: Record<string, number> = {};
   /** For each cause, the first lock that has such a gap, now and while lockwarden is down. */
-  readonly gaps = new Map<Gap['cause'], [string, Gap]>();
-  readonly gapsWhileDown = new Map<Gap['cause'], [string, Gap]>();
+  readonly gaps = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
+  readonly gapsWhileDown = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
   readonly ifHoldersDied = new Map<string, HolderOutlooks>();
   readonly releaseDeniedIn = new Set<string>();
   readonly refusedHolders: string[] = [];
@@ -279,7 +279,7 @@ function hasUnsavedVersion(
 }
 
 /** Keeps the lock that sorts first, so that a status does not change with the order of renewals. */
-function keepExample(examples: LockTally['gaps'], lock: LockRef, gap: Gap): void {
+function keepExample(examples: LockTally['gaps'], lock: LockRef, gap: ProtectionGap): void {
   const name = describeLock(lock);
   if (name <= (examples.get(gap.cause)?.[0] ?? name)) examples.set(gap.cause, [name, gap]);
 }

@@ -2,7 +2,7 @@ import { piecesByChunk } from '../../../input/log-pieces.ts';
 import { FormatDetector } from '../../../input/looks-like.ts';
 import { counted } from '../../../print/words.ts';
 import { unseenBefore } from '../../../records/bypass.ts';
-import { coverageOf, extentOf, type Coverage, type Gap } from '../../../records/coverage.ts';
+import { coverageOf, extentOf, type Coverage, type CoverageGap } from '../../../records/coverage.ts';
 import type { Summary } from '../../../stored/summary.ts';
 import { FilePeriods, type ReplicaLog } from '../log-periods.ts';
 import { periodSeen, type PeriodQuestion } from '../period-seen.ts';
@@ -17,7 +17,7 @@ export class Collector {
   readonly #replicaLogs = new Map<string, ReplicaLog>();
   #incomplete = 0;
   readonly #filePeriods: FilePeriods[] = [];
-  readonly #bypassed: Gap[] = [];
+  readonly #bypassed: CoverageGap[] = [];
   readonly #onEntry: (entry: LockLogEntry) => void;
   readonly #onIncident: (incident: LoggedIncident) => void;
 
