@@ -1,8 +1,8 @@
 /** Finds problems and anomalies of a lock, each with an explanation. */
 import { flappingChanges, flappingWindowMs } from '../core/flapping.ts';
-import type { LockRecord } from '../core/lock.ts';
+import type { LockRecord, LockRef } from '../core/lock.ts';
 import { seconds } from '../core/message.ts';
-import { isNeighbour, neighbourAdvice } from '../core/neighbours.ts';
+import { isNeighbour, isOwnLock, neighbourAdvice } from '../core/neighbours.ts';
 import type { Settings } from '../core/settings.ts';
 import { span } from '../core/span.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
@@ -207,4 +207,9 @@ function durations(held: LockRecord, settings: Settings, { cadence }: LockHistor
   if (max !== null && leaseMs > max)
     return `its lease of ${seconds(leaseMs)} is longer than the ${seconds(max)} that ${settings.policy} allows`;
   return durationRemark(held, settings.toleranceMs) ?? cadenceRemark(cadence, leaseMs);
+}
+
+/** lockwarden's own locks run out when it is down. The outage is then reported as the one cause. */
+export function followsFromOutage(code: FindingCode, lock: LockRef, ownNamespace: string): boolean {
+  return (code === 'expired' || code === 'pod-gone') && isOwnLock(lock, ownNamespace);
 }

@@ -1,4 +1,5 @@
 /** Finds the pod that holds a lock, and whether it still runs. */
+import { podNamesIn } from '../core/holder-pod.ts';
 import type { PodRef } from '../core/facts.ts';
 import type { LockState } from '../core/lock.ts';
 import { mayBeShared, outlastsPod, tenancyOf } from '../core/process.ts';
@@ -66,14 +67,16 @@ export class PodIndex {
 
   /** Guesses the pod from the identity of a holder. Prefers the lock's `namespace`, and accepts a single match elsewhere. */
   byIdentity(identity: string, namespace: string): HolderPod | null {
-    const names = podNamesIn(identity);
+    // A pod's own name may have dots, at which an identity is split.
+    const guesses = podNamesIn(identity);
+    const names = [...new Set([identity, ...guesses])];
     for (const pods of names.map((name) => this.#named(name))) {
       const pod = pods.find((each) => each.namespace === namespace || pods.length === 1);
       if (pod !== undefined)
         return { namespace: pod.namespace, name: pod.name, told: 'identity', state: 'runs' };
     }
     const ended = names.find((name) => this.#ended.has(`${namespace}/${name}`));
-    const name = ended ?? names.findLast((each) => deploymentPodName.test(each));
+    const name = ended ?? [...guesses, identity].find((each) => deploymentPodName.test(each));
     // Some programs use a lock outside their own namespace, so a missing pod counts as gone only if all namespaces were listed.
     const state = ended !== undefined || this.namespaces === null ? 'gone' : 'unknown';
     return name === undefined ? null : { namespace, name, told: 'identity', state };
@@ -97,15 +100,3 @@ export class PodIndex {
 const alphabet = '[bcdfghjklmnpqrstvwxz2456789]';
 /** The name of a Deployment's pod: `NAME-HASH-SUFFIX`. */
 const deploymentPodName = new RegExp(`^[a-z0-9][-.a-z0-9]*-${alphabet}{6,10}-${alphabet}{5}$`);
-const uuid = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}';
-const withUuid = new RegExp(`^(.+)[-_]${uuid}$`);
-
-/**
- * The pod names that an identity may refer to, most likely first. Most programs use their host name, which is the pod's name, plus
- * a random suffix.
- * SOURCE: https://github.com/kubernetes-sigs/controller-runtime/blob/main/pkg/leaderelection/leader_election.go
- */
-function podNamesIn(identity: string): readonly string[] {
-  const names = [identity, withUuid.exec(identity)?.[1], identity.split('_')[0]];
-  return [...new Set(names)].filter((name) => name !== undefined);
-}

@@ -25,7 +25,10 @@ const causes = {
   Exempt: ['a candidate is exempt:', 'exempt only people'],
   Tolerance: ['the tolerance covers nearly all of the lease', 'set a shorter `tolerance`'],
   // Of the lock or its holder.
-  Untimed: ['the record has no duration or no renew time', 'let its program write both'],
+  Untimed: [
+    'the record has no duration or no renew time',
+    'no setting helps: only its program can write them',
+  ],
   NoRecord: ['it has no election record that can be read', 'delete it, so that its program creates it again'],
   ShortLease: ['the lease is too short to prove that a takeover is early', 'use a lease of 3 s or more'],
   NoStamps: [

@@ -190,6 +190,12 @@ export function clockLagMs(target: Target): number {
   return Math.max(0, Math.round(lagMs / stampResolutionMs)) * stampResolutionMs;
 }
 
+/** The write by which the thief would take the lock now, whether it is held, free or missing. */
+export function takeoverNow(target: Target, thief: Requester): LockWrite {
+  const atMs = nextSecond(target) - stampResolutionMs;
+  return writeOf(target, { memory: target.memory, atMs }, take, victimOf(target), thief);
+}
+
 function nextSecond({ now }: Target): number {
   return (Math.floor((now?.max ?? 0) / stampResolutionMs) + 1) * stampResolutionMs;
 }

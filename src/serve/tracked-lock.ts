@@ -5,7 +5,7 @@ import type { Stored } from '../core/stored.ts';
 import type { Fact, Loss } from '../diagnosis/evidence.ts';
 import type { WatchedTenure } from '../diagnosis/tenure.ts';
 import type { CoveredLock } from '../failover/holding.ts';
-import type { gapBetween } from '../records/near-miss.ts';
+import type { RenewalGap } from '../records/near-miss.ts';
 
 export interface TrackedLock extends CoveredLock {
   /** Null if the lock elects nobody, or nobody was seen to hold it. */

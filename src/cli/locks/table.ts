@@ -1,7 +1,7 @@
 /** Prints the locks of `lockwarden locks`. */
 import { describeLock } from '../../core/lock.ts';
 import { releaseCommand } from '../../core/message.ts';
-import { isOwnLock } from '../../core/neighbours.ts';
+import { followsFromOutage } from '../../history/lock-findings.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
 import { problemsOf, type LockRow } from '../../history/lock-rows.ts';
 import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
@@ -154,9 +154,9 @@ export class LocksPrinter {
   }
 }
 
-/** lockwarden's own locks run out when it is down. The first line reports that cause. */
 function withoutOutage(row: ListedLock, { installation, ownNamespace }: Listing): ListedLock {
-  return installation === 'Down' && isOwnLock(row, ownNamespace) ? { ...row, findings: [] } : row;
+  if (installation !== 'Down') return row;
+  return { ...row, findings: row.findings.filter(({ code }) => !followsFromOutage(code, row, ownNamespace)) };
 }
 
 function byLock(rows: readonly ListedLock[]): ReadonlyMap<string, ListedLock> {

@@ -1,6 +1,6 @@
 /** The first and the last line of `status` and `resume`: the verdict, and what to do next. Pure. */
 import { describedLock } from '../../core/lock.ts';
-import { isOwnLock } from '../../core/neighbours.ts';
+import { followsFromOutage } from '../../history/lock-findings.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
 import { protectionStates } from '../../judge/protection.ts';
 import type { Style } from '../../print/terminal.ts';
@@ -25,11 +25,8 @@ export function statusVerdict(status: ClusterStatus): StatusVerdict {
   return { headline: `No leader: ${locks} none because of lockwarden.`, style: 'red', next };
 }
 
-/** lockwarden's own locks run out when it is down, which is reported as such. */
 export function problemsOf({ locks, namespace }: ClusterStatus): ClusterStatus['locks']['problems'] {
-  return locks.problems.filter(
-    ({ lock, code }) => !['expired', 'pod-gone'].includes(code) || !isOwnLock(describedLock(lock), namespace),
-  );
+  return locks.problems.filter(({ lock, code }) => !followsFromOutage(code, describedLock(lock), namespace));
 }
 
 /** Null unless the gap is the reason for the verdict. A policy that lets thefts pass matters more than a doubt. */

@@ -1,21 +1,12 @@
 /** Builds the report of `lockwarden explain`: the settings of a lock, their sources, and how a takeover would be judged now. Pure. */
 import { decide } from '../../core/decide.ts';
 import { nothingKnown } from '../../core/facts.ts';
-import {
-  describeLock,
-  emptyRecord,
-  type LockRef,
-  type LockState,
-  type LockWrite,
-  type LockKind,
-  type Requester,
-} from '../../core/lock.ts';
+import { describeLock, type LockRef, type LockKind, type Requester } from '../../core/lock.ts';
 import { releaseCommand } from '../../core/message.ts';
 import { hasLeftLockHeld, tenancyOf, type ProcessState } from '../../core/process.ts';
 import { compatible, type Enforcement, type Reason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
-import { serverMs } from '../../core/time.ts';
 import { isCamel } from '../../history/client-form.ts';
 import { neededPolicy } from '../../history/exception.ts';
 import { leaselessViewOf, type LeaselessView } from '../../history/lock-rows.ts';
@@ -26,6 +17,7 @@ import type { Fencing } from '../../failover/plan.ts';
 import { describeGap, type ProtectionGap, type GapText } from '../../judge/gaps.ts';
 import type { Protection, ProtectionState, ProtectionWhileDown } from '../../judge/protection.ts';
 import { suspendedSettings } from '../../judge/suspension.ts';
+import { requesterNamed, takeoverNow } from '../../judge/thefts.ts';
 import { describeNeed, effectOfRule } from '../../lint/needs.ts';
 import { isUnguardedNamespace } from '../../policy/built-in.ts';
 import { waiting, type SingleField } from '../../policy/policy.ts';
@@ -112,8 +104,7 @@ export interface Explanation {
   readonly limit: string | null;
 }
 
-export interface Subject
-  extends Omit<FoundLock, 'object' | 'memory'>, Pick<Explanation, 'whileDown' | 'fences'> {
+export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'whileDown' | 'fences'> {
   readonly lock: LockRef;
   readonly object?: unknown;
   readonly leaseless?: LeaselessLock | null;
@@ -267,7 +258,15 @@ function idleValuesOf(effective: Effective, { kind, namespace }: LockRef): reado
 
 /** Judges a takeover like a replica that has observed no renewals, and knows only the object, tombstone and holder process. */
 function takeoverOf(subject: Subject, configured: Settings): ExplainedTakeover {
-  const { now, tombstone, holderPod, protection } = subject;
+  const {
+    lock,
+    memory,
+    now,
+    tombstone,
+    holderPod,
+    protection,
+    thief = requesterNamed('thief', ''),
+  } = subject;
   const holderProcess = processForTakeover(subject);
   if (protection?.state === 'FailingClosed')
     return {
@@ -279,7 +278,7 @@ function takeoverOf(subject: Subject, configured: Settings): ExplainedTakeover {
     ({ cause, ways }) => unjudged.includes(cause) && ways.includes('Take'),
   );
   const settings = passesUnjudged === true ? suspendedSettings(configured) : configured;
-  const write = simulatedTakeover(subject);
+  const write = takeoverNow({ lock, memory, now }, thief);
   const bindings = { ...nothingKnown.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...nothingKnown, serverNow: now, tombstone, bindings };
   const { outcome, violations } = decide(write, facts, { ...settings, ...noRequirements });
@@ -318,38 +317,6 @@ function requirementsOf({ candidates, conditions, leaseDurationMs, enforcement }
     ...conditions.map(({ name }) => ['ConditionNotMet', `the condition \`${name}\` is met`] as const),
   ];
   return requirements.flatMap(([reason, text]) => (text && enforcement[reason] === 'Deny' ? text : []));
-}
-
-/** LIMIT: the usual lease duration. None of the evaluated rules depends on it. */
-const leaseDurationMsDefault = 15_000;
-
-/** A simulated write in which another candidate takes the lock, whether it is held, free or missing. */
-function simulatedTakeover({ lock, state: before, now, thief }: Subject): LockWrite {
-  const record = recordOf(before) ?? emptyRecord;
-  const at = serverMs(now.max);
-  const time = { raw: new Date(at).toISOString(), at };
-  const next = {
-    holder: `another than ${record.holder ?? 'nobody'}`,
-    leaseDurationMs: record.leaseDurationMs ?? leaseDurationMsDefault,
-    acquireTime: time,
-    renewTime: time,
-    transitions: record.transitions === null ? null : record.transitions + 1,
-  };
-  const stampedAt = serverMs(Math.floor(at / 1_000) * 1_000);
-  const own = { key: 'another', manager: 'another', at: stampedAt, ownsRenewTime: true, ownsHolder: true };
-  const { entries = [], count = 0 } = before?.stamps ?? {};
-  const others = entries.map((entry) => ({ ...entry, ownsRenewTime: false, ownsHolder: false }));
-  const after: LockState = {
-    uid: before?.uid ?? '',
-    version: null,
-    reading: { kind: 'record', record: next },
-    // An object without stamps never gets any.
-    stamps: before !== null && count === 0 ? before.stamps : { entries: [...others, own], count: count + 1 },
-    createdAt: before?.createdAt ?? null,
-    terminating: false,
-  };
-  const requester = thief ?? { username: 'another', groups: [], pod: null };
-  return { operation: before === null ? 'CREATE' : 'UPDATE', lock, before, after, requester, dryRun: true };
 }
 
 function accountsOf(usernames: readonly string[]): string {

@@ -59,7 +59,7 @@ export async function readExplanation(scope: ClusterScope, lock: LockRef): Promi
     faults: await faultsOf(client, lock, { ...known, store, hasFences: (fences?.length ?? 0) > 0 }),
     ...(await hindrancesOf(lock, known)),
     ...claims,
-    ...(lacksRecord && unprotected(lock, leaseless === null ? 'NotSent' : 'Untimed')),
+    ...(lacksRecord && unprotected(lock, leaseless === null ? 'NoRecord' : 'Untimed')),
     ...(!lacksRecord && leaseless !== null && leaselessClaims(lock, claims)),
   });
 }

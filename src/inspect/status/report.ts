@@ -1,5 +1,6 @@
 /** Whether lockwarden protects a cluster, and what is wrong, from what the API server says about it. Pure. */
 import { describeLock } from '../../core/lock.ts';
+import type { FindingCode } from '../../history/finding-codes.ts';
 import { problemsOf } from '../../history/lock-rows.ts';
 import type { Suspension } from '../../judge/suspension.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -60,7 +61,11 @@ export interface ClusterStatus {
     readonly count: number;
     /** False if the user may list no kind of lock. */
     readonly isComplete: boolean;
-    readonly problems: readonly { readonly lock: string; readonly code: string; readonly message: string }[];
+    readonly problems: readonly {
+      readonly lock: string;
+      readonly code: FindingCode;
+      readonly message: string;
+    }[];
   };
   /** Messages about data that could not be read. */
   readonly limits: readonly string[];

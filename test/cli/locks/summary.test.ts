@@ -12,6 +12,7 @@ it.each([
     ...orders,
     protection: 'WarningOnly',
     gaps: [{ cause, ways: ['Take'], subjects: [] }],
+    hasLease: true,
     policies: [],
     findings: [],
   };

@@ -201,7 +201,7 @@ it('a replica that answers without a heartbeat is starting or stopping', async (
   await status({ kubeconfig, namespace, output: 'json', wait: false, timeout: '5s' }, io);
   const healthy = JSON.parse(io.text) as ClusterStatus;
   const problems = [
-    { lock: `lease/${namespace}/${heartbeatLeaseName}`, code: 'expired', message: 'it ran out' },
+    { lock: `lease/${namespace}/${heartbeatLeaseName}`, code: 'expired', message: 'it ran out' } as const,
   ];
   const text = statusTable(
     { ...healthy, switch: 'Awake', locks: { ...healthy.locks, problems } },

@@ -1,3 +1,5 @@
+import { emptyMemory, next } from '../../../src/core/lock-memory.ts';
+import { monotonicMs } from '../../../src/core/time.ts';
 import { explanationOf, type Explanation, type Subject } from '../../../src/inspect/explain/explanation.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import { resolve } from '../../../src/policy/resolve.ts';
@@ -10,9 +12,14 @@ export type Situation = Partial<Subject> & { afterMs?: number; namespace?: strin
 export function explained(policies: readonly Policy[], situation: Situation = {}): Explanation {
   const { afterMs = 2_000, namespace = lock.namespace } = situation;
   const ref = { ...lock, namespace };
+  const { state = held } = situation;
   return explanationOf({
     lock: ref,
-    state: held,
+    state,
+    memory:
+      state === null
+        ? emptyMemory
+        : next(emptyMemory, { kind: 'shown', state, source: 'list', at: monotonicMs(0), serverNow: null }),
     effective: resolve({ lock: ref, namespaceLabels: {}, policies, ownNamespace: 'lockwarden-system' }),
     now: at(t0 + afterMs)!,
     tombstone: null,
