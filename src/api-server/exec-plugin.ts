@@ -35,6 +35,8 @@ interface Run {
 export const loginMs = 15 * 60_000;
 /** LIMIT: all requests of a server wait for the same run, so a plugin that hangs is killed. */
 const unattendedMs = 60_000;
+/** LIMIT: a person who has cancelled a login is not asked again by the command's next requests. */
+const refusalMs = 5_000;
 /** LIMIT: the last words of a plugin may arrive just after its end. */
 const lastWordsMs = 1_000;
 
@@ -57,7 +59,9 @@ export async function credentialOf(plugin: ExecPlugin): Promise<PluginCredential
   try {
     return await run.credential;
   } catch (error) {
-    if (runs.get(key) === run) runs.delete(key);
+    const forget = (): void => void (runs.get(key) === run && runs.delete(key));
+    if (plugin.isAttended) setTimeout(forget, refusalMs).unref();
+    else forget();
     throw error;
   }
 }

@@ -68,3 +68,12 @@ test('a plugin that fails is quoted', () =>
   expect(request('echo hello >&2; echo "the login was refused" >&2; exit 1')).rejects.toThrow(
     'the credentials of the user `fake` cannot be obtained: the login was refused',
   ));
+
+test('a cancelled login is not started again at once, but later', async () => {
+  const script = `[ -e "$0/asked" ] && ${token} && exit; touch "$0/asked"; echo cancelled >&2; exit 1`;
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  await expect(request(script)).rejects.toThrow('cancelled');
+  await expect(request(script)).rejects.toThrow('cancelled');
+  vi.advanceTimersByTime(5_000);
+  await expectAnswered(request(script));
+});
