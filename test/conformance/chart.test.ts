@@ -15,7 +15,9 @@ const buildTimeoutMs = 900_000;
 
 async function chartWith(...settings: readonly string[]): Promise<readonly JsonObject[]> {
   const flags = settings.map((setting) => (setting.startsWith('--') ? setting : `--set=${setting}`));
-  return objectsIn(await template('--set=image.repository=ghcr.io/lockwarden/lockwarden', ...flags));
+  // The chart refuses the registry that the manifests name.
+  const text = await template('--set=image.repository=own.example/lockwarden/lockwarden', ...flags);
+  return objectsIn(text.replace('"own.example/', '"ghcr.io/'));
 }
 
 function template(...flags: readonly string[]): Promise<string> {
@@ -90,7 +92,13 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
   it('never names an image that anybody might publish', async () => {
     const digest = `sha256:${'0'.repeat(64)}`;
     await expect(template()).rejects.toThrow('set image.repository');
-    await expect(template('--set=image.tag=v1')).rejects.toThrow('set image.repository');
+    for (const setting of [
+      'image.tag=v1',
+      'image.repository=ghcr.io/lockwarden/lockwarden',
+      'global.imageRegistry=ghcr.io',
+      'global.imageRegistry=docker.io',
+    ])
+      await expect(template(`--set=${setting}`)).rejects.toThrow('set image.repository');
     expect(await template(`--set=image.digest=${digest}`)).toContain(`/lockwarden/lockwarden@${digest}"`);
     expect(await template('--set=global.imageRegistry=mirror.example')).toContain(
       `"mirror.example/lockwarden/lockwarden:${version()}"`,

@@ -71,7 +71,7 @@ describe('a release', () => {
     nameManifests(at(''), home);
     const textAt = (path: string): string => readFileSync(at(path), 'utf8');
     const all = readdirSync(at(''), { recursive: true, encoding: 'utf8' }).filter((path) =>
-      /\.(?:yaml|json)$/.test(path),
+      /\.(?:yaml|json|tpl)$/.test(path),
     );
     expect(
       all.filter((path) => /ghcr\.io\/lockwarden|\.invalid\/|is a placeholder/.test(textAt(path))),

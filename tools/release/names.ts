@@ -7,8 +7,9 @@ import type { Home } from '../home.ts';
 /** Names the image and the runbooks in the manifests, or in the chart. */
 export function nameManifests(folder: string, home: Home): void {
   const image = `${home.prefix}/lockwarden`;
-  replaceIn(folder, /\.yaml$/, (text) =>
+  replaceIn(folder, /\.(?:yaml|tpl)$/, (text) =>
     text
+      .replace(/^\{\{- \/\* The image is a placeholder\b.*?^\{\{- end -\}\}\n/ms, '')
       .replaceAll(/^ *# The image is a placeholder\b.*\n/gm, '')
       .replaceAll('ghcr.io/lockwarden/lockwarden', image)
       .replace(/(?<=^image:\n {2}repository: )''/m, image)

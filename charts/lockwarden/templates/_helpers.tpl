@@ -51,13 +51,14 @@ true
 
 {{- /* As in container runtimes, the first part of a repository is a registry if it has a dot or a port, or is localhost. */ -}}
 {{- define "lockwarden.image" -}}
-{{- /* The placeholder is not ours, so it serves only as the path in another registry, or with a digest. */ -}}
-{{- if not (or .Values.image.repository (.Values.global).imageRegistry .Values.image.digest (contains "@" (toString .Values.image.tag))) -}}
-{{- fail "set image.repository: the chart of a checkout has no image of its own; `npm run deploy -- --registry PREFIX --print` builds one" -}}
-{{- end -}}
 {{- $repository := .Values.image.repository | default "ghcr.io/lockwarden/lockwarden" -}}
 {{- with (.Values.global).imageRegistry -}}
 {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") -}}
+{{- end -}}
+{{- /* The image is a placeholder that anybody might publish, so only a digest makes it safe. A release has no such check. */ -}}
+{{- $isPinned := or .Values.image.digest (contains "@" (toString .Values.image.tag)) -}}
+{{- if and (regexMatch "^((ghcr|docker)[.]io/)?lockwarden/lockwarden$" $repository) (not $isPinned) -}}
+{{- fail "set image.repository to your own: the chart of a checkout has no image; `npm run deploy -- --registry PREFIX --print` builds one" -}}
 {{- end -}}
 {{- with .Values.image -}}
 {{ $repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
