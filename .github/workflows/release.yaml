@@ -51,7 +51,8 @@ jobs:
       - uses: actions/download-artifact@v8
         with: { name: release, path: build/release }
       # crane, cosign, syft and Helm all read Docker's file of credentials.
-      - run: crane auth login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-        env: { GH_TOKEN: '${{ github.token }}' }
+      - run: crane auth login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+        # The workflow's own token can push only for the owner of the repository.
+        env: { TOKEN: '${{ secrets.REGISTRY_TOKEN || github.token }}' }
       - run: npm run release:publish
         env: { GH_TOKEN: '${{ github.token }}' }

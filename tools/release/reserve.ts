@@ -1,12 +1,18 @@
 /** `npm run release:reserve`: creates both npm packages with your own login, and lets the release workflow publish them. */
+import { exitCodeOf, messageOf } from '../../src/errors.ts';
 import { requireHome } from '../home.ts';
 import { run } from '../run.ts';
 import { reserve } from './npm.ts';
 import { npmPackages } from './release.ts';
 
-const home = requireHome();
-for (const { name } of npmPackages(home)) {
-  reserve(name, []);
-  const workflow = [`--repository=${home.repository}`, '--file=release.yaml', '--environment=release'];
-  run('npm', ['trust', 'github', name, ...workflow, '--allow-publish'], { isInteractive: true });
+try {
+  const home = requireHome();
+  for (const { name } of npmPackages(home)) {
+    reserve(name, []);
+    const workflow = [`--repository=${home.repository}`, '--file=release.yaml', '--environment=release'];
+    run('npm', ['trust', 'github', name, ...workflow, '--allow-publish'], { isInteractive: true });
+  }
+} catch (error) {
+  console.error(`release:reserve: ${messageOf(error)}`);
+  process.exitCode = exitCodeOf(error);
 }
