@@ -11,6 +11,7 @@ const limits = 'semantics.md#what-lockwarden-cannot-do';
 const identity = 'semantics.md#identity';
 const outage = 'semantics.md#while-lockwarden-is-down';
 const bypasses = 'review.md#writes-that-bypass-lockwarden';
+const apiServers = 'troubleshooting.md#several-api-servers';
 const fences = 'fences.md#limits';
 const diagnosis = 'diagnose.md#limits';
 const certificates = 'certificates.md#when-something-fails';
@@ -50,7 +51,8 @@ export const exceptions = {
   'etcd was restored': [afterFaults, 'restore of etcd'],
 
   'not every replica can confirm a bypass': [bypasses, 'Every replica must confirm'],
-  'the cache of the API server lags': [fences, 'learn of a new leader'],
+  'the watches have just moved': [apiServers, 'moves again'],
+  'the cache of the API server lags': [fences, 'its own cache'],
   'the CA bundle was replaced': [certificates, 'the CA bundle is replaced'],
   'no replica is known to serve': [certificates, 'If no replica was running'],
   'the replica could not tell it from an outage': [diagnosis, 'cut off'],

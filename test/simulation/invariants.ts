@@ -94,11 +94,11 @@ export const floors = {
   'the stand-in refuses the early takeovers that a replica refuses': 150,
   'a replica that has stopped reporting stays in the roster for five minutes': 900,
   'a replica waits for its lists only at its start, and not for long': 4_000,
-  'the stand-in stays awake while an API server does not call the webhook': 0,
-  'a replica leaves a stale watch within 15 seconds': 0,
-  'a theft through any API server is refused if lockwarden says so': 0,
   'a bypass is reported only for a write that no replica has judged': 300,
   'a theft that no replica has judged is reported': 1,
+  'the stand-in stays awake while an API server does not call the webhook': 5,
+  'a replica leaves a stale watch within 15 seconds': 25,
+  'a theft through any API server is refused if lockwarden says so': 5,
   'everything converges after the faults': 4,
 } as const;
 

@@ -6,6 +6,7 @@ import { promisingTricks, stealAfterAsking } from './checks/claims.ts';
 import { Cluster } from './cluster.ts';
 import { disturbances, incidents, inject, isStandInEmptied, type FaultName } from './faults.ts';
 import { followHabits } from './habits/habits.ts';
+import { nodeFaults } from './node-faults.ts';
 import { probe } from './probes.ts';
 import { Program } from './programs.ts';
 import { Random } from './random.ts';
@@ -165,7 +166,9 @@ async function install(cluster: Cluster, theme: Theme): Promise<void> {
 function someOf(random: Random, faults: Stream['faults']): readonly FaultName[] {
   if (typeof faults !== 'string')
     return random.shuffled(faults).slice(0, Math.ceil(faults.length * random.pick([0.5, 1])));
-  const all = Object.keys(faults === 'any disturbances' ? disturbances : incidents) as FaultName[];
+  const all = Object.keys(
+    faults === 'any disturbances' ? { ...disturbances, ...nodeFaults } : incidents,
+  ) as FaultName[];
   return random.shuffled(all).slice(0, random.pick([2, 4, 8]));
 }
 

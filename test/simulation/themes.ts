@@ -8,7 +8,7 @@ import type { FaultName } from './faults.ts';
 import { sidecarName } from './pod.ts';
 import { randomDeadHolder, theftReasons, type Policy } from './policies.ts';
 import type { Random } from './random.ts';
-import { clientGoTiming, type WorkloadSpec } from './workload.ts';
+import { clientGoTiming, slowTiming, type WorkloadSpec } from './workload.ts';
 
 export interface Theme {
   readonly name: string;
@@ -70,6 +70,12 @@ const outages: readonly FaultName[] = [
   'all replicas are stopped',
   'calls of the webhook are dropped',
 ];
+const ofOneNode: readonly FaultName[] = [
+  'one API server cannot reach the webhook',
+  'one API server is cut off from etcd',
+  'the clock of one API server is wrong',
+  'the cache of one API server lags',
+];
 const ofPrograms: readonly Stream[] = [
   {
     faults: ['a program is paused', 'a program is cut off', 'a program is stopped'],
@@ -110,6 +116,17 @@ const releasingSilent = (random: Random): Policy => ({
 
 export const themes: readonly Theme[] = [
   {
+    name: 'anything',
+    opening: { faults: ['the API server restarts', 'etcd stalls', 'requests get 429'], ms: 11_000 },
+    workloads: 4,
+    streams: [
+      { faults: 'any disturbances', everyMs: 15_000 },
+      { faults: 'any incidents', everyMs: 7_000 },
+    ],
+    aims: [],
+    theftEveryMs: 6_000,
+  },
+  {
     name: 'thefts while all is well',
     workloads: 5,
     policy: (random) => ({
@@ -125,6 +142,24 @@ export const themes: readonly Theme[] = [
     aims: [{ at: 'a deletion is refused', faults: ['the garbage collector deletes a lock'], chance: 1 }],
     theftEveryMs: 1_500,
     probeEveryMs: 200,
+  },
+  {
+    name: 'one API server in trouble',
+    hasSeveralNodes: true,
+    opening: { faults: ofOneNode, ms: 60_000 },
+    workloads: 4,
+    traits: (random) => ({ ...usualClient(random), timing: random.pick([clientGoTiming, slowTiming]) }),
+    streams: [
+      {
+        faults: [...ofOneNode, 'one API server is overloaded', 'one API server restarts'],
+        everyMs: 25_000,
+        shortestMs: 35_000,
+      },
+      { faults: [...deaths, ...silences], everyMs: 20_000 },
+    ],
+    aims: [],
+    theftEveryMs: 5_000,
+    probeEveryMs: 400,
   },
   {
     name: 'dead leaders',
@@ -360,16 +395,5 @@ export const themes: readonly Theme[] = [
     streams: [{ faults: ['a replica is replaced'], everyMs: 30_000 }],
     aims: [],
     theftEveryMs: 20_000,
-  },
-  {
-    name: 'anything',
-    opening: { faults: ['the API server restarts', 'etcd stalls', 'requests get 429'], ms: 11_000 },
-    workloads: 4,
-    streams: [
-      { faults: 'any disturbances', everyMs: 15_000 },
-      { faults: 'any incidents', everyMs: 7_000 },
-    ],
-    aims: [],
-    theftEveryMs: 6_000,
   },
 ];

@@ -44,12 +44,14 @@ export const clientGoTiming: Timing = {
   jitter: 0,
 };
 
+/** One renewal in two thirds of the lease. A write that waits for a webhook which hangs gets through between two renewals. */
+export const slowTiming: Timing = { ...clientGoTiming, renewMs: 10_000, deadlineMs: 4_000, retryMs: 1_000 };
+
 const timings: readonly Timing[] = [
   clientGoTiming,
   clientGoTiming,
   { ...clientGoTiming, jitter: 1.2 },
-  // One renewal in two thirds of the lease.
-  { ...clientGoTiming, renewMs: 10_000, deadlineMs: 4_000, retryMs: 1_000 },
+  slowTiming,
   // As in the recordings.
   { leaseMs: 6_000, deadlineMs: 4_000, retryMs: 1_000, renewMs: 1_000, jitter: 0 },
   { leaseMs: 60_000, deadlineMs: 40_000, retryMs: 12_000, renewMs: 12_000, jitter: 0 },

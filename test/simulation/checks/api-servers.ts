@@ -2,10 +2,13 @@
 import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
+import { excuseAmong } from '../excuses.ts';
 import { ownNamespace } from '../replica.ts';
 import type { Check } from './check.ts';
 
 const noticesStaleViewMs = 15_000;
+const movedMessage = 'watches moved to new connections';
+const moveGapMaxMs = 80_000;
 
 export class ApiServers implements Check {
   readonly #cluster: Cluster;
@@ -31,23 +34,28 @@ export class ApiServers implements Check {
     );
   }
 
-  /** A new watch may meet the same API server again, and then has the same time. */
   #checkWatches(): void {
     const { protection, network, scheduler, trace, replicas } = this.#cluster;
     const fault = protection.soleNodeFault;
     if (fault?.of !== 'etcd' && fault?.of !== 'cache') return;
-    for (const { process, name } of replicas) {
+    if (scheduler.now - fault.since <= noticesStaleViewMs) return;
+    for (const { process, name, log } of replicas) {
       const stale = [...network.watches].find(
         (watch) =>
           watch.process === process &&
           watch.node === fault.node &&
-          (fault.of === 'etcd' || watch.path.endsWith('v1/leases')) &&
-          scheduler.now - Math.max(watch.openedAt, fault.since) > noticesStaleViewMs,
+          (fault.of === 'etcd' || watch.path.endsWith('v1/leases')),
       );
+      // The load balancer may lead a replica back to an API server that passes its health checks.
+      const hasMoved = log.some(
+        ({ message, at }) => message === movedMessage && at > fault.since - moveGapMaxMs && at < fault.since,
+      );
+      const isBack = fault.of === 'cache' && stale !== undefined && stale.openedAt > fault.since;
       trace.check(
         'a replica leaves a stale watch within 15 seconds',
         stale === undefined,
         `${name} still watches ${stale?.path ?? ''} at ${fault.node.name}`,
+        excuseAmong({ 'the watches have just moved': hasMoved || isBack }),
       );
     }
   }

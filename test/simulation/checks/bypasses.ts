@@ -12,6 +12,8 @@ const truthful = 'a bypass is reported only for a write that no replica has judg
 const reportsMs = 30_000;
 /** Nothing is reported for ten seconds after a change of the webhook configuration, and a report takes some more. */
 const settlesMs = 13_000;
+/** A replica that has stopped is waited for a little longer than it needs to end. */
+const leavesMs = 30_000;
 /** A replica that has died stays in the roster for this long. */
 const rosterMs = 300_000;
 
@@ -26,6 +28,8 @@ export class Bypasses implements Check {
   readonly #reportedAt = new Map<string, number>();
   readonly #configuredAt: number[] = [];
   #startedAt = Infinity;
+  #diedAt = -Infinity;
+  #replicas: readonly Replica[] = [];
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -37,6 +41,9 @@ export class Bypasses implements Check {
   eachSecond(): void {
     const { replicas, scheduler } = this.#cluster;
     if (replicas.length > 0) this.#startedAt = Math.min(this.#startedAt, scheduler.now);
+    if (this.#replicas.some(({ process, isStopping }) => process.state === 'ended' && !isStopping))
+      this.#diedAt = scheduler.now;
+    this.#replicas = [...replicas];
   }
 
   /** A write for which the API server called no webhook must not raise an alarm: it is exempt, or lockwarden is suspended or turned off. */
@@ -66,14 +73,13 @@ export class Bypasses implements Check {
     const kind = workload.dialects.find((each) => each.kind === attempt.resource.kind)!.kind;
     const lock = describeLock({ ...workload.lock, kind });
     const isRefused = refuses(workload.policy, 'PrematureTakeover');
-    const { isTampered } = ledger;
     scheduler.after(reportsMs, () => {
       const since = startedAt - settlesMs;
       const excuse = excuseAmong({
         'the policy lets it pass': !isRefused,
-        'an earlier step has passed': isTampered,
         'not every replica can confirm a bypass':
-          protection.wasHinderedAfter(Math.max(this.#startedAt, now - rosterMs)) ||
+          protection.wasHinderedAfter(Math.max(this.#startedAt, since - leavesMs)) ||
+          this.#diedAt > now - rosterMs ||
           protection.mayBeStopped(since) ||
           this.#configuredAt.some((at) => at > since && at < now + settlesMs),
       });

@@ -19,6 +19,8 @@ export class Fences implements Check {
     const stored = workload.storedAs('Lease');
     const { holder, renewedMs, leaseMs } = readingOf(stored);
     const leftMs = renewedMs + leaseMs - node.api.nowMs();
+    // A thief has removed the times, so there is no lease to go by.
+    if (holder !== '' && Number.isNaN(leftMs)) return;
     const [pod = ''] = holder.split('_');
     const isAnothers = pod !== actor.process.name && pod.startsWith(`${workload.lock.name}-`);
     const isEnforced = workload.isFenced && protection.suspendedAt === null;

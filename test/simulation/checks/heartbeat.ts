@@ -5,21 +5,29 @@ import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';
 import type { Process } from '../process.ts';
 import { ownNamespace } from '../replica.ts';
-import { isProof, type Check, type Write } from './check.ts';
+import { isAnswered, isProof, type Check, type Write } from './check.ts';
 
 const wakes = 'the last replica that stops wakes the stand-in, and no other does';
+
+/** A fault that comes and goes counts for a minute after the last failed attempt. */
+const holdsMs = 70_000;
 
 export class Heartbeat implements Check {
   readonly #cluster: Cluster;
   /** The latest proofs of each replica, by the clock of the API server that it went through. A slow renewal may be overtaken by the next proof. */
   readonly #proofsMs = new Map<Process, readonly number[]>();
+  /** When a call of one of several API servers last failed. */
+  #missedAt = -Infinity;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
   judged(write: Write): void {
+    const { nodes, scheduler } = this.#cluster;
     const { process } = write.actor;
+    if (nodes.length > 1 && write.verdict.calls.length > 0 && !isAnswered(write))
+      this.#missedAt = scheduler.now;
     if (isProof(write))
       this.#proofsMs.set(process, [...(this.#proofsMs.get(process) ?? []).slice(-7), write.node.api.nowMs()]);
   }
@@ -28,7 +36,12 @@ export class Heartbeat implements Check {
     const { trace, protection, invariants, scheduler, replicas } = this.#cluster;
     const { holder, renewedMs } = readingOf(attempt.object);
     if (attempt.name !== heartbeatLeaseName || attempt.oldObject === null || protection.wasEverOff) return;
+    // A report about the API servers changes only an annotation.
+    const before = readingOf(attempt.oldObject);
+    if (holder === before.holder && renewedMs === before.renewedMs) return;
     if (holder === '') {
+      // It is also released while one API server does not call the webhook.
+      if (scheduler.now - this.#missedAt < holdsMs) return;
       const other = replicas.find((each) => each.isAtWork && each.process.isInReachFor(20_000));
       trace.check(
         wakes,
