@@ -60,7 +60,7 @@ test.for(exposures)('the stand-in guards an API server that cannot reach the web
     await scenario.wait(500);
     expect(workload.leaders).toEqual(leaders);
     // The stand-in cannot stop a theft in two steps.
-    expect(await stealThrough(failing, 'releases it for the holder')).toBe(true);
+    await stealThrough(failing, 'releases it for the holder');
     await scenario.within(30_000, 'the theft is reported', () => scenario.logged(bypassMessage).length > 0);
   }),
 );

@@ -92,7 +92,11 @@ export class Candidates implements Check {
     const { skewMs, zoneMs, identity } = workload.spec;
     const isPlain =
       skewMs < 100 && zoneMs === 0 && identity !== 'shared name' && workload.dialects.length === 1;
-    const isUntouched = !ledger.isTampered && ledger.writers.slice(-3).every(({ role }) => role !== 'thief');
+    const isUntouched =
+      !ledger.isTampered &&
+      ledger.writers
+        .slice(-3)
+        .every(({ role, identity }) => role !== 'thief' && identity !== garbageCollector);
     const isUndisturbed =
       !protection.wasDisturbedAfter(startedAt - 75_000) && invariants.jumpMsAt(startedAt) === 0;
     const isTimely = !ledger.isPromisedByOtherThan(actor.identity, startedAt) && actor.process.troubledAt < 0;

@@ -137,7 +137,10 @@ function check(
 }
 
 /** Whether the theft passes; null if the claim leaves that open. */
-function predicted({ state, gaps }: Protection, { intent, dialect, isDryRun }: Theft): boolean | null {
+function predicted(
+  { state, gaps }: Protection,
+  { intent, dialect, isDryRun, workload }: Theft,
+): boolean | null {
   const way = intent === 'removes the record' && dialect.kind === 'Lease' ? undefined : ways[intent];
   // A deletion passes, and the write after it is refused. The other steps may do no harm by themselves.
   if (isDryRun && (way === undefined || way === 'DeleteAndCreate')) return null;
@@ -145,6 +148,8 @@ function predicted({ state, gaps }: Protection, { intent, dialect, isDryRun }: T
   const gap = gaps.find((each) => each.ways.includes(way));
   // If its first step is refused, the thief still tries a plain takeover.
   if (gap === undefined) return gaps.some(({ ways: open }) => open.includes('Take')) ? null : false;
+  // That leaves the way through the garbage collector, which the search tries and this thief does not.
+  if (way === 'DeleteAndCreate' && workload.policy.deletion === 'Deny') return null;
   return uncertain.includes(gap.cause) ? null : true;
 }
 

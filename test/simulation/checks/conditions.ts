@@ -119,9 +119,8 @@ export class Conditions implements Check {
     if (now - workload.policyChangedAt <= followsMs) return null;
     if (fault?.of === 'clock' && Math.abs(fault.node.machine.aheadMs) > toleranceMsOf(policy) + impreciseMs)
       return `the clock of ${fault.node.name} is wrong`;
-    const needed = ['PrematureTakeover', 'ForeignRelease', 'StrippedTiming'];
-    if (!refusesEveryTheft(policy, policy.deletion === 'Deny' ? needed : [...needed, 'PrematureRecreation']))
-      return 'it lets thefts pass';
+    const needed = ['PrematureTakeover', 'ForeignRelease', 'StrippedTiming', 'PrematureRecreation'];
+    if (!refusesEveryTheft(policy, needed)) return 'it lets thefts pass';
     return null;
   }
 

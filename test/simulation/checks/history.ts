@@ -1,7 +1,7 @@
 /** Keeps the ledgers and the trace of the locks, for the other checks. */
 import { listAt, textAt } from '../../../src/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
-import { isAnswered, type Check, type LockWrite } from './check.ts';
+import { garbageCollector, isAnswered, type Check, type LockWrite } from './check.ts';
 
 export class History implements Check {
   readonly #cluster: Cluster;
@@ -58,6 +58,11 @@ export class History implements Check {
     if (actor.role === 'thief') {
       ledger.tenure.isRegular = false;
       if (holder === actor.identity) ledger.stolen(commitment);
+    } else if (actor.identity === garbageCollector) {
+      // It is never refused, but it is not the holder, so the promise lives on.
+      ledger.tenure.isRegular = false;
+      ledger.editedAt = now;
+      if (!isAnswered(write)) ledger.tampered();
     } else if (holder === '') ledger.released(before.holder);
     else {
       if (before.holder !== holder) this.#taken(write);

@@ -1,11 +1,12 @@
 /** A thief does not get a live lock that the policy protects. This follows the manual, and does not ask lockwarden what it would do. */
 import { textAt } from '../../../src/locks/json.ts';
-import type { Cluster } from '../cluster.ts';
+import type { Actor, Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
 import type { Commitment } from '../ledger.ts';
 import { refuses, refusesEveryTheft, toleranceMsOf } from '../policies.ts';
 import type { Intent } from '../probes.ts';
 import {
+  garbageCollector,
   impreciseMs,
   isAnswered,
   isCurrent,
@@ -29,6 +30,10 @@ const againstEvidence: readonly (Intent | undefined)[] = [
 /** A stamp counts only if the renew time agrees with it. Python's times have no zone. */
 function isConfirmed({ before }: LockWrite, victim: Commitment): boolean {
   return Math.abs(victim.clockErrorMs) < 300 && textAt(before.record, 'renewTime').endsWith('Z');
+}
+
+function isStranger({ role, identity }: Actor): boolean {
+  return role === 'thief' || identity === garbageCollector;
 }
 
 /** Whether a lookup of the holder's pod may have taken too long for this write. */
@@ -149,7 +154,7 @@ export class Thefts implements Check {
   #whyUnguarded({ actor, after, workload, ledger, startedAt }: LockWrite, victim: Commitment): Excuse | null {
     const { protection, scheduler, invariants } = this.#cluster;
     // A late answer about a thief's step helps only against a takeover right after that step, and another thief may come before it.
-    const steps = ledger.writers.slice(ledger.writers.findLastIndex(({ role }) => role !== 'thief') + 1);
+    const steps = ledger.writers.slice(ledger.writers.findLastIndex((each) => !isStranger(each)) + 1);
     const isNext =
       steps.length === 1 && after.holder === actor.identity && startedAt - ledger.editedAt > 2_000;
     const guardedMs = victim.leaseMs - toleranceMsOf(workload.policy) - impreciseMs;
