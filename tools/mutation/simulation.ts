@@ -1,8 +1,8 @@
 /**
- * Measures the seeds of `npm test` by the bugs that they find.
+ * Measures the searches and the seeds of `npm test` by the bugs that they find.
  * A sample has one random mutant in each of its lines. Places choose from the sample; without one, they mean all mutants of those lines.
  *
- * A mutant that survives costs all seeds. So many are switched on at once, and a run that fails is repeated with fewer, until one mutant
+ * A mutant that survives costs all of them. So many are switched on at once, and a run that fails is repeated with fewer, until one mutant
  * breaks an invariant alone. One may hide another, so the share is a lower bound.
  */
 import { existsSync } from 'node:fs';
@@ -12,13 +12,22 @@ import { Random } from '../../test/simulation/random.ts';
 import { describeMutant, linesIn, placeOf, plantMutants, type Mutant } from './mutants.ts';
 
 const folders = ['core', 'judge', 'failover', 'stand-in', 'election', 'certificates', 'serve'];
+/** The searches run only this code. */
+const searched = /^src\/(core|judge)\//;
 const groupSize = 40;
 /** LIMIT: a whole run reaches no line this often, unless it is in an endless loop. */
-const hitsMax = 5_000_000;
+const hitsMax = 50_000_000;
 
 function wholeNumber(text: string): number {
   if (!/^[1-9]\d{0,8}$/.test(text)) throw new InvalidArgumentError('Give a whole number from 1 on.');
   return Number(text);
+}
+
+function folderList(text: string): readonly string[] {
+  const chosen = text.split(',');
+  if (!chosen.every((each) => folders.includes(each)))
+    throw new InvalidArgumentError(`Give some of ${folders.join(',')}.`);
+  return chosen;
 }
 
 function checkPlace(text: string): void {
@@ -33,9 +42,11 @@ const command = new Command('node tools/mutation/simulation.ts')
   .argument('[FILE:LINE...]', 'plant the bugs of these lines, or choose these from the sample', checkPlace)
   .option('--sample <number>', 'which random sample to plant', wholeNumber)
   .option('--count <number>', 'the greatest size of the sample', wholeNumber, 100)
+  .option('--in <folders>', 'draw the sample from these folders of src, such as core,judge', folderList)
   .option('--list', 'only list the bugs')
   .parse();
-const { sample, count, list } = command.opts<{ sample?: number; count: number; list?: true }>();
+const options = command.opts<{ sample?: number; count: number; in?: readonly string[]; list?: true }>();
+const { sample, count, list } = options;
 const places = command.args;
 if (sample === undefined && places.length === 0)
   command.error('Give a sample (--sample 1), or places (src/core/decide.ts:49).');
@@ -46,7 +57,7 @@ const random = new Random(sample ?? 0);
 const lines =
   sample === undefined
     ? linesIn(folders).filter(({ name, line }) => places.includes(`${name}:${line + 1}`))
-    : random.shuffled(linesIn(folders)).slice(0, 5 * count);
+    : random.shuffled(linesIn(options.in ?? folders)).slice(0, 5 * count);
 
 let active = new Set<string>();
 const hits = new Map<string, number>();
@@ -60,6 +71,7 @@ const drawn =
     ? byLine.flat()
     : byLine.flatMap((each) => (each.length === 0 ? [] : [random.pick(each)])).slice(0, count);
 const { fixedSeeds, randomFaults, simulate } = await import('../../test/simulation/run.ts');
+const { fixedSearches } = await import('../../test/search/fixed.ts');
 // The switch of a mutant in a constant is read only once, at the import.
 const mutants = drawn
   .filter(({ id }) => !hits.has(id))
@@ -75,59 +87,70 @@ if (list === true) {
 }
 const reached = new Set<string>();
 
-/** Resolves to the invariant that is broken and how, or null. */
-async function run(seed: number, group: readonly Mutant[]): Promise<string | null> {
-  active = new Set(group.map(({ id }) => id));
-  hits.clear();
-  const result = await simulate(seed, randomFaults).catch(() => null);
-  for (const { id } of group) if (hits.has(id)) reached.add(id);
-  if (group.some(({ id }) => (hits.get(id) ?? 0) >= hitsMax)) return 'a run comes to an end';
-  return result === null
-    ? 'no replica meets an unhandled error'
-    : result.violation && `${result.violation.invariant}: ${result.violation.detail.slice(0, 160)}`;
+/** A search or a seed. It resolves to what went wrong, or null. */
+interface Trial {
+  readonly name: string;
+  run(): Promise<string | null>;
 }
 
-const soundness = new Map<number, boolean>();
+const seeds = fixedSeeds.map((seed): Trial => ({
+  name: `seed ${seed}`,
+  run: async () => {
+    const { violation } = await simulate(seed, randomFaults);
+    return violation && `${violation.invariant}: ${violation.detail}`;
+  },
+}));
 
-/** A seed that fails without any mutant proves nothing. */
-async function isSound(seed: number): Promise<boolean> {
-  if (!soundness.has(seed)) {
-    const broken = await run(seed, []);
-    soundness.set(seed, broken === null);
-    if (broken !== null) console.log(`Seed ${seed} is left out. It breaks this without a mutant: ${broken}`);
+async function run(trial: Trial, group: readonly Mutant[]): Promise<string | null> {
+  active = new Set(group.map(({ id }) => id));
+  hits.clear();
+  const broken = await trial.run().catch((error: unknown) => `it throws ${String(error)}`);
+  for (const { id } of group) if (hits.has(id)) reached.add(id);
+  if (group.some(({ id }) => (hits.get(id) ?? 0) >= hitsMax)) return 'it does not come to an end';
+  return broken?.replaceAll(/\s+/g, ' ').slice(0, 300) ?? null;
+}
+
+const soundness = new Map<Trial, boolean>();
+
+/** A trial that fails without any mutant proves nothing. */
+async function isSound(trial: Trial): Promise<boolean> {
+  if (!soundness.has(trial)) {
+    const broken = await run(trial, []);
+    soundness.set(trial, broken === null);
+    if (broken !== null) console.log(`Left out, because it fails without a mutant: ${trial.name}: ${broken}`);
   }
-  return soundness.get(seed) === true;
+  return soundness.get(trial) === true;
 }
 
 /** Halves a group that fails, for as long as one half still does. */
-async function narrow(seed: number, group: readonly Mutant[], invariant: string) {
+async function narrow(trial: Trial, group: readonly Mutant[], finding: string) {
   const half = Math.ceil(group.length / 2);
   for (const part of group.length > 1 ? [group.slice(0, half), group.slice(half)] : []) {
-    const broken = await run(seed, part);
-    if (broken !== null) return narrow(seed, part, broken);
+    const broken = await run(trial, part);
+    if (broken !== null) return narrow(trial, part, broken);
   }
-  return { group, invariant };
+  return { group, finding };
 }
 
 /** Returns the mutants that were not found. */
 async function hunt(group: readonly Mutant[]): Promise<readonly Mutant[]> {
   let left = group;
   const apart: Mutant[] = [];
-  for (const seed of fixedSeeds) {
-    if (left.length === 0) break;
-    console.error(`seed ${seed}, with ${left.length} mutants`);
-    for (let broken = await run(seed, left); broken !== null; broken = await run(seed, left)) {
+  for (const trial of [...fixedSearches, ...seeds]) {
+    if (!left.some(({ fileName }) => seeds.includes(trial) || searched.test(fileName))) continue;
+    console.error(`${trial.name}, with ${left.length} mutants`);
+    for (let broken = await run(trial, left); broken !== null; broken = await run(trial, left)) {
       const suspects = left.filter(({ id }) => hits.has(id));
-      if (!(await isSound(seed))) break;
+      if (!(await isSound(trial))) break;
       const {
         group: [first, ...others],
-        invariant,
-      } = await narrow(seed, suspects, broken);
+        finding,
+      } = await narrow(trial, suspects, broken);
       if (first === undefined) break;
       left = left.filter((each) => each !== first);
       // They fail only together, which says nothing about each. One of them gets a later turn.
       if (others.length > 0) apart.push(first);
-      else console.log(`found     ${describeMutant(first)} (seed ${seed}: ${invariant})`);
+      else console.log(`found     ${describeMutant(first)} (${trial.name}: ${finding})`);
     }
   }
   return apart.length === 0 ? left : [...left, ...(await hunt(apart))];
@@ -154,5 +177,5 @@ for (const group of groupsOf(mutants))
     console.log(`${reached.has(mutant.id) ? 'survived ' : 'unreached'} ${describeMutant(mutant)}`);
   }
 console.log(
-  `The seeds found ${mutants.length - missed} of ${mutants.length} mutants. Read the others: many break no guarantee.`,
+  `Searches and seeds found ${mutants.length - missed} of ${mutants.length} mutants. Read the others: many break no guarantee.`,
 );
