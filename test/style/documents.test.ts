@@ -49,3 +49,17 @@ it('the documents name only source files that exist', () => {
   expect(named.length).toBeGreaterThan(20);
   expect(named.filter((name) => !sources.some((path) => `/${path}`.endsWith(`/${name}`)))).toEqual([]);
 });
+
+it('docs/ARCHITECTURE.md names every file that writes to a cluster', () => {
+  const [, listed = ''] = /## What writes to the cluster([^#]*)/.exec(read('docs/ARCHITECTURE.md')) ?? [];
+  const writers = files('src/**/*.ts')
+    // The client only declares the methods, and a login posts to its provider.
+    .filter((path) => !/^src\/api-server\/(?:client|oidc)\.ts$/.test(path))
+    .filter((path) => !/^src\/(?:policy-tests|sandbox)\//.test(path))
+    .filter((path) =>
+      /method: [^,\n]*'(?:POST|PUT|PATCH|DELETE)'|patchConfigMap\(|new KeptObject/.test(read(path)),
+    )
+    .map((path) => path.replace('src/', ''));
+  expect(writers.length).toBeGreaterThan(20);
+  expect(writers.filter((path) => !listed.includes(`\`${path}\``))).toEqual([]);
+});
