@@ -11,6 +11,7 @@ import { Failover } from '../src/failover/failover.ts';
 import { readLock } from '../src/locks/registry.ts';
 import { waiting, type DeadHolder } from '../src/policy/policy.ts';
 import { LockMemories } from '../src/judge/lock-memories.ts';
+import type { TrackedLock } from '../src/serve/tracked-lock.ts';
 import { writeResult } from './support/result.ts';
 import { trackerOf } from '../test/support/renewals.ts';
 
@@ -51,7 +52,7 @@ async function measure(
   };
   const client: KubeClient = { server: '', request: refuse, stream: refuse, close: () => undefined };
   const log = (): void => undefined;
-  const memories = new LockMemories();
+  const memories = new LockMemories<TrackedLock>();
   const renewals = trackerOf(memories, {
     nowMs: () => startMs + nowMs,
     isCovered: () => deadHolder.action !== 'Wait',

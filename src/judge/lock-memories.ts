@@ -67,10 +67,17 @@ export interface Shown {
   readonly observation: Observation;
 }
 
-/** The memories of all locks, and the API server's clock as far as it is known. */
-export class LockMemories {
+export interface LockEntry<Renewals> {
+  readonly lock: LockRef;
+  memory: LockMemory;
+  /** Belongs to the listener of `onShown`, and goes with the entry. No decision depends on it. */
+  renewals: Renewals | null;
+}
+
+/** The table of all locks, and the API server's clock as far as it is known. */
+export class LockMemories<Renewals = unknown> {
   readonly pauses = new Pauses();
-  readonly #memories = new Map<string, LockMemory>();
+  readonly #entries = new Map<string, LockEntry<Renewals>>();
   readonly #locksMax: number;
   #onFacts: (lock: LockRef, facts: LockFacts) => void = () => undefined;
   #onShown: (lock: LockRef, before: Stored | null, after: Stored | null) => void = () => undefined;
@@ -80,10 +87,8 @@ export class LockMemories {
   readonly #stale = new Set<LockGroup>();
   /** Locks that were evicted at `locksMax` and not seen since. They may still exist. */
   readonly #evicted = new Set<string>();
-  /** Includes every key of `#memories` without a stored lock, so that `sweep` need not visit the others. */
+  /** Includes every key of `#entries` without a stored lock, so that `sweep` need not visit the others. */
   readonly #absent = new Set<string>();
-  /** The last key of `#memories`, if known. It needs no re-insertion. */
-  #latest = '';
   #clock: ServerClock = unknownClock;
 
   constructor(options: LockMemoriesOptions = {}) {
@@ -103,45 +108,50 @@ export class LockMemories {
 
   /** How many locks are remembered, deleted ones that are still guarded included. */
   get size(): number {
-    return this.#memories.size;
+    return this.#entries.size;
   }
 
   /** Whether another lock would displace the quietest one. */
   get isFull(): boolean {
-    return this.#memories.size >= this.#locksMax;
+    return this.#entries.size >= this.#locksMax;
   }
 
-  /**
-   * Every lock that exists as far as is known. A caller may pause between two locks: the keys are copied, so a lock that is renewed
-   * meanwhile does not come twice. Spreading the result takes a third of a second for 100,000 locks.
-   */
+  /** Every lock that exists as far as is known. A caller may pause between two locks: one that is renewed meanwhile does not come twice. */
   *locks(): Iterable<LockRef> {
-    for (const key of [...this.#memories.keys()])
-      if ((this.#memories.get(key)?.stored?.state.reading.kind ?? 'none') !== 'none')
-        yield describedLock(key);
+    for (const { lock, memory } of [...this.entries()])
+      if ((memory.stored?.state.reading.kind ?? 'none') !== 'none') yield lock;
+  }
+
+  /** Includes deleted locks that are still guarded. */
+  entries(): Iterable<LockEntry<Renewals>> {
+    return this.#entries.values();
+  }
+
+  entryOf(lock: LockRef): LockEntry<Renewals> | undefined {
+    return this.#entries.get(describeLock(lock));
   }
 
   /** The stored state of a lock and its observed age; null if the lock is not known to exist. */
   shown(lock: LockRef, at: MonotonicMs): Shown | null {
-    const stored = this.#memories.get(describeLock(lock))?.stored ?? null;
+    const { stored } = this.memoryOf(lock);
     if (stored === null) return null;
     return { state: stored.state, observation: observationOf(stored, at, this.#clock.steppedAt) };
   }
 
   /** The memory that a write to the lock would be judged with, while its watch is up to date. */
   memoryOf(lock: LockRef): LockMemory {
-    return this.#memories.get(describeLock(lock)) ?? emptyMemory;
+    return this.entryOf(lock)?.memory ?? emptyMemory;
   }
 
   /** The pod that was seen to take a lock for its present holder, or was found for it; null: nobody holds it, or nobody knows. */
   holderPod(lock: LockRef): PodRef | null {
-    const { stored, known } = this.#memories.get(describeLock(lock)) ?? emptyMemory;
+    const { stored, known } = this.memoryOf(lock);
     return stored === null ? null : holderPodOf(stored, known.asserted);
   }
 
   /** The stored lock, if it is held and no replica knows who stored its holder. */
   withUnknownAuthor(lock: LockRef): Stored | null {
-    const { stored, known } = this.#memories.get(describeLock(lock)) ?? emptyMemory;
+    const { stored, known } = this.memoryOf(lock);
     return stored?.holder != null && authorsOf(stored, known.asserted).length === 0 ? stored : null;
   }
 
@@ -154,15 +164,14 @@ export class LockMemories {
   /** The stored state of every known lock of a kind; null until the kind is listed. Does not wait for the `apart` group. */
   states(kind: LockKind): readonly (readonly [LockRef, LockState])[] | null {
     if (!this.#listed.has(kind)) return null;
-    return [...this.#memories].flatMap(([key, { stored }]) => {
-      const lock = describedLock(key);
-      return stored !== null && lock.kind === kind ? [[lock, stored.state] as const] : [];
-    });
+    return [...this.entries()].flatMap(({ lock, memory: { stored } }) =>
+      stored !== null && lock.kind === kind ? [[lock, stored.state] as const] : [],
+    );
   }
 
   /** The facts about a write that has arrived at `at`. */
   factsFor(write: LockWrite, at: MonotonicMs): Facts {
-    const known = this.#memories.get(describeLock(write.lock)) ?? emptyMemory;
+    const known = this.memoryOf(write.lock);
     const memory = this.#stale.has(this.#groupOf(write.lock))
       ? { ...emptyMemory, admitted: known.admitted }
       : known;
@@ -184,8 +193,8 @@ export class LockMemories {
 
   /** Handles a deleted namespace, so that its history causes no refusal in a new namespace of the same name. */
   namespaceDeleted(namespace: string): void {
-    const keys = [...this.#memories.keys()].filter((key) => key.includes(`/${namespace}/`));
-    for (const key of keys) this.#change(describedLock(key), { kind: 'namespace deleted' });
+    const inside = [...this.entries()].filter(({ lock }) => lock.namespace === namespace);
+    for (const { lock } of inside) this.#change(lock, { kind: 'namespace deleted' });
   }
 
   /** Records a state from the watch. `live` is true for an event, and false for a list item. */
@@ -198,15 +207,11 @@ export class LockMemories {
   deleted(lock: LockRef, state: LockState | null, at: MonotonicMs): void {
     const key = describeLock(lock);
     this.#evicted.delete(key);
-    const before = this.#memories.get(key) ?? emptyMemory;
-    const memory = next(before, { kind: 'gone', state, at, serverNow: this.serverTimeAt(at) });
-    if (memory.ending === null && memory.admitted.length === 0 && memory.learntAt === null)
-      this.#memories.delete(key);
-    else {
-      this.#set(key, memory);
-      this.#latest = '';
-    }
-    this.#notify(lock, before, memory);
+    const entry = this.#entries.get(key) ?? newEntry<Renewals>(lock);
+    const before = this.#apply(key, entry, { kind: 'gone', state, at, serverNow: this.serverTimeAt(at) });
+    this.#notify(entry, before);
+    const { ending, admitted, learntAt } = entry.memory;
+    if (ending === null && admitted.length === 0 && learntAt === null) this.#entries.delete(key);
   }
 
   /** Adds shared facts from another replica, or from this one before a restart. */
@@ -217,11 +222,10 @@ export class LockMemories {
   /** Forgets everything newer than `version` about a group, after etcd was restored from a backup. A new list follows. */
   restored(group: LockGroup, version: ResourceVersion): void {
     this.#listed.delete(group);
-    for (const [key, before] of this.#memories) {
-      const lock = describedLock(key);
-      if (this.#groupOf(lock) !== group) continue;
-      this.#set(key, next(before, { kind: 'restored', version }));
-      if (before.stored !== null) this.#onShown(lock, before.stored, null);
+    for (const [key, entry] of this.#entries) {
+      if (this.#groupOf(entry.lock) !== group) continue;
+      const { stored } = this.#apply(key, entry, { kind: 'restored', version });
+      if (stored !== null) this.#onShown(entry.lock, stored, null);
     }
   }
 
@@ -240,7 +244,7 @@ export class LockMemories {
   isGone(lock: LockRef): boolean {
     const key = describeLock(lock);
     if (!this.#listed.has(this.#groupOf(lock)) || this.#evicted.has(key)) return false;
-    return (this.#memories.get(key)?.stored ?? null) === null;
+    return this.memoryOf(lock).stored === null;
   }
 
   /** Adds a clock sample from the `Date` header of a response. */
@@ -263,13 +267,13 @@ export class LockMemories {
    */
   sweep(at: MonotonicMs): void {
     for (const key of this.#absent) {
-      const memory = this.#memories.get(key);
+      const memory = this.#entries.get(key)?.memory;
       if (memory?.stored !== null) this.#absent.delete(key);
       if (memory?.stored !== null || !isUnguarded(memory, at, this.serverTimeAt(at))) continue;
       // The creation of a lock was admitted, and the watch may still show it.
       if (memory.admitted.some((write) => at - write.at < unknownLockGraceMs)) continue;
       const isSettled = at - (memory.learntAt ?? at) >= unknownLockGraceMs && this.isGone(describedLock(key));
-      if (memory.learntAt === null || isSettled) this.#memories.delete(key);
+      if (memory.learntAt === null || isSettled) this.#entries.delete(key);
     }
   }
 
@@ -277,7 +281,7 @@ export class LockMemories {
   #namesakesOf({ lock, after }: LockWrite, at: MonotonicMs): readonly Namesake[] {
     return recordKinds.flatMap((kind) => {
       const other = { ...lock, kind };
-      const { admitted } = this.#memories.get(describeLock(other)) ?? emptyMemory;
+      const { admitted } = this.memoryOf(other);
       const shown = this.#stale.has(kind) ? null : this.shown(other, at);
       if (shown === null) return [];
       const holder = recordOf(after)?.holder;
@@ -295,33 +299,45 @@ export class LockMemories {
 
   #change(lock: LockRef, event: LockEvent): void {
     const key = describeLock(lock);
-    const before = this.#memories.get(key) ?? emptyMemory;
-    const memory = next(before, event);
+    const entry = this.#entries.get(key) ?? newEntry<Renewals>(lock);
     // Re-inserting moves the key to the end: a Map iterates in order of insertion, so its first key is the quietest.
-    if (key !== this.#latest) this.#memories.delete(key);
-    this.#latest = key;
-    this.#set(key, memory);
-    if (memory.stored !== null) this.#evicted.delete(key);
-    this.#notify(lock, before, memory);
-    if (this.#memories.size <= this.#locksMax) return;
-    const [quietest] = this.#memories;
+    this.#entries.delete(key);
+    const before = this.#apply(key, entry, event);
+    if (entry.memory.stored !== null) this.#evicted.delete(key);
+    this.#notify(entry, before);
+    if (this.#entries.size > this.#locksMax) this.#evictQuietest();
+  }
+
+  /** Returns the memory before the event. */
+  #apply(key: string, entry: LockEntry<Renewals>, event: LockEvent): LockMemory {
+    const before = entry.memory;
+    this.#entries.set(key, entry);
+    entry.memory = next(before, event);
+    if (entry.memory.stored === null) this.#absent.add(key);
+    return before;
+  }
+
+  #notify({ lock, memory }: LockEntry<Renewals>, before: LockMemory): void {
+    if (memory.own !== before.own) this.#onFacts(lock, memory.own);
+    if (memory.stored !== before.stored) this.#onShown(lock, before.stored, memory.stored);
+  }
+
+  #evictQuietest(): void {
+    const [quietest] = this.#entries;
     if (quietest === undefined) return;
-    const [evictedKey, { stored }] = quietest;
-    this.#memories.delete(evictedKey);
-    if (stored === null) return;
-    this.#evicted.add(evictedKey);
-    this.#onShown(describedLock(evictedKey), stored, null);
+    const [key, entry] = quietest;
+    const { stored } = entry.memory;
+    entry.memory = emptyMemory;
+    if (stored !== null) {
+      this.#evicted.add(key);
+      this.#onShown(entry.lock, stored, null);
+    }
+    this.#entries.delete(key);
   }
+}
 
-  #set(key: string, memory: LockMemory): void {
-    this.#memories.set(key, memory);
-    if (memory.stored === null) this.#absent.add(key);
-  }
-
-  #notify(lock: LockRef, before: LockMemory, after: LockMemory): void {
-    if (after.own !== before.own) this.#onFacts(lock, after.own);
-    if (after.stored !== before.stored) this.#onShown(lock, before.stored, after.stored);
-  }
+function newEntry<Renewals>(lock: LockRef): LockEntry<Renewals> {
+  return { lock, memory: emptyMemory, renewals: null };
 }
 
 /** Whether the memory has no tombstone that still guards the lock. A tombstone guards for at most one lease duration. */

@@ -12,6 +12,7 @@ import { LockMemories, locksThatFit } from '../judge/lock-memories.ts';
 import { Readiness } from '../webhook/readiness.ts';
 import { InitialSync } from './initial-sync.ts';
 import { ServerTime } from './server-time.ts';
+import type { TrackedLock } from './tracked-lock.ts';
 
 interface Environment {
   readonly client: KubeClient;
@@ -30,7 +31,7 @@ export interface Context extends Environment {
   readonly controls: { suspension: Suspension | null; isTurnedOff: boolean };
   readonly readiness: Readiness;
   readonly sync: InitialSync;
-  readonly memories: LockMemories;
+  readonly memories: LockMemories<TrackedLock>;
   readonly serverTime: ServerTime;
   readonly sleep: Sleep;
 }
@@ -47,7 +48,7 @@ export function createContext(config: ServeConfig, environment: Environment, sle
   const sync = new InitialSync(readiness, sleep);
   // In a container, V8 limits the heap to half of the memory limit.
   const locksMax = locksThatFit(getHeapStatistics().heap_size_limit);
-  const memories = new LockMemories({ isNodeLease, locksMax });
+  const memories = new LockMemories<TrackedLock>({ isNodeLease, locksMax });
   const serverTime = new ServerTime(environment.client, memories, environment.clock, sleep);
   return {
     ...environment,

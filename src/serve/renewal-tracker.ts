@@ -2,7 +2,6 @@
  * Follows the renewals of all locks, so that no other component has to. They ask it which locks are late. Its listeners hear of every write
  * except a plain renewal that is on time, and of that too while the lock's entry has a note.
  */
-import type { PodRef } from '../core/facts.ts';
 import { isOfOnePod } from '../core/identity.ts';
 import { describeLock, type LockRef } from '../core/lock.ts';
 import { promisedAt, recordOf } from '../core/stamps.ts';
@@ -13,14 +12,15 @@ import { mayElect } from '../diagnosis/elections.ts';
 import { afterWrite, type TenureWrite, type WatchedTenure } from '../diagnosis/tenure.ts';
 import { tenureWriteOf } from '../diagnosis/watched-write.ts';
 import { paceAfter, type CoveredLocks } from '../failover/holding.ts';
+import type { LockMemories } from '../judge/lock-memories.ts';
 import { isPlainRenewal } from '../locks/renewal.ts';
 import type { ForeignEnd, LockChange, TrackedLock } from './tracked-lock.ts';
 
 export interface RenewalTrackerOptions {
+  readonly memories: Pick<LockMemories<TrackedLock>, 'entries' | 'entryOf' | 'holderPod'>;
   readonly ownNamespace: string;
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
-  readonly holderPodOf: (lock: LockRef) => PodRef | null;
   /** Whether a policy wants the lock to be released early if its holder dies. */
   readonly isCovered: (lock: LockRef) => boolean;
 }
@@ -31,7 +31,6 @@ export class RenewalTracker implements CoveredLocks {
   readonly covered = new Set<TrackedLock>();
   lastLeaseWriteAt = -Infinity;
   readonly #options: RenewalTrackerOptions;
-  readonly #locks = new Map<string, TrackedLock>();
   readonly #listeners: ((change: LockChange) => void)[] = [];
 
   constructor(options: RenewalTrackerOptions) {
@@ -43,30 +42,31 @@ export class RenewalTracker implements CoveredLocks {
   }
 
   get(lock: LockRef): TrackedLock | undefined {
-    return this.#locks.get(describeLock(lock));
+    return this.#options.memories.entryOf(lock)?.renewals ?? undefined;
   }
 
-  all(): Iterable<TrackedLock> {
-    return this.#locks.values();
+  *all(): Iterable<TrackedLock> {
+    for (const { renewals } of this.#options.memories.entries()) if (renewals !== null) yield renewals;
   }
 
-  /** The elections that were not renewed for a third of their lease, before which none is late. Drops deleted locks whose lease is over. */
+  /** The elections that were not renewed for a third of their lease, before which none is late. Ends the tenures of deleted locks whose lease is over. */
   silent(nowMs: number): readonly TrackedLock[] {
     const silent: TrackedLock[] = [];
-    for (const tracked of this.#locks.values()) {
+    for (const tracked of this.all()) {
       const { tenure } = tracked;
       if (tenure === null || nowMs - tenure.renewedMs < tenure.leaseMs / 3) continue;
       if (tenure.release?.by !== 'deleter') {
         if (tenure.gapsMs.length > 0) silent.push(tracked);
-      } else if (nowMs - tenure.renewedMs > tenure.leaseMs) this.#endDeleted(tracked);
+      } else if (nowMs - tenure.renewedMs > tenure.leaseMs) tracked.tenure = null;
     }
     return silent;
   }
 
-  /** Takes each change of a lock. Null: the lock is absent or unknown. */
+  /** Takes each change of a lock from `memories`. Null: the lock is absent or unknown. */
   shown(lock: LockRef, before: Stored | null, after: Stored | null): void {
-    const tracked = this.get(lock) ?? (after === null ? undefined : this.#add(lock, after));
-    if (tracked === undefined) return;
+    const entry = this.#options.memories.entryOf(lock);
+    const tracked = entry && (entry.renewals ??= after && newTracked(entry.lock, after));
+    if (tracked == null) return;
     tracked.latest = after;
     const wasCovered = tracked.pace !== null;
     if (lock.kind === 'Lease') this.#followPace(tracked, before, after);
@@ -75,22 +75,6 @@ export class RenewalTracker implements CoveredLocks {
     const isNews = leads?.loss != null || wasCovered !== (tracked.pace !== null) || hasNotes(tracked);
     if (!isNews && before !== null && after !== null && isOnTime(before, after)) return;
     for (const listener of this.#listeners) listener({ lock, before, after, tracked, leads });
-  }
-
-  #add(lock: LockRef, stored: Stored): TrackedLock {
-    const tracked = {
-      lock,
-      latest: stored,
-      renewed: stored,
-      tenure: null,
-      pace: null,
-      holding: null,
-      declaration: null,
-      trouble: null,
-      suspect: null,
-    };
-    this.#locks.set(describeLock(lock), tracked);
-    return tracked;
   }
 
   #followPace(tracked: TrackedLock, before: Stored | null, after: Stored | null): void {
@@ -119,7 +103,7 @@ export class RenewalTracker implements CoveredLocks {
   }
 
   #withPod(lock: LockRef, tenure: WatchedTenure): WatchedTenure {
-    const pod = tenure.release === null ? this.#options.holderPodOf(lock) : null;
+    const pod = tenure.release === null ? this.#options.memories.holderPod(lock) : null;
     // A pod may also write a lock for somebody else.
     return pod !== null && isOfOnePod(tenure.holder, pod)
       ? { ...tenure, pod: `${pod.namespace}/${pod.name}` }
@@ -131,15 +115,23 @@ export class RenewalTracker implements CoveredLocks {
     const { by, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
     if (by === 'deleter' && tracked.tenure !== null && tracked.trouble?.vacancy === null)
       tracked.tenure = { ...tracked.tenure, release: { atMs, isNext: true, by } };
-    else this.#endDeleted(tracked);
+    else tracked.tenure = null;
     return null;
   }
+}
 
-  /** The lock may have been created again, without a holder. */
-  #endDeleted(tracked: TrackedLock): void {
-    tracked.tenure = null;
-    if (tracked.latest === null) this.#locks.delete(describeLock(tracked.lock));
-  }
+function newTracked(lock: LockRef, stored: Stored): TrackedLock {
+  return {
+    lock,
+    latest: stored,
+    renewed: stored,
+    tenure: null,
+    pace: null,
+    holding: null,
+    declaration: null,
+    trouble: null,
+    suspect: null,
+  };
 }
 
 function hasNotes({ holding, declaration, trouble, suspect }: TrackedLock): boolean {

@@ -335,9 +335,9 @@ function deadHolderFor(context: Context, store: PolicyStore, lock: LockRef): Dea
 
 function createRenewalTracker(context: Context, store: PolicyStore): RenewalTracker {
   return new RenewalTracker({
+    memories: context.memories,
     ownNamespace: context.config.namespace,
     nowMs: () => context.serverTime.estimateMs,
-    holderPodOf: (lock) => context.memories.holderPod(lock),
     isCovered: (lock) => deadHolderFor(context, store, lock).action !== 'Wait',
   });
 }

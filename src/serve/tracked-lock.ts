@@ -1,4 +1,4 @@
-/** A replica's entry for the renewals of one lock. The notes in it are null while the lock is renewed on time. */
+/** The part of a lock's entry in `LockMemories` that is about its renewals. The notes in it are null while the lock is renewed on time. */
 import type { LockRef } from '../core/lock.ts';
 import type { ResourceVersion } from '../core/resource-version.ts';
 import type { Stored } from '../core/stored.ts';

@@ -4,6 +4,7 @@ import { timerSleep } from '../../src/api-server/ports.ts';
 import { LockMemories } from '../../src/judge/lock-memories.ts';
 import { systemClock } from '../../src/clock.ts';
 import { LockWatches } from '../../src/serve/lock-watch.ts';
+import type { TrackedLock } from '../../src/serve/tracked-lock.ts';
 import { createKubeClient, type KubeClient, type KubeStream } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
 import { isObject, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
@@ -161,7 +162,7 @@ describe('leases', () => {
 
 describe('the Leases of nodes', () => {
   const nodes = (): Namespace => new Namespace(client, nodeNamespace);
-  const memories = new LockMemories();
+  const memories = new LockMemories<TrackedLock>();
   const known = (namespace: string): readonly string[] =>
     [...memories.locks()].filter((lock) => lock.namespace === namespace).map(({ name }) => name);
   let watches: LockWatches;

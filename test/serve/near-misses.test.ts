@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { EventContent } from '../../src/api-server/event.ts';
 import { LockMemories } from '../../src/judge/lock-memories.ts';
+import type { TrackedLock } from '../../src/serve/tracked-lock.ts';
 import { readLock } from '../../src/locks/registry.ts';
 import { NearMisses } from '../../src/serve/near-misses.ts';
 import { lease, orders } from '../history/support/leases.ts';
@@ -11,7 +12,7 @@ import { trackerOf } from '../support/renewals.ts';
 function watch(steps: readonly (number | 'listed' | 'taken')[], names = ['orders']): readonly EventContent[] {
   const events: EventContent[] = [];
   const nearMisses = new NearMisses(context, { record: (event) => events.push(event) });
-  const memories = new LockMemories();
+  const memories = new LockMemories<TrackedLock>();
   trackerOf(memories, {}).onChange((change) => nearMisses.changed(change));
   let [atMs, holder] = [137, 'a'];
   for (const [index, step] of [0, ...steps].entries()) {

@@ -2,13 +2,13 @@ import { expect, test } from 'vitest';
 import { monotonicMs } from '../../src/core/time.ts';
 import { LockMemories } from '../../src/judge/lock-memories.ts';
 import { readLock } from '../../src/locks/registry.ts';
-import type { LockChange } from '../../src/serve/tracked-lock.ts';
+import type { LockChange, TrackedLock } from '../../src/serve/tracked-lock.ts';
 import { lease, orders, t0, type Written } from '../history/support/leases.ts';
 import { trackerOf } from '../support/renewals.ts';
 
 /** A lock that was taken at second 0, and renewed every two seconds until second 10. */
 class World {
-  readonly memories = new LockMemories();
+  readonly memories = new LockMemories<TrackedLock>({ locksMax: 1 });
   readonly heard: LockChange[] = [];
   readonly tracker = trackerOf(this.memories, { nowMs: () => this.nowMs, isCovered: () => this.isCovered });
   isCovered = false;
@@ -78,21 +78,38 @@ test('a policy covers a lock from its next renewal on, and until the first one w
   expect([world.tracker.covered.size, world.heard.length]).toEqual([0, 2]);
 });
 
-test('a deleted lock leaves nothing behind', () => {
+test('a deleted lock leaves nothing behind once its memory is swept', () => {
   const world = new World();
+  const { tracker, memories } = world;
   world.isCovered = true;
   world.write(2).memories.deleted(orders, null, monotonicMs(13_000));
-  expect([...world.tracker.all(), ...world.tracker.covered]).toEqual([]);
+  expect([tracker.get(orders)?.tenure, tracker.covered.size]).toEqual([null, 0]);
+  memories.listed('Lease');
+  memories.sweep(monotonicMs(100_000));
+  expect([...tracker.all()]).toEqual([]);
 });
 
-test('a lock that a stranger has deleted is kept until its lease is over', () => {
+test('a lock that is evicted is no longer covered, and the listeners hear of it', () => {
+  const world = new World();
+  world.isCovered = true;
+  world.write(2);
+  const other = { ...orders, name: 'other' };
+  world.memories.stored(other, readLock('Lease', lease(other, { holder: null })), monotonicMs(13_000), true);
+  expect([world.tracker.get(orders), world.tracker.covered.size]).toEqual([undefined, 0]);
+  expect(world.heard.at(-1)).toMatchObject({ lock: orders, after: null });
+});
+
+test('the tenure in a lock that a stranger has deleted is kept until its lease is over', () => {
   const { tracker, memories, nowMs } = new World();
   const foreignEnd = { by: 'deleter', atMs: nowMs, version: 10_001 } as const;
   tracker.get(orders)!.trouble = { refusals: [], foreignEnd, vacancy: null };
   memories.deleted(orders, null, monotonicMs(11_000));
-  const kept = [15_000, 15_001].map((ms) => [tracker.silent(nowMs + ms).length, [...tracker.all()].length]);
+  const kept = [15_000, 15_001].map((ms) => [
+    tracker.silent(nowMs + ms),
+    tracker.get(orders)?.tenure?.holder,
+  ]);
   expect(kept).toEqual([
-    [0, 1],
-    [0, 0],
+    [[], 'a'],
+    [[], undefined],
   ]);
 });

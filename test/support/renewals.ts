@@ -1,9 +1,13 @@
 import type { LockMemories } from '../../src/judge/lock-memories.ts';
 import { RenewalTracker, type RenewalTrackerOptions } from '../../src/serve/renewal-tracker.ts';
+import type { TrackedLock } from '../../src/serve/tracked-lock.ts';
 
-/** A tracker that follows `memories`, as in a replica. By default no pod is known, and no lock is released early. */
-export function trackerOf(memories: LockMemories, options: Partial<RenewalTrackerOptions>): RenewalTracker {
-  const defaults = { ownNamespace: 'own', nowMs: () => 0, holderPodOf: () => null, isCovered: () => false };
+/** A tracker that follows `memories`, as in a replica. By default no lock is released early. */
+export function trackerOf(
+  memories: LockMemories<TrackedLock>,
+  options: Partial<RenewalTrackerOptions>,
+): RenewalTracker {
+  const defaults = { ownNamespace: 'own', nowMs: () => 0, memories, isCovered: () => false };
   const tracker = new RenewalTracker({ ...defaults, ...options });
   memories.onShown((lock, before, after) => tracker.shown(lock, before, after));
   return tracker;

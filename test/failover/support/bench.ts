@@ -10,6 +10,7 @@ import { Failover } from '../../../src/failover/failover.ts';
 import type { LockFence } from '../../../src/fence/api.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
 import { LockMemories } from '../../../src/judge/lock-memories.ts';
+import type { TrackedLock } from '../../../src/serve/tracked-lock.ts';
 import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { readLock } from '../../../src/locks/registry.ts';
 import type { DeadHolder } from '../../../src/policy/policy.ts';
@@ -64,7 +65,7 @@ export class Bench {
   readonly faultUntil = { watch: 0, reads: 0, writes: 0, replica: 0 };
   /** Called with each request before it is answered. It may throw. */
   onRequest: (request: KubeRequest) => void = () => undefined;
-  readonly #memories = new LockMemories();
+  readonly #memories = new LockMemories<TrackedLock>();
   readonly #term = new AbortController();
   readonly #leases = new Map<string, JsonObject>();
   readonly #podEvents: { readonly version: number; readonly type: string; readonly object: object }[] = [];
