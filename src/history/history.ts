@@ -24,6 +24,7 @@ import { rejectionRecord } from '../records/record.ts';
 import type { LoggedWrite } from './audit-event.ts';
 import { LockStore } from './lock-store.ts';
 import { PastRecords, replayInstance } from './past-records.ts';
+import { continued, routineOf } from './routine.ts';
 import {
   isOutdated,
   lockWriteOf,
@@ -39,7 +40,7 @@ export interface HistoryOptions {
   readonly ownNamespace: string;
   /** Only writes in this namespace are judged; null: all namespaces. */
   readonly namespace: string | null;
-  /** Skips the work that only the verdicts of `preflight` need, which is a third of all. Default: false. */
+  /** Skips the work that only `preflight` needs, and takes the short way for routine renewals. Default: false. */
   readonly onlyViolations?: boolean;
   readonly locksMax?: number;
   readonly recordsMax?: number;
@@ -144,12 +145,33 @@ export class History {
     if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
     const before = stateBefore(seen, known);
     const after = stateAfter(seen, known);
+    if (before !== 'unknown' && this.#takeRoutine(seen, { before, after })) return 'judged';
     if (settings !== null && before !== 'unknown')
       this.#judge(seen, { before, after }, request === null ? { ...settings, ...anyRequester } : settings);
     if (isStored) this.locks.wrote(seen, after);
     if (settings === null) return 'unguarded';
     if (before !== 'unknown') return 'judged';
     return known === null ? 'firstSeen' : 'gap';
+  }
+
+  /** Remembers a renewal that continues the routine of its lock, without a decision. Returns false for any other write. */
+  #takeRoutine(seen: SeenWrite, change: Change): boolean {
+    const routine = continued(this.locks.get(seen.lock)?.routine ?? null, seen, change);
+    if (routine === null) return false;
+    const history = this.locks.open(seen.lock);
+    const { effect, state } = routine;
+    const admitted = next(history.memory, { kind: 'admitted', effect, at: seen.arrivedAt });
+    history.memory = next(admitted, {
+      kind: 'shown',
+      state,
+      source: 'watch',
+      at: seen.storedAt,
+      serverNow: null,
+    });
+    history.last = change.after;
+    history.routine = routine;
+    this.counts.judged += 1;
+    return true;
   }
 
   #judge(seen: SeenWrite, change: Change, settings: Settings): void {
@@ -171,8 +193,8 @@ export class History {
       if (effect !== null)
         history.memory = next(history.memory, { kind: 'admitted', effect, at: seen.arrivedAt });
     }
-    if (this.options.onlyViolations !== true)
-      this.#compare({ write, change, facts, settings }, decision, isPlain);
+    if (this.options.onlyViolations === true) history.routine = routineOf(seen, change, decision);
+    else this.#compare({ write, change, facts, settings }, decision, isPlain);
     if (isPlain) return;
     if (decision.question !== null) this.counts.podLookups += 1;
     if (decision.violations.length > 0) this.#recordViolations(seen, write, decision);

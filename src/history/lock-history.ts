@@ -12,6 +12,7 @@ import { Cadence } from './cadence.ts';
 import { clientFormOf, type ClientForm, type ClientTraits } from './client-form.ts';
 import { ClockOffset, offsetSample } from './clock-offset.ts';
 import { LockRenewals } from './lock-renewals.ts';
+import type { Routine } from './routine.ts';
 import type { KnownState, SeenWrite } from './seen-write.ts';
 import { Verdicts } from './verdicts.ts';
 
@@ -35,6 +36,8 @@ export class LockHistory {
   memory: LockMemory = emptyMemory;
   /** Null if the lock is gone, or its state is not known. */
   last: KnownState | null = null;
+  /** Set while the renewals need no decision. */
+  routine: Routine | null = null;
   /** The last state with a holder. It identifies the client and the lease duration. */
   lastHeld: Pick<ClientTraits, 'object' | 'record'> | null = null;
   writes = 0;
