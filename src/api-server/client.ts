@@ -170,16 +170,6 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
     throw errorOfStatus(status, await readJson(response, request), retryAfterMsOf(response));
   }
 
-  async function* chunksOf(response: AsyncIterable<Buffer>, deadline: Deadline): AsyncGenerator<Buffer> {
-    try {
-      yield* response;
-    } catch (error) {
-      throw errorOfTransport(error, server, proxyUrl);
-    } finally {
-      deadline.dispose();
-    }
-  }
-
   return {
     server,
     request: async (request) => {
@@ -201,7 +191,10 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
       try {
         const response = await open(request, deadline);
         deadline.clearTimeout();
-        return { chunks: chunksOf(response, deadline), close };
+        return {
+          chunks: chunksOf(response, deadline, (error) => errorOfTransport(error, server, proxyUrl)),
+          close,
+        };
       } catch (error) {
         deadline.dispose();
         throw errorOfTransport(error, server, proxyUrl);
@@ -211,6 +204,20 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
     another: (other) => createTransport(config, options, other),
     reconnect: (why) => connections.replace(why),
   };
+}
+
+async function* chunksOf(
+  response: AsyncIterable<Buffer>,
+  deadline: Deadline,
+  explain: (error: unknown) => KubeError,
+): AsyncGenerator<Buffer> {
+  try {
+    yield* response;
+  } catch (error) {
+    throw explain(error);
+  } finally {
+    deadline.dispose();
+  }
 }
 
 /**
