@@ -111,14 +111,21 @@ async function measure(feed: Feed, follower: Follower, rate: number): Promise<ob
     port,
     heapMiB,
   } = follower;
-  const follow = async (): Promise<{ followedPerSecond: number; cores: number }> => {
+  const follow = async (lasts: number): Promise<{ followedPerSecond: number; cores: number }> => {
     const before = await cpuSecondsOf(pid);
-    const taken = await feed.renew(rate, seconds);
-    return { followedPerSecond: taken / seconds, cores: ((await cpuSecondsOf(pid)) - before) / seconds };
+    const taken = await feed.renew(rate, lasts);
+    return { followedPerSecond: taken / lasts, cores: ((await cpuSecondsOf(pid)) - before) / lasts };
   };
-  const alone = { ...(await follow()), residentMiB: await residentMiBOf(pid) };
+  // Without a webhook there is no percentile, and no pass over all locks to include. A shorter time is enough.
+  const alone = {
+    ...(await follow(port === undefined ? seconds / 3 : seconds)),
+    residentMiB: await residentMiBOf(pid),
+  };
   if (port === undefined) return alone;
-  const [{ cores: coresWithTakeovers }, took] = await Promise.all([follow(), takeOver(feed, port, seconds)]);
+  const [{ cores: coresWithTakeovers }, took] = await Promise.all([
+    follow(seconds),
+    takeOver(feed, port, seconds),
+  ]);
   const latencies = { p50Ms: median(took), p99Ms: quantile(took, 0.99), maxMs: Math.max(...took) };
   return { ...alone, coresWithTakeovers, ...latencies, heapMiB: await heapMiB?.() };
 }

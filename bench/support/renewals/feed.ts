@@ -7,9 +7,11 @@ import { readFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { Agent, createServer, request as forward, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { listAt, textAt } from '../../../src/locks/json.ts';
+import { ownNamespace } from '../../../test/conformance/support/switch.ts';
 import { issueServingCertificate } from '../../../test/support/serving-certificate.ts';
 import type { ConnectedPlane } from '../control-plane.ts';
 import { json, protobuf, type Encoding, type Lease } from './leases.ts';
@@ -55,6 +57,8 @@ export class Feed {
       const { url = '', method, headers } = request;
       if (url.startsWith('/apis/coordination.k8s.io/v1/leases?')) {
         feed.#answer(request, response);
+        if (feed.#watch?.response === response && feed.#watch.encoding === json)
+          addOwnLeases(plane, agent, response);
         return;
       }
       const outgoing = forward(
@@ -131,6 +135,18 @@ export class Feed {
       response.end(encoding.list(this.leases.slice(from, to), this.#version, next), 'latin1');
     }
   }
+}
+
+/** A replica takes its watch for stale unless it shows the heartbeat. */
+function addOwnLeases({ server }: ConnectedPlane, agent: Agent, watch: ServerResponse): void {
+  const url = `${server}/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases?watch=true`;
+  const outgoing = forward(url, { agent }, (input) => {
+    createInterface({ input })
+      .on('line', (line) => watch.write(`${line}\n`))
+      .on('error', () => watch.destroy());
+  });
+  watch.on('close', () => outgoing.destroy());
+  outgoing.on('error', () => watch.destroy()).end();
 }
 
 function withoutToken(headers: IncomingHttpHeaders): IncomingHttpHeaders {
