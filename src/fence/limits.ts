@@ -12,7 +12,7 @@ import type { Served } from './served.ts';
 export const bindingsMax = 64;
 /** LIMIT: of API groups, resources, namespaces and labels. The API server parses the selectors again for each write. */
 export const namesMax = 512;
-/** LIMIT: each binding adds about 0.2 ms to a write that it covers (docs/performance.md), so these add a millisecond. */
+/** LIMIT: each binding adds about 0.2 ms to a write that it covers (`bench/fences.ts`), so these add a millisecond. */
 export const coveringMax = 5;
 
 /** The label on lockwarden's own namespace by which an administrator lifts the limits for a namespace. Tenants can often label their own. */
