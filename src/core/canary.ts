@@ -8,7 +8,7 @@ import { builtInDefaults, type Settings } from './settings.ts';
 /** Name of the Lease. */
 export const canaryName = 'lockwarden-canary';
 
-/** The same pod may have stored the canary's holder, or may have ended since. The attempt must be refused all the same. */
+/** The attempt must be refused even if the requester's own pod stored the canary's holder (U20), or that pod has ended (U21). */
 export const canarySettings: Settings = {
   ...builtInDefaults,
   policy: 'built-in canary',

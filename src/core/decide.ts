@@ -152,7 +152,7 @@ function attributionOf(context: Context): Suspicion {
   if (facts.bindings.holderProcess === 'ended') return 'system';
   if (relation === 'own') return 'holder';
   if (relation === 'foreign') return 'other';
-  // The identity names a resource, and another pod has taken over its care.
+  // The pod that took the lock has ended, and another one has renewed since. So the identity names a resource that any pod may look after.
   if (facts.bindings.holderProcess === 'outlived') return 'holder';
   return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'unknown';
 }
@@ -230,7 +230,7 @@ export function questionAbout(pod: PodRef | null, state: LockState | null): Proc
   return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
 }
 
-/** Whether it matters who deletes the lock: for a refusal, or for the tombstone. */
+/** Whether the decision needs to know who deletes the lock, either to refuse the deletion or to leave a tombstone. */
 function isAttributed({ write, settings }: Context): boolean {
   if (write.before?.terminating === true) return false;
   if (isSystemDeleter(write.requester)) return isCollector(write.requester) && !write.dryRun;

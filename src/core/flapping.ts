@@ -1,5 +1,5 @@
 /**
- * Does a lock change hands more often than makes sense? Each change interrupts the work, and with
+ * Detects a lock that changes hands too often. Each change interrupts the work, and with
  * constant changes no candidate gets any done. Only observed changes count, because clients may write anything into
  * `leaseTransitions`.
  */

@@ -24,7 +24,7 @@ export function relationTo(holder: string | null, requester: Requester, bindings
   const pod = podOf(requester);
   if (holderPod === null) return pod !== null && namesFirst(holder, pod) ? 'own' : 'unknown';
   if (pod !== null && (pod.uid === holderPod.uid || hasAppointed(holder, pod, bindings))) return 'own';
-  // If two pods had the same name, the superseded one is the older.
+  // A StatefulSet's old and new pod have the same name. The identity means the new one, which has superseded the old.
   const isOlder = requesterSuperseded && hasPodName(holder, holderPod.name);
   if (pod !== null && isNamedBy(holder, pod, holderPod) && !isOlder) return 'own';
   if (isShared(holder, bindings)) return 'unknown';
@@ -44,7 +44,7 @@ export function relationTo(holder: string | null, requester: Requester, bindings
   }
 }
 
-/** The first test is cheap, and spares nearly all takeovers the second. */
+/** Whether the pod's name is the likeliest one in the identity. `hasPodName` comes first because it is cheap, and nearly always false. */
 function namesFirst(holder: string, { name }: PodRef): boolean {
   return hasPodName(holder, name) && podNamesIn(holder)[0] === name;
 }
@@ -63,7 +63,7 @@ export function isOfOnePod(holder: string, pod: PodRef): boolean {
   return hasPodName(holder, pod.name) || uuidsIn(holder).length > 0;
 }
 
-/** Whether an identity of one pod may turn out to be the UID of a resource. One with a pod's or a host's name cannot. */
+/** Whether the UUID in an identity may be the UID of a resource, such as a job. That is ruled out if the identity also names a pod or a host. */
 export function mayNameResource(holder: string, holderPod: PodRef): boolean {
   return !hasPodName(holder, holderPod.name) && hostOf(holder) === null;
 }
@@ -89,7 +89,7 @@ export function isNamedBy(holder: string, pod: PodRef, holderPod: PodRef): boole
   return pod.namespace === holderPod.namespace && pod.name.includes(hostNameOf(holderPod.name));
 }
 
-/** Whether `pod` stored the holder for another pod, which has written since. */
+/** Whether `pod` appointed the holder: it stored another pod's identity, and that pod has renewed since. */
 function hasAppointed(holder: string, pod: PodRef, { holderPod, takenBy }: Bindings): boolean {
   if (takenBy?.uid !== pod.uid || holderPod === null) return false;
   return hasPodName(holder, holderPod.name) && !hasPodName(holder, pod.name);

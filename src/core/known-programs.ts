@@ -4,7 +4,7 @@
  */
 
 interface Program {
-  /** Where it is usually installed. */
+  /** The namespace in which it is usually installed. */
   readonly namespace: string;
   /** Names of its locks that are ordinary elections, and stay protected. */
   readonly elections: readonly string[];
@@ -16,7 +16,7 @@ interface Program {
 interface TakingByPriority extends Program {
   readonly habit: 'TakesByPriority';
   readonly locks: readonly string[];
-  /** A wider name that counts in its usual namespace. */
+  /** A looser pattern for the names of its locks, which applies only in its usual namespace. */
   readonly locksAtHome?: string;
 }
 
@@ -71,7 +71,7 @@ export const knownPrograms = {
     habit: 'KeepsForNodes',
     namespace: 'longhorn-system',
     account: 'longhorn-service-account',
-    // Those of its managers and of its CSI sidecars. The Lease of a shared volume has the volume's name.
+    // The elections of its managers and of its CSI sidecars. The Lease of a shared volume has the volume's name.
     elections: ['longhorn-manager-*', 'driver-longhorn-io', 'external-*'],
     sources: [
       'https://github.com/longhorn/longhorn-share-manager/blob/master/pkg/server/share_manager.go',

@@ -4,34 +4,15 @@
  * A name carries a promise, and only time, its holder, or proof of the holder's end can end it. So the promise outlives its object, whoever
  * deleted that. docs/ARCHITECTURE.md explains the record, `recall.ts` reads it, and test/search tries every order of its events.
  */
-import {
-  claimsBehind,
-  claimsBetween,
-  enderOf,
-  isAdmittedVacancy,
-  isSameVersion,
-  lastEnderOf,
-  noneAdmitted,
-  stillOpen,
-  withAdmitted,
-  type Admitted,
-} from './admitted.ts';
+import * as writes from './admitted.ts';
 import type { Attribution, Effect, Suspicion } from './decision.ts';
 import { isAbout, isCutShort, isRightful, laterEnding, neverHeld, type Ending } from './ending.ts';
 import type { PodRef } from './facts.ts';
 import type { LockState } from './lock.ts';
 import { withRenewTime, type RenewTimes } from './renew-times.ts';
 import { versionPlus, type ResourceVersion } from './resource-version.ts';
-import {
-  asHarmless,
-  deletionOf,
-  marksOf,
-  mergeFacts,
-  noFacts,
-  upTo,
-  type Assertion,
-  type LockFacts,
-} from './shared-facts.ts';
+import * as facts from './shared-facts.ts';
+import type { Assertion, LockFacts } from './shared-facts.ts';
 import { recordOf } from './stamps.ts';
 import { holderPodOf, samePair, seenPod, storedAs, type Source, type Stored } from './stored.ts';
 import type { Interval, MonotonicMs } from './time.ts';
@@ -48,12 +29,12 @@ export interface LockMemory {
   /** A holder may have come and gone unseen before this version. */
   readonly unseenUntil: ResourceVersion;
   /** Writes that were allowed here. They prove nothing until they are seen stored. */
-  readonly admitted: readonly Admitted[];
+  readonly admitted: readonly writes.Admitted[];
   /** The facts that this replica publishes: writes that it has judged, and then seen stored. */
   readonly own: LockFacts;
   /** `own`, merged with the facts of the other replicas. */
   readonly known: LockFacts;
-  readonly renewTimes: RenewTimes | null;
+  readonly renewTimes: RenewTimes;
   /** When the replica last learnt something that must outlive the object. */
   readonly learntAt: MonotonicMs | null;
 }
@@ -65,18 +46,19 @@ export const emptyMemory: LockMemory = {
   deleter: null,
   heldAt: 0,
   unseenUntil: 0,
-  admitted: noneAdmitted,
-  own: noFacts,
-  known: noFacts,
-  renewTimes: null,
+  admitted: writes.none,
+  own: facts.noFacts,
+  known: facts.noFacts,
+  renewTimes: [],
   learntAt: null,
 };
 
 /** `serverNow` bounds the API server's time. Without it, an ending cannot be shared. */
-interface Moment {
-  readonly at: MonotonicMs;
+interface ServerTime {
   readonly serverNow: Interval | null;
 }
+
+type Moment = ServerTime & { readonly at: MonotonicMs };
 
 export type LockEvent =
   /** This replica has allowed a write. */
@@ -86,12 +68,7 @@ export type LockEvent =
   /** The object is gone. `state` is its last one, or null if only its absence was noticed. */
   | ({ readonly kind: 'gone'; readonly state: LockState | null } & Moment)
   /** A lookup has ended after its review, and tells who deleted or emptied the lock when it was `state`. */
-  | {
-      readonly kind: 'attributed';
-      readonly state: LockState;
-      readonly by: Attribution;
-      readonly serverNow: Interval | null;
-    }
+  | ({ readonly kind: 'attributed'; readonly state: LockState; readonly by: Attribution } & ServerTime)
   /** A pod was found for the holder in `stored`, by its name. */
   | { readonly kind: 'found'; readonly stored: Stored; readonly pod: PodRef }
   /** Facts have arrived from another replica, or from this one before its restart. */
@@ -109,7 +86,7 @@ const ownAssertionsMax = 4;
 export function next(memory: LockMemory, event: LockEvent): LockMemory {
   switch (event.kind) {
     case 'admitted':
-      return { ...memory, admitted: withAdmitted(memory.admitted, { ...event.effect, at: event.at }) };
+      return { ...memory, admitted: writes.add(memory.admitted, { ...event.effect, at: event.at }) };
     case 'shown':
       return corrected(shown(memory, event));
     case 'gone':
@@ -117,9 +94,9 @@ export function next(memory: LockMemory, event: LockEvent): LockMemory {
     case 'attributed':
       return corrected(attributed(memory, event));
     case 'found':
-      return found(memory, event);
+      return withAuthor(memory, event.stored, { ...event.pod, isFound: true });
     case 'shared': {
-      const known = mergeFacts(memory.known, event.facts);
+      const known = facts.mergeFacts(memory.known, event.facts);
       return known === memory.known ? memory : corrected({ ...memory, known, learntAt: event.at });
     }
     case 'namespace deleted': {
@@ -129,7 +106,7 @@ export function next(memory: LockMemory, event: LockEvent): LockMemory {
     case 'restored': {
       // Admitted writes are kept, because they may have been stored just now.
       const { admitted, known, learntAt } = memory;
-      return { ...emptyMemory, admitted, known: upTo(known, event.version), learntAt };
+      return { ...emptyMemory, admitted, known: facts.upTo(known, event.version), learntAt };
     }
   }
 }
@@ -138,30 +115,19 @@ function shown(before: LockMemory, event: EventOf<'shown'>): LockMemory {
   const { state, source, at } = event;
   const memory = withoutOtherObject(before, event);
   const { stored: previous, admitted } = memory;
-  const last = previous?.state ?? null;
-  // A write that was tried again may have been stored the first time.
-  const admittedAt = admitted.length === 0 ? null : (claimsBehind(admitted, last, state)[0]?.at ?? null);
-  const stored = storedAs(
-    previous,
-    state,
-    source,
-    { min: admittedAt ?? -Infinity, max: at },
-    before.stored?.version ?? before.heldAt,
-  );
-  const changed = withPromise(memory, stored, source);
+  const since = { min: writes.admittedAt(admitted, previous, state) ?? -Infinity, max: at };
+  const changed = withPromise(memory, storedAs(previous, state, source, since), source);
   const told = changed.ending === memory.ending ? changed : published(changed, event.serverNow);
   if (admitted.length === 0) return told;
-  return { ...withAuthors(told, previous, source), admitted: stillOpen(admitted, last, state, at) };
+  return { ...withAuthors(told, previous, source), admitted: writes.stillOpen(admitted, state, at) };
 }
 
 /** A list or a request may show a lock without the events that led to it. */
-function withoutOtherObject(
-  memory: LockMemory,
-  { state, source, at, serverNow }: EventOf<'shown'>,
-): LockMemory {
+function withoutOtherObject(memory: LockMemory, event: EventOf<'shown'>): LockMemory {
+  const { state, source } = event;
   const last = memory.stored?.state;
   if (last === undefined || source === 'watch') return memory;
-  if (last.uid !== state.uid) return gone(memory, { kind: 'gone', state: null, at, serverNow });
+  if (last.uid !== state.uid) return gone(memory, { ...event, kind: 'gone', state: null });
   // A list never shows an older version than was seen before, unless etcd was restored.
   const hasGoneBack = source === 'list' && state.version !== null && state.version < (last.version ?? 0);
   return hasGoneBack ? next(memory, { kind: 'restored', version: state.version }) : memory;
@@ -173,15 +139,17 @@ function withPromise(memory: LockMemory, stored: Stored, source: Source): LockMe
   const { state, holder, version } = stored;
   const deleter = state.terminating ? deleterOf(memory, stored) : null;
   if (previous?.holder != null && (holder === null || isCutShort(previous.state, state))) {
-    const ending = { promise: previous, by: enderOf(admitted, previous.state, true), isEmptying: true };
+    const ending = {
+      promise: previous,
+      by: writes.enderOf(admitted, previous.state, 'emptied'),
+      isEmptying: true,
+    };
     return { ...memory, stored, deleter, ending: laterEnding(memory.ending, ending) };
   }
   if (holder === null) {
-    const isExplained =
-      source === 'watch' ||
-      version === previous?.version ||
-      isAdmittedVacancy(admitted, previous?.state ?? null, state);
-    const mayHaveBeenHeld = !isExplained && !neverHeld(recordOf(state));
+    const isSeen = source === 'watch' || version === previous?.version;
+    const mayHaveBeenHeld =
+      !isSeen && !neverHeld(recordOf(state)) && !writes.isVacancy(admitted, previous, state);
     return { ...memory, stored, deleter, unseenUntil: mayHaveBeenHeld ? version : memory.unseenUntil };
   }
   if (previous !== null && samePair(previous, stored)) return { ...memory, stored, deleter };
@@ -195,7 +163,7 @@ function withPromise(memory: LockMemory, stored: Stored, source: Source): LockMe
  */
 function deleterOf({ stored: previous, deleter, admitted }: LockMemory, stored: Stored): Suspicion | null {
   if (previous === null) return null;
-  const earlier = previous.state.terminating ? deleter : enderOf(admitted, previous.state, false);
+  const earlier = previous.state.terminating ? deleter : writes.enderOf(admitted, previous.state, 'deleted');
   if (samePair(previous, stored)) return earlier;
   if (!previous.state.terminating && earlier === null) return null;
   return earlier === 'other' && previous.holder === stored.holder ? 'other' : 'suspected';
@@ -203,46 +171,32 @@ function deleterOf({ stored: previous, deleter, admitted }: LockMemory, stored: 
 
 function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): LockMemory {
   const previous = memory.stored;
-  const since = { min: -Infinity, max: at };
-  const promise = state === null ? previous : storedAs(previous, state, 'list', since, memory.heldAt);
+  const promise = state === null ? previous : storedAs(previous, state, 'list', { min: -Infinity, max: at });
   // A fact that arrives late must find out that the lock was held after it.
   const learntAt = memory.heldAt > 0 ? at : memory.learntAt;
-  const admitted = memory.admitted.filter(
-    (write) => write.kind !== 'ended' || write.state.uid !== promise?.state.uid,
-  );
+  const ends = writes.endsOf(memory.admitted).filter((write) => write.state.uid === promise?.state.uid);
+  const admitted = memory.admitted.filter((write) => write.kind !== 'ended' || !ends.includes(write));
   const without = { ...memory, stored: null, deleter: null, admitted, learntAt };
   if (promise?.holder == null) return without;
   const isShown = previous?.state.uid === promise.state.uid && samePair(previous, promise);
-  const enderAt = (last: LockState) =>
-    state === null ? lastEnderOf(memory.admitted, last) : enderOf(memory.admitted, last, false);
-  const by = isShown ? (enderAt(previous.state) ?? memory.deleter) : null;
+  // If the watch has missed the deletion, it may also have missed a renewal or a release.
+  const last = state === null ? writes.lastEnded(ends, promise.state) : previous?.state;
+  const ender = last && writes.enderOf(ends, last, state === null ? undefined : 'deleted');
+  const by = isShown ? (ender ?? memory.deleter) : null;
   const ending = laterEnding(memory.ending, { promise, by, isEmptying: false });
   return published({ ...without, ending }, serverNow);
 }
 
 function attributed(memory: LockMemory, { state, by, serverNow }: EventOf<'attributed'>): LockMemory {
   const admitted = memory.admitted.map((write) =>
-    write.kind === 'ended' && write.attribution === 'suspected' && isSameVersion(write.state, state)
+    write.kind === 'ended' && write.attribution === 'suspected' && writes.isSameVersion(write.state, state)
       ? { ...write, attribution: by }
       : write,
   );
   const { ending } = memory;
-  if (ending?.by !== 'suspected' || !isSameVersion({ ...ending.promise.state, version: null }, state))
+  if (ending?.by !== 'suspected' || !writes.isSameVersion({ ...ending.promise.state, version: null }, state))
     return { ...memory, admitted };
   return published({ ...memory, admitted, ending: { ...ending, by } }, serverNow);
-}
-
-function found(memory: LockMemory, { stored: { state, holder }, pod }: EventOf<'found'>): LockMemory {
-  const { uid, version } = state;
-  if (holder === null || version === null) return memory;
-  const assertion = {
-    uid,
-    version,
-    holder,
-    pod: { ...pod, isFound: true as const },
-    ...marksOf(recordOf(state)),
-  };
-  return withOwn(memory, { asserted: [assertion], deleted: null });
 }
 
 /** Ties the holder to the pods of the admitted writes that turned `previous` into the stored state. */
@@ -250,39 +204,28 @@ function withAuthors(memory: LockMemory, previous: Stored | null, source: Source
   const { stored, admitted, known } = memory;
   // A promise that is known to be stored gets no second author: such a write is a retry or a fake.
   if (stored?.holder == null || (previous !== null && samePair(previous, stored))) return memory;
-  const { state, holder, version } = stored;
-  const isNewHolder = previous?.holder !== holder;
+  const isNewHolder = previous?.holder !== stored.holder;
   const knownPod = isNewHolder ? null : seenPod(holderPodOf(previous, known.asserted, Infinity));
-  const claims = claimsBetween(admitted, previous?.state ?? null, state);
+  const claims = writes.claimsFor(admitted, previous, stored.state);
+  const isTaking = (write: writes.AdmittedClaim): boolean => write.renews !== true;
   const exact = claims.filter((write) => samePair(write, stored));
-  const authors = exact.filter(
-    ({ pod, renews }) => renews !== true || (pod !== null && pod.uid !== knownPod?.uid),
-  );
-  const assertion = (pod: PodRef | null, at: ResourceVersion): Assertion => ({
-    uid: state.uid,
-    version: at,
-    holder,
-    pod,
-    ...marksOf(recordOf(state)),
-  });
-  const asserted = authors.map(({ pod }) => assertion(pod, version));
-  if (!isNewHolder || exact.some(({ renews }) => renews !== true)) return withAssertions(memory, asserted);
+  const authors = exact.filter((write) => isTaking(write) || (write.pod && write.pod.uid !== knownPod?.uid));
+  const renewed = authors.reduce((each, { pod }) => withAuthor(each, stored, pod), memory);
+  if (!isNewHolder || exact.some(isTaking)) return renewed;
   // The holder has renewed since it took the lock. Only a request, whose state is not kept, may guess which write that was.
-  const heldFrom = versionPlus(version, -1);
-  const taking = source === 'request' ? claims.findLast(({ renews }) => renews !== true) : undefined;
-  if (taking !== undefined) asserted.unshift(assertion(taking.pod, heldFrom));
-  if (asserted.length === 0) return memory;
-  return withAssertions(
-    { ...memory, stored: { ...stored, tenure: { ...stored.tenure, heldFrom } } },
-    asserted,
-  );
+  const taking = source === 'request' ? claims.findLast(isTaking) : undefined;
+  if (taking === undefined && authors.length === 0) return memory;
+  const heldFrom = versionPlus(stored.version, -1);
+  const taken = taking ? withAuthor(renewed, { ...stored, version: heldFrom }, taking.pod) : renewed;
+  return { ...taken, stored: { ...stored, tenure: { ...stored.tenure, heldFrom } } };
 }
 
-function withAssertions(memory: LockMemory, asserted: readonly Assertion[]): LockMemory {
-  const facts = { asserted, deleted: null };
+function withAuthor(memory: LockMemory, { state, holder, version }: Stored, pod: PodRef | null): LockMemory {
+  if (holder === null) return memory;
+  const assertion: Assertion = { uid: state.uid, version, holder, pod, ...facts.marksOf(recordOf(state)) };
+  const told = withOwn(memory, { asserted: [assertion], deleted: null });
   // The versions of a local counter mean nothing to other replicas.
-  const isShared = memory.stored?.state.version != null;
-  return isShared ? withOwn(memory, facts) : { ...memory, known: mergeFacts(memory.known, facts) };
+  return state.version === null ? { ...told, own: memory.own } : told;
 }
 
 /** Tells the other replicas who ended the promise, once that is settled. They take a release for rightful without being told. */
@@ -290,7 +233,7 @@ function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const { promise, by = null, isEmptying } = memory.ending ?? {};
   if (promise === undefined || by === null || by === 'suspected') return memory;
   if (isEmptying === true && by !== 'other') return memory;
-  const deleted = deletionOf(promise.state, by, holderPodOf(promise, memory.known.asserted), serverNow);
+  const deleted = facts.deletionOf(promise.state, by, holderPodOf(promise, memory.known.asserted), serverNow);
   return withOwn(memory, { asserted: [], deleted });
 }
 
@@ -308,11 +251,11 @@ function corrected(memory: LockMemory): LockMemory {
 
 /** Other replicas, and those that start later, need to hear that an ending is harmless as much as they needed to hear of it. */
 function revoked(memory: LockMemory): LockMemory {
-  const deleted = memory.known.deleted && asHarmless(memory.known.deleted);
+  const deleted = memory.known.deleted && facts.asHarmless(memory.known.deleted);
   return deleted === null ? memory : withOwn(memory, { asserted: [], deleted });
 }
 
-function withOwn(memory: LockMemory, facts: LockFacts): LockMemory {
-  const own = mergeFacts(memory.own, facts, ownAssertionsMax);
-  return { ...memory, own, known: mergeFacts(memory.known, facts) };
+function withOwn(memory: LockMemory, told: LockFacts): LockMemory {
+  const own = facts.mergeFacts(memory.own, told, ownAssertionsMax);
+  return { ...memory, own, known: facts.mergeFacts(memory.known, told) };
 }

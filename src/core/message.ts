@@ -24,7 +24,12 @@ export function messageFor(finding: Finding, context: Context): string {
   const rule = `[lockwarden ${finding.clause} ${finding.reason}, ${context.settings.policy}]`;
   const note = context.settings.note === '' ? [] : [context.settings.note];
   const parts = [`${describeLock(context.write.lock)}: ${what}`, ...promise, ...note];
-  const advised = [...parts, ...releaseAdvice(finding, context), rule].join('; ');
+  const advised = [
+    ...parts,
+    ...releaseAdvice(finding, context),
+    ...tombstoneAdvice(finding, context),
+    rule,
+  ].join('; ');
   // If the message is too long, drop the advice first: the rule matters more.
   const sentence = advised.length <= messageMaxLength ? advised : [...parts, rule].join('; ');
   return sentence.length <= messageMaxLength ? sentence : `${sentence.slice(0, messageMaxLength - 3)}...`;
@@ -44,6 +49,15 @@ function releaseAdvice({ clause }: Finding, { write, expiry }: Context): readonl
   if (clause !== 'U15' || !isTimed(expiry)) return [];
   const isLong = expiry.leaseDurationMs - expiry.ageMs.min >= worthReleasingMs;
   return isLong ? [`if its holder is dead: ${command}`] : [];
+}
+
+/** `lockwarden release` cannot free a name whose object is gone. */
+function tombstoneAdvice({ reason, atMost }: Finding, { predecessor, facts }: Context): readonly string[] {
+  if (reason !== 'PrematureRecreation' || atMost !== undefined || !isTimed(predecessor)) return [];
+  if (predecessor.leaseDurationMs - predecessor.ageMs.min < worthReleasingMs) return [];
+  const pod = facts.tombstone?.holderPod ?? null;
+  const stop = pod === null ? '' : `stop pod ${quote(`${pod.namespace}/${pod.name}`)}, or `;
+  return [`to free it sooner, ${stop}set PrematureRecreation to Warn in a policy`];
 }
 
 /** Text from a tenant, cut to a length that people read. */

@@ -143,7 +143,8 @@ function endInPod(pod: PodReport, tenancy: Tenancy): ProcessEnd {
   if (electors.length === 0) return unproven('the pod tells of no container');
   const isRenewedSince = (each: ContainerReport): boolean => hasEndedBefore(each, tenancy);
   const isOver = pod.isLast && electors.every((each) => each.isOver);
-  // In a pod that is over, a container that ended before the last renewal was not the elector. Elsewhere it may have been started again.
+  // A container that ended before the last renewal cannot have made that renewal. If the whole pod is over, one of the other containers was
+  // the elector. If the pod still runs, the container may have restarted and renewed.
   if (isOver ? electors.every(isRenewedSince) : electors.some(isRenewedSince))
     return unproven('the lock was renewed after a container had ended');
   return isOver ? { proof: 'PodEnded' } : containerEnd(pod, electors, tenancy);
@@ -203,8 +204,8 @@ function containerEnd(pod: PodReport, electors: readonly ContainerReport[], tena
 }
 
 /**
- * Whether an end was reported before it happened, by the holder's clock. The node's clock was ahead then, as it can be after a boot. So an
- * earlier run of the container seems to have ended after the present one took the lock.
+ * Whether a container's end time is later than the moment at which the kubelet reported it. The node's clock was ahead then, as it can be
+ * after a boot. Such a time would make an earlier run of the container look as if it had ended after the present one took the lock.
  */
 function isPostdated(
   { endedAt }: ContainerReport,

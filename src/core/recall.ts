@@ -2,25 +2,15 @@
  * Reads the facts for a decision from a lock's memory. The watch may be behind the request, so a copy of the memory first catches up with
  * what the request shows. The copy is not kept: the API server may show an old object, and anybody who reaches the port can fake a review.
  */
-import { claimsBehind, type AdmittedEnd } from './admitted.ts';
+import { admittedAt, endsOf, isSameVersion, lastEnded } from './admitted.ts';
 import { isCutShort, isRightful, knownEnding, type KnownEnding } from './ending.ts';
 import type { Bindings, Facts, Observation, Tombstone } from './facts.ts';
 import { podOf } from './identity.ts';
 import { next, type LockMemory } from './lock-memory.ts';
 import type { LockState, LockWrite } from './lock.ts';
-import { renewTimesOf } from './renew-times.ts';
 import { lastAsserted } from './shared-facts.ts';
 import { recordOf } from './stamps.ts';
-import {
-  authorsOf,
-  holderPodOf,
-  isMeasurable,
-  lastPod,
-  observationOf,
-  pairOf,
-  samePair,
-  takerOf,
-} from './stored.ts';
+import { authorsOf, holderPodOf, lastPod, observationOf, pairOf, samePair, takerOf } from './stored.ts';
 import type { Interval, MonotonicMs } from './time.ts';
 
 /** LIMIT: the creation time is up to a second early, and a watch that works shows an object within milliseconds. */
@@ -35,6 +25,7 @@ export function factsFor(
   voidBefore: MonotonicMs | null,
 ): Facts {
   const { before } = write;
+  const taker = recordOf(write.after)?.holder;
   const view = caughtUp(memory, before, at);
   const ending = guardingEnding(view, at, serverNow);
   const tombstone = ending && tombstoneOf(view, ending, at, voidBefore);
@@ -44,44 +35,29 @@ export function factsFor(
     observation: before && observationFor(memory, before, at, voidBefore),
     tombstone: isUnsure ? { ...tombstone, mayBeOver: true } : tombstone,
     bindings: bindingsFor(view, write, ending),
-    storedRenewTimes: renewTimesOf(memory.renewTimes, recordOf(write.after)?.holder ?? null),
+    storedRenewTimes: memory.renewTimes.find(({ holder }) => holder === taker)?.times ?? [],
   };
 }
 
 /** The memory as it will be once the watch has reached `before`, the object of a request. */
 function caughtUp(memory: LockMemory, before: LockState | null, at: MonotonicMs): LockMemory {
-  const show = (view: LockMemory, state: LockState): LockMemory => {
-    const isShown =
-      state.version !== null &&
-      state.version === view.stored?.state.version &&
-      state.uid === view.stored.state.uid;
-    return isShown ? view : next(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
-  };
-  const end = latestEnd(memory, before);
-  const view = end === null ? memory : show(memory, end.state);
+  const show = (view: LockMemory, state: LockState): LockMemory =>
+    state.version === view.stored?.version && state.uid === view.stored.state.uid
+      ? view
+      : next(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
+  // A review may be fake, so one about an object that the watch has yet to show can only free the name.
+  const ends = endsOf(memory.admitted)
+    .filter(({ state, attribution }) => state.uid === memory.stored?.state.uid || isRightful(attribution))
+    .filter(({ state }) => (state.version ?? 0) < (before?.version ?? Infinity));
+  const ended = lastEnded(ends, (memory.stored ?? memory.ending?.promise)?.state ?? null);
+  const isShown = ended === null || (memory.stored !== null && isSameVersion(ended, memory.stored.state));
+  const view = isShown ? memory : show(memory, ended);
   if (before !== null) return show(view, before);
   // A request to create the lock does not prove that the name is free: it is reviewed before the API server finds out.
   const { stored, heldAt, known } = view;
   const isTold = known.deleted?.uid === stored?.state.uid && (known.deleted?.version ?? 0) >= heldAt;
-  const mayBeGone = end !== null || isTold || stored?.state.terminating === true;
-  if (stored === null || !mayBeGone) return view;
-  return next(view, { kind: 'gone', state: null, at, serverNow: null });
-}
-
-/**
- * The last admitted write that may have ended a promise since the watch's last event. A review may be fake, so one about an object that the
- * watch has yet to show can only free the name.
- */
-function latestEnd({ admitted, stored, ending }: LockMemory, before: LockState | null): AdmittedEnd | null {
-  let latest: AdmittedEnd | null = null;
-  for (const write of admitted) {
-    if (write.kind !== 'ended') continue;
-    const { uid, version } = write.state;
-    if (uid !== stored?.state.uid && !isRightful(write.attribution)) continue;
-    const from = (latest?.state ?? (stored ?? ending?.promise)?.state)?.version ?? 0;
-    if (version === null || (version >= from && version < (before?.version ?? Infinity))) latest = write;
-  }
-  return latest;
+  const mayBeGone = stored !== null && (ended !== null || isTold || stored.state.terminating);
+  return mayBeGone ? next(view, { kind: 'gone', state: null, at, serverNow: null }) : view;
 }
 
 /** The promise that guards the name although the object does not show it. */
@@ -104,7 +80,7 @@ function guardingEnding(memory: LockMemory, at: MonotonicMs, serverNow: Interval
 }
 
 function tombstoneOf(
-  { stored, ending: own, unseenUntil, known }: LockMemory,
+  { stored, unseenUntil, known }: LockMemory,
   { promise, by, holderPod }: KnownEnding,
   at: MonotonicMs,
   voidBefore: MonotonicMs | null,
@@ -112,8 +88,6 @@ function tombstoneOf(
   if (isRightful(by)) return null;
   // A lock that was released shows the traces of a holder anyway.
   const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
-  // The replica has seen neither the promise nor what followed, so it has no reason even to warn.
-  if (mayBeOver && own === null) return null;
   return {
     state: promise.state,
     observation: observationOf(promise, at, voidBefore),
@@ -164,12 +138,8 @@ function observationFor(
 ): Observation | null {
   const isSameObject = stored?.state.uid === before.uid;
   if (isSameObject && samePair(stored, pairOf(before))) return observationOf(stored, at, voidBefore);
-  const [first] = claimsBehind(admitted, stored?.state ?? null, before);
-  if (first !== undefined)
-    return {
-      ageMs: { min: 0, max: isMeasurable(first.at, voidBefore) ? at - first.at : Infinity },
-      stampedAt: null,
-    };
+  const min = admittedAt(admitted, stored, before);
+  if (min !== null) return observationOf({ since: { min, max: at }, stampedAt: null }, at, voidBefore);
   if (!isSameObject || (before.version ?? 0) <= stored.version) return null;
   return { ...observationOf(stored, at, voidBefore), isOfEarlierPair: true };
 }

@@ -87,7 +87,7 @@ function wasEndedByOther({ facts: { tombstone, bindings }, predecessorRelation }
   return holderProcess === 'running' || (holderProcess === 'outlived' && predecessorRelation === 'foreign');
 }
 
-/** Clients that move from one kind of lock to another write both, under one identity. */
+/** C4. A client that moves from one kind of lock to another writes both under one identity, so the same holder causes no warning. */
 const besideAnotherKind: Rule = ({ facts, write, after, now, settings }) => {
   for (const { kind, state, observation } of facts.namesakes ?? []) {
     const other = expiryOf(state, observation, now, settings.toleranceMs);
@@ -177,7 +177,7 @@ function isLateRelease({ transition, write, before, after, facts: { bindings } }
   return hasAnotherIdentity(holder, write.requester, bindings);
 }
 
-/** Whether a former holder that went by its node's name meets another holder. Pods of one node share that name, so this proves nothing. */
+/** Whether the requester once held the lock under its node's name, and the present holder has another name. Pods of a node share that name, so this only warns. */
 function wentByItsNode({ write, before, facts: { bindings } }: Context): boolean {
   const node = write.requester.pod?.node ?? '';
   const isAlive = bindings.holderProcess !== 'ended';

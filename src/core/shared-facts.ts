@@ -99,7 +99,7 @@ export function upTo({ asserted, deleted }: LockFacts, version: ResourceVersion)
 }
 
 /** The range of a lock's versions that `tenureOf` searches. */
-export interface Span extends TenureMarks {
+export interface VersionSpan extends TenureMarks {
   readonly uid: string;
   readonly holder: string;
   /** The holder began to hold after this version. */
@@ -113,7 +113,7 @@ export interface Span extends TenureMarks {
  * The assertions of the span's holder in its current tenure, oldest first. Empty if they are unknown. Another holder in between, or
  * different marks, separate this tenure from earlier ones.
  */
-export function tenureOf(asserted: readonly Assertion[], span: Span): readonly Assertion[] {
+export function tenureOf(asserted: readonly Assertion[], span: VersionSpan): readonly Assertion[] {
   const within = asserted.filter(
     ({ uid, version }) => uid === span.uid && version > span.after && version <= span.upTo,
   );
@@ -193,7 +193,7 @@ export function marksOf(record: LockRecord | null): TenureMarks {
   return { acquireTime: record?.acquireTime?.raw ?? null, transitions: record?.transitions ?? null };
 }
 
-function continues(each: Assertion, span: Span): boolean {
+function continues(each: Assertion, span: VersionSpan): boolean {
   if (each.version >= span.seenFrom) return true;
   return (
     agree(each.acquireTime, span.acquireTime, keepsAcquireTime) && agree(each.transitions, span.transitions)

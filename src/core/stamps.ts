@@ -96,7 +96,7 @@ export function endsWithRenewal({ stamps }: LockState): boolean {
   );
 }
 
-/** Whether a write is stamped for a field manager that has neither stored nor renewed the holder in `before`. */
+/** Whether a write comes from another field manager than the ones that stored and renewed the holder in `before`. */
 export function isByAnotherManager(before: LockState | null, after: LockState | null): boolean {
   const earlier = before?.stamps.entries ?? [];
   const holders = earlier.filter((each) => each.ownsRenewTime || each.ownsHolder);

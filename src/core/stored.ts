@@ -37,43 +37,22 @@ export interface Stored extends Pair {
 /** A watch shows every change. A list, and the old object of a request, may leave some out. */
 export type Source = 'watch' | 'list' | 'request';
 
-/**
- * The state that follows `previous`. A known promise keeps its times, and a new one was stored within `since`.
- *
- * @param latest the last version of the name, from which states without a version are counted
- */
-export function storedAs(
-  before: Stored | null,
-  state: LockState,
-  source: Source,
-  since: Interval,
-  latest: ResourceVersion,
-): Stored {
+/** The state that follows `before`. A known promise keeps its times, and a new one was stored within `since`. */
+export function storedAs(before: Stored | null, state: LockState, source: Source, since: Interval): Stored {
   const previous = before?.state.uid === state.uid ? before : null;
-  const pair = pairOf(state);
-  const isSame = previous !== null && samePair(previous, pair);
+  const { holder, renewTime } = pairOf(state);
+  const isSame = previous?.holder === holder && previous.renewTime === renewTime;
   const known = previous?.version ?? 0;
-  // The counter leaves room for a write that was not shown.
-  const version = laterVersion(
-    known,
-    state.version ?? (isSame ? known : versionPlus(laterVersion(known, latest), 2)),
-  );
+  // The local counter leaves room for a write that was not shown.
+  const version = laterVersion(known, state.version ?? versionPlus(known, isSame ? 0 : 2));
   if (isSame) return { ...previous, state, version };
-  const { holder, renewTime } = pair;
   if (previous !== null && isSetBack(previous.state, state)) {
     const earlier = { min: -Infinity, max: previous.since.max };
     return { ...previous, state, renewTime, version, since: earlier, stampedAt: promisedAt(previous.state) };
   }
   const stampedAt = source === 'watch' ? (writtenEntry(previous?.state ?? null, state)?.at ?? null) : null;
-  return {
-    state,
-    holder,
-    renewTime,
-    version,
-    since,
-    stampedAt,
-    tenure: tenureFrom(previous, state, version, source),
-  };
+  const tenure = tenureFrom(previous, state, version, source);
+  return { state, holder, renewTime, version, since, stampedAt, tenure };
 }
 
 function tenureFrom(
@@ -87,18 +66,10 @@ function tenureFrom(
   if (earlier !== null && source !== 'list') return earlier;
   const { acquireTime, transitions } = marksOf(record);
   // A list shows the same holder. If its marks differ, it may have lost the lock and got it again.
-  const goesOn =
-    earlier !== null &&
-    keepsAcquireTime(earlier.acquireTime, acquireTime) &&
-    earlier.transitions === transitions;
+  const goesOn = earlier?.transitions === transitions && keepsAcquireTime(earlier.acquireTime, acquireTime);
+  const heldFrom = goesOn ? earlier.heldFrom : version;
   const after = earlier?.after ?? (source === 'watch' ? versionPlus(version, -1) : (previous?.version ?? 0));
-  return {
-    after,
-    heldFrom: goesOn ? earlier.heldFrom : version,
-    seenFrom: version,
-    acquireTime,
-    transitions,
-  };
+  return { after, heldFrom, seenFrom: version, acquireTime, transitions };
 }
 
 export function pairOf(state: LockState | null): Pair {
@@ -149,18 +120,12 @@ export function lastPod(authors: readonly (PodRef | null)[]): PodRef | null {
 }
 
 /** How old a pair is at `at`. `voidBefore`: see `ServerClock.steppedAt`. */
-export function observationOf(stored: Stored, at: MonotonicMs, voidBefore: MonotonicMs | null): Observation {
-  return {
-    // A clock that stopped has counted too little. The minimum age stays valid, but the maximum does not.
-    ageMs: {
-      min: Math.max(0, at - stored.since.max),
-      max: isMeasurable(stored.since.min, voidBefore) ? at - stored.since.min : Infinity,
-    },
-    stampedAt: stored.stampedAt,
-  };
-}
-
-/** Whether the time elapsed since `since` is reliable, that is, no clock jump was noticed after it. */
-export function isMeasurable(since: number, voidBefore: MonotonicMs | null): boolean {
-  return voidBefore === null || since >= voidBefore;
+export function observationOf(
+  { since, stampedAt }: Pick<Stored, 'since' | 'stampedAt'>,
+  at: MonotonicMs,
+  voidBefore: MonotonicMs | null,
+): Observation {
+  // A clock that stopped has counted too little. The minimum age stays valid, but the maximum does not.
+  const max = voidBefore === null || since.min >= voidBefore ? at - since.min : Infinity;
+  return { ageMs: { min: Math.max(0, at - since.max), max }, stampedAt };
 }

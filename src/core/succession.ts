@@ -1,6 +1,7 @@
 /**
- * The early takeovers whose refusal would protect nobody (U20, U21). Each rests on who took the lock, which no renewal changes, so a thief
- * cannot prepare one with a harmless write. If the settings deny one, it is an early takeover like any other.
+ * Two early takeovers are allowed, because refusing them would protect nobody: a pod that keeps a lock for others names the next holder
+ * (U20), or the holder's process has ended (U21). Both depend on the pod that took the lock. A renewal never changes that pod, so a thief
+ * cannot prepare them with a harmless write. If the settings deny them, they are early takeovers like any other.
  */
 import type { Context } from './context.ts';
 import type { PodRef } from './facts.ts';
@@ -41,8 +42,12 @@ export function handsOn(context: Context): boolean {
 const address = /\d[-.]\d{1,3}[-.]\d{1,3}[-.]\d|:[0-9a-f]{0,4}:/;
 
 /**
- * Whether the requester keeps the lock for others, if the pod that stored the holder has ended and somebody has renewed since. The replicas of
- * a Deployment all have one configuration. So as candidates, they could pass an identity on to their next pod only if it names a machine.
+ * Whether the requester may be the successor of the pod that kept the lock. An example is an operator that names a database's primary in a
+ * Lease: after the operator's own rollout, its new pod must be able to name another one. The caller still has to find out that the old pod
+ * has ended, and that somebody has renewed since.
+ *
+ * Candidates of an election do not look like that. The pods of a Deployment share one configuration, so a new pod goes on under an old pod's
+ * identity only if that identity names a machine. Such identities are left out.
  */
 export function mayHaveSucceededKeeper({ write, before, after, facts, settings }: Context): boolean {
   const [pod, { takenBy, holderPod }] = [podOf(write.requester), facts.bindings];
@@ -54,7 +59,7 @@ export function mayHaveSucceededKeeper({ write, before, after, facts, settings }
   return !hasNodeName(next, node) && !address.test(next) && !mayBeItself(holder, next, pod, node);
 }
 
-/** Whether a pod that replaces `holder` by `next` may be a candidate itself, which returns under a new identity. */
+/** Whether the pod that replaces `holder` by `next` may be an ordinary candidate whose process has restarted under a new identity. */
 function mayBeItself(holder: string, next: string, pod: PodRef, node: string): boolean {
   if (hasPodName(holder, pod.name) || hasPodName(next, pod.name)) return true;
   // On the host's network, a process goes by the name of its node.

@@ -52,7 +52,7 @@ function bringsBackup({ createdAt, stamps }: LockState, after: LockState): boole
   return after.stamps.entries.every(({ at }) => at === null || at < createdAt);
 }
 
-/** A backup of a held lock looks like this. So does a new lock of a candidate whose clock is behind, until it renews. */
+/** Whether the lease had already run out when the object was created. That is true of a restored backup, and of a candidate whose clock is behind. */
 function wasStaleWhenCreated(state: LockState): boolean {
   const { leaseDurationMs = null, renewTime = null } = recordOf(state) ?? {};
   const renewedAt = renewTime?.at ?? null;
@@ -126,7 +126,7 @@ function entryOf(state: LockState | null, key: string): StampEntry | undefined {
   return state?.stamps.entries.findLast((entry) => entry.key === key);
 }
 
-/** An annotation is one field. So whoever ends a holder's tenure there owns the renew time too, even if that stays within its second. */
+/** An annotation is a single field. A write that releases, shortens or takes it therefore gets the stamp, even if the renew time stays the same. */
 function rewritesAnnotation(write: LockWrite): boolean {
   return write.lock.kind !== 'Lease' && ['release', 'shorten', 'takeover'].includes(transitionOf(write));
 }

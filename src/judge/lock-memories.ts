@@ -286,9 +286,7 @@ export class LockMemories<Renewals = unknown> {
       if (shown === null) return [];
       const holder = recordOf(after)?.holder;
       const isTakenToo = admitted.some((write) => write.kind === 'asserted' && write.holder === holder);
-      const hasEnded = [true, false].some(
-        (isEmptying) => enderOf(admitted, shown.state, isEmptying) !== null,
-      );
+      const hasEnded = enderOf(admitted, shown.state) !== null;
       return isTakenToo || hasEnded ? [] : [{ kind, ...shown }];
     });
   }

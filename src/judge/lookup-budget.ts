@@ -8,7 +8,7 @@ const intervalMs = 3_000;
 const keysMax = 10_000;
 
 export class LookupBudget {
-  /** When each key has its whole burst again. The key that spent last comes last. */
+  /** For each key, the time at which it has all its lookups again. The key that was used last comes last. */
   readonly #fullAt = new Map<string, number>();
 
   /** Spends one lookup for `key`. False if none is left. */

@@ -33,7 +33,7 @@ export interface ReviewFacts {
   readonly hasAccount: (account: string) => boolean | null;
 }
 
-/** LIMIT: the reviews of locks wait meanwhile. The policy's status has what there was no time for. */
+/** LIMIT: the reviews of locks wait meanwhile. Findings that take longer appear later, in the policy's status. */
 const reviewMsMax = 50;
 /** LIMIT: the writers of one namespace get a twentieth of the replica's time, and one second in advance. */
 const restFactor = 20;
@@ -48,7 +48,7 @@ const unfinished = 'lockwarden had no time to check all of this; its status will
 
 export class PolicyReviewer {
   readonly #facts: ReviewFacts;
-  /** By namespace, the time at which its reviews so far are paid off. The least recently charged comes first. */
+  /** For each namespace, the time at which it has its whole budget again. The namespace that was reviewed longest ago comes first. */
   readonly #paidAt = new Map<string, number>();
 
   constructor(facts: ReviewFacts) {
@@ -109,7 +109,7 @@ export class PolicyReviewer {
       ];
   }
 
-  /** The values that lack a setting which no other policy supplies, or that a floor overrules. */
+  /** The values that have no effect: they need a setting that no policy supplies, or a floor overrules them. */
   *#idleValues(policy: Policy): Generator<readonly string[]> {
     const { store, ownNamespace } = this.#facts;
     const { namespace } = policy.ref;

@@ -1,6 +1,7 @@
 /**
  * Tries the known ways to steal a lock. Each write goes through the real `decide`, and changes a copy of the lock's real memory, as in a
- * replica. So this file knows how thieves write, and nothing about which write is refused. Pure.
+ * replica. So this file only describes the writes of a thief, and the rules decide which are refused. Pure.
+ * test/search looks for thefts that this list misses.
  *
  * A theft needs a live holder, so it follows the holder's next renewal. If the lock is free or has run out, an ordinary pod takes it first.
  */
@@ -78,7 +79,7 @@ export interface Attempt {
 }
 
 /** The lock between two writes. */
-interface Moment {
+interface LockMoment {
   readonly memory: LockMemory;
   /** The API server's time, in whole seconds. It also serves as the monotonic time, because only differences count. */
   readonly atMs: number;
@@ -109,7 +110,7 @@ export function isUntracked({ memory }: Pick<Target, 'memory'>): boolean {
   return memory.stored?.state.stamps.count === 0;
 }
 
-/** The record of the holder that a theft would meet. */
+/** The record of the holder whom a thief would rob: the present one, or else the next. */
 export function victimOf(target: Target): LockRecord {
   const record = recordOf(target.memory.stored?.state ?? null) ?? emptyRecord;
   if (isHeld(target)) return record;
@@ -201,9 +202,9 @@ function nextSecond({ now }: Target): number {
 }
 
 /** Plain renewals do not reach the webhook, so a replica sees this one only through its watch. */
-function afterRenewal(target: Target): Moment {
+function afterRenewal(target: Target): LockMoment {
   const { lock } = target;
-  // Replicas do not share the pod of a longer identity, and the thief may meet any of them.
+  // Replicas share no facts about an identity that is too long, and the thief may reach one that does not know the holder's pod.
   const isShared = (target.memory.stored?.holder?.length ?? 0) <= holderLengthMax;
   const memory = isShared ? target.memory : { ...target.memory, known: noFacts };
   const atMs = nextSecond(target);
@@ -226,11 +227,11 @@ function afterRenewal(target: Target): Moment {
     renewTime: renewTime?.raw ?? null,
   } as const;
   const seen = afterWrite(moment, write, { ...taken, pod: podOf(successor) });
-  // The next holder is to be protected after its renewals too, not only after the write that a replica has judged.
+  // The next holder must also be protected after a plain renewal, which no replica judges.
   return afterRenewal({ lock, memory: seen, now: { min: atMs, max: atMs } });
 }
 
-function afterWrite({ memory, atMs }: Moment, write: LockWrite, effect: Decision['effect']): LockMemory {
+function afterWrite({ memory, atMs }: LockMoment, write: LockWrite, effect: Decision['effect']): LockMemory {
   const at = monotonicMs(atMs);
   const admitted = effect === null ? memory : next(memory, { kind: 'admitted', effect, at });
   const serverNow = { min: atMs, max: atMs };
@@ -243,7 +244,7 @@ function afterWrite({ memory, atMs }: Moment, write: LockWrite, effect: Decision
 /** The thief runs the holder's program, so its claim has the same form, and is as well-formed as client-go's. */
 function writeOf(
   target: Target,
-  { memory, atMs }: Moment,
+  { memory, atMs }: LockMoment,
   step: TheftStep,
   { leaseDurationMs }: LockRecord,
   requester: Requester,

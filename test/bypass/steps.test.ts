@@ -5,7 +5,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { releasersGroup } from '../../src/core/identity.ts';
 import { recordOf } from '../../src/core/stamps.ts';
-import { entry, pod, record, t0, user, withEntries } from '../support/locks.ts';
+import { ruleOf } from '../support/decisions.ts';
+import { Fleet } from '../support/fleet.ts';
+import { entry, pod, record, stored, t0, user, withEntries } from '../support/locks.ts';
 import { World, type WorldOptions } from '../support/world.ts';
 
 const holder = pod('a');
@@ -389,4 +391,31 @@ describe('well-behaved clients', () => {
       { clause: 'U15', enforcement: 'Deny' },
     ]);
   });
+});
+
+it('a thief who makes up the traces of a holder is refused if the watch catches up during the lookup', async () => {
+  const fleet = new Fleet('A', 'B');
+  fleet.livingPods.add('a');
+  await fleet.write('A', holder, { holder: 'a' });
+  await fleet.delete('A', thief);
+  fleet.deliverToAll();
+  const madeUp = { ...stored(record({ holder: null, transitions: 1 }), t0), uid: 'new' };
+  fleet.state = { ...madeUp, version: 103 };
+  expect(ruleOf(await fleet.attempt('B', thief, { holder: 'b', transitions: 2 }))).toBe('U3 Warn');
+  const duringLookup = fleet.attempt('B', thief, { holder: 'b', transitions: 2 });
+  fleet.store(madeUp);
+  expect(ruleOf(await duringLookup)).toBe('U3 Deny');
+});
+
+it('a candidate that must wait long for a deleted lock is told how to free it', async () => {
+  const world = new World();
+  world.livingPods.add('a');
+  await world.write(holder, { holder: 'a', durationS: 900 });
+  await world.delete(user());
+  const message = async () => (await world.write(thief, { holder: 'b' })).decision.violations[0]?.message;
+  expect(await message()).toContain(
+    'to free it sooner, stop pod `team/a`, or set PrematureRecreation to Warn',
+  );
+  world.advance(880_000);
+  expect(await message()).toMatch(/free in at most \d+ s; \[lockwarden C3/);
 });

@@ -102,11 +102,14 @@ describe('a deletion that another replica reports', () => {
     ['a renew time', { renewed: t0, acquired: null }],
     ['an acquire time', { acquired: t0 }],
     ['a transition', { transitions: 1 }],
-  ])('is outdated if a listed free lock has %s', (_, trace) => {
+  ])('only causes warnings if a listed free lock has %s', (_, trace) => {
     const list = listed(version(25, { ...empty, ...trace }, 'new'));
-    expect(factsAfter([theft, list], recreation).tombstone).toBeNull();
-    expect(factsAfter([list, theft], recreation).tombstone).toBeNull();
-    expect(factsAfter([watched(held), disappeared, list], recreation).tombstone).not.toBeNull();
+    for (const steps of [
+      [theft, list],
+      [list, theft],
+      [watched(held), disappeared, theft, list],
+    ])
+      expect(factsAfter(steps, recreation).tombstone).toMatchObject({ mayBeOver: true });
   });
 
   it.each<[string, Step[]]>([

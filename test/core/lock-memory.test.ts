@@ -64,7 +64,7 @@ describe('a lock that was never seen', () => {
       deleter: null,
       unseenUntil: 0,
       admitted: [],
-      renewTimes: null,
+      renewTimes: [],
       heldAt: 0,
       own: nothing,
       known: nothing,

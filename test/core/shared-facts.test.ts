@@ -13,7 +13,7 @@ import {
   type Assertion,
   type Deletion,
   type LockFacts,
-  type Span,
+  type VersionSpan,
 } from '../../src/core/shared-facts.ts';
 import { recordOf, renewStamp } from '../../src/core/stamps.ts';
 import { serverMs } from '../../src/core/time.ts';
@@ -126,7 +126,7 @@ describe('facts of one lock', () => {
 });
 
 describe('the assertions of a tenure', () => {
-  const span = (more: Partial<Span> = {}): Span => ({
+  const span = (more: Partial<VersionSpan> = {}): VersionSpan => ({
     uid: 'uid-1',
     holder: 'a',
     after: 0,
@@ -139,7 +139,7 @@ describe('the assertions of a tenure', () => {
   const early = assertionOf(5, 'a', 'p', { acquireTime: 'then', transitions: 1 });
   const list = { seenFrom: 50 };
 
-  it.each<[string, readonly Assertion[], Partial<Span>, readonly number[]]>([
+  it.each<[string, readonly Assertion[], Partial<VersionSpan>, readonly number[]]>([
     ['are empty if nothing is known', [], {}, []],
     ['include an assertion of the holder', [assertionOf(5, 'a', 'p')], {}, [5]],
     ['are in order', [assertionOf(5, 'a', 'p'), assertionOf(6, 'a', 'q')], {}, [5, 6]],
