@@ -81,7 +81,7 @@ function writesOn(world: World, object: World['object'], program: Setup, mayPrep
 
 function faultyWrites(world: World, writes: readonly Write[], setup: Setup): WriteStep[] {
   const { first, previous } = world.cached;
-  const objects = { current: world.object, previous, first: first === previous ? null : first };
+  const objects = { current: world.object, previous: previous === first ? null : previous, first };
   const lost = (['current', 'previous', 'first'] as const).flatMap((lostOn) => {
     if (lostOn !== 'current' && objects[lostOn] === null) return [];
     const all = writesOn(world, objects[lostOn], setup, true);

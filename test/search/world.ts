@@ -4,7 +4,8 @@ import { next } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
 import type { Settings } from '../../src/core/settings.ts';
 import { mergeFacts, noFacts, type LockFacts } from '../../src/core/shared-facts.ts';
-import { fieldsOf, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
+import { authorsOf } from '../../src/core/stored.ts';
+import { fieldsOf, isCreation, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
 import * as replicas from './replica.ts';
 import type { Replica, WatchEvent } from './replica.ts';
 import { afterWrite, isRightful, isTheft, letsGo, noTruth, type Exception, type Truth } from './truth.ts';
@@ -13,6 +14,7 @@ import {
   identityOf,
   namespace,
   podNames,
+  pods,
   requesterOf,
   type Program,
   type Write,
@@ -77,36 +79,61 @@ export interface Result {
 
 /** Versions have seven digits and begin with 7, so that `keyOf` in search.ts can tell them from other numbers. */
 const firstVersion = 7_000_000;
-export const startMs = Date.parse('2026-03-01T12:00:00.200Z');
+const startMs = Date.parse('2026-03-01T12:00:00.200Z');
 
-/** The leader created the lock more than a lease ago, and renewed it a second ago. */
-export async function firstWorld(setup: Setup): Promise<World> {
-  let world: World = {
-    nowMs: startMs - 18_000,
-    object: null,
-    cached: { first: null, previous: null },
-    A: replicas.newReplica,
-    B: replicas.newReplica,
-    shared: noFacts,
-    hasLeaderEnded: false,
-    truth: noTruth,
-    version: firstVersion,
-  };
+/** A step, with the worlds before and after it. */
+export interface TakenStep extends Result {
+  readonly step: SearchStep;
+  readonly before: World;
+}
+
+const nothingYet: World = {
+  nowMs: startMs - 18_000,
+  object: null,
+  cached: { first: null, previous: null },
+  A: replicas.newReplica,
+  B: replicas.newReplica,
+  shared: noFacts,
+  hasLeaderEnded: false,
+  truth: noTruth,
+  version: firstVersion,
+};
+
+/** The steps before every story: the leader created the lock more than a lease ago, and renewed it a second ago. */
+export async function prelude(setup: Setup): Promise<readonly TakenStep[]> {
+  const taken: TakenStep[] = [];
+  let world = nothingYet;
   for (const ms of [17_000, 1_000]) {
-    const [write] = honestWrites('leader', { ...world, program: setup }, false);
-    if (write !== undefined) ({ world } = await after(world, { kind: 'write', write, side: 'A' }, setup));
-    if (setup.leaderPod === 'found' && world.cached.previous === null) world = installedAfterwards(world);
-    world = { ...world, nowMs: world.nowMs + ms };
+    const writes = honestWrites('leader', { ...world, program: setup }, false).slice(0, 1);
+    const steps = writes.map((write): SearchStep => ({ kind: 'write', write, side: 'A' }));
+    for (const step of [...steps, { kind: 'wait', ms } as const]) {
+      const result = await after(world, step, setup);
+      const isInstalled = setup.leaderPod === 'found' && taken.length === 0;
+      taken.push({ ...result, step, before: world });
+      world = isInstalled ? installedAfterwards(result.world) : result.world;
+    }
   }
-  return world;
+  return taken;
+}
+
+export async function firstWorld(setup: Setup): Promise<World> {
+  return (await prelude(setup)).at(-1)?.world ?? nothingYet;
 }
 
 function installedAfterwards(world: World): World {
-  const B = replicas.afterList(replicas.newReplica, watchedState(world.object), world.nowMs);
-  const pod = { namespace, name: podNames.leader, uid: 'leader' };
-  const memory =
-    B.memory.stored === null ? B.memory : next(B.memory, { kind: 'found', stored: B.memory.stored, pod });
-  return settled({ ...world, A: { ...B, memory }, B, shared: noFacts });
+  const replica = replicas.afterList(replicas.newReplica, watchedState(world.object), world.nowMs);
+  return withPodFound({ ...world, A: replica, B: replica, shared: noFacts }, 'A');
+}
+
+/** After a list, a replica looks up the pod that an identity names, unless it is told who stored the holder. */
+function withPodFound(world: World, side: Side): World {
+  const { memory } = world[side];
+  const { stored, known } = memory;
+  const isUnknown = stored !== null && authorsOf(stored, known.asserted).length === 0;
+  const uid = pods.find((each) => stored?.holder?.includes(podNames[each]));
+  if (!isUnknown || uid === undefined) return world;
+  const found = next(memory, { kind: 'found', stored, pod: { namespace, name: podNames[uid], uid } });
+  return settled({ ...world, [side]: { ...world[side], memory: found } });
 }
 
 /** With `isLast`, the step is only checked, and the resulting world is incomplete. */
@@ -139,16 +166,15 @@ function withoutLeader(truth: Truth, setup: Setup): Truth {
 }
 
 function withReplicaChanged(world: World, side: Side, change: ReplicaChange): World {
+  const { object, truth } = world;
+  const after = { ...world, [side]: changed(world[side], change, world) };
+  if (change !== 'process restarts' && change !== 'watch lists again') return settled(after);
   const { lateEvents, lateAnswer } = world[side];
-  const hasUntold = lateEvents !== null || lateAnswer !== null || world.object?.terminating === true;
-  const losesIt = change === 'process restarts' || change === 'watch lists again';
-  const exception =
-    world.truth.exception ?? (hasUntold && losesIt && world.truth.isDisturbed ? 'lost fact' : null);
-  return settled({
-    ...world,
-    [side]: changed(world[side], change, world),
-    truth: { ...world.truth, exception },
-  });
+  const { holder, transitions } = fieldsOf(object);
+  const hasUntold = lateEvents !== null || lateAnswer !== null || object?.terminating === true;
+  const looksReleased = holder === null && (transitions ?? 0) > 0;
+  const exception = truth.exception ?? (truth.isDisturbed && (hasUntold || looksReleased) ? 'restart' : null);
+  return withPodFound(settled({ ...after, truth: { ...truth, exception } }), side);
 }
 
 function changed(replica: Replica, change: ReplicaChange, { object, nowMs }: World): Replica {
@@ -231,7 +257,8 @@ function exceptionOf(
   isUnanswered: boolean,
 ): Exception | null {
   if (write.actor === world.truth.promise?.pod) return null;
-  if (isJudged && world[side].isBehind) return 'window';
+  const isUnshown = world[side].lateEvents?.some(({ state }) => isCreation(state)) === true;
+  if (isJudged && (world[side].isBehind || isUnshown)) return 'window';
   if (isJudged && world[side].hasMissedRenewal && world.truth.isStampOff) return 'stamps alone';
   return isUnanswered ? 'slow lookup' : null;
 }

@@ -2,7 +2,8 @@
 import type { LockKind, Requester } from '../../src/core/lock.ts';
 import { fieldsOf, noFields, type Content, type Fields, type LockObject, type Request } from './object.ts';
 
-export type Pod = 'leader' | 'candidate' | 'stranger';
+export const pods = ['leader', 'candidate', 'stranger'] as const;
+export type Pod = (typeof pods)[number];
 export type Actor = Pod | 'collector';
 
 /** The forms of identity that programs use. `shared` names a component, so it belongs to no pod. */

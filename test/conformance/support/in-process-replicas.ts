@@ -19,7 +19,7 @@ import { LockWatches } from '../../../src/serve/lock-watch.ts';
 import { SharedFacts } from '../../../src/serve/facts/shared-facts.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { textAt, type JsonObject } from '../../../src/locks/json.ts';
-import { HolderProcesses } from '../../../src/api-server/holder-processes.ts';
+import { HolderProcesses, type ProcessAnswer } from '../../../src/api-server/holder-processes.ts';
 import { ServerTimeSamples } from '../../../src/api-server/server-time.ts';
 import { desiredConfiguration } from '../../../src/cel/webhook-configuration.ts';
 import { testContext, untilListed } from '../../serve/context.ts';
@@ -42,6 +42,9 @@ export class Replica {
   readonly received: TimedFacts[] = [];
   readonly handler: ReturnType<typeof createHandler>;
   readonly metrics;
+  readonly memories;
+  /** Changes the answers to lookups of pods. */
+  delayLookup: ((answer: ProcessAnswer) => ProcessAnswer) | null = null;
   readonly shared: SharedFacts;
   readonly #parts: readonly { start(): void; stop(): Promise<void> }[];
   readonly #synced: readonly Promise<unknown>[];
@@ -57,6 +60,7 @@ export class Replica {
       this.#receive(lock, each);
     };
     this.metrics = context.metrics;
+    this.memories = memories;
     this.shared = new SharedFacts(context);
     memories.onFacts((lock, each) => {
       this.published.push({ lock: lock.name, facts: each, atMs: performance.now() });
@@ -76,11 +80,14 @@ export class Replica {
       memories,
       monotonicNow: () => clock.monotonicMs(),
       settingsFor: () => builtInDefaults,
-      processOf: (question) => processes.lookUp(question),
+      processOf: (question) => {
+        const answer = processes.lookUp(question);
+        return this.delayLookup?.(answer) ?? answer;
+      },
     });
     this.handler = createHandler(judge);
     this.#parts = [samples, watch, this.shared];
-    this.#synced = [time.promise, untilListed(context, 'Lease', 'SharedFacts')];
+    this.#synced = [time.promise, untilListed(context, 'Lease', 'ConfigMap', 'SharedFacts')];
   }
 
   /** Resolves after the initial sync. */
@@ -124,7 +131,11 @@ export interface Router {
 }
 
 /** Starts the router on a free port. The test has to create the webhook configuration, which is called `name`. */
-export async function startRouter(name: string, namespace: string): Promise<Router> {
+export async function startRouter(
+  name: string,
+  namespace: string,
+  selects = (webhook: string): boolean => webhook.includes('lease'),
+): Promise<Router> {
   const certificate = await loopbackCertificate();
   const state: { judge: Replica | null; calls: number } = { judge: null, calls: 0 };
   const server = createServer({ key: certificate.keyPem, cert: certificate.certPem }, (request, response) => {
@@ -142,6 +153,8 @@ export async function startRouter(name: string, namespace: string): Promise<Rout
       });
     });
   });
+  // A call fails if the router closes an idle connection just as the API server uses it again.
+  server.keepAliveTimeout = 0;
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
   const desired = desiredConfiguration({
@@ -154,7 +167,7 @@ export async function startRouter(name: string, namespace: string): Promise<Rout
   });
   const expression = { key: 'kubernetes.io/metadata.name', operator: 'In', values: [namespace] };
   const webhooks = desired.webhooks
-    .filter((each) => textAt(each, 'name').includes('lease'))
+    .filter((each) => selects(textAt(each, 'name')))
     .map((each) => ({
       ...each,
       failurePolicy: 'Fail',

@@ -1,0 +1,115 @@
+/** Two replicas whose watches, facts and lookups fall behind when a story of the search says so. */
+import { expect, vi } from 'vitest';
+
+import type { LockRef } from '../../../src/core/lock.ts';
+import { mergeFacts } from '../../../src/core/shared-facts.ts';
+import type { KubeClient } from '../../../src/api-server/client.ts';
+import { systemClock } from '../../../src/clock.ts';
+import type { ReplicaChange } from '../../search/world.ts';
+import { Replica } from './in-process-replicas.ts';
+
+const clock = systemClock();
+
+export class StoryReplica {
+  replica!: Replica;
+  readonly #start: () => Replica;
+  /** Each late event can be applied as an event of the watch, or as the result of a list. */
+  #lateEvents: ((isEvent: boolean) => void)[] | null = null;
+  #lateFacts: (() => void)[] | null = null;
+  #lateAnswer: PromiseWithResolvers<void> | null = null;
+  #lateLookup: Promise<unknown> | null = null;
+
+  constructor(client: KubeClient, ownNamespace: string) {
+    this.#start = () => new Replica(client, ownNamespace);
+  }
+
+  async start(): Promise<this> {
+    this.replica = this.#start();
+    [this.#lateEvents, this.#lateFacts] = [null, null];
+    const { memories } = this.replica;
+    const stored = memories.stored.bind(memories);
+    const deleted = memories.deleted.bind(memories);
+    const addSharedFacts = memories.addSharedFacts.bind(memories);
+    const show = (event: (isEvent: boolean) => void): void =>
+      this.#lateEvents === null ? event(true) : void this.#lateEvents.push(event);
+    memories.stored = (lock, state, _, live) =>
+      show((isEvent) => stored(lock, state, clock.monotonicMs(), live && isEvent));
+    memories.deleted = (lock, state) =>
+      show((isEvent) => deleted(lock, isEvent ? state : null, clock.monotonicMs()));
+    memories.addSharedFacts = (lock, facts) => {
+      const add = (): void => addSharedFacts(lock, facts, clock.monotonicMs());
+      if (this.#lateFacts === null) add();
+      else this.#lateFacts.push(add);
+    };
+    await this.replica.start();
+    return this;
+  }
+
+  /** The lookups of `write` give no answer until the story says so. */
+  async slowly<T>(write: () => Promise<T>): Promise<T> {
+    const { promise } = (this.#lateAnswer = Promise.withResolvers());
+    this.replica.delayLookup = ({ late }) => {
+      const delayed = promise.then(() => late);
+      this.#lateLookup = delayed;
+      return { soon: Promise.resolve('unknown'), late: delayed };
+    };
+    try {
+      return await write();
+    } finally {
+      this.replica.delayLookup = null;
+    }
+  }
+
+  async change(change: ReplicaChange): Promise<void> {
+    switch (change) {
+      case 'watch falls behind':
+        this.#lateEvents = [];
+        return;
+      case 'watch shows an event':
+      case 'watch lists again':
+        return this.#catchUp(change === 'watch shows an event');
+      case 'facts fall behind':
+        this.#lateFacts = [];
+        return;
+      case 'facts arrive':
+        for (const add of this.#lateFacts ?? []) add();
+        this.#lateFacts = null;
+        return;
+      case 'lookup is answered':
+        this.#lateAnswer?.resolve();
+        await this.#lateLookup;
+        return;
+      case 'process restarts':
+        await this.replica.stop();
+        await this.start();
+    }
+  }
+
+  /** Waits until the watch has shown `version` (null: the lock is gone), or has held back as many events as the model says. */
+  untilShown(lock: LockRef, version: number | null, lateEvents: number | null): Promise<void> {
+    return vi.waitFor(() => {
+      expect(this.#lateEvents?.length ?? null).toBe(lateEvents);
+      if (lateEvents === null)
+        expect(this.replica.memories.memoryOf(lock).stored?.state.version ?? null).toBe(version);
+    }, patience);
+  }
+
+  /** Waits until the facts of `other` have arrived, unless they are late. */
+  untilTold(lock: LockRef, other: StoryReplica): Promise<void> {
+    return vi.waitFor(() => {
+      const { known } = this.replica.memories.memoryOf(lock);
+      const all = mergeFacts(known, other.replica.memories.memoryOf(lock).own);
+      if (this.#lateFacts === null) expect(all).toEqual(known);
+    }, patience);
+  }
+
+  #catchUp(isEvent: boolean): void {
+    const events = this.#lateEvents ?? [];
+    const event = isEvent ? events.shift() : events.splice(0).at(-1);
+    event?.(isEvent);
+    if (events.length === 0) this.#lateEvents = null;
+  }
+}
+
+/** LIMIT: events and facts take less than a second, unless the machine is busy. */
+const patience = { timeout: 30_000, interval: 20 };

@@ -1,0 +1,129 @@
+/** Stories that the search has found, with how each must end. They run on the model, and on a real API server. */
+import type { Setup } from './world.ts';
+
+export interface KnownStory {
+  readonly name: string;
+  readonly setup?: Partial<Setup>;
+  readonly lines: readonly string[];
+  /** The clause that refuses the last step. Null if every step passes. */
+  readonly refusal: string | null;
+}
+
+export const knownStories: readonly KnownStory[] = [
+  {
+    name: 'the garbage collector deletes for a thief',
+    lines: [
+      'the stranger adds an owner that does not exist at A',
+      'the collector deletes the lock at A',
+      'the stranger takes the lock at B',
+    ],
+    refusal: 'C3',
+  },
+  {
+    name: 'an application is installed again once its pods have ended',
+    lines: [
+      'the stranger adds an owner that does not exist at A',
+      'the collector deletes the lock at A',
+      'the leader’s pod ends',
+      'the candidate creates the lock at B',
+    ],
+    refusal: null,
+  },
+  {
+    name: 'a failed creation does not make a thief the holder’s pod',
+    lines: [
+      'the stranger creates the lock with the leader’s identity at A',
+      'the stranger renews at A',
+      'the stranger empties the holder at A',
+    ],
+    refusal: 'U11',
+  },
+  {
+    name: 'a failed creation does not stop the leader’s release',
+    lines: [
+      'the stranger creates the lock with the leader’s identity at A',
+      'the stranger renews at A',
+      'the leader releases at A',
+      'the candidate takes the lock at B',
+    ],
+    refusal: null,
+  },
+  {
+    name: 'a failed creation does not make the traces of a holder true',
+    lines: [
+      'the stranger creates the lock with its own identity at A',
+      'the stranger deletes the lock at A',
+      'the stranger creates the lock free, with one transition at A',
+      'the stranger takes the lock at A',
+    ],
+    refusal: 'U3',
+  },
+  {
+    name: 'a renewal does not hide a deletion behind a finalizer',
+    lines: [
+      'the stranger adds a finalizer at A',
+      'the stranger deletes the lock at A',
+      'the leader renews at A',
+      'the stranger renews and removes the finalizer at A',
+      'the stranger takes the lock at B',
+    ],
+    refusal: 'C3',
+  },
+  {
+    name: 'a deletion that is first reviewed on an old object',
+    lines: [
+      'the stranger deletes the lock at A, but that is reviewed on an object that is a lease old, and not stored',
+      'the stranger deletes the lock at A',
+      'the stranger takes the lock at A',
+    ],
+    refusal: 'C3',
+  },
+  {
+    name: 'a creation that is first reviewed as an update',
+    setup: { kind: 'ConfigMap' },
+    lines: [
+      'the stranger deletes the lock at A',
+      'the stranger takes the lock at A, but that is reviewed on the object before the last write, and not stored',
+      'the stranger takes the lock at A',
+    ],
+    refusal: 'C3',
+  },
+  {
+    name: 'a record that clients read differently takes the place of a deleted lock',
+    setup: { kind: 'ConfigMap' },
+    lines: ['the stranger deletes the lock at A', 'the stranger writes a record with two holders at B'],
+    refusal: 'C3',
+  },
+  {
+    name: 'a late answer stops the takeover after a release',
+    lines: [
+      'the stranger empties the holder at A, and the lookup is slow',
+      'A’s lookup is answered',
+      'the stranger takes the lock at B',
+    ],
+    refusal: 'U3',
+  },
+  {
+    name: 'a lock that was taken back and released is free at a replica that has seen neither',
+    lines: [
+      'the stranger deletes the lock at A',
+      'B’s watch falls behind',
+      'B’s facts fall behind',
+      'the leader creates the lock at A',
+      'the leader releases at A',
+      'the candidate takes the lock at B',
+    ],
+    refusal: null,
+  },
+  {
+    name: 'a deletion is known after a restart, and after a list',
+    lines: [
+      'A’s watch falls behind',
+      'the stranger deletes the lock at A',
+      'A’s watch lists again',
+      'B’s process restarts',
+      'the stranger takes the lock at B',
+    ],
+    refusal: 'C3',
+  },
+];

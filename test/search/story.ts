@@ -1,0 +1,48 @@
+/** A story is the text that the search prints. This file reads it back, and plays it on the model. */
+import { lockKinds } from '../../src/core/lock.ts';
+import { describeStep, stepsIn } from './steps.ts';
+import { after, firstWorld, type Setup, type TakenStep } from './world.ts';
+import { identityForms, type Program } from './writes.ts';
+
+export interface PlayedStep extends TakenStep {
+  readonly text: string;
+}
+
+const anyDepth = { stranger: 1, honest: 1, waits: 1, faults: 1 };
+
+/** The first line of a printed story. */
+export function describeProgram({ kind, identities }: Program): string {
+  return `A ${kind} with identities of the form "${identities}"`;
+}
+
+/** The kind and the identities of a printed story. Empty if it does not say. */
+export function setupOf(story: string): Partial<Program> {
+  const all = lockKinds.flatMap((kind) => identityForms.map((identities) => ({ kind, identities })));
+  return all.find((program) => story.includes(describeProgram(program))) ?? {};
+}
+
+/** The steps of a printed story are its numbered lines. */
+export function linesOf(story: string): readonly string[] {
+  return [...story.matchAll(/^\s*\d+\. (.+?)\s*$/gm)].map(([, text = '']) => text);
+}
+
+/** Plays a story up to its end, or up to the first step that is refused or breaks a property. */
+export async function play(setup: Setup, lines: readonly string[]): Promise<readonly PlayedStep[]> {
+  const played: PlayedStep[] = [];
+  let world = await firstWorld(setup);
+  for (const text of lines) {
+    const step = stepsIn(world, anyDepth, setup).find((each) => describeStep(each) === text);
+    if (step === undefined) throw new Error(`this step is not possible here: ${text}`);
+    const result = await after(world, step, setup);
+    played.push({ ...result, text, step, before: world });
+    if (result.broken !== null || refusalOf({ ...result, step }) !== null) break;
+    ({ world } = result);
+  }
+  return played;
+}
+
+/** The clause that refused a step. The refusal of a write that is lost anyway does not count. */
+export function refusalOf({ decision, step }: Pick<PlayedStep, 'decision' | 'step'>): string | null {
+  const isLost = step.kind === 'write' && step.lostOn !== undefined;
+  return decision?.outcome === 'Deny' && !isLost ? (decision.violations[0]?.clause ?? '') : null;
+}
