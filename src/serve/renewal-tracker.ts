@@ -32,6 +32,9 @@ export class RenewalTracker implements CoveredLocks {
   lastLeaseWriteAt = -Infinity;
   readonly #options: RenewalTrackerOptions;
   readonly #listeners: ((change: LockChange) => void)[] = [];
+  /** The result of the last scan. No other lock can fall silent before `#scanAtMs`. */
+  #silent: TrackedLock[] = [];
+  #scanAtMs = Infinity;
 
   constructor(options: RenewalTrackerOptions) {
     this.#options = options;
@@ -51,15 +54,23 @@ export class RenewalTracker implements CoveredLocks {
 
   /** The elections that were not renewed for a third of their lease, before which none is late. Ends the tenures of deleted locks whose lease is over. */
   silent(nowMs: number): readonly TrackedLock[] {
-    const silent: TrackedLock[] = [];
-    for (const tracked of this.all()) {
+    if (nowMs >= this.#scanAtMs) this.#scan(nowMs);
+    return this.#silent.filter((tracked) => {
       const { tenure } = tracked;
-      if (tenure === null || nowMs - tenure.renewedMs < tenure.leaseMs / 3) continue;
-      if (tenure.release?.by !== 'deleter') {
-        if (tenure.gapsMs.length > 0) silent.push(tracked);
-      } else if (nowMs - tenure.renewedMs > tenure.leaseMs) tracked.tenure = null;
+      if (tenure?.release?.by !== 'deleter') return nowMs >= silentAtMs(tenure);
+      if (nowMs - tenure.renewedMs > tenure.leaseMs) tracked.tenure = null;
+      return false;
+    });
+  }
+
+  #scan(nowMs: number): void {
+    this.#silent = [];
+    this.#scanAtMs = Infinity;
+    for (const tracked of this.all()) {
+      const atMs = silentAtMs(tracked.tenure);
+      if (atMs <= nowMs) this.#silent.push(tracked);
+      else this.#scanAtMs = Math.min(this.#scanAtMs, atMs);
     }
-    return silent;
   }
 
   /** Takes each change of a lock from `memories`. Null: the lock is absent or unknown. */
@@ -72,6 +83,7 @@ export class RenewalTracker implements CoveredLocks {
     if (lock.kind === 'Lease') this.#followPace(tracked, before, after);
     const leads =
       after === null ? this.#deleted(tracked, before) : this.#followTenure(tracked, before, after);
+    this.#scanAtMs = Math.min(this.#scanAtMs, silentAtMs(tracked.tenure));
     const isNews = leads?.loss != null || wasCovered !== (tracked.pace !== null) || hasNotes(tracked);
     if (!isNews && before !== null && after !== null && isOnTime(before, after)) return;
     for (const listener of this.#listeners) listener({ lock, before, after, tracked, leads });
@@ -132,6 +144,12 @@ function newTracked(lock: LockRef, stored: Stored): TrackedLock {
     trouble: null,
     suspect: null,
   };
+}
+
+/** A lock that was never renewed elects nobody, so it is never silent. It is looked at only if it was deleted. */
+function silentAtMs(tenure: WatchedTenure | null): number {
+  if (tenure === null || (tenure.gapsMs.length === 0 && tenure.release?.by !== 'deleter')) return Infinity;
+  return tenure.renewedMs + tenure.leaseMs / 3;
 }
 
 function hasNotes({ holding, declaration, trouble, suspect }: TrackedLock): boolean {

@@ -68,6 +68,18 @@ test('a lock is silent after a third of its lease', () => {
   expect([4_999, 5_000].map((ms) => tracker.silent(nowMs + ms).length)).toEqual([0, 1]);
 });
 
+test('a renewal ends a silence, and the next silence is noticed too', () => {
+  const world = new World();
+  const silentAfter = (ms: number): number => world.tracker.silent(world.nowMs + ms).length;
+  expect([5_000, 6_000].map(silentAfter)).toEqual([1, 1]);
+  world.write(6);
+  expect([0, 4_999, 5_000].map(silentAfter)).toEqual([0, 0, 1]);
+  world.write(6);
+  expect([0, 1_000].map(silentAfter)).toEqual([0, 0]);
+  world.write(2, { durationS: 3 });
+  expect([999, 1_000].map(silentAfter)).toEqual([0, 1]);
+});
+
 test('a policy covers a lock from its next renewal on, and until the first one without the policy', () => {
   const world = new World();
   world.isCovered = true;
