@@ -232,7 +232,8 @@ function withAuthor(memory: LockMemory, { state, holder, version }: Stored, pod:
 function published(memory: LockMemory, serverNow: Interval | null): LockMemory {
   const { promise, by = null, isEmptying } = memory.ending ?? {};
   if (promise === undefined || by === null || by === 'suspected') return memory;
-  if (isEmptying === true && by !== 'other') return memory;
+  // A replica that misses the release of a terminating lock would suspect its disappearance.
+  if (isEmptying === true && by !== 'other' && !promise.state.terminating) return memory;
   const deleted = facts.deletionOf(promise.state, by, holderPodOf(promise, memory.known.asserted), serverNow);
   return withOwn(memory, { asserted: [], deleted });
 }

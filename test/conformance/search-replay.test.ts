@@ -163,11 +163,13 @@ class Replay {
     nowMs: number,
   ): Promise<void> {
     const { kind, namespace, name } = this.lock.ref;
+    const group = kind === 'Lease' ? 'coordination.k8s.io' : '';
     const oldObject = request.verb === 'create' ? null : old;
     const object = request.verb === 'delete' ? null : this.lock.objectWith(request.content, oldObject, nowMs);
     const review = {
       uid: randomUUID(),
-      kind: { group: kind === 'Lease' ? 'coordination.k8s.io' : '', version: 'v1', kind },
+      kind: { group, version: 'v1', kind },
+      resource: { group, version: 'v1', resource: this.lock.plural },
       operation: request.verb.toUpperCase(),
       userInfo: writers[actor].userInfo,
       ...{ namespace, name, oldObject },

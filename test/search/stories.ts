@@ -116,6 +116,19 @@ export const knownStories: readonly KnownStory[] = [
     refusal: null,
   },
   {
+    name: 'a lock that was released behind a finalizer is free at a replica that has missed the release',
+    lines: [
+      'the stranger deletes the lock in the foreground at A',
+      'the leader renews at A',
+      'B’s watch falls behind',
+      'the leader releases at A',
+      'the collector removes its finalizer at A',
+      'B’s watch lists again',
+      'the candidate creates the lock at B',
+    ],
+    refusal: null,
+  },
+  {
     name: 'a deletion is known after a restart, and after a list',
     lines: [
       'A’s watch falls behind',

@@ -23,13 +23,15 @@ export interface Truth {
   readonly wasEmptied: boolean;
   /** The holder has deleted the lock, and only a finalizer keeps it. */
   readonly hasLetGo: boolean;
+  /** The claim was made on a lock whose deletion had begun. Each replica sees that for itself, and none tells of it. */
+  readonly isAfterDeletion: boolean;
   /** The renew time of the last holder does not agree with its stamp. */
   readonly isStampOff: boolean;
 }
 
 /**
  * - `window`: a replica has passed a step before it knew of one that the other replica had judged, or before its watch had shown the object.
- * - `restart`: a replica has restarted or lost its watch during a theft. It had yet to tell of a step, or finds a lock that looks released.
+ * - `restart`: a replica has restarted or lost its watch during a theft. It had not told of a step, or finds a lock that looks released.
  * - `slow lookup`: a step has passed without an answer about the holder's pod, or the proof of its end did not come in time.
  * - `stamps alone`: a replica has not seen the last renewal, and the renew time does not agree with its stamp.
  * - `no stamps`: the lock has lost its stamps while it showed no live promise.
@@ -45,6 +47,7 @@ export const noTruth: Truth = {
   wasEmptied: false,
   hasLetGo: false,
   isStampOff: false,
+  isAfterDeletion: false,
 };
 
 /** LIMIT: the last second of a lease is open to everybody, and stamps have whole seconds. */
@@ -101,18 +104,19 @@ export function afterWrite(
     return truth;
   const untilMs = time.nowMs + (now.durationS ?? 0) * 1_000;
   const claim = { holder: now.holder, untilMs };
+  const renewed = { hasLetGo: false, isAfterDeletion: object.terminating };
   const { actor } = write;
   if (actor === 'leader' || actor === 'candidate') {
     // A new tenure owes nothing to earlier steps.
     const tenure = now.holder === then.holder || isUnstamped ? truth : { ...truth, exception: null };
-    return { ...tenure, promise: { pod: actor, untilMs }, claim, hasLetGo: false };
+    return { ...tenure, promise: { pod: actor, untilMs }, claim, ...renewed };
   }
   if (now.holder === then.holder) {
     const longest = Math.max(untilMs, truth.claim?.untilMs ?? 0);
-    return { ...truth, claim: { ...claim, untilMs: longest }, hasLetGo: false };
+    return { ...truth, claim: { ...claim, untilMs: longest }, ...renewed };
   }
   const isAppointed = now.holder === identityOf('leader', program) && !isLive(truth, time);
-  return { ...truth, claim, exception: isAppointed ? 'appointed' : truth.exception, hasLetGo: false };
+  return { ...truth, claim, exception: isAppointed ? 'appointed' : truth.exception, ...renewed };
 }
 
 function isLive({ promise }: Truth, { nowMs, toleranceMs }: Time): boolean {

@@ -171,7 +171,8 @@ function withReplicaChanged(world: World, side: Side, change: ReplicaChange): Wo
   if (change !== 'process restarts' && change !== 'watch lists again') return settled(after);
   const { lateEvents, lateAnswer } = world[side];
   const { holder, transitions } = fieldsOf(object);
-  const hasUntold = lateEvents !== null || lateAnswer !== null || object?.terminating === true;
+  const hasUntold =
+    lateEvents !== null || lateAnswer !== null || object?.terminating === true || truth.isAfterDeletion;
   const looksReleased = holder === null && (transitions ?? 0) > 0;
   const exception = truth.exception ?? (truth.isDisturbed && (hasUntold || looksReleased) ? 'restart' : null);
   return withPodFound(settled({ ...after, truth: { ...truth, exception } }), side);

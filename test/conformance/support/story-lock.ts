@@ -12,35 +12,35 @@ const deadOwner = { apiVersion: 'v1', kind: 'Pod', name: 'nobody', uid: randomUU
 
 export class StoryLock {
   readonly ref: LockRef;
-  readonly #plural: (typeof plurals)[keyof typeof plurals];
+  readonly plural: (typeof plurals)[keyof typeof plurals];
   /** A step of the model takes no time, and a real one does. So a time of the model gets its real value when it is first written. */
   readonly #times = new Map<number, number>();
 
   constructor(ref: LockRef) {
     this.ref = ref;
-    this.#plural = plurals[ref.kind];
+    this.plural = plurals[ref.kind];
   }
 
   async read(reader: Namespace): Promise<JsonObject | null> {
     const query = { fieldSelector: `metadata.name=${this.ref.name}` };
     const { body } = await reader.client.request({
       method: 'GET',
-      path: reader.collection(this.#plural),
+      path: reader.collection(this.plural),
       query,
     });
     const [item] = objectAt(body)['items'] as JsonObject[];
-    return item === undefined ? null : reader.object(this.#plural, this.ref.name, item);
+    return item === undefined ? null : reader.object(this.plural, this.ref.name, item);
   }
 
   send(writer: Namespace, request: Request, old: JsonObject | null, nowMs: number): Promise<unknown> {
     const { name } = this.ref;
     if (request.verb === 'delete') {
       const body = { propagationPolicy: request.isForeground ? 'Foreground' : 'Background' };
-      return writer.client.request({ method: 'DELETE', path: writer.path(this.#plural, name), body });
+      return writer.client.request({ method: 'DELETE', path: writer.path(this.plural, name), body });
     }
     return request.verb === 'create'
-      ? writer.post(this.#plural, name, this.objectWith(request.content, null, nowMs))
-      : writer.putWhole(this.#plural, name, this.objectWith(request.content, old, nowMs));
+      ? writer.post(this.plural, name, this.objectWith(request.content, null, nowMs))
+      : writer.putWhole(this.plural, name, this.objectWith(request.content, old, nowMs));
   }
 
   /** `old` with the content of the model. */
