@@ -24,8 +24,8 @@ export interface Result {
   readonly requests: number;
 }
 
-/** The seeds of `npm test`: three for each theme. */
-export const fixedSeeds = Array.from({ length: 3 * themes.length }, (_, index) => index + 1);
+/** The seeds of `npm test`: two for each theme, and a third for those of thefts, one API server and dead leaders. */
+export const fixedSeeds = Array.from({ length: 2 * themes.length + 3 }, (_, index) => index + 1);
 
 /** Short runs with many faults find more for the time than long ones, and their traces are easier to read. */
 const faultsMs = 120_000;
