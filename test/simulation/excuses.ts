@@ -45,6 +45,7 @@ export const exceptions = {
   'a step has moved the stamp': [outage, 'looks like a renewal'],
 
   'a fault is recent': [afterFaults, 'notices a fault'],
+  'the fault of one API server has returned': [afterFaults, 'twice in five minutes'],
   'a change is recent': [afterFaults, 'policy or fence'],
   'a replica is out of reach': [afterFaults, 'cannot reach'],
   'the clock of an API server has jumped': [afterFaults, '90 seconds'],

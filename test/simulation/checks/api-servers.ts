@@ -1,32 +1,63 @@
 /** lockwarden notices the faults of one API server, although the others are well (docs/guarantees.md). */
 import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
 import type { Cluster } from '../cluster.ts';
-import { readingOf } from '../dialects.ts';
+import { readingOf, type Reading } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';
-import { ownNamespace } from '../replica.ts';
-import type { Check } from './check.ts';
+import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
+import { isAnswered, type Check, type Write } from './check.ts';
 
 const noticesStaleViewMs = 15_000;
 const movedMessage = 'watches moved to new connections';
 const moveGapMaxMs = 80_000;
+const uncalledMessage = 'an API server does not call lockwarden';
+const calledMessage = 'no API server fails to call lockwarden';
+/** A minute after the last failed attempt, and a round of attempts. */
+const holdsMs = 70_000;
 
 export class ApiServers implements Check {
   readonly #cluster: Cluster;
+  /** The replicas that have seen an API server recover. No run lasts for the five minutes after which they forget that. */
+  readonly #recovered = new Set<Replica>();
+  #hasReturned = false;
+  #missedAt = -Infinity;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
+  judged(write: Write): void {
+    if (write.verdict.calls.length > 0 && !isAnswered(write)) this.#missedAt = this.#cluster.scheduler.now;
+  }
+
+  logged(replica: Replica, { message }: LogLine): void {
+    if (message === calledMessage) this.#recovered.add(replica);
+    this.#hasReturned ||= message === uncalledMessage && this.#recovered.has(replica);
+  }
+
   eachSecond(): void {
+    this.#prolongFault();
     this.#checkStandIn();
     this.#checkWatches();
+  }
+
+  /** A fault that comes and goes keeps the stand-in awake a little longer. For the other checks, the fault lasts until then. */
+  #prolongFault(): void {
+    const { protection, scheduler } = this.#cluster;
+    const isHeld = this.#hasReturned && scheduler.now - this.#missedAt < holdsMs;
+    const excuse = excuseAmong({ 'the fault of one API server has returned': isHeld });
+    if (excuse !== null && protection.soleNodeFault === null && this.#heartbeat.holder === '')
+      protection.disturb(1_000, { hitsOnlyCalls: true });
+  }
+
+  get #heartbeat(): Reading {
+    return readingOf(this.#cluster.api.etcd.get('Lease', ownNamespace, heartbeatLeaseName));
   }
 
   #checkStandIn(): void {
     const { protection, trace, api, scheduler } = this.#cluster;
     const fault = protection.noticedNodeFaultAt(scheduler.now);
     if (fault?.of !== 'webhook') return;
-    const { holder, renewedMs, leaseMs } = readingOf(api.etcd.get('Lease', ownNamespace, heartbeatLeaseName));
+    const { holder, renewedMs, leaseMs } = this.#heartbeat;
     trace.check(
       'the stand-in stays awake while an API server does not call the webhook',
       holder === '' || api.nowMs() > renewedMs + leaseMs,
