@@ -120,6 +120,9 @@ export const lenientTakeovers: ExceptionSettings = {
   rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }],
 };
 
+export const narrowerPolicyHint =
+  'This applies to every writer, because the holder’s ServiceAccount is not known. While a holder’s pod runs, `lockwarden locks` prints a narrower policy.';
+
 /** @param holder null if it is not known. Any exempt ServiceAccount of the namespace then counts as the holder's */
 export function refusesCamel(
   lock: LockRef,
@@ -155,7 +158,9 @@ export function neededPolicy(
       : exceptionSettings([{ user: holder.username, reasons: ['PrematureTakeover'] }], kept);
   // A LockPolicy that covers the lock would override a ClusterLockPolicy.
   const isLocal = effective.policies.some(({ kind }) => kind === 'LockPolicy');
-  return policyDocument(exceptionOf(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings));
+  const exception = exceptionOf(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
+  const why = holder === null ? [narrowerPolicyHint] : [];
+  return policyDocument({ ...exception, comments: [...exception.comments, ...why] });
 }
 
 /** One YAML document, ready for `kubectl apply`. */

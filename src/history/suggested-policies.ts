@@ -9,6 +9,7 @@ import {
   describeException,
   exceptionSettings,
   lenientTakeovers,
+  narrowerPolicyHint,
   policyDocument,
 } from './exception.ts';
 import type { LockReport } from './lock-report.ts';
@@ -51,7 +52,7 @@ function exceptionFor(lock: LockReport): Proposal {
   const denials = lock.offences.filter(({ enforcement }) => enforcement === 'Deny');
   if (lock.needsPolicy && denials.length === 0)
     return {
-      comments: [`${camelHabit}.`, ...describeException(lenientTakeovers)],
+      comments: [`${camelHabit}.`, ...describeException(lenientTakeovers), narrowerPolicyHint],
       settings: lenientTakeovers,
     };
   // Camel's next takeover may be earlier than those that were seen.

@@ -57,7 +57,11 @@ const leaselessKinds = {
   // SOURCE: https://github.com/operator-framework/operator-lib/blob/v0.19.0/leader/leader.go
   'operator-lib': {
     kind: 'ConfigMap',
-    resembles: (object) => ownerPodOf(object) !== null && dataKeysOf(object).length === 0,
+    // A pod may own an empty ConfigMap for other reasons. The SDK's projects call theirs `OPERATOR-lock`.
+    resembles: (object) =>
+      ownerPodOf(object) !== null &&
+      /lock|leader/.test(textAt(object, 'metadata', 'name')) &&
+      dataKeysOf(object).length === 0,
     holdersOf: (object) => {
       const name = ownerPodOf(object);
       return name === null ? null : [podHolder(name, null)];
@@ -71,7 +75,8 @@ const leaselessKinds = {
   // SOURCE: https://github.com/apache/pekko-management/tree/v1.1.1/lease-kubernetes (NativeKubernetesApiImpl.scala, reference.conf)
   'Pekko or Akka': {
     kind: 'Lease',
-    resembles: (object) => managersOf(object).some((manager) => /^(pekko|akka)-http$/.test(manager)),
+    resembles: (object) =>
+      managersOf(object).some((manager) => /^(pekko|akka)-http$/.test(manager)) || isHeldByAddress(object),
     holdersOf: holderOfLease,
     remedy: ({ lock }) =>
       `Another node takes it after its heartbeat-timeout (120 s by default). If none does, look for one that runs: kubectl -n ${lock.namespace} get pods`,
@@ -131,12 +136,14 @@ function resembled(kind: LockKind, object: unknown): readonly LeaselessProgram[]
   );
 }
 
-/** A ConfigMap whose data maps `PREFIX.ROLE` to the name of a pod. It lacks the program's labels if somebody else created it. */
+/** A ConfigMap whose data maps `PREFIX.ROLE` to the name of a pod. If somebody else created it, it has the default name in place of the labels. */
 function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<LeaselessKind, 'remedy'> {
   return {
     kind: 'ConfigMap',
     resembles: (object) =>
-      hasLabels(object, labels) || dataKeysOf(object).some((key) => key.startsWith(prefix)),
+      hasLabels(object, labels) ||
+      (textAt(object, 'metadata', 'name') === 'leaders' &&
+        dataKeysOf(object).some((key) => key.startsWith(prefix))),
     holdersOf: (object) => {
       const holders = Object.keys(objectAt(object, 'data'))
         .filter((key) => key.startsWith(prefix) && textAt(object, 'data', key) !== '')
@@ -172,6 +179,12 @@ function dataKeysOf(object: unknown): readonly string[] {
       .flatMap((entry) => Object.keys(objectAt(entry, 'fieldsV1', `f:${field}`)))
       .flatMap((key) => (key.startsWith('f:') ? key.slice('f:'.length) : [])),
   ]);
+}
+
+/** A cluster singleton goes by `SYSTEM@HOST:PORT`. That tells if its user agent was changed. */
+function isHeldByAddress(object: unknown): boolean {
+  const isAddress = /^[-\w]+@[^@]+:\d+$/.test(textAt(object, 'spec', 'holderIdentity'));
+  return isAddress && at(object, 'spec', 'acquireTime') != null && at(object, 'spec', 'renewTime') == null;
 }
 
 function managersOf(object: unknown): readonly string[] {

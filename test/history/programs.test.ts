@@ -9,7 +9,7 @@ import { auditReport, newHistory, clusterPolicy } from './support/reports.ts';
 
 const folder = new URL('../fixtures/programs/', import.meta.url);
 
-const withLease = ['coordinated', 'codedependant'];
+const withLease = ['coordinated', 'codedependant', 'sherlock', 'kubernetes-asyncio'];
 
 const withoutLease: Readonly<Record<string, LeaselessProgram>> = {
   'camel-configmap': 'Apache Camel',

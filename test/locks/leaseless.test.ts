@@ -23,21 +23,34 @@ describe('a lock without lease semantics', () => {
     }));
 
   it('is found by the keys in its metadata, if somebody has created it without the labels', () =>
-    expect(mayBeLeaseless('ConfigMap', objectIn('any', withKey('leader.id.orders')))).toBe(true));
+    expect(mayBeLeaseless('ConfigMap', objectIn('leaders', withKey('leader.id.orders')))).toBe(true));
+
+  it('is Pekko’s by the form of its record, whatever its user agent is', () =>
+    expect(leaselessOf('Lease', { ...leaseless.pekko, metadata: {} })?.program).toBe('Pekko or Akka'));
 
   it.each<[string, LockKind, JsonObject]>([
-    ['a pod’s ConfigMap with data', 'ConfigMap', objectIn('x', ownedBy('Pod'), { data: { a: '' } })],
-    ['the metadata of such a ConfigMap', 'ConfigMap', objectIn('x', { ...ownedBy('Pod'), ...withKey('a') })],
-    ['a ConfigMap of two pods', 'ConfigMap', objectIn('x', ownedBy('Pod', 'Pod'))],
-    ['a ConfigMap of a Service', 'ConfigMap', objectIn('x', ownedBy('Service'))],
-    ['Endpoints of a pod', 'Endpoints', objectIn('x', ownedBy('Pod'))],
+    ['a pod’s ConfigMap with data', 'ConfigMap', objectIn('x-lock', ownedBy('Pod'), { data: { a: '' } })],
+    [
+      'the metadata of such a ConfigMap',
+      'ConfigMap',
+      objectIn('x-lock', { ...ownedBy('Pod'), ...withKey('a') }),
+    ],
+    ['a pod’s empty ConfigMap of another name', 'ConfigMap', objectIn('scratch', ownedBy('Pod'))],
+    [
+      'settings with a similar key',
+      'ConfigMap',
+      objectIn('app', {}, { data: { 'leader.id.prefix': 'broker' } }),
+    ],
+    ['a ConfigMap of two pods', 'ConfigMap', objectIn('x-lock', ownedBy('Pod', 'Pod'))],
+    ['a ConfigMap of a Service', 'ConfigMap', objectIn('x-lock', ownedBy('Service'))],
+    ['Endpoints of a pod', 'Endpoints', objectIn('x-lock', ownedBy('Pod'))],
     [
       'a ConfigMap with a record',
       'ConfigMap',
-      objectIn('x', { ...ownedBy('Pod'), annotations: { [leaderAnnotation]: '' } }),
+      objectIn('x-lock', { ...ownedBy('Pod'), annotations: { [leaderAnnotation]: '' } }),
     ],
     ['a Lease with a duration', 'Lease', { ...leaseless.terraform, spec: { leaseDurationSeconds: 15 } }],
-    ['a Lease of an unknown program', 'Lease', objectIn('x', {}, { spec: { holderIdentity: 'a' } })],
+    ['a Lease of an unknown program', 'Lease', objectIn('x-lock', {}, { spec: { holderIdentity: 'a' } })],
   ])('is not seen in %s', (_, kind, object) => expect(leaselessOf(kind, object)).toBeNull());
 
   it('puts no text of its writers into a command', () => {

@@ -30,7 +30,7 @@ const ruleColumns: readonly Column<ExplainedRule>[] = [
 /** Prints an explanation, with a final newline. Tables are fitted into `width`. */
 export function render(explanation: Explanation, format: OutputFormat, width = Infinity): string {
   if (format !== 'table') return printData(explanation, format);
-  const { lock, guarded, isInstalled, policies, values, rules, conflicts, ifHolderDies, limit } = explanation;
+  const { lock, guarded, isInstalled, policies, values, rules, conflicts, limit } = explanation;
   const warnings = [
     ...fenceSentences(explanation),
     ...explanation.faults.map((fault) => `Warning: ${printable(fault)}.`),
@@ -62,7 +62,7 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
     holderSentence(explanation),
     takeoverSentence(explanation),
     ...outageSentences(explanation),
-    ...(ifHolderDies === null ? [] : [describeOutlook(ifHolderDies)]),
+    ...outlookSentences(explanation),
     policies.length === 0
       ? 'No policy covers it: the built-in defaults hold.'
       : `Policies, the most specific last: ${policies.join(', ')}.`,
@@ -103,9 +103,15 @@ function withoutLeaseLines(explanation: Explanation): readonly string[] | null {
   ];
 }
 
+/** The outlook is about a holder that lives, and a lease that can run out. */
+function outlookSentences({ ifHolderDies, holderProcess, gaps }: Explanation): readonly string[] {
+  const isMoot = holderProcess === 'ended' || gaps[0]?.cause === 'Untimed';
+  return ifHolderDies === null || isMoot ? [] : [describeOutlook(ifHolderDies)];
+}
+
 function policyLines({ neededPolicy }: Explanation): readonly string[] {
   if (neededPolicy === null) return [];
-  const advice = `${camelHabit}, and lockwarden refuses that. To allow it, give this policy to \`kubectl apply -f -\`:`;
+  const advice = `${camelHabit}, and lockwarden refuses that unless the holder is proven to have ended. To allow it, give this policy to \`kubectl apply -f -\`:`;
   return [advice, '', neededPolicy];
 }
 

@@ -24,12 +24,7 @@ const findings: Column<ListedLock> = [
 ];
 
 /** A pod's name says more than an identity, and is half as long. */
-const narrow: readonly Column<ListedLock>[] = [
-  ['HOLDER', (row) => (row.pod === null ? (row.holder ?? nothing) : podCell(row))],
-  renewed,
-  protection,
-  findings,
-];
+const narrow: readonly Column<ListedLock>[] = [['HOLDER', holderCell], renewed, protection, findings];
 
 const wide: readonly Column<ListedLock>[] = [
   ['HOLDER', ({ holder }) => holder ?? nothing],
@@ -61,6 +56,12 @@ export function columnsOf(isWide: boolean, allNamespaces: boolean): readonly Col
 
 export function shortName({ kind, name }: LockRef): string {
   return `${kind.toLowerCase()}/${name}`;
+}
+
+function holderCell(row: ListedLock): string {
+  const { size } = new Set(row.leaseless?.holders.map(({ identity }) => identity));
+  if (size > 1) return `(${size} holders)`;
+  return row.pod === null ? (row.holder ?? nothing) : podCell(row);
 }
 
 function protectionCell({ protection, hasLease }: ListedLock): string {
