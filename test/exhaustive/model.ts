@@ -78,7 +78,7 @@ function violations(c: Case): string[] {
     found.push('U18 Deny');
   }
   if (c.operation === 'CREATE') {
-    if (c.after === 'unreadable') found.push('U17 Warn');
+    if (c.after === 'unreadable') found.push(...unreadable(c, 'C3'));
     if (held(c.after)) found.push(...afterDeletion(c, 'C3', foreign));
     return found;
   }
@@ -86,7 +86,7 @@ function violations(c: Case): string[] {
   if (losesRecord(c)) {
     if (live) found.push('U16 Deny');
     if (doubt) found.push('U16 Warn');
-    if (c.after === 'unreadable') found.push('U17 Warn');
+    if (c.after === 'unreadable') found.push(...unreadable(c, 'U3'));
     return found;
   }
   if (!held(c.before)) {
@@ -164,6 +164,11 @@ function strips({ before, after }: Case): boolean {
 function shortens({ before, after }: Case): boolean {
   const [then, now] = [seconds[before], seconds[after]];
   return then !== undefined && now !== undefined && now < then;
+}
+
+/** An unreadable record may name anybody, so it counts as another holder. */
+function unreadable(c: Case, clause: string): string[] {
+  return ['U17 Warn', ...afterDeletion({ ...c, sameHolder: false }, clause, false)];
 }
 
 function afterDeletion(c: Case, clause: string, foreign: boolean): string[] {
