@@ -137,7 +137,16 @@ describe('the Secret', () => {
           const { process, certPem } = cluster.replicas.find((each) => each !== leader)!;
           cluster.protection.disturb(80_000);
           cutOff(cluster, process, 60_000);
-          for (const watch of cluster.network.watches) if (watch.process === process) watch.hold(80_000);
+          // The replica notices that its watches are behind, and opens new ones. So its reads of the Secret must wait too.
+          const { network } = cluster;
+          const { onSend } = network;
+          const until = scenario.now + 80_000;
+          network.onSend = (peer, request) =>
+            onSend(peer, request) +
+            (peer.process === process && request.path.includes('/secrets')
+              ? Math.max(0, until - scenario.now)
+              : 0);
+          for (const watch of network.watches) if (watch.process === process) watch.hold(80_000);
           await scenario.wait(20_000);
           for (const kind of kinds)
             cluster.api.etcd.delete(
