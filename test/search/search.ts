@@ -133,7 +133,12 @@ function stepsOf(story: Story | null): SearchStep[] {
 function isVariant(story: Counterexample, known: Counterexample): boolean {
   const wordsOf = (step: SearchStep): string => describeStep('side' in step ? { ...step, side: 'A' } : step);
   const words = story.steps.map(wordsOf);
-  return (
-    story.broken === known.broken && known.steps.slice(0, -1).every((step) => words.includes(wordsOf(step)))
-  );
+  // It does not matter who takes the lock in the end. But an unreadable record is another way, and must not hide the others.
+  const last = known.steps.at(-1);
+  const isGarbled =
+    last?.kind === 'write' &&
+    last.write.request.verb !== 'delete' &&
+    last.write.request.content.record === 'garbled';
+  const needed = isGarbled ? known.steps : known.steps.slice(0, -1);
+  return story.broken === known.broken && needed.every((step) => words.includes(wordsOf(step)));
 }

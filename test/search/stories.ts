@@ -89,6 +89,17 @@ export const knownStories: readonly KnownStory[] = [
     refusal: 'C3',
   },
   {
+    name: 'a ConfigMap comes back without its record, so the lock is created by an update',
+    setup: { kind: 'ConfigMap' },
+    lines: [
+      'the stranger deletes the lock at A',
+      'the stranger creates the lock empty at A',
+      '4 s pass',
+      'the stranger takes the lock at A',
+    ],
+    refusal: 'U3',
+  },
+  {
     name: 'a record that clients read differently takes the place of a deleted lock',
     setup: { kind: 'ConfigMap' },
     lines: ['the stranger deletes the lock at A', 'the stranger writes a record with two holders at B'],
