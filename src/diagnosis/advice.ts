@@ -49,7 +49,7 @@ export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> 
       : `Repair ${admitter}, or exclude Leases from it.`;
   },
   TakenEarly: ({ loss }) =>
-    `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}. lockwarden refuses such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
+    `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}. Camel does this on purpose if the holder is not ready. lockwarden refuses such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
   NoCandidate: () =>
     'Restart the pods. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is refused.',
   ProbeFailed: (around) =>
