@@ -49,13 +49,17 @@ export class Pacer {
     return this.#carriedMs + this.#clock.monotonicMs() - this.#resumedAt;
   }
 
-  /** Successive calls share a slice. The time between them does not count, because the caller waits for more items then. */
   async forEach<Item>(items: Iterable<Item>, visit: (item: Item) => void): Promise<void> {
-    this.#resumedAt = this.#clock.monotonicMs();
     for (const item of items) {
       visit(item);
       if (this.isSliceOver) await this.pause();
     }
+  }
+
+  /** For items that arrive in batches. Batches share a slice, and the wait between them does not count. */
+  async forEachOfBatch<Item>(items: Iterable<Item>, visit: (item: Item) => void): Promise<void> {
+    this.#resumedAt = this.#clock.monotonicMs();
+    await this.forEach(items, visit);
     const now = this.#clock.monotonicMs();
     this.#carriedMs += now - this.#resumedAt;
     this.#resumedAt = now;

@@ -290,7 +290,8 @@ export class Watch {
   async #takeAll({ chunks }: KubeStream, over: AbortSignal): Promise<void> {
     const lines = new JsonLines(answerBytesMax);
     const pacer = new Pacer({ clock: this.#clock, sleep: this.#sleep }, over, urgently);
-    for await (const chunk of chunks) await pacer.forEach(lines.endedBy(chunk), (value) => this.#take(value));
+    for await (const chunk of chunks)
+      await pacer.forEachOfBatch(lines.endedBy(chunk), (value) => this.#take(value));
   }
 
   async #readEvents(stream: KubeStream): Promise<void> {

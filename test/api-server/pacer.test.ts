@@ -43,7 +43,7 @@ it('urgent work that comes in batches pauses after each slice of computing, and 
   const pacer = new Pacer({ clock, sleep }, new AbortController().signal, urgently);
   for (let batch = 0; batch < 1_100; batch += 1) {
     clock.advance(100);
-    await pacer.forEach([1, 1], (ms) => clock.advance(ms));
+    await pacer.forEachOfBatch([1, 1], (ms) => clock.advance(ms));
   }
   expect(pauses).toEqual(Array.from({ length: 200 }, () => 0));
 });

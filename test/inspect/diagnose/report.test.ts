@@ -55,7 +55,10 @@ it('leaves out a broken record if its program has moved to a Lease', async () =>
   expect((await report()).incidents).toEqual([]);
 });
 
-const forLife = { ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name: 'a', uid: 'a' }] };
+const forLife = {
+  name: 'orders-lock',
+  ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name: 'a', uid: 'a' }],
+};
 const ofSpring = { labels: { provider: 'spring-cloud-kubernetes', kind: 'leaders' } };
 const terminated = { exitCode: 137, finishedAt: timeAt(-52) };
 const stopped = { containerStatuses: [{ name: 'main', state: { terminated } }] };
