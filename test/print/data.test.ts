@@ -62,7 +62,8 @@ it('no other file prints YAML', () => {
   const printers = files('src/**/*.ts').filter((path) =>
     /^import \{.*\b(?:stringify|Document)\b.*'yaml'/m.test(read(path)),
   );
-  expect(printers).toEqual(['src/print/data.ts']);
+  // stored-login.ts edits a user's kubeconfig, whose comments and spelling must stay. It quotes the two values that it sets.
+  expect(printers.toSorted()).toEqual(['src/api-server/stored-login.ts', 'src/print/data.ts']);
 });
 
 it.skipIf(!hasKubectl)('scalars without quotes and merged maps are read as kubectl reads them', () => {
