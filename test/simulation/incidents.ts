@@ -45,12 +45,16 @@ const causesOfFaults: Readonly<Record<string, readonly Cause[]>> = {
 export class Incidents {
   readonly #cluster: Cluster;
   readonly #happenings: Happening[] = [];
+  /** Until then, a renewal may be stored although its leader is told that it has failed. */
+  #misinformedUntil = -Infinity;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
   injected(fault: string, pod: string | null, ms: number): void {
+    if (fault === 'writes are stored although they fail')
+      this.#misinformedUntil = Math.max(this.#misinformedUntil, this.#cluster.scheduler.now + ms);
     this.happened(causesOfFaults[fault] ?? [], pod, ms);
   }
 
@@ -85,7 +89,12 @@ export class Incidents {
     const isBlind = workloads.length === 1 && replica.process.cutOffUntil > lostAt - timing.leaseMs;
     // A skewed clock dates the end of a container before its pod's deletion, and the holder of two locks exits if it loses either.
     // Some clients also exit before their next renewal is due, if the last one had to wait for the webhook.
-    const mayLookCrashed = workload.spec.skewMs > 100 || workload.dialects.length > 1 || service.isBlocked;
+    // A leader that takes its stored renewals for failed ones gives up right after one of them.
+    const mayLookCrashed =
+      this.#misinformedUntil > lostAt - timing.deadlineMs ||
+      workload.spec.skewMs > 100 ||
+      workload.dialects.length > 1 ||
+      service.isBlocked;
     const explaining = this.#happenings.filter(
       ({ causes, target, until, notFor }) =>
         notFor !== replica &&

@@ -23,7 +23,8 @@ test.for(dialects)('a lock of $recording that was deleted, taken back and releas
       await stage.hold(holder, holder.name, 'passes');
       await stage.wait(2_000);
       await stage.release(holder, 'passes');
-      await stage.hold(next, next.name, 'passes');
+      // A thief can make a lock look like this, and no watch has shown that the holder was back (C3).
+      await stage.hold(next, next.name, 'warns of PrematureRecreation');
     },
     { seed: 1 + dialects.indexOf(dialect) },
   ),
