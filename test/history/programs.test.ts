@@ -4,18 +4,28 @@ import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../src/core/lock.ts';
 import { at, objectAt, textAt } from '../../src/locks/json.ts';
 import { leaselessOf, type LeaselessProgram } from '../../src/locks/leaseless.ts';
+import { storedRecordOf } from '../../src/locks/lock-object.ts';
 import { eve, replaced, type AuditEvent } from './support/audit-events.ts';
 import { auditReport, newHistory, clusterPolicy } from './support/reports.ts';
 
 const folder = new URL('../fixtures/programs/', import.meta.url);
 
-const withLease = ['coordinated', 'codedependant', 'sherlock', 'kubernetes-asyncio'];
+const withLease = [
+  'coordinated',
+  'kube-scheduler',
+  'flink',
+  'java-operator-sdk',
+  'codedependant',
+  'sherlock',
+  'kubernetes-asyncio',
+];
 
 const withoutLease: Readonly<Record<string, LeaselessProgram>> = {
   'camel-configmap': 'Apache Camel',
   'operator-lib': 'operator-lib',
   opentofu: 'Terraform or OpenTofu',
   pekko: 'Pekko or Akka',
+  spring: 'Spring Cloud Kubernetes',
 };
 
 /** The lock of a coordinated election is in kube-system, which is judged only by name. */
@@ -29,7 +39,8 @@ function eventsOf(name: string): readonly AuditEvent[] {
 }
 
 function holderOf(event: AuditEvent | undefined): string {
-  return textAt(event, 'responseObject', 'spec', 'holderIdentity');
+  const object = objectAt(event, 'responseObject');
+  return storedRecordOf(at(object, 'spec') === undefined ? 'ConfigMap' : 'Lease', object)?.holder ?? '';
 }
 
 /** Somebody else takes the lock in place of its last renewal. */
@@ -48,7 +59,7 @@ it('tests every recording', () =>
     ['camel', ...withLease, ...Object.keys(withoutLease)].map((name) => `${name}.jsonl`).sort(),
   ));
 
-describe.each(withLease)('the Lease of %s', (name) => {
+describe.each(withLease)('the lease of %s', (name) => {
   it('changes hands without a refusal', () => {
     const { conclusion } = auditReport(eventsOf(name), newHistory(policy));
     expect(conclusion).toMatchObject({ denied: 0, startWith: 'defaults' });
