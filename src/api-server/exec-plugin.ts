@@ -59,7 +59,9 @@ export async function credentialOf(plugin: ExecPlugin): Promise<PluginCredential
   try {
     return await run.credential;
   } catch (error) {
-    const forget = (): void => void (runs.get(key) === run && runs.delete(key));
+    const forget = (): void => {
+      if (runs.get(key) === run) runs.delete(key);
+    };
     if (plugin.isAttended) setTimeout(forget, refusalMs).unref();
     else forget();
     throw error;

@@ -203,10 +203,9 @@ async function replay(setup: Setup, lines: readonly string[]): Promise<Replay> {
 const file = process.env['LOCKWARDEN_STORY'];
 
 if (file === undefined) {
-  test.for(knownStories)(
-    '$name',
-    async ({ setup, lines }) => void (await replay({ ...usual, ...setup }, lines)),
-  );
+  test.for(knownStories)('$name', async ({ setup, lines }) => {
+    await replay({ ...usual, ...setup }, lines);
+  });
 
   test('a ConfigMap that is deleted and applied again at once stays guarded', async () => {
     const setup = { ...usual, kind: 'ConfigMap' } as const;
@@ -227,6 +226,7 @@ if (file === undefined) {
   });
 } else {
   const story = readFileSync(file, 'utf8');
-  test(`the API server does what the model does in ${file}`, async () =>
-    void (await replay({ ...usual, ...setupOf(story) }, linesOf(story))));
+  test(`the API server does what the model does in ${file}`, async () => {
+    await replay({ ...usual, ...setupOf(story) }, linesOf(story));
+  });
 }

@@ -89,8 +89,10 @@ function isNew(seen: Map<string, Depth[]>, { world, left }: Node): boolean {
 const versionPattern = /(?<!\d)7\d{6}(?!\d)/g;
 
 /** Only the order of versions matters, so each is replaced by its rank. The API server's cache matters only to a fault. */
-function keyOf({ A, B, cached, version: _, ...rest }: World, left: Depth): string {
-  const text = JSON.stringify([rest, left.faults > 0 ? cached : null]) + [textOf(A), textOf(B)].sort().join();
+function keyOf({ A, B, cached, ...rest }: World, left: Depth): string {
+  const text =
+    JSON.stringify([{ ...rest, version: null }, left.faults > 0 ? cached : null]) +
+    [textOf(A), textOf(B)].sort().join();
   const versions = [...new Set(text.match(versionPattern))].sort();
   const ranked = text.replace(versionPattern, (version) => String(versions.indexOf(version)));
   return hash('sha1', ranked, 'base64');

@@ -67,7 +67,8 @@ export class StoryReplica {
         return;
       case 'watch shows an event':
       case 'watch lists again':
-        return this.#catchUp(change === 'watch shows an event');
+        this.#catchUp(change === 'watch shows an event');
+        return;
       case 'facts fall behind':
         this.#lateFacts = [];
         return;
