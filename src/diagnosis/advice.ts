@@ -2,7 +2,7 @@
 import { leaderAnnotation } from '../locks/annotation.ts';
 import { shellWord } from '../print/shell.ts';
 import type { Circumstances } from './circumstances.ts';
-import type { Cause } from './evidence.ts';
+import type { Cause, Loss } from './evidence.ts';
 import { isTimeout, laterFailure, tellingFailure, tellingSign, wasKilled } from './failed-requests.ts';
 import { admitterIn, noConnection } from './failure.ts';
 import { isPartial, lockInWords } from './lock-names.ts';
@@ -11,6 +11,13 @@ import { slowAnswerMs } from './meanwhile.ts';
 function waitLess({ loss }: Circumstances): string {
   return loss.releasedMs === null
     ? ' A policy with `deadHolder: {action: Release}` shortens the wait for the next leader.'
+    : '';
+}
+
+/** Evidence has no labels, so only the name that Camel gives its Leases by default can tell. */
+function ifCamel({ lock }: Loss): string {
+  return /^lease\/[^/]+\/leaders-/.test(lock)
+    ? ' Camel does this on purpose if the holder is not ready.'
     : '';
 }
 
@@ -49,7 +56,7 @@ export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> 
       : `Repair ${admitter}, or exclude Leases from it.`;
   },
   TakenEarly: ({ loss }) =>
-    `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}. Camel does this on purpose if the holder is not ready. lockwarden refuses such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
+    `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}.${ifCamel(loss)} lockwarden refuses such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
   NoCandidate: () =>
     'Restart the pods. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is refused.',
   ProbeFailed: (around) =>
