@@ -19,6 +19,9 @@ const flags = ['lease-duration=15s', 'renew-deadline=10s', 'retry-period=2s'].ma
 );
 const polling = { timeout: 180_000, interval: 1_000 };
 
+/** It takes five minutes and restarts the control plane's leaders, so it is a trial that CI leaves out. */
+const isAsked = process.env['LOCKWARDEN_OUTAGE'] === '1';
+
 let cluster: KindCluster;
 
 const shell = (script: string) => run('sh', ['-ec', script], { ...process.env, ...cluster.state.env });
@@ -103,35 +106,38 @@ afterAll(async () => {
   cluster.close();
 });
 
-test('after the remedy, a leader outlasts an outage of a minute, and a dead one is replaced within seconds', async () => {
-  const first = await untilRenewed();
-  // A few renewals show that the Lease is an election.
-  await sleep(5_000);
-  await outage();
-  await vi.waitFor(async () => expect(at(await statusOf(first), 'restartCount')).toBe(1), polling);
+test.runIf(isAsked)(
+  'after the remedy, a leader outlasts an outage of a minute, and a dead one is replaced within seconds',
+  async () => {
+    const first = await untilRenewed();
+    // A few renewals show that the Lease is an election.
+    await sleep(5_000);
+    await outage();
+    await vi.waitFor(async () => expect(at(await statusOf(first), 'restartCount')).toBe(1), polling);
 
-  const { text, commands } = await vi.waitFor(async () => {
-    const found = await diagnosis();
-    expect(found.text).toMatch(/^ControlPlaneUnavailable: [^]*To survive it: The API server was away for/m);
-    return found;
-  }, polling);
-  await shell(commands);
-  await cluster.kubectl('-n', namespace, 'rollout', 'status', `deployment/${lock}`, '--timeout=3m');
-  await vi.waitFor(
-    async () => expect((await cluster.spec(namespace, lock))['leaseDurationSeconds']).toBeGreaterThan(60),
-    polling,
-  );
+    const { text, commands } = await vi.waitFor(async () => {
+      const found = await diagnosis();
+      expect(found.text).toMatch(/^ControlPlaneUnavailable: [^]*To survive it: The API server was away for/m);
+      return found;
+    }, polling);
+    await shell(commands);
+    await cluster.kubectl('-n', namespace, 'rollout', 'status', `deployment/${lock}`, '--timeout=3m');
+    await vi.waitFor(
+      async () => expect((await cluster.spec(namespace, lock))['leaseDurationSeconds']).toBeGreaterThan(60),
+      polling,
+    );
 
-  const cured = await untilRenewed();
-  await outage();
-  expect(await untilRenewed()).toBe(cured);
-  // For 32 renewals, lockwarden expects another one to be as late as that of the outage.
-  await Promise.all([untilRenewed(ownNamespace, 'lockwarden'), sleep(36_000)]);
-  expect(await untilRenewed()).toBe(cured);
-  expect(at(await statusOf(cured), 'restartCount')).toBe(0);
+    const cured = await untilRenewed();
+    await outage();
+    expect(await untilRenewed()).toBe(cured);
+    // For 32 renewals, lockwarden expects another one to be as late as that of the outage.
+    await Promise.all([untilRenewed(ownNamespace, 'lockwarden'), sleep(36_000)]);
+    expect(await untilRenewed()).toBe(cured);
+    expect(at(await statusOf(cured), 'restartCount')).toBe(0);
 
-  const failoverMs = await kill(cured);
-  console.log(`${text}\nThe next leader came after ${failoverMs} ms.`);
-  // LIMIT: twice the five seconds, so that a busy machine does not fail it. The lease is over ten times as long.
-  expect(failoverMs).toBeLessThan(10_000);
-});
+    const failoverMs = await kill(cured);
+    console.log(`${text}\nThe next leader came after ${failoverMs} ms.`);
+    // LIMIT: twice the five seconds, so that a busy machine does not fail it. The lease is over ten times as long.
+    expect(failoverMs).toBeLessThan(10_000);
+  },
+);
