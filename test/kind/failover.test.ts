@@ -107,7 +107,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await cluster.kubectl('delete', 'namespace', namespace, '--ignore-not-found', '--wait=false');
+  await cluster.kubectl('delete', 'namespace', namespace, '--ignore-not-found', '--timeout=3m');
   cluster.close();
 });
 

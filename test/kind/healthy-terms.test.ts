@@ -61,7 +61,7 @@ beforeAll(async () => {
 afterAll(async () => {
   for (const object of fences.toReversed())
     await cluster.client.request({ method: 'DELETE', path: `${collectionOf(object)}/${nameOf(object)}` });
-  await cluster.kubectl('delete', 'namespace', namespace, '--ignore-not-found', '--wait=false');
+  await cluster.kubectl('delete', 'namespace', namespace, '--ignore-not-found', '--timeout=3m');
   cluster.close();
 });
 
