@@ -128,7 +128,7 @@ export function allowedLeases(open: typeof startTestCluster): void {
             spec: { holderIdentity: 'b', renewTime: microTime(), acquireTime: null },
           }),
         {
-          warns: ['U14 PrematureTakeover', 'W3 TransitionsOdd'],
+          warns: ['U14 PrematureTakeover'],
           record: { holderIdentity: 'b', leaseTransitions: 0 },
         },
       );
