@@ -63,7 +63,7 @@ export function tracesOf(state: LockState): string {
 }
 
 /**
- * Who deleted or emptied the lock when it was `last`. Null if no such write was admitted here. Any of
+ * The author of the write that deleted or emptied the lock when it was `last`. Null if no such write was admitted here. Any of
  * several may be the one that was stored, so the least suspicious counts.
  */
 export function enderOf(admitted: Writes, last: LockState, how?: 'deleted' | 'emptied'): Suspicion | null {

@@ -13,7 +13,7 @@ import type { MonotonicMs, ServerMs } from './time.ts';
 export interface Ending {
   /** The last state that showed the promise. */
   readonly promise: Stored;
-  /** Who ended it. Null if this replica did not judge that write. */
+  /** The author of the write that ended it. Null if this replica did not judge that write. */
   readonly by: Suspicion | null;
   /** The object stayed: the lock was released, or its lease was shortened. */
   readonly isEmptying: boolean;

@@ -22,7 +22,7 @@ export interface LockMemory {
   readonly stored: Stored | null;
   /** The last promise, if the object no longer shows it. The next promise clears it. */
   readonly ending: Ending | null;
-  /** Who deleted the object, while a finalizer keeps it. */
+  /** The author of the deletion, while a finalizer keeps the object. */
   readonly deleter: Suspicion | null;
   /** The version at which the last promise was stored; 0: none was seen. */
   readonly heldAt: ResourceVersion;
@@ -158,7 +158,7 @@ function withPromise(memory: LockMemory, stored: Stored, source: Source): LockMe
 }
 
 /**
- * Who is responsible for the deletion of an object that a finalizer keeps. A promise that is made after the deletion began was not ended by its
+ * Names the author of the deletion of an object that a finalizer keeps. A promise that is made after the deletion began was not ended by its
  * holder, whoever began it. The removal of the finalizer cannot decide this, because it may be part of a plain renewal.
  */
 function deleterOf({ stored: previous, deleter, admitted }: LockMemory, stored: Stored): Suspicion | null {
