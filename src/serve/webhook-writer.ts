@@ -37,7 +37,7 @@ const tickMs = 1_000;
 const retryCapMs = 3_000;
 
 const place = { collection: configurationsPath, name: configurationName };
-const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: apply lockwarden’s manifests again to have locks guarded, or let it create one`;
+const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: repeat the command that installed lockwarden to have locks guarded, or let it create one`;
 
 /** The part of the configuration that depends on policies. */
 function callsOf(store: PolicyStore, { namespace, inspectRenewals }: Context['config']) {

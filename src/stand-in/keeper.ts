@@ -272,6 +272,6 @@ export class StandInKeeper implements LeaderTask {
 }
 
 const missingReason =
-  'they have been deleted, or are yet to be applied: apply lockwarden’s manifests again to have the API server stand in while lockwarden is down, or serve with --stand-in=false';
+  'they have been deleted, or are yet to be applied: repeat the command that installed lockwarden to have the API server stand in while lockwarden is down, or serve with --stand-in=false';
 const unservedReason =
   'the API server has no ValidatingAdmissionPolicies (Kubernetes 1.30 has): while lockwarden is down, nothing stands in for it';

@@ -10,7 +10,7 @@ import { canaryEntryName, causeEntryName } from '../cel/webhook-configuration.ts
 /** What each cause means, and what to do about it: the sentence that goes into the log. */
 export const remedies = {
   allowed:
-    'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and apply lockwarden’s manifests again where it is missing',
+    'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and repeat the command that installed lockwarden where it is missing',
   untrusted:
     'the API server does not trust the certificate that answers; look at the caBundle of the ValidatingWebhookConfiguration `lockwarden`, and at who else may answer at its address',
   noService: 'the Service that is registered does not exist; create it, or register a URL',

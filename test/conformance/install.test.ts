@@ -258,7 +258,7 @@ describe('in an emergency', () => {
       const logged = await Promise.any(
         (replicas?.replicas ?? []).map(({ process }) => process.untilLine('webhook configuration missing')),
       );
-      expect(logged['reason']).toContain('apply lockwarden’s manifests again');
+      expect(logged['reason']).toContain('repeat the command that installed lockwarden');
       // LIMIT: long enough for a few checks by the leader and one attempt of the canary.
       await sleep(4_000);
       expect(await failureOf(client.request({ method: 'GET', path: configurationPath }))).toMatchObject({

@@ -223,7 +223,9 @@ describe('several replicas, with the manifests and their rights', () => {
       for (const object of objects) await client.request({ method: 'DELETE', path: pathOf(object) });
       await vi.waitFor(
         () =>
-          expect(JSON.stringify(linesOf('switch missing'))).toContain('apply lockwarden’s manifests again'),
+          expect(JSON.stringify(linesOf('switch missing'))).toContain(
+            'repeat the command that installed lockwarden',
+          ),
         patience,
       );
       await sleep(3_000);

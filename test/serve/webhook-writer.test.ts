@@ -143,7 +143,11 @@ describe('the webhook writer', () => {
     await check();
     expect(logger.take()).toEqual(['error webhook configuration missing']);
     expect(logger.fields).toEqual([
-      { reason: expect.stringMatching(/does not exist.*apply lockwarden’s manifests again/) as string },
+      {
+        reason: expect.stringMatching(
+          /does not exist.*repeat the command that installed lockwarden/,
+        ) as string,
+      },
     ]);
     expect(await metric('certificate_failures_total')).toBe(0);
     store.set({ metadata: {} });

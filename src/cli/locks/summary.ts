@@ -9,7 +9,7 @@ import { counted } from '../../print/words.ts';
 /** For each state but `Running`, a sentence about it, and the next step. */
 const states: Readonly<Record<Exclude<InstallationState, 'Running'>, readonly [string, string]>> = {
   NotInstalled: ['lockwarden is not installed.', '`lockwarden preflight` shows whom it would refuse.'],
-  TurnedOff: ['lockwarden is turned off.', 'apply its manifests or its chart again, to turn it on.'],
+  TurnedOff: ['lockwarden is turned off.', 'repeat the command that installed it, to turn it on.'],
   Elsewhere: ['lockwarden is installed in another namespace.', 'leave out --lockwarden-namespace.'],
   Starting: ['lockwarden is starting.', '`lockwarden status --wait` waits until it protects locks.'],
   Down: ['lockwarden does not answer.', '`lockwarden status` says why.'],

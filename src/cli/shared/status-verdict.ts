@@ -77,7 +77,7 @@ function whileNotRunning({ state, namespace, protection }: ClusterStatus): Statu
     case 'TurnedOff':
       return red(
         'Not protected: lockwarden is turned off.',
-        'To turn it on, apply its manifests or its chart again.',
+        'To turn it on, repeat the command that installed it.',
       );
     case 'Elsewhere':
       return red(`lockwarden is not installed in ${namespace}.`, 'Run the command again without -n.');
@@ -142,7 +142,7 @@ function nextWhileProtected(status: ClusterStatus): string {
   if (policy !== undefined) return `Correct ${policy.policy}.`;
   if (status.bypasses.length > 0) return bypassRemedy;
   if (status.switch === 'Missing')
-    return 'To restore the stand-in, apply lockwarden’s manifests or its chart again.';
+    return 'To restore the stand-in, repeat the command that installed lockwarden.';
   if (certificates.isKnown && !certificates.ok)
     return 'To see more about the certificates: lockwarden certs status';
   return problemsOf(status).length > 0
