@@ -173,6 +173,8 @@ function nextSentence(explanation: Explanation): string {
   if (gaps[0]?.cause === 'MildRule')
     return `To protect it: ${gaps[0].remedy}. First see whom that would refuse: lockwarden review --may-enforce -n ${namespace}`;
   if (gaps.length > 0) return `To protect it: ${gaps.map(({ remedy }) => remedy).join('; and ')}.`;
+  if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
+    return 'The lease of its last holder still guards it. Wait until that has run out, or set PrematureRecreation to Warn in a policy.';
   if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
   return exists ? 'Nothing needs to be done.' : 'To see the locks that exist: lockwarden locks -A';
 }

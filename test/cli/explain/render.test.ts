@@ -18,6 +18,14 @@ describe('explain', () => {
     ['While lockwarden is down, whoever may', { whileDown: 'Nothing' }],
     ['While lockwarden is down: not known.', { whileDown: 'Unknown' }],
     ['Its record cannot be read (it is not JSON)', { state: unreadable }],
+    [
+      'Wait until that has run out, or set PrematureRecreation to Warn',
+      {
+        state: null,
+        protection: { state: 'Enforcing', gaps: [] },
+        tombstone: { state: held, observation: null, holderPod: null, attribution: 'other' },
+      },
+    ],
     ['Not known: denied.', { state: null, caveat: 'denied' }],
     [`\nIf its holder is dead: ${command}\n`, {}],
     [`\nIts holder’s process has ended, so free it: ${command}\n`, { holderProcess: 'ended' }],
@@ -25,6 +33,7 @@ describe('explain', () => {
 
   it.each<[RegExp | string, Situation]>([
     ['Fences', {}],
+    ['If its holder died now', { holderProcess: 'ended' }],
     [/Nobody holds it|anybody may acquire/, { state: unreadable }],
     ['Not known', { caveat: 'denied' }],
     [command, { afterMs: 20_000 }],
