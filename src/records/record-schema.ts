@@ -64,7 +64,9 @@ export const rejectionRecordSchema = z.strictObject({
   dryRun: z.boolean().describe('Whether the write was a dry run.'),
   instance: text.describe('Replica that reviewed the write.'),
   count: z.int().min(1).describe('Number of writes combined in this record.'),
-  firstSeen: instant.describe('Review time of the first write, by the API server’s clock if known.'),
+  firstSeen: instant.describe(
+    'Review time of the first write, by the API server’s clock if known. It can be about a second early.',
+  ),
   lastSeen: instant.describe('Review time of the last write.'),
 });
 
