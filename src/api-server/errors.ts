@@ -68,19 +68,25 @@ export function nullIf(kind: KubeErrorKind): (error: unknown) => null {
   };
 }
 
-/** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/api/errors/errors.go (NewGenericServerResponse) */
-const noSuchResource = 'the server could not find the requested resource';
+/** The API server gives these the same status and reason as a missing object. */
+const unservedMessages = [
+  // SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/api/errors/errors.go (NewGenericServerResponse)
+  'the server could not find the requested resource',
+  // SOURCE: https://github.com/kubernetes/apiserver/blob/v0.38.0-rc.0/pkg/util/notfoundhandler/not_found_handler.go
+  '404 page not found',
+];
 
 /**
- * Whether the API server does not serve the path at all, as opposed to a missing object. For an unknown group or version it answers in plain
- * text. For an unknown resource in a known group it answers with a Status that names no object.
+ * Whether the API server does not serve the path at all, as opposed to a missing object. It answers with a Status that names no object.
+ * Before Kubernetes 1.38, it answers in plain text for an unknown group or version, as a proxy may.
  */
 export function isUnserved(error: unknown): boolean {
-  return (
-    error instanceof KubeError &&
-    error.status === 404 &&
-    (error.reason === '' || error.message === noSuchResource)
-  );
+  return isKind(error, 'not-found') && (error.reason === '' || unservedMessages.includes(error.message));
+}
+
+/** Whether the API server says that the object, or its namespace, does not exist. */
+export function isMissing(error: unknown): boolean {
+  return isKind(error, 'not-found') && error.reason === 'NotFound' && !isUnserved(error);
 }
 
 /** Converts an error response to a KubeError. `body` is usually a Status, but may be anything. */

@@ -12,7 +12,7 @@ import {
   type ProcessState,
 } from '../core/process.ts';
 import type { KubeClient } from './client.ts';
-import { KubeError } from './errors.ts';
+import { isMissing } from './errors.ts';
 import { podReportOf, podReports } from './pod-reports.ts';
 import { abortAfter, timerSleep, type Sleep } from './ports.ts';
 
@@ -84,8 +84,8 @@ export class HolderProcesses {
       const found = podReportOf(body, false);
       if (found === null || isHolderPod(found, question.pod, question.tenancy)) return found;
     } catch (error) {
-      // A 404 without a reason comes from a proxy, and does not mean that the pod is gone.
-      if (!(error instanceof KubeError) || error.reason !== 'NotFound') throw error;
+      // A 404 from a proxy, or for a path that is not served, does not mean that the pod is gone.
+      if (!isMissing(error)) throw error;
     }
     const { uid } = question.pod;
     this.#replaying.add(uid);

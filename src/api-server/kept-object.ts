@@ -6,7 +6,7 @@
  */
 import { Backoff, type BackoffOptions } from './backoff.ts';
 import { timeoutMsDefault, type KubeClient } from './client.ts';
-import { isKind, isUnserved, KubeError } from './errors.ts';
+import { isKind, isMissing, KubeError } from './errors.ts';
 import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
 import { retryOnConflict } from './retry-on-conflict.ts';
 import type { MonotonicClock } from './ports.ts';
@@ -209,10 +209,6 @@ function withManagerOf(stored: JsonObject, desired: JsonObject): JsonObject {
   if (manager === '') return desired;
   const labels = { ...objectAt(desired, 'metadata', 'labels'), [managerLabel]: manager };
   return { ...desired, metadata: { ...objectAt(desired, 'metadata'), labels } };
-}
-
-function isMissing(error: unknown): boolean {
-  return isKind(error, 'not-found') && !isUnserved(error);
 }
 
 /** Whether somebody else has written between the read and the write. */

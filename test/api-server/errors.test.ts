@@ -5,6 +5,7 @@ import {
   errorOfEvent,
   errorOfStatus,
   errorOfTransport,
+  isMissing,
   isUnserved,
 } from '../../src/api-server/errors.ts';
 import { failure } from './support/fake-api-server.ts';
@@ -12,6 +13,7 @@ import { failure } from './support/fake-api-server.ts';
 describe('errors of the API server', () => {
   test.for([
     ['an unknown group', undefined, true],
+    ['an unknown group, from Kubernetes 1.38 on', failure(404, 'NotFound', '404 page not found'), true],
     [
       'an unknown resource',
       failure(404, 'NotFound', 'the server could not find the requested resource'),
@@ -21,6 +23,7 @@ describe('errors of the API server', () => {
     ['a missing namespace', failure(404, 'NotFound', 'namespaces "a" not found'), false],
   ] as const)('the 404 for %s tells whether the path is served', ([, body, expected]) => {
     expect(isUnserved(errorOfStatus(404, body))).toBe(expected);
+    expect(isMissing(errorOfStatus(404, body))).toBe(!expected);
   });
 
   test.for([

@@ -1,6 +1,6 @@
 /** Reads from a cluster for a user who may lack permissions. A denied read becomes a caveat: a sentence about what is not known. */
 import type { KubeClient } from '../../api-server/client.ts';
-import { isKind, KubeError, nullIf } from '../../api-server/errors.ts';
+import { isKind, isMissing, KubeError, nullIf } from '../../api-server/errors.ts';
 import { pathOfLock } from '../../api-server/lock-resources.ts';
 import { isObject, textAt, type JsonObject } from '../../locks/json.ts';
 import { listPages } from '../../api-server/list.ts';
@@ -62,7 +62,7 @@ export async function isNamespaceMissing(client: KubeClient, namespace: string):
     return false;
   } catch (error) {
     if (!(error instanceof KubeError)) throw error;
-    return error.reason === 'NotFound';
+    return isMissing(error);
   }
 }
 

@@ -1,6 +1,6 @@
 /** The requests that a replica makes about a lock whose renewals have stopped. All of them only read. */
 import { answerBytesMax, type KubeClient } from '../../api-server/client.ts';
-import { isUnanswered, KubeError } from '../../api-server/errors.ts';
+import { isMissing, isUnanswered, KubeError } from '../../api-server/errors.ts';
 import { jsonLines } from '../../api-server/json-lines.ts';
 import type { Sleep } from '../../api-server/ports.ts';
 import { acceptFor, scopedToNamespace } from '../../api-server/resource.ts';
@@ -123,7 +123,7 @@ export class IncidentLookups {
     try {
       return (await this.#options.client.request({ method: 'GET', path, timeoutMs, signal })).body;
     } catch (error) {
-      if (error instanceof KubeError && error.reason === 'NotFound') return null;
+      if (isMissing(error)) return null;
       throw error;
     }
   }

@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../../src/api-server/client.ts';
 import { isUnserved, type KubeError } from '../../../src/api-server/errors.ts';
+import { messageOf } from '../../../src/errors.ts';
 import { jsonLines } from '../../../src/api-server/json-lines.ts';
 import { acceptFor } from '../../../src/api-server/resource.ts';
 import { collectionOf, pathOf } from '../../../src/cel/admission-paths.ts';
@@ -141,11 +142,17 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
         'the server could not find the requested resource',
         true,
       ],
-      ['GET', '/apis/missing.example/v1/things', 'the API server answered with status 404', true],
     ] as const)('%s %s says what is missing', async ([method, path, message, unserved]) => {
       const error = await failureOf(send(method, path, method === 'POST' ? lease('a') : undefined));
       expect(error).toMatchObject({ kind: 'not-found', message });
       expect(isUnserved(error)).toBe(unserved);
+    });
+
+    test('an unknown group is not served', async () => {
+      const error = await failureOf(send('GET', '/apis/missing.example/v1/things'));
+      // The answer is plain text up to Kubernetes 1.37, and a Status from 1.38 on.
+      expect(['the API server answered with status 404', '404 page not found']).toContain(messageOf(error));
+      expect(isUnserved(error)).toBe(true);
     });
 
     test('a writer takes over the stamps of the fields that it changes', async () => {
