@@ -58,6 +58,8 @@ export const protectionOrder = Object.keys(protectionStates) as readonly Protect
 export interface Guard {
   /** `called`: a canary has just proven it. `silent`: it is registered, but there is no such proof. `absent`: it is not registered. */
   readonly webhook: 'called' | 'silent' | 'absent';
+  /** Whether some calls may reach a replica although the webhook is `silent`, as through another API server. */
+  readonly isPartlyCalled?: boolean;
   readonly isSuspended: boolean;
   /** The failure policy of the webhook entries that select a lock; null: none does. */
   readonly failurePolicyFor: (lock: LockRef) => Effective['failurePolicy'] | null;
@@ -92,7 +94,11 @@ export function protectionOf(guard: Guard, target: Target, settings: Settings | 
     return protectionWhileCalled(target, settings);
   }
   const { by } = protectionWhileDown(guard, target, settings);
-  if (by === 'Closed') return { state: 'FailingClosed', gaps: [] };
+  if (by === 'Closed') {
+    // A failure policy refuses only the calls that fail. A thief can try again until a replica judges its write.
+    const judged = guard.isPartlyCalled && protectionOf({ ...guard, webhook: 'called' }, target, settings);
+    return judged && judged.gaps.length > 0 ? judged : { state: 'FailingClosed', gaps: [] };
+  }
   if (by === 'Nothing' || !guard.isStandInAwake)
     return open('Nothing', settings ? 'NotCalled' : 'NotGuarded');
   const ways = waysFor(target.lock).filter((way) => way !== 'Take');

@@ -33,7 +33,8 @@ export interface GuardFacts {
 
 export function guardOf(facts: GuardFacts): Guard {
   const { configuration, heartbeat, servers, isSuspended, standIn, store, nowMs } = facts;
-  const isProven = servers?.uncalled.length ? false : facts.isProven;
+  const hasUncalled = (servers?.uncalled.length ?? 0) > 0;
+  const isProven = hasUncalled ? false : facts.isProven;
   const skew = servers?.clockSkewMs ?? { min: 0, max: 0 };
   const isAsleep = isBeating(heartbeat, nowMs);
   // Replicas also renew the heartbeat while there is no configuration. Such a renewal proves nothing about a new one.
@@ -42,6 +43,7 @@ export function guardOf(facts: GuardFacts): Guard {
   const isRegistered = configuration === 'unread' || listAt(configuration, 'webhooks').length > 0;
   return {
     webhook: !isRegistered ? 'absent' : isCalled ? 'called' : 'silent',
+    isPartlyCalled: !isCalled && (hasUncalled || isAsleep),
     isSuspended,
     failurePolicyFor:
       configuration === 'unread'

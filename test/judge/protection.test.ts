@@ -40,6 +40,7 @@ function argumentsOf({ guard = called, spec = {}, isPodKnown = true, ...given }:
 const mild = (reason: Reason): LockPolicySpec => ({ rules: [{ reason, enforcement: 'Audit' }] });
 const untracked = { stamps: { entries: [], count: 0 } };
 const closed: Guard = { ...down, failurePolicyFor: () => 'Fail' };
+const partlyClosed: Guard = { ...closed, isPartlyCalled: true };
 const twoSteps = 'EmptyAndTake ShortenAndTake DeleteAndCreate';
 const exempting = { exempt: { users: [account] } };
 
@@ -141,6 +142,18 @@ describe('a theft now', () => {
     ['while lockwarden is down', `StandInOnly NotCalled ${twoSteps} StripTimesAndTake`, { guard: down }],
     ['before the stand-in wakes', 'Nothing NotCalled', { guard: { ...down, isStandInAwake: false } }],
     ['while a policy fails closed', 'FailingClosed', { guard: closed }],
+    ['while only some calls fail closed', 'FailingClosed', { guard: partlyClosed }],
+    [
+      'if the others only warn',
+      'WarningOnly MildRule',
+      { guard: partlyClosed, spec: { enforcement: 'Warn' } },
+    ],
+    [
+      'if the others let a second step pass',
+      'Partial MildRule DeleteAndCreate',
+      { guard: partlyClosed, spec: mild('PrematureRecreation') },
+    ],
+    ['if all fail closed under Warn', 'FailingClosed', { guard: closed, spec: { enforcement: 'Warn' } }],
     ['of a lock without stamps, which fails open', 'Nothing NotCalled', { guard: closed, state: untracked }],
   ])('%s: %s', (_, expected, situation) => {
     const { state, gaps } = protectionOf(...argumentsOf(situation));
@@ -229,6 +242,17 @@ describe('the guard', () => {
       webhook,
       standsIn,
     ]);
+  });
+
+  const uncalled = [{ name: 'b', cause: 'timeout' }];
+  const servers = { count: 2, proven: 1, uncalled, clockSkewMs: null, isViewStale: false };
+
+  it.each<[string, Partial<GuardFacts>, boolean]>([
+    ['one API server does not call', { servers, heartbeat: beat(11_000) }, true],
+    ['the canary fails, and the heartbeat goes on', { isProven: false }, true],
+    ['the canary fails, and the heartbeat has run out', { isProven: false, heartbeat: beat(11_000) }, false],
+  ])('knows whether some calls may be answered if %s', (_, changes, isPartlyCalled) => {
+    expect(guardOf({ ...healthy, ...changes })).toMatchObject({ webhook: 'silent', isPartlyCalled });
   });
 
   it('takes the failure policy from the entries that select a lock', () => {

@@ -32,9 +32,13 @@ export function lockedOut(
       lock,
       message: `lockwarden refuses its candidate ${requester} (${reason}, ${policy})`,
     }));
+  // A candidate keeps its connection, so it stays locked out although another API server may call lockwarden.
+  const uncalled = { ...reading, guard: { ...guard, isPartlyCalled: false } };
   const closed = rows
     .filter(({ lease }) => lease === 'free' || lease === 'expired')
-    .filter((row) => guard.webhook === 'silent' && protectionIn(reading, view, row).state === 'FailingClosed')
+    .filter(
+      (row) => guard.webhook === 'silent' && protectionIn(uncalled, view, row).state === 'FailingClosed',
+    )
     .map((row) => ({
       lock: describeLock(row),
       message: 'its policy fails closed, and lockwarden does not answer',
