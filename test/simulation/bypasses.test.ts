@@ -70,6 +70,15 @@ test.for<[string, (stage: Stage, holder: Writer) => unknown]>([
   }),
 );
 
+test('a deletion is reported although an earlier one of the same lock was allowed', () =>
+  play(async (scenario) => {
+    const { stage, holder } = await heldLock(scenario);
+    await stage.delete(holder, 'passes');
+    await stage.hold(holder, 'holder', 'passes');
+    stage.cluster.api.etcd.delete(stage.stored!);
+    expect(await reported(scenario)).toEqual(['delete']);
+  }));
+
 test('a write that was refused, and stored all the same, is reported', () =>
   play(async (scenario) => {
     const { stage } = await heldLock(scenario);

@@ -41,13 +41,13 @@ export class EarlyEnds {
   allowed(write: LockWrite): void {
     const transition = transitionOf(write);
     if (!write.dryRun && transition !== 'renew' && transition !== 'unchanged')
-      setNewest(this.#allowed, resultOf(write.lock, write.after), true, rememberedMax);
+      setNewest(this.#allowed, resultOf(write.lock, write.before, write.after), true, rememberedMax);
   }
 
   /** `after` must have replaced `before` directly, as in a watch event. Null stands for no object. */
   stored(lock: LockRef, before: Stored | null, after: LockState | null, now: Moment): EarlyEnd | null {
     const end = this.#endOf(lock, before, after, now);
-    return end === null || this.#allowed.has(resultOf(lock, after)) ? null : end;
+    return end === null || this.#allowed.has(resultOf(lock, before?.state ?? null, after)) ? null : end;
   }
 
   #endOf(lock: LockRef, before: Stored | null, after: LockState | null, now: Moment): EarlyEnd | null {
@@ -102,8 +102,12 @@ function liveLease({ state, since, stampedAt }: Stored, now: Moment): LiveLease 
 }
 
 /** The same text for a write in a review and for its watch event. */
-function resultOf(lock: LockRef, after: LockState | null): string {
+function resultOf(lock: LockRef, before: LockState | null, after: LockState | null): string {
   const record = recordOf(after);
-  const fields = record === null ? [] : [record.holder, record.renewTime?.raw, record.leaseDurationMs];
+  // All deletions have the same result, so they are told apart by the object and the holder that they remove.
+  const fields =
+    record === null
+      ? [before?.uid, recordOf(before)?.holder]
+      : [record.holder, record.renewTime?.raw, record.leaseDurationMs];
   return hash('sha256', JSON.stringify([describeLock(lock), ...fields]), 'base64');
 }
