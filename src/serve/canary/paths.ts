@@ -71,7 +71,8 @@ export function looksAlike(a: Pick<Greeting, 'name' | 'offsetMs'>, b: typeof a):
 /** Whether `other` makes a path through the load balancer needless. A path that fails is never replaced by one that works. */
 export function isCoveredBy(path: PathRecord, other: PathRecord): boolean {
   if (path.address !== null || other.roundsUnmet > 0 || !looksAlike(path, other)) return false;
-  return path.failures > 0 ? other.failures >= path.failures : other.failures === 0;
+  if (path.failures > 0) return other.failures >= path.failures;
+  return other.failures === 0 && other.roundsUnproven <= path.roundsUnproven;
 }
 
 /** The offsets of all clocks and their difference, if that exceeds the tolerance. */

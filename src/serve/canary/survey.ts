@@ -37,6 +37,11 @@ interface Path {
 const searchWidth = 4;
 const firstRounds = 3;
 /**
+ * LIMIT: new connections in each round while only one name is known, because several servers may have it. Two replicas then make 24 in
+ * half a minute, which miss one of three servers once in 17,000 times.
+ */
+const namesakeWidth = 2;
+/**
  * LIMIT: twice a minute, a round tries the listed addresses that were out of reach, and searches. Replicas that take turns at a round-robin
  * load balancer could otherwise get the same server each time.
  */
@@ -90,8 +95,11 @@ export class Survey {
     const isRetry = this.#rounds % roundsPerRetry === 0;
     const isMissing =
       isRetry || this.#rounds < this.#searchesUntil || this.#paths.some(({ client }) => client === null);
+    const names = new Set(this.#paths.map(({ record }) => record.name));
+    const mayBeNamesakes = names.size === 1 && this.#paths.every(({ record }) => record.address === null);
+    const usualWidth = mayBeNamesakes ? namesakeWidth : 1;
     // While no API server works, more connections would only add to their load.
-    const balanced = Array<null>(isMissing && this.#wasAnyProven ? searchWidth : 1).fill(null);
+    const balanced = Array<null>(isMissing && this.#wasAnyProven ? searchWidth : usualWidth).fill(null);
     const direct = listed.filter(
       (address) =>
         !this.#paths.some(({ record }) => record.address === address) &&
@@ -104,14 +112,19 @@ export class Survey {
     };
     for (const { address, client, greeting } of await Promise.all([...direct, ...balanced].map(open))) {
       if (typeof greeting === 'string') client.close();
-      else this.#place(client, greeting, address);
+      else this.#place(client, greeting, address, mayBeNamesakes);
     }
   }
 
-  /** A new connection takes the place of the one that it resembles, so each API server gets one attempt in a round. */
-  #place(client: KubeClient, greeting: Greeting, address: string | null): void {
+  /**
+   * A new connection takes the place of the one that it resembles, so each API server gets one attempt in a round. Only an attempt can tell
+   * namesakes apart, so among them each connection gets one.
+   */
+  #place(client: KubeClient, greeting: Greeting, address: string | null, mayBeNamesakes: boolean): void {
     const resembles = ({ record, client: kept }: Path): boolean =>
-      kept === null ? record.name === greeting.name : looksAlike(record, greeting) && record.failures === 0;
+      kept === null
+        ? record.name === greeting.name
+        : !mayBeNamesakes && looksAlike(record, greeting) && record.failures === 0;
     const isAskedDirectly = this.#paths.some(
       ({ record }) => record.address !== null && record.roundsUnmet === 0 && record.name === greeting.name,
     );

@@ -56,13 +56,21 @@ function chooseAtRandom(seed: number): void {
 const extraInSearch = (count: number): number => 4 - count;
 
 describe('healthy API servers', () => {
-  test.each([1, 2, 3])('%i are counted, with two requests for each in a round', async (count) => {
+  test.each([2, 3])('%i are counted, with two requests for each in a round', async (count) => {
     await start(count);
     expect(apiServers.report).toMatchObject({ count, proven: count, uncalled: [], clockSkewMs: null });
     const before = servers.requests;
     await reportsFor(45);
     expect(servers.requests - before).toBe(10 * 2 * count + extraInSearch(count));
     expect(await metricOf(context, 'api_servers{state="proven"}')).toBe(count);
+  });
+
+  test('with one name get attempts on three connections in a round, and on five in a search', async () => {
+    await start(1);
+    expect(apiServers.report).toMatchObject({ count: 1, proven: 1, uncalled: [], clockSkewMs: null });
+    const before = servers.requests;
+    await reportsFor(45);
+    expect(servers.requests - before).toBe(2 * (9 * 3 + 5));
   });
 
   test('are reached by their single addresses if the load balancer always chooses one', async () => {
@@ -118,6 +126,17 @@ describe('an API server that does not call the webhook', () => {
     expect((await reportsFor(300)).every(isCut)).toBe(true);
     servers.all[1]!.state = 'well';
     expect(isCut((await reportsFor(5)).at(-1)!)).toBe(false);
+  });
+
+  test('is found among namesakes by the first connection that reaches it', async () => {
+    await start(3, () => {
+      nameAlike();
+      servers.choose = () => 0;
+    });
+    servers.all[1]!.state = 'cut';
+    const choices = [1];
+    servers.choose = () => choices.pop() ?? 0;
+    expect(isCut((await reportsFor(7)).at(-1)!)).toBe(true);
   });
 
   test('causes little flapping behind a load balancer that chooses for each request', async () => {
