@@ -1,5 +1,5 @@
 /** Listing a collection page by page, so that no more than a page of it is ever in memory. */
-import type { KubeClient } from './client.ts';
+import { timeoutMsDefault, type KubeClient } from './client.ts';
 import { KubeError, nullIf } from './errors.ts';
 import { listAt, textAt } from '../locks/json.ts';
 import {
@@ -28,7 +28,7 @@ export async function presentVersion(
   resource: WatchedResource,
   signal: AbortSignal,
 ): Promise<string> {
-  return (await getPage(client, resource, { limit: 1, next: '' }, signal)).version;
+  return (await getPage(client, resource, { limit: 1, next: '', isSmall: true }, signal)).version;
 }
 
 /**
@@ -44,8 +44,9 @@ export async function listPages(
 ): Promise<void> {
   let next = '';
   let limit = resource.pageObjects ?? pageObjects;
+  const isSmall = resource.fieldSelector?.startsWith('metadata.name=') === true;
   for (let pages = 0; pages < pagesMax; pages += 1) {
-    const request = getPage(client, resource, { limit, next }, signal);
+    const request = getPage(client, resource, { limit, next, isSmall }, signal);
     const page = await (limit > 1 ? request.catch(nullIf('too-large')) : request);
     if (page === null) {
       limit = Math.ceil(limit / 10);
@@ -61,7 +62,7 @@ export async function listPages(
 async function getPage(
   client: KubeClient,
   resource: WatchedResource,
-  { limit, next }: { readonly limit: number; readonly next: string },
+  { limit, next, isSmall }: { readonly limit: number; readonly next: string; readonly isSmall: boolean },
   signal: AbortSignal,
 ): Promise<{ items: WatchedObject[]; version: string; next: string }> {
   const { body } = await client.request({
@@ -71,7 +72,8 @@ async function getPage(
     // No resourceVersion: the most recent state, never an older one from a cache that lags behind.
     query: { limit: String(limit), ...(next !== '' && { continue: next }), ...selectorsOf(resource) },
     bytesMax: pageBytesMax,
-    timeoutMs: listTimeoutMs,
+    // A watch waits for this request, so a lost one must not cost a minute if the answer is a single object.
+    timeoutMs: isSmall ? timeoutMsDefault : listTimeoutMs,
     signal,
   });
   const version = textAt(body, 'metadata', 'resourceVersion');
