@@ -48,6 +48,8 @@ const unreachable = (): KubeError =>
 
 export class Network {
   readonly watches = new Set<WatchConnection>();
+  /** The requests with a long timeout whose callers still wait for an answer that will not come. */
+  readonly lostLists = new Set<Exchange>();
   /** Each request meets one of these mishaps with this probability. */
   mishaps: { readonly kinds: readonly Mishap[]; readonly probability: number } | null = null;
   /** Until then, requests that need etcd wait. */
@@ -136,6 +138,7 @@ export class Network {
     return new Promise((resolve, reject) => {
       const settle = (result: T | KubeError): void => {
         timer.run = null;
+        this.lostLists.delete(exchange);
         signal?.removeEventListener('abort', onAbort);
         if (result instanceof KubeError) reject(result);
         else resolve(result);
@@ -147,8 +150,12 @@ export class Network {
       if (signal?.aborted === true) onAbort();
       else {
         signal?.addEventListener('abort', onAbort);
+        const lose = (): void => {
+          if (timeoutMs > timeoutMsDefault && timer.run !== null) this.lostLists.add(exchange);
+        };
         const reply = (result: T | KubeError): void => {
           const isLost = process.isCutOff;
+          if (isLost) lose();
           process.receive(this.latencyMs(), () => {
             const isAwaited = !isLost && timer.run !== null;
             if (!(result instanceof WatchConnection) && isAwaited) connections.keep(connection);
@@ -157,13 +164,18 @@ export class Network {
           });
         };
         this.#scheduler.after(this.latencyMs() + this.onSend(peer, request), () =>
-          this.#arrive(exchange, serve, reply),
+          this.#arrive(exchange, serve, reply, lose),
         );
       }
     });
   }
 
-  #arrive<T>(exchange: Exchange, serve: Serve<T>, reply: (result: T | KubeError) => void): void {
+  #arrive<T>(
+    exchange: Exchange,
+    serve: Serve<T>,
+    reply: (result: T | KubeError) => void,
+    lose: () => void,
+  ): void {
     const { process, isRevoked } = exchange.peer;
     const { path, query, timeoutMs = timeoutMsDefault } = exchange.request;
     const { node } = exchange.connection;
@@ -175,7 +187,10 @@ export class Network {
     if (mishap !== null || process.isCutOff || isRevoked === true) process.troubledAt = now;
     if (isDown() || now < stalledUntil)
       process.unansweredAt = Math.max(process.unansweredAt, now, stalledUntil);
-    if (process.isCutOff || mishap === 'lost') return;
+    if (process.isCutOff || mishap === 'lost') {
+      lose();
+      return;
+    }
     const proceed = (): void => {
       if (isDown()) reply(unreachable());
       else void serve(exchange, mishap).then(reply);

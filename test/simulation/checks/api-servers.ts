@@ -36,6 +36,7 @@ export class ApiServers implements Check {
 
   eachSecond(): void {
     this.#prolongFault();
+    this.#awaitLostLists();
     this.#checkStandIn();
     this.#checkWatches();
   }
@@ -47,6 +48,13 @@ export class ApiServers implements Check {
     const excuse = excuseAmong({ 'the fault of one API server has returned': isHeld });
     if (excuse !== null && protection.soleNodeFault === null && this.#heartbeat.holder === '')
       protection.disturb(1_000, { hitsOnlyCalls: true });
+  }
+
+  /** For the other checks, the fault lasts until a replica gives up such a list. */
+  #awaitLostLists(): void {
+    const { network, protection } = this.#cluster;
+    const isAwaited = [...network.lostLists].some(({ peer }) => peer.process.state !== 'ended');
+    if (excuseAmong({ 'a list was lost': isAwaited }) !== null) protection.disturb(1_000);
   }
 
   get #heartbeat(): Reading {
@@ -66,27 +74,30 @@ export class ApiServers implements Check {
   }
 
   #checkWatches(): void {
-    const { protection, network, scheduler, trace, replicas } = this.#cluster;
+    const { protection, network, scheduler, trace, replicas, exposure } = this.#cluster;
     const fault = protection.soleNodeFault;
     if (fault?.of !== 'etcd' && fault?.of !== 'cache') return;
     if (scheduler.now - fault.since <= noticesStaleViewMs) return;
     for (const { process, name, log } of replicas) {
-      const stale = [...network.watches].find(
-        (watch) =>
-          watch.process === process &&
-          watch.node === fault.node &&
-          (fault.of === 'etcd' || watch.path.endsWith('v1/leases')),
+      const watches = [...network.watches].filter(
+        (watch) => watch.process === process && watch.node === fault.node,
       );
+      const ofLeases = watches.find(({ path }) => path.endsWith('v1/leases'));
+      const stale = ofLeases ?? (fault.of === 'etcd' ? watches[0] : undefined);
+      const movedAt = log.filter(({ message }) => message === movedMessage).map(({ at }) => at);
       // The load balancer may lead a replica back to an API server that passes its health checks.
-      const hasMoved = log.some(
-        ({ message, at }) => message === movedMessage && at > fault.since - moveGapMaxMs && at < fault.since,
-      );
+      const hasMoved = movedAt.some((at) => at > fault.since - moveGapMaxMs && at < fault.since);
       const isBack = fault.of === 'cache' && stale !== undefined && stale.openedAt > fault.since;
+      const isHidden =
+        exposure === 'all look the same' && ofLeases === undefined && movedAt.every((at) => at < fault.since);
       trace.check(
         'a replica leaves a stale watch within 15 seconds',
         stale === undefined,
         `${name} still watches ${stale?.path ?? ''} at ${fault.node.name}`,
-        excuseAmong({ 'the watches have just moved': hasMoved || isBack }),
+        excuseAmong({
+          'the watches have just moved': hasMoved || isBack,
+          'the API servers look the same': isHidden,
+        }),
       );
     }
   }

@@ -1,5 +1,6 @@
 /** The heartbeat keeps the stand-in asleep for exactly as long as the API server calls lockwarden. */
 import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
+import { reportIn } from '../../../src/stand-in/server-report.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';
@@ -16,7 +17,7 @@ export class Heartbeat implements Check {
   readonly #cluster: Cluster;
   /** The latest proofs of each replica, by the clock of the API server that it went through. A slow renewal may be overtaken by the next proof. */
   readonly #proofsMs = new Map<Process, readonly number[]>();
-  /** When a call of one of several API servers last failed. */
+  /** When a call last failed. */
   #missedAt = -Infinity;
 
   constructor(cluster: Cluster) {
@@ -24,15 +25,14 @@ export class Heartbeat implements Check {
   }
 
   judged(write: Write): void {
-    const { nodes, scheduler } = this.#cluster;
+    const { scheduler } = this.#cluster;
     const { process } = write.actor;
-    if (nodes.length > 1 && write.verdict.calls.length > 0 && !isAnswered(write))
-      this.#missedAt = scheduler.now;
+    if (write.verdict.calls.length > 0 && !isAnswered(write)) this.#missedAt = scheduler.now;
     if (isProof(write))
       this.#proofsMs.set(process, [...(this.#proofsMs.get(process) ?? []).slice(-7), write.node.api.nowMs()]);
   }
 
-  stored({ attempt, actor }: Write): void {
+  stored({ attempt, actor, node }: Write): void {
     const { trace, protection, invariants, scheduler, replicas } = this.#cluster;
     const { holder, renewedMs } = readingOf(attempt.object);
     if (attempt.name !== heartbeatLeaseName || attempt.oldObject === null || protection.wasEverOff) return;
@@ -40,13 +40,13 @@ export class Heartbeat implements Check {
     const before = readingOf(attempt.oldObject);
     if (holder === before.holder && renewedMs === before.renewedMs) return;
     if (holder === '') {
-      // It is also released while one API server does not call the webhook.
-      if (scheduler.now - this.#missedAt < holdsMs) return;
+      const hasFinding = (reportIn(attempt.object, node.api.nowMs())?.uncalled.length ?? 0) > 0;
       const other = replicas.find((each) => each.isAtWork && each.process.isInReachFor(20_000));
       trace.check(
         wakes,
         other === undefined || !actor.process.isInReachFor(20_000),
         `${other?.name ?? ''} still answers`,
+        excuseAmong({ 'some calls fail': hasFinding && scheduler.now - this.#missedAt < holdsMs }),
       );
       return;
     }
