@@ -224,11 +224,12 @@ function mayAddEntry({ transition, relation }: Context): boolean {
 }
 
 const falsified: Rule = (context) => {
-  const { write, expiry, settings } = context;
+  const { write, expiry, relation, transition, facts, settings } = context;
   if (!mayBeLive(expiry) || restoresEntries(context)) return null;
-  const { serverNow } = context.facts;
-  const skewMs = serverNow?.isSpread === true ? serverNow.max - serverNow.min : 0;
-  return findFalsifiedStamps(write, settings.toleranceMs + skewMs);
+  // The holder's write may reach an API server whose clock is behind by any amount, before a replica has noticed that. A requester that
+  // passes for the holder gains nothing by an older stamp, because it may release the lock.
+  const mayBeHolder = relation === 'own' || (relation === 'unknown' && transition !== 'unchanged');
+  return findFalsifiedStamps(write, settings.toleranceMs, mayBeHolder ? -Infinity : facts.serverNow?.min);
 };
 
 const backward: Rule = ({ before, after }) => {

@@ -80,8 +80,14 @@ export function findPlantedEntries({ before, after }: LockWrite, mayAddOne = fal
 /**
  * Stamps of the held record in `before` that are removed, forged or moved back (clause U18). Null when they are intact.
  * The caller decides whether the record was live: a promise that has run out needs no evidence.
+ *
+ * @param earliestNowMs the earliest time that an API server may have stamped on this write. The old stamp is later if a clock was ahead.
  */
-export function findFalsifiedStamps(write: LockWrite, toleranceMs: number): Finding | null {
+export function findFalsifiedStamps(
+  write: LockWrite,
+  toleranceMs: number,
+  earliestNowMs = Infinity,
+): Finding | null {
   const { before, after } = write;
   if (before === null || after === null) return null;
   const then = recordOf(before);
@@ -94,7 +100,7 @@ export function findFalsifiedStamps(write: LockWrite, toleranceMs: number): Find
   if (surplusEntries(before, after).length > 0) return tampered('U18', 'a stamp is forged');
   if (then.renewTime?.raw !== now.renewTime.raw) return null;
   // LIMIT: another API server may stamp by a clock that lags by up to the tolerance, and stamps are whole seconds.
-  if (stampAfter < stampBefore - toleranceMs - stampResolutionMs) {
+  if (stampAfter < Math.min(stampBefore, earliestNowMs) - toleranceMs - stampResolutionMs) {
     return tampered('U18', 'the stamp of the renew time is moved back');
   }
   if (!keepsAnOwner(before, after) && !rewritesAnnotation(write))

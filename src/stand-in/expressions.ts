@@ -198,8 +198,8 @@ const touched = `${after.entries}.filter(m, ${all(
 /** The renew time stays, and entries are planted or forged beside the one that the API server wrote. */
 const plants = all(renewTimeStays, not('variables.takes'), 'size(variables.touched) > 1');
 
-/** An API server whose clock lags may move a stamp back slightly. */
-const backdates = `variables.after.min() < variables.before.min() - (${tolerance} + ${stampResolution})`;
+/** The stamp of this write is never back-dated. It is earlier than the old one if it comes from an API server whose clock is behind. */
+const backdates = `variables.after.min() < (variables.before + variables.now).min() - (${tolerance} + ${stampResolution})`;
 
 const wasOwner = `${before.entries}.exists(o, ${all(sameManager, owns.renewTime('o'))})`;
 const keepsOwner = `${after.entries}.exists(m, ${all(owns.renewTime('m'), any(isByApiServer, wasOwner))})`;

@@ -237,6 +237,17 @@ describe('while awake, the switch', () => {
     expectRefusal(await take(name), 'takes the lock');
   });
 
+  test('lets the holder write although its last stamp comes from a clock that is ahead', async () => {
+    const name = await lock();
+    // A removal gets no stamp, so the stand-in lets the later time pass.
+    await ns.put('leases', name, (object) =>
+      withMetadata(withSpec(object, { acquireTime: null }), {
+        managedFields: entriesIn(object).map((entry) => ({ ...entry, time: stamp(8_000) })),
+      }),
+    );
+    expect(await patch(name, { spec: { leaseDurationSeconds: 16 } }, 'elector')).toBeNull();
+  });
+
   test('allows a release that removes all fields of its writer, and so all stamps', async () => {
     const name = `released-${locks}`;
     const spec = {

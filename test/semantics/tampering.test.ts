@@ -7,6 +7,7 @@ import { builtInDefaults } from '../../src/core/settings.ts';
 import { serverMs } from '../../src/core/time.ts';
 import { clausesOf, reasonsOf } from '../support/decisions.ts';
 import {
+  at,
   create,
   entry,
   facts,
@@ -48,6 +49,46 @@ describe('U18: the stamps of a live lock stay as the API server wrote them', () 
 
   it('U18: moving it back by less than the clock skew of API servers is allowed', () =>
     expect(judge(heldByA, withEntries(heldByA, [entry('a', t0 - 2000, { renewTime: true })]))).toEqual([]));
+
+  describe('an API server whose clock is 20 s behind stamps the write', () => {
+    const restamped = (change: RecordOptions) =>
+      withEntries(stored(record({ holder: 'a', ...change }), t0), [
+        entry('a', t0 - 20_000, { renewTime: true, holder: true }),
+      ]);
+    const judgeBy = (by: Requester, change: RecordOptions, known: Parameters<typeof facts>[0]) =>
+      reasonsOf(
+        decide(
+          update(heldByA, restamped(change), by),
+          facts({ observation: observedFor(1000), ...known }),
+          builtInDefaults,
+        ),
+      );
+    const unnoticed = { serverNow: at(t0 + 1000) };
+    const bindings = { holderPod, holderProcess: 'running' } as const;
+
+    it.each([{ holder: null }, { durationS: 1 }, { durationS: 16 }])(
+      'U18: the holder may write %j before a replica has noticed that, whether its pod is known or not',
+      (change) => {
+        expect(judgeBy(pod('a'), change, { ...unnoticed, bindings })).toEqual([]);
+        expect(judgeBy(user(), change, unnoticed)).toEqual([]);
+      },
+    );
+
+    it('U18: the holder’s pod may set a label', () =>
+      expect(judgeBy(pod('a'), {}, { ...unnoticed, bindings })).toEqual([]));
+
+    it('U18: another pod may set a label once that is a time of an API server', () => {
+      const spread = { min: t0 - 20_000, max: t0 + 1000, isSpread: true } as const;
+      expect(judgeBy(pod('b'), {}, { serverNow: spread, bindings })).toEqual([]);
+      expect(judgeBy(pod('b'), {}, { serverNow: at(t0 - 20_000), bindings })).toEqual([]);
+      expect(judgeBy(pod('b'), {}, { ...unnoticed, bindings })).toEqual(['U18 EvidenceTampered Deny']);
+    });
+
+    it('U18: another pod cannot hide an older stamp behind a new acquire time', () =>
+      expect(judgeBy(pod('b'), { acquired: t0 + 1000 }, { ...unnoticed, bindings: { holderPod } })).toContain(
+        'U18 EvidenceTampered Deny',
+      ));
+  });
 
   it('U18: renaming the entry that owns the renew time is refused', () =>
     expect(judge(heldByA, withEntries(heldByA, [entry('x', t0, { renewTime: true })]))).toEqual([
