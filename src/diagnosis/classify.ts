@@ -127,8 +127,11 @@ function deletion({ deletion, loss, leaseMs, end }: Circumstances): Cause | null
   // The process that was seen to lead had ended before.
   if (loss.heldMs !== null && end?.isOnly === true && end.atMs + roundingMs < deletion.fromMs) return null;
   // The end of the term was not seen. But a successor that did not wait for a whole lease has found the lock released.
-  const lastMs = loss.isLastRenewal ? loss.atMs : deletion.fromMs;
-  return (loss.next?.atMs ?? Infinity) - lastMs < (2 / 3) * leaseMs ? 'Released' : 'PodDeleted';
+  const nextMs = loss.next?.atMs ?? Infinity;
+  if (loss.isLastRenewal) return nextMs - loss.atMs < (2 / 3) * leaseMs ? 'Released' : 'PodDeleted';
+  // The lease may have begun a whole period before the deletion.
+  const leftMs = leaseMs - Math.max(leaseMs / 3, (loss.everyMs ?? 0) + toleranceMs);
+  return nextMs - deletion.fromMs < leftMs ? 'Released' : 'PodDeleted';
 }
 
 function outage({ outage, loss, leaseMs, dueMs, end, failures }: Circumstances): Cause | null {

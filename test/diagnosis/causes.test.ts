@@ -49,6 +49,23 @@ describe('Events', () => {
   });
 
   it.each([
+    ['Released', 2_000, 105],
+    ['Released', 10_000, 102],
+    ['PodDeleted', 10_000, 105],
+  ])(
+    'give %s if the leader renewed every %d ms, and the next one comes at second %d',
+    (cause, everyMs, second) => {
+      const evidence = noEvidence();
+      const unseen = { ending: 'replaced', isLastRenewal: false, atMs: ms(90), heldMs: ms(90) } as const;
+      evidence.losses.push(
+        lossOf({ ...known, ...unseen, leaseMs: 15_000, everyMs, next: { holder: 'b', atMs: ms(second) } }),
+      );
+      addEvent(evidence, stopping, () => true);
+      expect(causesOf(evidence)).toEqual([cause]);
+    },
+  );
+
+  it.each([
     ['Released', 102],
     ['PodDeleted', 118],
   ])('give %s for a rollout that only they show', (cause, second) => {
