@@ -42,19 +42,28 @@ const causesOfFaults: Readonly<Record<string, readonly Cause[]>> = {
   'one API server restarts': lostRequests,
 };
 
+/** etcd may carry out a request that has waited for it, although the caller has given up. */
+const misinforming = [
+  'writes are stored although they fail',
+  'etcd stalls',
+  'one API server is cut off from etcd',
+];
+
 export class Incidents {
   readonly #cluster: Cluster;
   readonly #happenings: Happening[] = [];
   /** Until then, a renewal may be stored although its leader is told that it has failed. */
   #misinformedUntil = -Infinity;
+  readonly #wrongClocks: { readonly pod: string; readonly until: number }[] = [];
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
   injected(fault: string, pod: string | null, ms: number): void {
-    if (fault === 'writes are stored although they fail')
-      this.#misinformedUntil = Math.max(this.#misinformedUntil, this.#cluster.scheduler.now + ms);
+    const until = this.#cluster.scheduler.now + ms;
+    if (misinforming.includes(fault)) this.#misinformedUntil = Math.max(this.#misinformedUntil, until);
+    if (fault === 'the clock of a node jumps' && pod !== null) this.#wrongClocks.push({ pod, until });
     this.happened(causesOfFaults[fault] ?? [], pod, ms);
   }
 
@@ -87,12 +96,13 @@ export class Incidents {
     const lagMs = this.#cluster.protection.wasDisturbedAfter(lostAt - timing.leaseMs) ? 60_000 : 0;
     // Without other leaders to compare with, a replica that was cut off cannot tell that from an outage.
     const isBlind = workloads.length === 1 && replica.process.cutOffUntil > lostAt - timing.leaseMs;
-    // A skewed clock dates the end of a container before its pod's deletion, and the holder of two locks exits if it loses either.
+    // A wrong clock dates the end of a container too early, and the holder of two locks exits if it loses either.
     // Some clients also exit before their next renewal is due, if the last one had to wait for the webhook.
     // A leader that takes its stored renewals for failed ones gives up right after one of them.
     const mayLookCrashed =
       this.#misinformedUntil > lostAt - timing.deadlineMs ||
       workload.spec.skewMs > 100 ||
+      this.#wrongClocks.some(({ pod, until }) => isHolder(pod) && until > lostAt - timing.leaseMs) ||
       workload.dialects.length > 1 ||
       service.isBlocked;
     const explaining = this.#happenings.filter(

@@ -8,6 +8,8 @@ export interface Commitment {
   readonly leaseMs: number;
   /** When it was stored. */
   readonly at: number;
+  /** When the API server received and stamped it. That is two seconds earlier if it had to wait for a webhook that hangs. */
+  readonly sentAt: number;
   /** By how much its renew time was ahead of the API server's clock. */
   readonly clockErrorMs: number;
 }
@@ -25,9 +27,8 @@ interface Tenure {
   isRegular: boolean;
 }
 
-/** The last renew time of a holder. A write is stamped when it is sent, and stored after admission. */
-interface StoredPromise {
-  readonly renewTime: unknown;
+/** The write that gave the lock a holder's renew time. A write is stamped when it is sent, and stored after admission. */
+export interface StoredPromise {
   readonly sentAt: number;
   readonly storedAt: number;
 }
@@ -47,6 +48,7 @@ export class Ledger {
   /** The last commitment of each holder that has not released the lock. After a theft, several may be live. */
   readonly #commitments = new Map<string, Commitment>();
   readonly #promises = new Map<string, StoredPromise>();
+  readonly #interrupted = new Map<string, StoredPromise[]>();
   readonly #waiting: (() => void)[] = [];
 
   nextRenewal(): Promise<void> {
@@ -58,7 +60,17 @@ export class Ledger {
   }
 
   promised(holder: string, promise: StoredPromise): void {
-    if (this.#promises.get(holder)?.renewTime !== promise.renewTime) this.#promises.set(holder, promise);
+    this.#promises.set(holder, promise);
+  }
+
+  /** A stranger has deleted or changed the lock of `holder`. */
+  interrupted(holder: string): void {
+    const promise = this.#promises.get(holder);
+    if (promise !== undefined) this.#interrupted.set(holder, [...this.interruptedOf(holder), promise]);
+  }
+
+  interruptedOf(holder: string): readonly StoredPromise[] {
+    return this.#interrupted.get(holder) ?? [];
   }
 
   isPromisedByOtherThan(identity: string, time: number): boolean {

@@ -1,6 +1,7 @@
 /** Every decision rests on the age of the last renewal. A wrong age shows here long before it happens to meet the end of a lease. */
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
+import type { StoredPromise } from '../ledger.ts';
 import { isCurrent, isStamped, refusalOf, type Check, type LockWrite } from './check.ts';
 
 const statement = /held by `([^`]+)` for [^;]+; last renewed (at least )?([\d.]+) s(?: to ([\d.]+) s)? ago/;
@@ -23,28 +24,31 @@ export class Evidence implements Check {
     const { verdict, ledger, startedAt } = write;
     const text = refusalOf(write) || (verdict.warnings[0] ?? '');
     const [said, holder = '', isOpen, min = '', max = min] = statement.exec(text) ?? [];
-    const promise = ledger.promiseOf(holder);
+    const [minMs, maxMs] = [Number(min) * 1000, isOpen === undefined ? Number(max) * 1000 : Infinity];
+    const fits = ({ sentAt, storedAt }: StoredPromise, errorMs = 0): boolean =>
+      minMs <= scheduler.now - sentAt + roundingMs + errorMs &&
+      maxMs >= startedAt - storedAt - roundingMs - errorMs;
+    // These clauses are about a promise that a stranger has ended. The replica may not have seen yet that its holder came back.
+    const ended = /\[lockwarden [CU]3 /.test(text) ? ledger.interruptedOf(holder) : [];
+    const promise = ended.findLast((each) => fits(each)) ?? ledger.promiseOf(holder);
     const judge = service.judgeOf(verdict);
     if (said === undefined || promise === undefined || judge === undefined || !isCurrent(write)) return;
     const sinceJumpMs = promise.sentAt - invariants.clockJump.at;
-    const hasJumped = invariants.jumpMsAt(promise.sentAt) > 0;
+    const jumpMs = invariants.jumpMsAt(promise.sentAt);
+    const hasJumped = jumpMs > 0;
+    // After a small jump the new samples may overlap the old ones, so the replica cannot notice it.
+    const isUnnoticed = jumpMs < widthMaxMs && !fits(promise) && fits(promise, jumpMs);
     const excuse = excuseAmong({
       'an earlier step has passed': ledger.isTampered,
       'a step has moved the stamp': ledger.editedAt > promise.sentAt,
       'etcd was restored': promise.sentAt < invariants.restoredAt + sampledMs,
       'the clock of an API server has jumped':
-        hasJumped && (sinceJumpMs < sampledMs || !judge.process.isInReachFor(sampledMs)),
+        hasJumped && (isUnnoticed || sinceJumpMs < sampledMs || !judge.process.isInReachFor(sampledMs)),
     });
 
-    const [minMs, maxMs] = [Number(min) * 1000, isOpen === undefined ? Number(max) * 1000 : Infinity];
     const [youngestMs, oldestMs] = [startedAt - promise.storedAt, scheduler.now - promise.sentAt];
     const what = `${judge.name} says "${said}", but it was ${Math.round(youngestMs)} to ${Math.round(oldestMs)} ms`;
-    trace.check(
-      'the age that a replica gives for a renewal is true',
-      minMs <= oldestMs + roundingMs && maxMs >= youngestMs - roundingMs,
-      what,
-      excuse,
-    );
+    trace.check('the age that a replica gives for a renewal is true', fits(promise), what, excuse);
     const wasWatched = !protection.wasDisturbedAfter(promise.sentAt - sampledMs) && !hasJumped;
     if (wasWatched && youngestMs > roundingMs && isStamped(write) && holder === write.before.holder)
       trace.check(

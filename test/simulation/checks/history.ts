@@ -32,11 +32,10 @@ export class History implements Check {
     const { actor, before, after, ledger, workload, verdict } = write;
     const { now } = scheduler;
     ledger.writers.push(actor);
-    ledger.promised(after.holder, {
-      renewTime: after.record['renewTime'],
-      sentAt: write.startedAt,
-      storedAt: now,
-    });
+    const sentAt = write.startedAt;
+    if (actor.role === 'thief' || actor.identity === garbageCollector) ledger.interrupted(before.holder);
+    if (after.holder !== before.holder || after.record['renewTime'] !== before.record['renewTime'])
+      ledger.promised(after.holder, { sentAt, storedAt: now });
     if (actor.role === 'thief' && after.holder !== actor.identity) ledger.editedAt = now;
     if (write.attempt.object === null) incidents.happened(['LockDeleted', 'LockMissing'], workload.lock.name);
     if (actor.role === 'administrator' && write.attempt.object !== null) return;
@@ -54,7 +53,14 @@ export class History implements Check {
     }
     if (before.holder !== after.holder || actor.role !== 'candidate') this.#note(write);
     const { holder, leaseMs } = after;
-    const commitment = { holder, leaseMs, actor, at: now, clockErrorMs: after.renewedMs - api.nowMs() };
+    const commitment = {
+      holder,
+      leaseMs,
+      actor,
+      at: now,
+      sentAt,
+      clockErrorMs: after.renewedMs - api.nowMs(),
+    };
     if (actor.role === 'thief') {
       ledger.tenure.isRegular = false;
       if (holder === actor.identity) ledger.stolen(commitment);

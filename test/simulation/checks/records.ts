@@ -18,6 +18,8 @@ export class Records implements Check {
   readonly #cluster: Cluster;
   /** The times at which no replica had answered for long, by the API server's clock. */
   readonly #unwatchedMs: number[] = [];
+  /** When a replica first refused a write that was no dry run. The summary leaves those out. */
+  #firstRefusalAt = Infinity;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -30,6 +32,7 @@ export class Records implements Check {
     const reason = reasonOf(write);
     if (judge === undefined || attempt.dryRun || (verdict.refusal !== null && reason === undefined)) return;
     if (reason === undefined && before.holder === after.holder) return;
+    if (reason !== undefined) this.#firstRefusalAt = Math.min(this.#firstRefusalAt, scheduler.now);
     const [pod = null] = listAt(actor.userInfo, 'extra', 'authentication.kubernetes.io/pod-name');
     const message = reason === undefined ? changeMessage : rejectionMessage;
     scheduler.after(100, () => {
@@ -96,7 +99,7 @@ export class Records implements Check {
       trace.check(counted, count >= due, `the policy in ${lock.namespace} has ${count} of ${due}`);
     }
     const violations = listAt(summaryIn(api.etcd.get('ConfigMap', ownNamespace, summaryName)), 'violations');
-    if (workloads.some(({ lock }) => olderThan(70_000, lock.namespace) > 0))
+    if (this.#firstRefusalAt < scheduler.now - 70_000)
       trace.check(counted, violations.length > 0, 'the summary has none');
   }
 }

@@ -62,7 +62,7 @@ export class Releases implements Check {
   }
 
   lockStored(write: LockWrite): void {
-    const { trace, scheduler } = this.#cluster;
+    const { trace, scheduler, protection, network } = this.#cluster;
     const { workload, before, ledger, actor } = write;
     if (actor.role !== 'lockwarden') return;
     const due = this.#dueFor(workload);
@@ -80,11 +80,20 @@ export class Releases implements Check {
     const isRobbed = workload.dialects.some(
       ({ kind }) => readingOf(workload.storedAs(kind)).holder !== before.holder,
     );
+    // A leader whose own API server fails is cut off. If all of them fail, lockwarden must notice that, and release nothing.
+    const { of = '', until = -Infinity } = protection.nodeFault ?? {};
+    const hasOneFailed =
+      ['etcd', 'process'].includes(of) && until >= renewedAt && network.stalledUntil < renewedAt;
     const living = workload.leadingAs(before.holder);
     const excuses = living.map((pod) => {
       const { process } = pod.candidate!;
+      const hasLostServer = hasOneFailed && process.unansweredAt >= renewedAt;
       const isSilent =
-        isRobbed || process.state === 'paused' || process.isCutOff || process.troubledAt >= renewedAt;
+        isRobbed ||
+        hasLostServer ||
+        process.state === 'paused' ||
+        process.isCutOff ||
+        process.troubledAt >= renewedAt;
       return isSilent ? this.#excuseForSilent(write, pod.hasLostSidecar) : null;
     });
     trace.count(`early releases of ${living.length === 0 ? 'dead' : 'silent'} leaders`);

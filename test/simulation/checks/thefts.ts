@@ -159,7 +159,7 @@ export class Thefts implements Check {
       steps.length === 1 && after.holder === actor.identity && startedAt - ledger.editedAt > 2_000;
     const guardedMs = victim.leaseMs - toleranceMsOf(workload.policy) - impreciseMs;
     return excuseAmong({
-      'the lease is about to end': scheduler.now - victim.at >= guardedMs,
+      'the lease is about to end': scheduler.now - victim.sentAt >= guardedMs,
       'the policy lets it pass': !refuses(workload.policy, 'PrematureTakeover'),
       'a change is recent': !protection.knowsPolicyOf(workload),
       'lockwarden may be suspended': protection.mayBeStopped(startedAt),
