@@ -4,6 +4,7 @@ import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { leaseDialects } from './dialects.ts';
 import { inject } from './faults.ts';
 import { Stage } from './habits/stage.ts';
+import type { Replica } from './replica.ts';
 import { play } from './scenario.ts';
 
 const dialects = leaseDialects.filter(
@@ -17,12 +18,16 @@ test.for(dialects)('a lock of $recording that was deleted, taken back and releas
       stage.dialect = dialect;
       const [holder, thief, next] = [stage.pod(), stage.pod(), stage.pod()];
       await stage.hold(holder, holder.name, 'passes');
+      const [one, other] = cluster.replicas as [Replica, Replica];
+      cluster.service.pinned = one;
       await stage.delete(thief, 'passes');
       cluster.protection.disturb(10_000);
       for (const watch of cluster.network.watches) watch.hold(10_000);
+      cluster.service.pinned = other;
       await stage.hold(holder, holder.name, 'passes');
       await stage.wait(2_000);
       await stage.release(holder, 'passes');
+      cluster.service.pinned = one;
       // A thief can make a lock look like this, and no watch has shown that the holder was back (C3).
       await stage.hold(next, next.name, 'warns of PrematureRecreation');
     },

@@ -18,6 +18,8 @@ export class Service {
   keepsConnections = false;
   /** The reviews of these namespaces go over one connection, to the oldest endpoint. */
   readonly sticky = new Set<string>();
+  /** The replica that gets all reviews, for scripts that depend on who judges a write. */
+  pinned: Replica | null = null;
   /** When a replica last answered a review. */
   answeredAt = -Infinity;
   /** Whether each review was allowed, by its uid. This includes the answers that came too late. */
@@ -78,6 +80,7 @@ export class Service {
   }
 
   #endpointFor(node: ApiNode, namespace: string): Replica {
+    if (this.pinned !== null) return this.pinned;
     const endpoints = [...this.#endpoints.keys()];
     if (this.sticky.has(namespace)) return endpoints[0]!;
     const kept = this.#connections.get(node);
