@@ -131,6 +131,15 @@ export const ofHolders: Habits = {
     await stage.hold(releaser, 'on-call', early);
     await stage.release(releaser, 'warns of ForeignRelease');
   },
+  'a person frees a lock whose holder cannot be proven dead': async (stage) => {
+    const value = stage.cluster.random.uuid();
+    const [first, next] = [stage.pod(undefined, 'app', [{ name: 'CLUSTER_ID', value }]), stage.pod()];
+    await stage.hold(first, value, 'passes');
+    await stage.hold(first, value, 'passes');
+    await stage.end(first, 137);
+    await stage.release(stage.person('on-call', 'lockwarden:releasers'), 'warns of ForeignRelease');
+    await stage.hold(next, next.name, 'passes');
+  },
   'known programs take live locks': async (stage) => {
     const cases = [
       ['istio-gateway-deployment-default', 'istiod', 'warns of PrematureTakeover'],

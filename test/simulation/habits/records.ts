@@ -33,6 +33,29 @@ export const ofRecords: Habits = {
     await stage.wait(8_000);
     await stage.hold(late, 'second', 'warns of StaleRenewTime', { renewTime: stage.timeIn(-20_000) });
   },
+  'a person sets back the renew time of a dead leader': async (stage) => {
+    const [dead, next] = [stage.pod(), stage.pod()];
+    // The stand-in would take this for a renewal of a Lease.
+    stage.dialect = annotationDialects[0]!;
+    stage.leaseMs = 6_000;
+    await stage.hold(dead, dead.name, 'warns of RenewTimeSkewed', { renewTime: stage.timeIn(3_600_000) });
+    await stage.wait(8_000);
+    await stage.hold(stage.person('kubectl'), dead.name, 'warns of RenewTimeBackward', {
+      renewTime: stage.timeIn(-30_000),
+    });
+    await stage.hold(next, next.name, 'passes');
+  },
+  'a deployment tool creates the lock without a holder': async (stage) => {
+    const [tool, holder, next] = [stage.person('gitops'), stage.pod(), stage.pod()];
+    const free = { ...noTimes, holderIdentity: undefined };
+    await stage.applyPolicy({ candidates: { serviceAccounts: ['app'] } });
+    await stage.hold(tool, '', 'passes', free);
+    await stage.hold(holder, holder.name, 'passes');
+    await stage.delete(tool, 'passes');
+    await stage.hold(tool, '', 'passes', free);
+    await stage.hold(next, next.name, 'refuses for PrematureRecreation');
+    await stage.hold(holder, holder.name, 'passes');
+  },
   'a client is careless': async (stage) => {
     const pod = stage.pod();
     await stage.hold(pod, pod.name, 'passes');
