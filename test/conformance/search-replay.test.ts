@@ -227,6 +227,7 @@ if (file === undefined) {
 } else {
   const story = readFileSync(file, 'utf8');
   test(`the API server does what the model does in ${file}`, async () => {
+    expect(linesOf(story), 'the numbered steps of the story').not.toEqual([]);
     await replay({ ...usual, ...setupOf(story) }, linesOf(story));
   });
 }
