@@ -131,12 +131,12 @@ export const ofHolders: Habits = {
     await stage.hold(releaser, 'on-call', early);
     await stage.release(releaser, 'warns of ForeignRelease');
   },
-  'a person frees a lock whose holder cannot be proven dead': async (stage) => {
-    const value = stage.cluster.random.uuid();
-    const [first, next] = [stage.pod(undefined, 'app', [{ name: 'CLUSTER_ID', value }]), stage.pod()];
-    await stage.hold(first, value, 'passes');
-    await stage.hold(first, value, 'passes');
-    await stage.end(first, 137);
+  'a person frees a lock while lookups of pods are slow': async (stage) => {
+    const [first, next] = [stage.pod(), stage.pod()];
+    // Only the replica that has judged a release could suspect it.
+    stage.cluster.service.sticky.add(stage.namespace);
+    await stage.hold(first, first.name, 'passes');
+    stage.delayLookups(4_000);
     await stage.release(stage.person('on-call', 'lockwarden:releasers'), 'warns of ForeignRelease');
     await stage.hold(next, next.name, 'passes');
   },

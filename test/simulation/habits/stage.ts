@@ -159,6 +159,14 @@ export class Stage {
     return this.#send(writer, { method: 'DELETE', path: this.#path }, answer, 'deletes it');
   }
 
+  /** From now on, each lookup of a pod in this namespace takes `ms` longer. */
+  delayLookups(ms: number): void {
+    const { network } = this.cluster;
+    const { onSend } = network;
+    network.onSend = (peer, request) =>
+      onSend(peer, request) + (request.path.includes(`/${this.namespace}/pods`) ? ms : 0);
+  }
+
   /** A time for a record, this far from now. */
   timeIn(ms: number): string {
     return this.dialect.time(Math.floor(this.cluster.api.nowMs()) + ms);
