@@ -89,6 +89,7 @@ export class Cluster {
       this.invariants.sent(peer as Actor, request);
       return this.aims.sent(peer as Actor, request) + this.#lookupDelayMs(request);
     };
+    this.network.onThrottled = (request) => this.#noteThrottledLookup(request);
     const { etcd } = this.api;
     this.addNode();
     scheduler.every(historyMs / 3, () => {
@@ -168,6 +169,12 @@ export class Cluster {
     const isSlow = ({ lock, slowLookupsUntil }: Workload): boolean =>
       this.scheduler.now < slowLookupsUntil && path.includes(`/${lock.namespace}/pods`);
     return this.workloads.some(isSlow) ? slowLookupMs : 0;
+  }
+
+  /** It is repeated after a second, and a call does not wait for that long. */
+  #noteThrottledLookup({ path }: KubeRequest): void {
+    for (const workload of this.workloads.filter(({ lock }) => path.includes(`/${lock.namespace}/pods`)))
+      workload.slowLookupsUntil = Math.max(workload.slowLookupsUntil, this.scheduler.now);
   }
 
   async #admit(attempt: Attempt, node: ApiNode): Promise<Admitted> {

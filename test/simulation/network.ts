@@ -59,6 +59,8 @@ export class Network {
   requests = 0;
   /** Called for each request as it is sent. Returns how long it is held up on its way. */
   onSend: (peer: Peer, request: KubeRequest) => number = () => 0;
+  /** Called for each request that is answered with 429. */
+  onThrottled: (request: KubeRequest) => void = () => undefined;
   readonly #scheduler: Scheduler;
   readonly #random: Random;
   readonly #nodes: readonly ApiNode[];
@@ -191,6 +193,7 @@ export class Network {
       lose();
       return;
     }
+    if (mishap === 'throttled') this.onThrottled(exchange.request);
     const proceed = (): void => {
       if (isDown()) reply(unreachable());
       else void serve(exchange, mishap).then(reply);
