@@ -134,7 +134,7 @@ export class Watch {
   #hasExpired = false;
   #events = 0;
   #connections = 0;
-  #status: Omit<WatchStatus, 'tracked'> = {
+  readonly #status: { -readonly [Key in Exclude<keyof WatchStatus, 'tracked'>]: WatchStatus[Key] } = {
     phase: 'idle',
     synced: false,
     connectedSince: null,
@@ -357,7 +357,7 @@ export class Watch {
     const { type, object: payload } = fieldsOf(value);
     // An error is no sign of life. It must neither reset the back-off nor end a silence.
     if (type === 'ERROR') throw errorOfEvent(payload);
-    this.#update({ lastEventAt: this.#clock.monotonicMs() });
+    this.#status.lastEventAt = this.#clock.monotonicMs();
     if (this.#isSilent) this.#sink.connected();
     this.#isSilent = false;
     this.#apply(asText(type), payload);
@@ -403,7 +403,7 @@ export class Watch {
   }
 
   #update(change: Partial<Omit<WatchStatus, 'tracked'>>): void {
-    this.#status = { ...this.#status, ...change };
+    Object.assign(this.#status, change);
   }
 
   #watchQuery(timeoutSeconds: number): Readonly<Record<string, string>> {

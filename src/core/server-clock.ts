@@ -23,6 +23,8 @@ const skewMaxMs = 5000;
 export interface ServerClock {
   /** Offsets (server minus monotonic, in milliseconds), oldest first. */
   readonly samples: readonly Interval[];
+  /** The offset that the samples give. */
+  readonly offset: Interval | null;
   /** When the last step was noticed, or null. Nothing measured on the monotonic clock before it is comparable. */
   readonly steppedAt: MonotonicMs | null;
   /** The offsets of all API servers, while their clocks are known to differ. It then replaces the samples. */
@@ -32,7 +34,7 @@ export interface ServerClock {
 /** Bounds on the API server's time. `isSpread`: they span clocks that differ, so the stamp of one server cannot narrow them. */
 export type ServerNow = Interval & { readonly isSpread?: true };
 
-export const unknownClock: ServerClock = { samples: [], steppedAt: null };
+export const unknownClock: ServerClock = { samples: [], offset: null, steppedAt: null };
 
 /** Adds a sample from a response's `Date` header, which has whole seconds. */
 export function sampleDate(
@@ -44,26 +46,23 @@ export function sampleDate(
   // Samples from different clocks would look like steps, and void the observations that can still prove a lease to be live.
   if (clock.spread) return clock;
   const sample = { min: date - receivedAt, max: date + stampResolutionMs - sentAt };
-  const known = offsetOf(clock);
-  if (known !== null && apart(known, sample) > skewMaxMs) {
-    return { samples: [sample], steppedAt: receivedAt };
-  }
-  return { ...clock, samples: [...clock.samples, sample].slice(-samplesMax) };
+  if (clock.offset !== null && apart(clock.offset, sample) > skewMaxMs)
+    return { samples: [sample], offset: sample, steppedAt: receivedAt };
+  const samples = [...clock.samples.slice(1 - samplesMax), sample];
+  return { ...clock, samples, offset: offsetOf(samples) };
 }
 
 /** Bounds on the API server's time at `at`, in Unix milliseconds, or null before the first two-sided sample. */
 export function serverTimeAt(clock: ServerClock, at: MonotonicMs): ServerNow | null {
   if (clock.spread) return { min: at + clock.spread.min, max: at + clock.spread.max, isSpread: true };
-  const offset = offsetOf(clock);
+  const { offset } = clock;
   return offset === null ? null : { min: at + offset.min, max: at + offset.max };
 }
 
-function offsetOf(clock: ServerClock): Interval | null {
-  const [first, ...rest] = clock.samples;
-  if (first === undefined) return null;
-  let narrowed: Interval | null = first;
-  for (const sample of rest) narrowed = narrowed === null ? null : intersect(narrowed, sample);
-  return narrowed ?? clock.samples.reduce(hull);
+function offsetOf(samples: readonly Interval[]): Interval {
+  let narrowed: Interval | null = { min: -Infinity, max: Infinity };
+  for (const sample of samples) narrowed &&= intersect(narrowed, sample);
+  return narrowed ?? samples.reduce(hull);
 }
 
 function apart(a: Interval, b: Interval): number {

@@ -16,13 +16,13 @@ const annotationField = ['f:metadata', 'f:annotations', `f:${leaderAnnotation}`]
 const owned: OwnedFields = { renewTime: annotationField, holder: annotationField };
 
 /** Reads a ConfigMap or Endpoints. Never throws. */
-export function readAnnotated(object: unknown, known: LockState | null = null): LockState {
+export function readAnnotated(object: unknown): LockState {
   const text = at(object, 'metadata', 'annotations', leaderAnnotation);
   return {
     uid: textAt(object, 'metadata', 'uid'),
     version: readVersion(object),
     reading: typeof text === 'string' ? readJsonRecord(text) : { kind: 'none' },
-    stamps: readStamps(at(object, 'metadata', 'managedFields'), owned, known?.stamps),
+    stamps: readStamps(at(object, 'metadata', 'managedFields'), owned),
     createdAt: instantOf(textAt(object, 'metadata', 'creationTimestamp')),
     terminating: textAt(object, 'metadata', 'deletionTimestamp') !== '',
   };

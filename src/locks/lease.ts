@@ -36,7 +36,7 @@ export function readLease(object: unknown, known: LockState | null = null): Lock
         transitions: typeof transitions === 'number' ? transitions : null,
       },
     },
-    stamps: readStamps(managedFields, owned, known?.stamps),
+    stamps: readStamps(managedFields, owned),
     createdAt: instantOf(asText(creationTimestamp)),
     terminating: asText(deletionTimestamp) !== '',
   };

@@ -3,7 +3,7 @@
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/apis/meta/v1/types.go (ManagedFieldsEntry)
  */
 import { stampEntriesMax, type StampEntry, type Stamps } from '../core/lock.ts';
-import { asText, fieldsOf, follow, isObject, listAt, shared } from './json.ts';
+import { asText, fieldsOf, follow, isObject, listAt } from './json.ts';
 import { instantOf } from './recorded-time.ts';
 
 /** The paths of the renew time and the holder in an entry's `fieldsV1`. */
@@ -13,11 +13,11 @@ export interface OwnedFields {
 }
 
 /** Never throws. An entry that is not an object is counted, but has no time and owns nothing. */
-export function readStamps(managedFields: unknown, fields: OwnedFields, known?: Stamps): Stamps {
+export function readStamps(managedFields: unknown, fields: OwnedFields): Stamps {
   const list = listAt(managedFields);
   const kept = list.length <= stampEntriesMax ? list : ownersFirst(list, fields).slice(0, stampEntriesMax);
   return {
-    entries: kept.map((entry, index) => readEntry(entry, fields, known?.entries[index])),
+    entries: kept.map((entry) => readEntry(entry, fields)),
     count: list.length,
   };
 }
@@ -30,17 +30,33 @@ function ownersFirst(list: readonly unknown[], fields: OwnedFields): readonly un
   return [...list.filter(isOwner), ...list.filter((entry) => !isOwner(entry))];
 }
 
-function readEntry(entry: unknown, fields: OwnedFields, known: StampEntry | undefined): StampEntry {
+type Writer = Readonly<Record<'key' | 'manager' | 'operation' | 'version' | 'subresource', string>>;
+
+/** LIMIT: a cluster has a few programs that write locks. The API server allows 128 bytes for a manager; a file may have anything. */
+const [writersMax, keyLengthMax] = [1_024, 256];
+/** By manager. All locks of a program share its strings, and a renewal need not compose the key again. */
+const writers = new Map<string, Writer>();
+
+function writerOf(manager: string, operation: string, version: string, subresource: string): Writer {
+  const known = writers.get(manager);
+  if (known?.operation === operation && known.version === version && known.subresource === subresource)
+    return known;
+  const key = JSON.stringify([manager, operation, version, subresource]);
+  const writer = { key, manager, operation, version, subresource };
+  if (writers.size >= writersMax) writers.clear();
+  if (key.length <= keyLengthMax) writers.set(manager, writer);
+  return writer;
+}
+
+function readEntry(entry: unknown, fields: OwnedFields): StampEntry {
   const { manager, operation, apiVersion, subresource, time, fieldsV1: owned } = fieldsOf(entry);
   // An applier keeps its entry whatever version it applies in; an updater has one for each version.
   // SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/managedfields.go (BuildManagerIdentifier)
   const version = operation === 'Apply' ? '' : asText(apiVersion);
+  const writer = writerOf(asText(manager), asText(operation), version, asText(subresource));
   const read = {
-    key: shared(
-      JSON.stringify([asText(manager), asText(operation), version, asText(subresource)]),
-      known?.key,
-    ),
-    manager: shared(asText(manager), known?.manager),
+    key: writer.key,
+    manager: writer.manager,
     at: instantOf(asText(time)),
     ownsRenewTime: isObject(follow(owned, fields.renewTime)),
     ownsHolder: isObject(follow(owned, fields.holder)),
