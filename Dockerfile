@@ -35,6 +35,6 @@ COPY --from=program /work/build/image /app
 WORKDIR /app
 # A numeric user lets the kubelet verify runAsNonRoot. This user owns no files.
 USER 65532:65532
-# Without a shell, Node is the first process and receives SIGTERM itself. The flag keeps memory low (docs/image.md).
-ENTRYPOINT ["node", "--max-semi-space-size=8", "/app/bin/lockwarden.js"]
+# Without a shell, Node is the first process and receives SIGTERM itself. The flags keep memory low (docs/image.md).
+ENTRYPOINT ["node", "--max-semi-space-size=8", "--no-allocation-site-pretenuring", "/app/bin/lockwarden.js"]
 CMD ["serve"]
