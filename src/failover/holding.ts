@@ -20,7 +20,7 @@ export interface CoveredLocks {
 export interface CoveredLock {
   readonly lock: LockRef;
   /** Null once the lock is gone. */
-  latest: Stored | null;
+  readonly latest: Stored | null;
   /** Null unless the lock is held and covered. */
   pace: Pace | null;
   /** Set from when the next renewal is due until it comes. */

@@ -9,7 +9,6 @@ import { decide } from '../core/decide.ts';
 import type { Decision } from '../core/decision.ts';
 import type { Facts } from '../core/facts.ts';
 import type { LockRef, LockWrite } from '../core/lock.ts';
-import { next } from '../core/lock-memory.ts';
 import { strict } from '../core/reasons.ts';
 import type { Settings } from '../core/settings.ts';
 import { recordOf, writtenEntry } from '../core/stamps.ts';
@@ -160,14 +159,10 @@ export class History {
     if (routine === null) return false;
     const history = this.locks.open(seen.lock);
     const { effect, state } = routine;
-    const admitted = next(history.memory, { kind: 'admitted', effect, at: seen.arrivedAt });
-    history.memory = next(admitted, {
-      kind: 'shown',
-      state,
-      source: 'watch',
-      at: seen.storedAt,
-      serverNow: null,
-    });
+    history.entry.apply(
+      { kind: 'admitted', effect, at: seen.arrivedAt },
+      { kind: 'shown', state, source: 'watch', at: seen.storedAt, serverNow: null },
+    );
     history.last = change.after;
     history.routine = routine;
     this.counts.judged += 1;
@@ -190,8 +185,7 @@ export class History {
         isDenied && !isPlain
           ? decideAfterwards(write, facts, { ...settings, enforcement: auditAll })
           : decision;
-      if (effect !== null)
-        history.memory = next(history.memory, { kind: 'admitted', effect, at: seen.arrivedAt });
+      if (effect !== null) history.entry.apply({ kind: 'admitted', effect, at: seen.arrivedAt });
     }
     if (this.options.onlyViolations === true) history.routine = routineOf(seen, change, decision);
     else this.#compare({ write, change, facts, settings }, decision, isPlain);

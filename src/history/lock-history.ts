@@ -4,10 +4,11 @@
  */
 import type { PodRef } from '../core/facts.ts';
 import type { LockRecord, LockRef, LockState, RecordedTime } from '../core/lock.ts';
-import { emptyMemory, next, type LockMemory } from '../core/lock-memory.ts';
+import type { LockMemory } from '../core/lock-memory.ts';
 import { promisedAt, recordOf, writtenEntry } from '../core/stamps.ts';
-import { authorsOf, lastPod } from '../core/stored.ts';
+import { holderPodOf } from '../core/stored.ts';
 import { secondOf, type Interval, type MonotonicMs } from '../core/time.ts';
+import type { LockEntry } from '../judge/lock-table.ts';
 import { Cadence } from './cadence.ts';
 import { clientFormOf, type ClientForm, type ClientTraits } from './client-form.ts';
 import { ClockOffset, offsetSample } from './clock-offset.ts';
@@ -26,14 +27,13 @@ const changesMax = 64;
 const latencyMs = 1_000;
 
 export class LockHistory {
-  readonly lock: LockRef;
+  readonly entry: LockEntry;
   readonly cadence = new Cadence();
   readonly renewals = new LockRenewals();
   readonly offset = new ClockOffset();
   readonly verdicts = new Verdicts();
   /** User agents and field managers of its holders. */
   readonly agents = new Set<string>();
-  memory: LockMemory = emptyMemory;
   /** Null if the lock is gone, or its state is not known. */
   last: KnownState | null = null;
   /** Set while the renewals need no decision. */
@@ -50,8 +50,16 @@ export class LockHistory {
   #renewTimes = 0;
   #onlyMilliseconds = true;
 
-  constructor(lock: LockRef) {
-    this.lock = lock;
+  constructor(entry: LockEntry) {
+    this.entry = entry;
+  }
+
+  get lock(): LockRef {
+    return this.entry.lock;
+  }
+
+  get memory(): LockMemory {
+    return this.entry.memory;
   }
 
   get record(): LockRecord | null {
@@ -61,7 +69,7 @@ export class LockHistory {
   /** Records a state from a list. Any number of writes may have been missed before it. */
   found(listed: KnownState, at: MonotonicMs): void {
     const { state } = listed;
-    this.memory = next(this.memory, { kind: 'shown', state, source: 'list', at, serverNow: null });
+    this.entry.apply({ kind: 'shown', state, source: 'list', at, serverNow: null });
     if (state.version !== null && state.version === this.last?.state.version) return;
     this.missedWrite();
     this.last = listed;
@@ -70,13 +78,7 @@ export class LockHistory {
 
   wrote(before: LockState | null, after: KnownState, { request, arrivedAt, storedAt }: SeenWrite): void {
     const [previous, record] = [recordOf(before), recordOf(after.state)];
-    this.memory = next(this.memory, {
-      kind: 'shown',
-      state: after.state,
-      source: 'watch',
-      at: storedAt,
-      serverNow: null,
-    });
+    this.entry.apply({ kind: 'shown', state: after.state, source: 'watch', at: storedAt, serverNow: null });
     this.last = after;
     // Some clients release a lock by shortening its lease, without clearing the holder.
     if (record?.holder == null || shortensLease(previous, record)) {
@@ -100,7 +102,7 @@ export class LockHistory {
 
   /** Records that the lock no longer exists. `state` is its last state, if that is known. */
   gone(state: LockState | null, at: MonotonicMs, serverNow: Interval | null): void {
-    this.memory = next(this.memory, { kind: 'gone', state, at, serverNow });
+    this.entry.apply({ kind: 'gone', state, at, serverNow });
     this.last = null;
     this.#restartRhythm();
   }
@@ -133,7 +135,7 @@ export class LockHistory {
   /** The pod that lockwarden saw take the lock for its current holder, according to the facts that replicas share. */
   holderPod(): PodRef | null {
     const { stored, known } = this.memory;
-    return stored && lastPod(authorsOf(stored, known.asserted));
+    return stored && holderPodOf(stored, known.asserted);
   }
 
   #restartRhythm(atMs: number | null = null): void {

@@ -1,7 +1,6 @@
 /** Builds one row for each lock of a cluster: its holder, lease state, policies and findings. Pure. */
 import { describeLock, type LockRef, type Requester } from '../core/lock.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
-import { observationOf } from '../core/stored.ts';
 import { olderKindOf } from '../failover/dual-lock.ts';
 import type { LeaselessProgram } from '../locks/leaseless.ts';
 import type { FoundHolder, LeaselessLock } from '../locks/leaseless-holders.ts';
@@ -103,14 +102,14 @@ export function leaselessViewOf({ program, holders }: LeaselessLock): LeaselessV
 }
 
 function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): LockRow | null {
-  const { lock, last, memory } = history;
+  const { lock, last } = history;
   // A ConfigMap or Endpoints object that has lost its record is no longer a lock.
   if (last === null || !mayBeLock(lock.kind, last.object)) return null;
   const { locks, store, pods, fences, ownNamespace } = sources;
   const serverNow = locks.serverTimeAt(at);
   const effective = store.effectiveFor(lock);
   const { settings = null, deadHolder = waiting } = effective ?? {};
-  const observation = memory.stored && observationOf(memory.stored, at, locks.clock.steppedAt);
+  const observation = locks.shown(lock, at)?.observation ?? null;
   const view = lockViewOf({ lock, state: last.state, observation, effective }, serverNow);
   const key = describeLock(lock);
   const found = lock.kind === 'Lease' ? sources.leaseless?.get(key) : undefined;

@@ -11,6 +11,7 @@ import { Watch, type WatchSink } from '../api-server/watch.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef, type LockState } from '../core/lock.ts';
 import { isNeighbour, neighbourAdvice } from '../core/neighbours.ts';
 import { parseVersion } from '../core/resource-version.ts';
+import type { Stored } from '../core/stored.ts';
 import { readLock } from '../locks/registry.ts';
 import { nodeNamespace } from '../policy/built-in.ts';
 import type { Context } from './context.ts';
@@ -31,7 +32,12 @@ const limitAdvice =
   'the quietest locks are forgotten, and judged only by their stamps: a higher memory limit makes room for more (docs/performance.md)';
 
 /** `state` is the object's last one if it `isDeleted`. */
-export type LockEventListener = (lock: LockRef, state: LockState, isDeleted: boolean) => void;
+export type LockEventListener = (
+  lock: LockRef,
+  before: Stored | null,
+  state: LockState,
+  isDeleted: boolean,
+) => void;
 
 export class LockWatches {
   readonly #context: Context;
@@ -48,7 +54,7 @@ export class LockWatches {
     this.#context = context;
   }
 
-  /** `listener` gets each watch event while the memory still has the state before it. It does not get the items of a list. */
+  /** `listener` gets each watch event before the memory does. It does not get the items of a list. */
   onEvent(listener: LockEventListener): void {
     this.#onEvent = listener;
   }
@@ -91,8 +97,9 @@ export class LockWatches {
     const kind = watchName === 'NodeLease' ? 'Lease' : watchName;
     const store = ({ namespace, name, object }: WatchedObject, isEvent: boolean): void => {
       const lock = { kind, namespace, name };
-      const state = readLock(kind, object, memories.memoryOf(lock).stored?.state);
-      if (isEvent) this.#onEvent(lock, state, false);
+      const before = memories.memoryOf(lock).stored;
+      const state = readLock(kind, object, before?.state);
+      if (isEvent) this.#onEvent(lock, before, state, false);
       memories.stored(lock, state, clock.monotonicMs(), isEvent);
       this.#warnOfNeighbour(lock);
       this.#warnOfLimit();
@@ -109,7 +116,7 @@ export class LockWatches {
       modified: (object) => store(object, true),
       deleted: ({ namespace, name, object }) => {
         const [lock, state] = [{ kind, namespace, name }, readLock(kind, object)];
-        this.#onEvent(lock, state, true);
+        this.#onEvent(lock, memories.memoryOf(lock).stored, state, true);
         memories.deleted(lock, state, clock.monotonicMs());
       },
       deletedUnseen: ({ namespace, name }) =>

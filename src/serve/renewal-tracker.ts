@@ -14,7 +14,7 @@ import { tenureWriteOf } from '../diagnosis/watched-write.ts';
 import { paceAfter, type CoveredLocks } from '../failover/holding.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
 import { isPlainRenewal } from '../locks/renewal.ts';
-import type { ForeignEnd, LockChange, TrackedLock } from './tracked-lock.ts';
+import { TrackedLock, type ForeignEnd, type LockChange } from './tracked-lock.ts';
 
 export interface RenewalTrackerOptions {
   readonly memories: Pick<LockMemories<TrackedLock>, 'entries' | 'entryOf' | 'holderPod'>;
@@ -45,11 +45,11 @@ export class RenewalTracker implements CoveredLocks {
   }
 
   get(lock: LockRef): TrackedLock | undefined {
-    return this.#options.memories.entryOf(lock)?.renewals ?? undefined;
+    return this.#options.memories.entryOf(lock)?.notes ?? undefined;
   }
 
   *all(): Iterable<TrackedLock> {
-    for (const { renewals } of this.#options.memories.entries()) if (renewals !== null) yield renewals;
+    for (const { notes } of this.#options.memories.entries()) if (notes !== null) yield notes;
   }
 
   /** The elections that were not renewed for a third of their lease, before which none is late. Ends the tenures of deleted locks whose lease is over. */
@@ -76,9 +76,9 @@ export class RenewalTracker implements CoveredLocks {
   /** Takes each change of a lock from `memories`. Null: the lock is absent or unknown. */
   shown(lock: LockRef, before: Stored | null, after: Stored | null): void {
     const entry = this.#options.memories.entryOf(lock);
-    const tracked = entry && (entry.renewals ??= after && newTracked(entry.lock, after));
+    const tracked = entry && (entry.notes ??= after && new TrackedLock(entry));
     if (tracked == null) return;
-    tracked.latest = after;
+    tracked.renewed ??= before;
     const wasCovered = tracked.pace !== null;
     if (lock.kind === 'Lease') this.#followPace(tracked, before, after);
     const leads =
@@ -101,7 +101,8 @@ export class RenewalTracker implements CoveredLocks {
   }
 
   #followTenure(tracked: TrackedLock, before: Stored | null, after: Stored): LockChange['leads'] {
-    const { lock, tenure: known, renewed } = tracked;
+    const { lock, tenure: known } = tracked;
+    const renewed = tracked.renewed ?? after;
     const write = tenureWriteOf(before, after, this.#options.nowMs);
     if (write === null) return null;
     if (after.stampedAt !== null) this.contact.served(write.atMs, known?.renewedMs);
@@ -110,7 +111,7 @@ export class RenewalTracker implements CoveredLocks {
     // The pod is known soon after it has taken the lock, and no longer once another has.
     tracked.tenure = tenure?.pod === null && tenure.gapsMs.length < 3 ? this.#withPod(lock, tenure) : tenure;
     if (tenure?.release !== null) return null;
-    tracked.renewed = after;
+    tracked.renewed = null;
     return { loss, renewed };
   }
 
@@ -130,20 +131,6 @@ export class RenewalTracker implements CoveredLocks {
     else tracked.tenure = null;
     return null;
   }
-}
-
-function newTracked(lock: LockRef, stored: Stored): TrackedLock {
-  return {
-    lock,
-    latest: stored,
-    renewed: stored,
-    tenure: null,
-    pace: null,
-    holding: null,
-    declaration: null,
-    trouble: null,
-    suspect: null,
-  };
 }
 
 /** A lock that was never renewed elects nobody, so it is never silent. It is looked at only if it was deleted. */

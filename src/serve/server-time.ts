@@ -2,10 +2,9 @@
 import type { LockMemories } from '../judge/lock-memories.ts';
 import type { Clock } from '../clock.ts';
 import type { ServerNow } from '../core/server-clock.ts';
-import { serverMs } from '../core/time.ts';
 import type { KubeClient } from '../api-server/client.ts';
 import type { Sleep } from '../api-server/ports.ts';
-import { sampleServerTime, ServerTimeSamples, type ServerTimeSample } from '../api-server/server-time.ts';
+import { sampleServerTime, ServerTimeSamples } from '../api-server/server-time.ts';
 
 /** Samples the API server's clock for `LockMemories`, which computes the error bounds. */
 export class ServerTime {
@@ -23,7 +22,7 @@ export class ServerTime {
     this.#samples = new ServerTimeSamples(client, {
       clock,
       sleep,
-      onSample: (sample) => this.#addSample(sample),
+      onSample: (sample) => memories.addClockSample(sample),
     });
   }
 
@@ -31,7 +30,7 @@ export class ServerTime {
   async sampleOnce(signal: AbortSignal): Promise<void> {
     const sample = await sampleServerTime(this.#client, this.#clock, { signal });
     if (sample === null) this.#isUndated = true;
-    else this.#addSample(sample);
+    else this.#memories.addClockSample(sample);
   }
 
   start(): void {
@@ -60,9 +59,5 @@ export class ServerTime {
   /** `atLeastMs`, or the local time if that is unknown. For uses that need no guarantee, such as timestamps in reports. */
   get estimateMs(): number {
     return this.atLeastMs ?? this.#clock.wallMs();
-  }
-
-  #addSample({ sentAt, receivedAt, dateMs }: ServerTimeSample): void {
-    this.#memories.addClockSample(sentAt, receivedAt, serverMs(dateMs));
   }
 }

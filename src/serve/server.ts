@@ -10,7 +10,7 @@ import { Failover } from '../failover/failover.ts';
 import { FenceKeeper, type FenceStop } from '../fence/keeper.ts';
 import type { Report } from '../judge/handler.ts';
 import { unlimitedLabel } from '../fence/limits.ts';
-import type { Shown } from '../judge/lock-memories.ts';
+import type { Shown } from '../judge/lock-table.ts';
 import { lockViewOf } from '../judge/lock-view.ts';
 import { pulseMs } from '../judge/pauses.ts';
 import type { Protection } from '../judge/protection.ts';
@@ -82,7 +82,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     state;
   const { leadership, roster, certificates, webhookWriter, heartbeat, protection, statuses } = tasks;
   const bypasses = createBypassCheck(context, { ...state, ...tasks });
-  locks.onEvent((lock, stored, isDeleted) => bypasses.event(lock, stored, isDeleted));
+  locks.onEvent((lock, before, stored, isDeleted) => bypasses.event(lock, before, stored, isDeleted));
 
   // The two ways to stop lockwarden.
   const onChange = (): void => {

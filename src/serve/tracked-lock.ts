@@ -4,16 +4,34 @@ import type { ResourceVersion } from '../core/resource-version.ts';
 import type { Stored } from '../core/stored.ts';
 import type { Fact, Loss } from '../diagnosis/evidence.ts';
 import type { WatchedTenure } from '../diagnosis/tenure.ts';
-import type { CoveredLock } from '../failover/holding.ts';
+import type { CoveredLock, Holding, Pace } from '../failover/holding.ts';
+import type { DeathDeclaration } from '../failover/self-check.ts';
+import type { LockEntry } from '../judge/lock-table.ts';
 import type { RenewalGap } from '../records/near-miss.ts';
 
-export interface TrackedLock extends CoveredLock {
+export class TrackedLock implements CoveredLock {
   /** Null if the lock elects nobody, or nobody was seen to hold it. */
-  tenure: WatchedTenure | null;
-  /** The state of the tenure's last renewal. After a release, it is not the latest. */
-  renewed: Stored;
-  trouble: Trouble | null;
-  suspect: LongGap | null;
+  tenure: WatchedTenure | null = null;
+  /** The state of the tenure's last renewal, if it is not the latest, as after a release. */
+  renewed: Stored | null = null;
+  pace: Pace | null = null;
+  holding: Holding | null = null;
+  declaration: DeathDeclaration | null = null;
+  trouble: Trouble | null = null;
+  suspect: LongGap | null = null;
+  readonly #entry: LockEntry;
+
+  constructor(entry: LockEntry) {
+    this.#entry = entry;
+  }
+
+  get lock(): LockRef {
+    return this.#entry.lock;
+  }
+
+  get latest(): Stored | null {
+    return this.#entry.memory.stored;
+  }
 }
 
 /** A write that is more than a renewal on time. `before` and `after` are null if the lock is absent or unknown. */

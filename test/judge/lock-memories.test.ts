@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LockMemories, locksThatFit } from '../../src/judge/lock-memories.ts';
-import { monotonicMs as ms, serverMs } from '../../src/core/time.ts';
+import { monotonicMs as ms } from '../../src/core/time.ts';
 import { anyBasis } from '../core/events.ts';
 import { create, lock, pod, record, stored, t0, update } from '../support/locks.ts';
 
@@ -159,7 +159,7 @@ describe('the memories of all locks', () => {
     memories.stored(lock, { ...taken, version: 6 }, ms(2), true);
     memories.addSharedFacts(lock, { asserted: [], deleted: null }, ms(3));
     expect(reported).toHaveLength(1);
-    memories.addClockSample(ms(3), ms(3), serverMs(t0));
+    memories.addClockSample({ sentAt: ms(3), receivedAt: ms(3), dateMs: t0 });
     memories.admitted(lock, { kind: 'ended', state: { ...taken, version: 6 }, attribution: 'other' }, ms(4));
     memories.deleted(lock, { ...taken, version: 7 }, ms(5));
     expect(reported[1]).toMatchObject([lock, { deleted: { version: 7, attribution: 'other', holder: 'b' } }]);
@@ -210,7 +210,7 @@ describe('the memories of all locks', () => {
   it('know the API server’s time once it has answered', () => {
     const memories = new LockMemories();
     expect(memories.serverTimeAt(ms(0))).toBeNull();
-    memories.addClockSample(ms(0), ms(10), serverMs(t0));
+    memories.addClockSample({ sentAt: ms(0), receivedAt: ms(10), dateMs: t0 });
     expect(memories.serverTimeAt(ms(10))).toEqual({ min: t0, max: t0 + 1010 });
     expect(memories.factsFor(update(heldByA, taken, pod('b')), ms(10)).serverNow).toEqual({
       min: t0,

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { LockMemories } from '../../src/judge/lock-memories.ts';
 import type { LockRef, LockState } from '../../src/core/lock.ts';
-import { monotonicMs, serverMs } from '../../src/core/time.ts';
+import { monotonicMs } from '../../src/core/time.ts';
 import { readRecordedTime } from '../../src/locks/recorded-time.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 import { lockViewOf, type LockView } from '../../src/judge/lock-view.ts';
@@ -34,7 +34,11 @@ function viewAt(memories: LockMemories, ref: LockRef, at: number): LockView | nu
 describe('a lock', () => {
   it('has the age of its last observed write, and expires', () => {
     const memories = new LockMemories();
-    memories.addClockSample(monotonicMs(0), monotonicMs(0), serverMs(Date.parse('2026-03-01T03:12:00Z')));
+    memories.addClockSample({
+      sentAt: monotonicMs(0),
+      receivedAt: monotonicMs(0),
+      dateMs: Date.parse('2026-03-01T03:12:00Z'),
+    });
     memories.stored(lock, stateOf('a-0'), monotonicMs(1_000), false);
     memories.stored(lock, stateOf(`b-0\u001b`), monotonicMs(2_000), true);
     expect(viewAt(memories, lock, 5_000)).toMatchObject({

@@ -3,7 +3,7 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import type { LockFacts } from '../../src/core/shared-facts.ts';
-import { monotonicMs, serverMs } from '../../src/core/time.ts';
+import { monotonicMs } from '../../src/core/time.ts';
 import type { Context } from '../../src/serve/context.ts';
 import { HolderSearch } from '../../src/serve/facts/holder-search.ts';
 import { lineOf, readLine } from '../../src/stored/fact-entry.ts';
@@ -36,7 +36,7 @@ beforeEach(async () => {
   context = testContext({ request } as unknown as KubeClient, {}, time);
   search = new HolderSearch(context);
   const { memories } = context;
-  memories.addClockSample(time.monotonicMs(), time.monotonicMs(), serverMs(t0));
+  memories.addClockSample({ sentAt: time.monotonicMs(), receivedAt: time.monotonicMs(), dateMs: t0 });
   memories.onShown((...change) => search.shown(...change));
   memories.onFacts((_, facts) => published.push(facts));
   search.start();

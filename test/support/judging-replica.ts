@@ -16,7 +16,11 @@ export class JudgingReplica {
     const { memories } = this;
     const monotonicNow = () => monotonicMs(clock.nowMs);
     this.#judge = new Judge({ memories, monotonicNow, settingsFor: () => builtInDefaults, processOf });
-    memories.addClockSample(monotonicNow(), monotonicNow(), wholeSecond(t0 + clock.nowMs));
+    memories.addClockSample({
+      sentAt: monotonicNow(),
+      receivedAt: monotonicNow(),
+      dateMs: wholeSecond(t0 + clock.nowMs),
+    });
   }
 
   /** Judges a change of the lock. A null `before` is a creation, and a null `after` a deletion. */

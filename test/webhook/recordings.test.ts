@@ -7,7 +7,7 @@ import { createHandler } from '../../src/judge/handler.ts';
 import { Judge, answered } from '../../src/judge/judge.ts';
 import { LockMemories } from '../../src/judge/lock-memories.ts';
 import { strict } from '../../src/core/reasons.ts';
-import { monotonicMs, serverMs } from '../../src/core/time.ts';
+import { monotonicMs } from '../../src/core/time.ts';
 import { toLockWrite } from '../../src/locks/write.ts';
 import { rejectionRecord } from '../../src/records/record.ts';
 import type { RejectionRecord } from '../../src/records/record-schema.ts';
@@ -31,7 +31,7 @@ async function judge(
     nowMs = atMs;
     if (forgets) memories = new LockMemories();
     const at = monotonicMs(nowMs);
-    memories.addClockSample(at, at, serverMs(Math.floor(atMs / 1000) * 1000));
+    memories.addClockSample({ sentAt: at, receivedAt: at, dateMs: Math.floor(atMs / 1000) * 1000 });
     const judge = new Judge({
       memories,
       monotonicNow: () => monotonicMs(nowMs),

@@ -153,7 +153,8 @@ export class OfflineCluster implements TestCluster {
     for (; this.#nextSampleMs <= ms; this.#nextSampleMs += sampleIntervalMs) {
       const at = monotonicMs(this.#nextSampleMs - epochMs);
       const date = serverMs(Math.floor(this.#nextSampleMs / 1_000) * 1_000);
-      for (const { memories } of this.#replicas) memories.addClockSample(at, at, date);
+      for (const { memories } of this.#replicas)
+        memories.addClockSample({ sentAt: at, receivedAt: at, dateMs: date });
     }
   }
 

@@ -12,6 +12,7 @@ import { repeat } from '../../api-server/ports.ts';
 import type { Decision } from '../../core/decision.ts';
 import { describeLock, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
 import { recordOf } from '../../core/stamps.ts';
+import type { Stored } from '../../core/stored.ts';
 import { messageOf } from '../../errors.ts';
 import { bypassSchema, type Bypass } from '../../records/bypass.ts';
 import { bypassesName, bypassShownMs, readBypassEntries, type BypassEntry } from '../../stored/bypasses.ts';
@@ -92,11 +93,11 @@ export class BypassCheck {
   }
 
   /** Takes a watch event before the memory does. `state` is the object's last one if it `isDeleted`. */
-  event(lock: LockRef, state: LockState, isDeleted: boolean): void {
-    const { memories, clock, serverTime } = this.#context;
+  event(lock: LockRef, before: Stored | null, state: LockState, isDeleted: boolean): void {
+    const { clock, serverTime } = this.#context;
     const now = { monotonicMs: clock.monotonicMs(), serverMs: serverTime.estimateMs };
     const after = isDeleted ? null : state;
-    const end = this.#ends.stored(lock, memories.memoryOf(lock).stored, after, now);
+    const end = this.#ends.stored(lock, before, after, now);
     if (end === null || !this.#isSettled() || !this.#sources.covers(lock)) return;
     const [newHolder, atMs] = [recordOf(after)?.holder ?? null, Math.floor(now.serverMs)];
     const bypass = bypassSchema.parse({ lock: describeLock(lock), ...end, newHolder, atMs });

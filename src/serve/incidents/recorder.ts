@@ -229,7 +229,7 @@ export class IncidentRecorder {
     if (tenure === null || latest === null || tenure.gapsMs.length === 0) return 'none';
     if (trouble?.vacancy?.countsUntilMs != null) return 'none';
     const loss = trouble?.vacancy == null ? vacancyOf(describeLock(lock), tenure, nowMs) : null;
-    const vacancy = loss && this.#open(tracked, tracked.renewed, loss, []);
+    const vacancy = loss && this.#open(tracked, tracked.renewed ?? latest, loss, []);
     if (vacancy !== null) troubleOf(tracked).vacancy = vacancy;
     if (vacancy?.loss.ending === 'released')
       vacancy.dueMs = (vacancy.loss.releasedMs ?? 0) + graceMs(tenure.leaseMs);

@@ -14,7 +14,6 @@ import { systemClock } from '../../../src/clock.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import type { LockFacts } from '../../../src/core/shared-facts.ts';
-import { serverMs } from '../../../src/core/time.ts';
 import { LockWatches } from '../../../src/serve/lock-watch.ts';
 import { SharedFacts } from '../../../src/serve/facts/shared-facts.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
@@ -71,7 +70,7 @@ export class Replica {
       clock,
       sleep: timerSleep,
       onSample: ({ sentAt, receivedAt, dateMs }) => {
-        memories.addClockSample(sentAt, receivedAt, serverMs(dateMs));
+        memories.addClockSample({ sentAt, receivedAt, dateMs });
         time.resolve(undefined);
       },
     });

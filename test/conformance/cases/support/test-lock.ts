@@ -8,7 +8,7 @@ import type { LockKind, LockRef } from '../../../../src/core/lock.ts';
 import { reasons, type Reason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { recordOf } from '../../../../src/core/stamps.ts';
-import type { Shown } from '../../../../src/judge/lock-memories.ts';
+import type { Shown } from '../../../../src/judge/lock-table.ts';
 import { readLock } from '../../../../src/locks/registry.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/locks/json.ts';
 import type { RejectionRecord } from '../../../../src/records/record-schema.ts';
