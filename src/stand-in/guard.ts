@@ -18,6 +18,8 @@ export interface GuardFacts {
   readonly heartbeat: LeaseRecord | null;
   /** Whether a canary attempt was refused just now. Null: none was made, so the heartbeat must tell. */
   readonly isProven: boolean | null;
+  /** Whether attempts on many new connections have all failed just now. That outweighs the heartbeat, which is older. */
+  readonly isUncalledEverywhere?: boolean;
   /** The findings about single API servers. The worst of them decides, because a thief can choose. */
   readonly servers?: ServerReport | null;
   /** The difference between clocks that the heartbeat notes. Default: that of `servers`. */
@@ -43,7 +45,7 @@ export function guardOf(facts: GuardFacts): Guard {
   const isRegistered = configuration === 'unread' || listAt(configuration, 'webhooks').length > 0;
   return {
     webhook: !isRegistered ? 'absent' : isCalled ? 'called' : 'silent',
-    isPartlyCalled: !isCalled && (hasUncalled || isAsleep),
+    isPartlyCalled: !isCalled && (hasUncalled || (isAsleep && facts.isUncalledEverywhere !== true)),
     isSuspended,
     failurePolicyFor:
       configuration === 'unread'

@@ -250,6 +250,11 @@ describe('the guard', () => {
   it.each<[string, Partial<GuardFacts>, boolean]>([
     ['one API server does not call', { servers, heartbeat: beat(11_000) }, true],
     ['the canary fails, and the heartbeat goes on', { isProven: false }, true],
+    [
+      'it fails on every connection, right after a heartbeat',
+      { isProven: false, isUncalledEverywhere: true },
+      false,
+    ],
     ['the canary fails, and the heartbeat has run out', { isProven: false, heartbeat: beat(11_000) }, false],
   ])('knows whether some calls may be answered if %s', (_, changes, isPartlyCalled) => {
     expect(guardOf({ ...healthy, ...changes })).toMatchObject({ webhook: 'silent', isPartlyCalled });

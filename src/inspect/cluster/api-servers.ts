@@ -5,7 +5,7 @@ import { greet } from '../../api-server/greeting.ts';
 import type { MonotonicClock } from '../../api-server/ports.ts';
 import { span } from '../../core/span.ts';
 import { CanaryLease, type CanaryReading } from '../../stored/canary-lease.ts';
-import { remedyFor } from '../../stored/canary-outcome.ts';
+import { isConclusive, remedyFor } from '../../stored/canary-outcome.ts';
 import { skewOf, tryPath } from '../../stored/canary-path.ts';
 import type { ServerReport } from '../../stand-in/server-report.ts';
 
@@ -18,16 +18,24 @@ export interface ServerGap {
 /** LIMIT: a load balancer that chooses at random misses one of two servers once in 256 times. Replicas look for longer. */
 const connections = 8;
 
-/** The command's own findings. Null if no attempt was refused, as for a user who may not make one. Never rejects with a KubeError. */
+/** The command's own findings. `uncalled`: the call failed on every connection. Null: there are none, as for a user who may not try. */
+export type Asked = ServerReport | 'uncalled' | null;
+
+/** Never rejects with a KubeError. */
 export async function askServers(
   client: KubeClient,
   namespace: string,
   clock: MonotonicClock,
-): Promise<ServerReport | null> {
+): Promise<Asked> {
   const reading = await new CanaryLease(client, namespace).readLive();
   if (reading === null) return null;
   const clients = Array.from({ length: connections }, () => client.another?.() ?? []).flat();
   const answers = (await Promise.all(clients.map((each) => ask(each, namespace, clock, reading)))).flat();
+  if (
+    answers.length > 0 &&
+    answers.every(({ outcome }) => typeof outcome !== 'string' && isConclusive(outcome))
+  )
+    return 'uncalled';
   if (!answers.some(({ outcome }) => outcome === 'proven')) return null;
   const servers = [...Map.groupBy(answers, ({ name }) => name)].map(([name, all]) => ({
     name,

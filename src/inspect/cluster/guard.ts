@@ -18,6 +18,7 @@ import { guardOf, isBeating, type GuardFacts } from '../../stand-in/guard.ts';
 import { installedScope } from '../../stand-in/installed.ts';
 import { heartbeatLeaseName, inertObjects, standInNames } from '../../stand-in/policies.ts';
 import { notedSkewMs, reportIn, worseOf, type ServerReport } from '../../stand-in/server-report.ts';
+import type { Asked } from './api-servers.ts';
 import { readObject, timeOf, type ObjectReadResult } from './installation.ts';
 import { namespaceOfCanary } from './own-namespace.ts';
 
@@ -75,7 +76,7 @@ export async function readGuard(
   client: KubeClient,
   namespace: string,
   store: PolicyStore,
-  asked: ServerReport | null = null,
+  asked: Asked = null,
 ): Promise<GuardReading> {
   // The heartbeat can be ten seconds old. A dry run on the canary tells about this moment, if the user may make one.
   const attempt = await new CanaryLease(client, namespace).probe();
@@ -94,15 +95,17 @@ export async function readGuard(
   // Without its parameter, the heartbeat, the stand-in refuses nothing.
   const scope = record && installedScope(refusing);
   const standIn = standInState(standInObjects, heartbeat, scope, isBeating(record, nowMs));
-  const servers = worseOf(asked, reportIn(objectOf(heartbeat), nowMs));
+  const ownReport = asked === 'uncalled' ? null : asked;
+  const servers = worseOf(ownReport, reportIn(objectOf(heartbeat), nowMs));
   // Findings are made only while some API server calls lockwarden. The command may have met the one that does not.
-  const isCalledElsewhere = asked !== null || (servers?.uncalled.length ?? 0) > 0;
+  const isCalledElsewhere = ownReport !== null || (servers?.uncalled.length ?? 0) > 0;
   const facts: GuardFacts = {
     // A user who may not read the configuration can still see a proof.
     configuration: configuration.kind === 'refused' ? 'unread' : objectOf(configuration),
     heartbeat: record,
     notedSkewMs: notedSkewMs(objectOf(heartbeat)),
     isProven: attempt === 'proven' || isCalledElsewhere ? true : failure && false,
+    isUncalledEverywhere: asked === 'uncalled',
     isSuspended,
     standIn: scope,
     store,

@@ -6,8 +6,8 @@ import { emptyMemory } from '../../core/lock-memory.ts';
 import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
 import { monotonicMs, secondOf } from '../../core/time.ts';
 import { dependsOnHolder, protectionOf, type Protection } from '../../judge/protection.ts';
-import type { ServerReport } from '../../stand-in/server-report.ts';
 import type { ClusterView } from './cluster-view.ts';
+import type { Asked } from './api-servers.ts';
 import { readGuard, type GuardReading } from './guard.ts';
 import { readFacts } from './locks.ts';
 import { caveatIfDenied } from './read.ts';
@@ -20,7 +20,7 @@ const lookupsMax = 100;
 /** `readGuard`, with the ServiceAccounts of the holders whose policies exempt one. @throws KubeError */
 export async function readProtection(
   view: LocksInView & Pick<ClusterView, 'scope'>,
-  asked: ServerReport | null = null,
+  asked: Asked = null,
 ): Promise<GuardReading> {
   const { client, ownNamespace } = view.scope;
   const holders = new Map<string, Requester | null>();

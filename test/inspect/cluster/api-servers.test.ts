@@ -42,7 +42,12 @@ test('it vouches for no server that does not answer, and compares the clocks', a
   expect(await ask()).toMatchObject({ count: 3, proven: 2, clockSkewMs: { min: 19_000, max: 21_000 } });
 });
 
-test('it has no findings if no server calls the webhook', async () => {
+test('it says so if no server calls the webhook', async () => {
   for (const server of servers.all) server.state = 'cut';
+  expect(await ask()).toBe('uncalled');
+});
+
+test('it has no findings if no server answers', async () => {
+  for (const server of servers.all) server.state = 'without etcd';
   expect(await ask()).toBeNull();
 });
