@@ -15,6 +15,7 @@ const withLease = [
   'kube-scheduler',
   'flink',
   'java-operator-sdk',
+  'knative',
   'codedependant',
   'sherlock',
   'kubernetes-asyncio',
