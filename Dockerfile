@@ -27,7 +27,7 @@ LABEL org.opencontainers.image.title="lockwarden" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}" \
       org.opencontainers.image.source="${SOURCE}"
-# One malloc arena uses less memory than glibc's default, and Node's threads allocate little (docs/image.md).
+# One malloc arena uses less memory than glibc's default, and Node's threads allocate little.
 ENV NODE_ENV=production \
     MALLOC_ARENA_MAX=1 \
     PATH=${PATH}:/nodejs/bin
@@ -35,6 +35,7 @@ COPY --from=program /work/build/image /app
 WORKDIR /app
 # A numeric user lets the kubelet verify runAsNonRoot. This user owns no files.
 USER 65532:65532
-# Without a shell, Node is the first process and receives SIGTERM itself. The flags keep memory low (docs/image.md).
+# Without a shell, Node is the first process and receives SIGTERM itself. The flags keep memory low: the young heap
+# stays small, and V8 does not conclude from the first list that the objects of every renewal live long.
 ENTRYPOINT ["node", "--max-semi-space-size=8", "--no-allocation-site-pretenuring", "/app/bin/lockwarden.js"]
 CMD ["serve"]
