@@ -78,6 +78,7 @@ const resolutionMs = 1_000;
  *
  * A time that is too early makes an earlier run of a container look like the holder, and some clients write local time with a `Z`. So both
  * times are moved forward by as much as the renew time is behind the API server's stamp. Without a stamp they are unknown.
+ * Python's client writes times without a zone, so only the stamp tells when it renewed.
  */
 export function tenancyOf(state: LockState): Tenancy | null {
   const record = recordOf(state);
@@ -89,7 +90,7 @@ export function tenancyOf(state: LockState): Tenancy | null {
   return {
     holder: record.holder,
     acquiredAt: atLatest(record.acquireTime),
-    renewedAt: atLatest(record.renewTime),
+    renewedAt: record.renewTime && (atLatest(record.renewTime) ?? promisedAt(state)),
     aheadMs: Math.max(0, -(behindMs ?? 0)),
     isAppointed:
       entries.some((each) => each.ownsRenewTime) &&

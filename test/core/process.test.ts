@@ -1,6 +1,7 @@
 /** Which pod states prove that the holder's process has ended. */
 import { describe, expect, it } from 'vitest';
 import {
+  isHolderPod,
   processEnd,
   processState,
   tenancyOf,
@@ -217,6 +218,16 @@ describe('the times of a tenancy', () => {
 
   it('are unknown without a stamp', () =>
     expect(tenancyOf(stored(writtenWith(0), t0, null))).toMatchObject({ acquiredAt: null, renewedAt: null }));
+
+  it('take the renewal from the stamp if they have no zone, so the next pod of a StatefulSet is recognised', () => {
+    const local = { raw: '2026-01-01 00:01:40.907000', at: null };
+    const written = { ...writtenWith(0), holder: 'op-0', acquireTime: local, renewTime: local };
+    const found = tenancyOf(stored(written, t0))!;
+    expect(found).toMatchObject({ acquiredAt: null, renewedAt: t0 });
+    const isHolderIfCreated = (createdAt: number): boolean =>
+      isHolderPod(pod([running(createdAt)], { createdAt }), { name: 'op-0', uid: 'its-predecessor' }, found);
+    expect([t0 - 5_000, t0 + 5_000].map(isHolderIfCreated)).toEqual([true, false]);
+  });
 
   it('come from an appointed holder if another field manager renews', () => {
     const appointed = stored(writtenWith(0), t0, 'picker');
