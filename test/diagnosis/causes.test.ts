@@ -106,6 +106,24 @@ describe('the end of the leader’s process', () => {
   });
 
   it.each([
+    ['Crashed', 7, 137, null],
+    ['Unknown', 12, 137, null],
+    ['Unknown', 7, 1, null],
+    ['Unknown', 7, 137, 2_000],
+  ])(
+    'gives %s %i s after a renewal, with the exit code %i and a rhythm of %s ms',
+    (cause, seconds, code, everyMs) => {
+      const evidence = noEvidence();
+      const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000, everyMs };
+      evidence.losses.push(
+        lossOf({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
+      );
+      evidence.facts.push(endedAt(100 + seconds, code));
+      expect(causesOf(evidence)).toEqual([cause]);
+    },
+  );
+
+  it.each([
     ['Released', 116],
     ['Unknown', 110],
   ])(
