@@ -8,9 +8,9 @@ Examples:
   lockwarden status --wait --enforcing               after the step from audit to enforcement
   lockwarden status -o json | jq .protected
 
-A cluster is protected while the theft of a lock is refused. This command stores nothing. The exit code is 0 if an API server asks
-lockwarden, also if that only audits or warns. It is 1 if none does, if lockwarden is suspended, if a lock has no leader because of
-lockwarden, or if --enforcing is not met. It is 2 for wrong usage.`;
+A cluster is protected while the theft of a lock is refused. This command stores nothing. The exit code is 0 if the API servers ask
+lockwarden, also if that only audits or warns. It is 1 if one does not, if their clocks differ, if lockwarden is suspended, if a lock has
+no leader because of lockwarden, or if --enforcing is not met. It is 2 for wrong usage.`;
 
 export function addStatus(program: CliCommand): void {
   program

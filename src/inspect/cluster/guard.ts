@@ -7,7 +7,6 @@ import { span } from '../../core/span.ts';
 import { recordOf, type LeaseRecord } from '../../election/record.ts';
 import type { Guard } from '../../judge/protection.ts';
 import { readSuspension, suspensionPlace, type Suspension } from '../../judge/suspension.ts';
-import type { JsonObject } from '../../locks/json.ts';
 import { instantOf } from '../../locks/recorded-time.ts';
 import type { StandInScope } from '../../stand-in/scope.ts';
 import type { PolicyStore } from '../../policy/store.ts';
@@ -19,7 +18,7 @@ import { installedScope } from '../../stand-in/installed.ts';
 import { heartbeatLeaseName, inertObjects, standInNames } from '../../stand-in/policies.ts';
 import { notedSkewMs, reportIn, worseOf, type ServerReport } from '../../stand-in/server-report.ts';
 import type { Asked } from './api-servers.ts';
-import { readObject, timeOf, type ObjectReadResult } from './installation.ts';
+import { objectOf, readHeartbeat, readObject, timeOf, type ObjectReadResult } from './installation.ts';
 import { namespaceOfCanary } from './own-namespace.ts';
 
 /** The last time that a replica has proven that an API server asks lockwarden. */
@@ -84,7 +83,7 @@ export async function readGuard(
   const [nowMs, configuration, heartbeat, binding, standInObjects] = await Promise.all([
     timeOf(client),
     readObject(client, configurationPath),
-    readObject(client, `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${heartbeatLeaseName}`),
+    readHeartbeat(client, namespace),
     readObject(client, suspensionPlace(namespace).path),
     Promise.all(inertObjects.map((object) => readObject(client, pathOf(object)))),
   ]);
@@ -125,10 +124,6 @@ export async function readGuard(
     standIn,
     doubt: doubtOf(binding, guard.webhook === 'silent' ? heartbeat : null),
   };
-}
-
-function objectOf(read: ObjectReadResult): JsonObject | null {
-  return read.kind === 'found' ? read.object : null;
 }
 
 function standInState(

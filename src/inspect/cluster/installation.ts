@@ -10,6 +10,7 @@ import { describeLock } from '../../core/lock.ts';
 import { policyPrefix } from '../../fence/objects.ts';
 import { electionName } from '../../stored/names.ts';
 import { presenceName } from '../../stored/presence.ts';
+import { allClocks } from './clocks.ts';
 import { getObject } from './read.ts';
 
 /** The result of reading an object. `why` describes the missing permission. */
@@ -20,7 +21,7 @@ export type ObjectReadResult =
 
 export interface Installation {
   readonly namespace: string;
-  /** The API server's time, in Unix milliseconds (whole seconds). */
+  /** The API server's time, in Unix milliseconds. If clocks differ, the slowest counts, as for the replicas. */
   readonly nowMs: number;
   readonly namespaceExists: boolean;
   readonly configuration: ObjectReadResult;
@@ -36,14 +37,15 @@ export interface Installation {
 export async function readInstallation(client: KubeClient, namespace: string): Promise<Installation> {
   const core = `/api/v1/namespaces/${namespace}`;
   const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
-  const [nowMs, configuration, secret, replicas, lease, heartbeat] = await Promise.all([
+  const [ownMs, configuration, secret, replicas, lease, heartbeat] = await Promise.all([
     timeOf(client),
     readObject(client, configurationPath),
     readObject(client, `${secretsOf(namespace)}/${authoritySecretName}`),
     readObject(client, `${core}/configmaps/${presenceName}`),
     readObject(client, `${leases}/${electionName}`),
-    readObject(client, `${leases}/${heartbeatLeaseName}`),
+    readHeartbeat(client, namespace),
   ]);
+  const nowMs = allClocks(objectOf(heartbeat), { min: ownMs, max: ownMs })?.min ?? ownMs;
   const isEmpty = [secret, replicas, lease, heartbeat].every(({ kind }) => kind === 'missing');
   const namespaceExists = !isEmpty || (await readObject(client, core)).kind !== 'missing';
   return { namespace, nowMs, namespaceExists, configuration, secret, replicas, lease };
@@ -58,6 +60,18 @@ export async function readObject(client: KubeClient, path: string): Promise<Obje
     if (isKind(error, 'forbidden')) return { kind: 'refused', why: error.message };
     throw error;
   }
+}
+
+export function objectOf(read: ObjectReadResult): JsonObject | null {
+  return read.kind === 'found' ? read.object : null;
+}
+
+/** @throws KubeError */
+export function readHeartbeat(client: KubeClient, namespace: string): Promise<ObjectReadResult> {
+  return readObject(
+    client,
+    `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${heartbeatLeaseName}`,
+  );
 }
 
 /** Every user may read `/version`, and its answer has a date. */

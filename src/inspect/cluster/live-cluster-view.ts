@@ -5,7 +5,7 @@ import type { VanishedObject, WatchedObject } from '../../api-server/resource.ts
 import { Watch, type WatchSink } from '../../api-server/watch.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { SeenWrite } from '../../history/seen-write.ts';
-import { silent, watchLocks } from './locks.ts';
+import { readClockSpread, silent, watchLocks } from './locks.ts';
 import type { ClusterView } from './cluster-view.ts';
 
 /** LIMIT: a few small requests every ten seconds. Policies and shared facts rarely change. */
@@ -60,7 +60,7 @@ export class LiveClusterView {
     // No other reload starts while this one runs.
     this.#reloadedAt = Infinity;
     try {
-      await this.#view.reloadContext();
+      await Promise.all([this.#view.reloadContext(), readClockSpread(this.#view.scope, this.#view.locks)]);
       await this.#view.diagnose();
       this.#reloadCaveats = [];
     } catch (error) {

@@ -3,9 +3,10 @@ import { KubeError } from '../../api-server/errors.ts';
 import { listPages } from '../../api-server/list.ts';
 import { timerSleep, type Logger } from '../../api-server/ports.ts';
 import { scopedToNamespace, type WatchedObject } from '../../api-server/resource.ts';
-import { sampleServerTime, ServerTimeSamples } from '../../api-server/server-time.ts';
+import { sampleServerTime, ServerTimeSamples, type ServerTimeSample } from '../../api-server/server-time.ts';
 import { Watch, type WatchSink } from '../../api-server/watch.ts';
 import { lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
+import { secondOf, serverMs } from '../../core/time.ts';
 import type { LockStore } from '../../history/lock-store.ts';
 import { watchedWrite, type SeenWrite } from '../../history/seen-write.ts';
 import type { JsonObject } from '../../locks/json.ts';
@@ -14,6 +15,8 @@ import { mayBeLeaseless } from '../../locks/leaseless.ts';
 import { counted } from '../../print/words.ts';
 import { factsSelector, readShard, shardOf, type FactsOfLock } from '../../stored/fact-shard.ts';
 import { lockResources } from '../../api-server/lock-resources.ts';
+import { allClocks } from './clocks.ts';
+import { objectOf, readHeartbeat } from './installation.ts';
 import type { LeaselessLocks } from './leaseless-locks.ts';
 import { listEach, type ClusterScope } from './read.ts';
 
@@ -34,9 +37,29 @@ export async function listLocks(
   const results = await Promise.all(lockKinds.map((kind) => listKind(kind, scope, locks, leaseless)));
   const failures = results.filter((failure) => failure !== null);
   if (failures[0] !== undefined && failures.length === lockKinds.length) throw failures[0].error;
-  const sample = await sampleServerTime(scope.client, scope.clock);
-  if (sample !== null) locks.addClockSample(sample);
+  await readClocks(scope, locks);
   return new Map(failures.map(({ kind, error }) => [kind, leftOut(kind, error.message)]));
+}
+
+/** Tells `locks` the API server's time. @throws KubeError */
+export async function readClocks(scope: ClusterScope, locks: LockStore): Promise<void> {
+  const sample = await readClockSpread(scope, locks);
+  if (sample !== null) locks.addClockSample(sample);
+}
+
+/** Tells `locks` whether the clocks of API servers differ. One that is ahead would make healthy locks look expired. @throws KubeError */
+export async function readClockSpread(
+  { client, clock, ownNamespace }: ClusterScope,
+  locks: LockStore,
+): Promise<ServerTimeSample | null> {
+  const [sample, heartbeat] = await Promise.all([
+    sampleServerTime(client, clock),
+    readHeartbeat(client, ownNamespace),
+  ]);
+  if (sample === null) return null;
+  const all = allClocks(objectOf(heartbeat), secondOf(serverMs(sample.dateMs)));
+  locks.setClockSpread(all && { min: all.min - sample.receivedAt, max: all.max - sample.sentAt });
+  return sample;
 }
 
 async function listKind(

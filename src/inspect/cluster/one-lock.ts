@@ -4,7 +4,6 @@ import { KubeError } from '../../api-server/errors.ts';
 import { HolderProcesses } from '../../api-server/holder-processes.ts';
 import { olderKindOf } from '../../failover/dual-lock.ts';
 import type { JsonObject } from '../../locks/json.ts';
-import { sampleServerTime } from '../../api-server/server-time.ts';
 import { questionAbout } from '../../core/decide.ts';
 import type { PodRef, Tombstone } from '../../core/facts.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
@@ -15,7 +14,7 @@ import { LockStore } from '../../history/lock-store.ts';
 import { nobody } from '../../history/seen-write.ts';
 import { readLock } from '../../locks/registry.ts';
 import { pathOfLock } from '../../api-server/lock-resources.ts';
-import { readFacts } from './locks.ts';
+import { readClocks, readFacts } from './locks.ts';
 import { getObject, caveatIfDenied, type ClusterScope } from './read.ts';
 
 export interface FoundLock {
@@ -41,19 +40,18 @@ export interface FoundLock {
 /** @throws KubeError */
 export async function findLock(scope: ClusterScope, lock: LockRef): Promise<FoundLock> {
   const { client, clock } = scope;
+  const locks = new LockStore();
   // All reads run at once, because each round trip gives a renewal more time to conflict with a release.
   const readingFacts = readFacts(scope, lock);
-  const [object, sample, [caveat = null]] = await Promise.all([
+  const [object, [caveat = null]] = await Promise.all([
     getObject(client, pathOfLock(lock)),
-    sampleServerTime(client, clock),
     caveatIfDenied('what lockwarden has seen of this lock is not known', readingFacts),
+    readClocks(scope, locks),
   ]);
   const shard = caveat === null ? await readingFacts : [];
 
   const at = clock.monotonicMs();
-  const locks = new LockStore();
   const history = locks.open(lock);
-  if (sample !== null) locks.addClockSample(sample);
   if (object !== null) locks.found(lock, object, at);
   for (const entry of shard) locks.applyFacts(entry.lock, entry.facts, at);
 
