@@ -91,7 +91,7 @@ export class ApiServers {
     const now = this.#context.clock.monotonicMs();
     if (isAnyProven) this.#provenAt = now;
     this.#isAnyProven = counts.uncalled.length > 0 ? now - this.#provenAt < holdMs : paths.some(isProven);
-    this.#logChanges(before, this.#found);
+    this.#logChanges(before, this.#found, paths);
     if (knowsMore(heartbeat?.report ?? null, this.#found)) this.#survey.search();
     heartbeat?.surveyed(this.report);
     return paths.some(isSuspect) ? confirmMs : intervalMs;
@@ -118,7 +118,8 @@ export class ApiServers {
     return counts;
   }
 
-  #logChanges(before: ServerReport | null, { uncalled, clockSkewMs, count }: ServerReport): void {
+  #logChanges(before: ServerReport | null, found: ServerReport, paths: readonly PathRecord[]): void {
+    const { uncalled, clockSkewMs, count, proven } = found;
     const { logger } = this.#context;
     const known = before?.uncalled.map(({ name }) => name) ?? [];
     for (const { name, cause } of uncalled.filter((each) => !known.includes(each.name)))
@@ -128,10 +129,24 @@ export class ApiServers {
       );
     if (known.length > 0 && uncalled.length === 0)
       logger.info({ servers: count }, 'no API server fails to call lockwarden');
+    if (proven > 0 && proven < (before?.proven ?? 0) && proven + uncalled.length < count)
+      logger.warn(
+        { unproven: namesOf(paths.filter((path) => !isProven(path))) },
+        'an API server is not proven',
+      );
     if ((before?.clockSkewMs != null) === (clockSkewMs !== null)) return;
     if (clockSkewMs === null) logger.info({}, 'clocks of API servers agree');
-    else logger.error({ skewMs: clockSkewMs.min }, 'clocks of API servers differ');
+    else
+      logger.error({ skewMs: clockSkewMs.min, fastestFirst: byClock(paths) }, 'clocks of API servers differ');
   }
+}
+
+function namesOf(paths: readonly PathRecord[]): readonly string[] {
+  return [...new Set(paths.map(({ name, address }) => address ?? name))];
+}
+
+function byClock(paths: readonly PathRecord[]): readonly string[] {
+  return namesOf(paths.toSorted((a, b) => b.offsetMs.min - a.offsetMs.min));
 }
 
 function knowsMore(other: ServerReport | null, own: ServerReport): boolean {

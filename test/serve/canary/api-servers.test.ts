@@ -182,6 +182,17 @@ test('the watches are moved once if one API server loses etcd', async () => {
   expect(move).toHaveBeenCalledOnce();
 });
 
+test('the log names an API server that is not proven, and the one whose clock is ahead', async () => {
+  await start(2);
+  const [warn, error] = [vi.spyOn(context.logger, 'warn'), vi.spyOn(context.logger, 'error')];
+  servers.all[1]!.clockMs = 20_000;
+  await reportsFor(10);
+  expect(error.mock.lastCall?.[0]).toMatchObject({ fastestFirst: ['192.0.2.2:6443', '192.0.2.1:6443'] });
+  servers.all[1]!.state = 'without etcd';
+  await reportsFor(60);
+  expect(warn.mock.calls).toEqual([[{ unproven: ['192.0.2.2:6443'] }, 'an API server is not proven']]);
+});
+
 describe('clocks', () => {
   test.each<[number, () => void]>([
     [20_000, () => undefined],
