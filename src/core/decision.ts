@@ -23,7 +23,7 @@ export interface Violation {
   readonly isCapped?: true;
 }
 
-/** Who deleted a lock, for the tombstone that may follow. */
+/** The author of a deletion, for the tombstone that may follow. */
 export type Attribution = 'holder' | 'system' | 'other' | 'unknown';
 
 /** An attribution before the process lookup has finished. `suspected` becomes `other` if the holder's process was running. */

@@ -35,7 +35,7 @@ export interface RecordedTime {
  * SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/resourcelock/interface.go (LeaderElectionRecord)
  */
 export interface LockRecord {
-  /** Who holds the lock; null means released: anyone may acquire. Never the empty string. */
+  /** The holder's identity. Null means that the lock is free. Never the empty string. */
   readonly holder: string | null;
   /** The time within which the holder promises to renew, in milliseconds, greater than 0. */
   readonly leaseDurationMs: number | null;

@@ -13,7 +13,7 @@ export interface Condition {
   readonly holds: (view: DecisionView) => boolean | null;
 }
 
-/** Who may take a lock. */
+/** The requesters that may take a lock. */
 export interface Candidates {
   /** User names of ServiceAccounts (`system:serviceaccount:<namespace>:<name>`); null: anybody. */
   readonly usernames: readonly string[] | null;

@@ -67,7 +67,7 @@ export interface LockFacts {
 
 export const noFacts: LockFacts = { asserted: [], deleted: null };
 
-/** Who deleted a lock, from the most to the least suspicious. */
+/** The possible authors of a deletion, from the most to the least suspicious. */
 const bySuspicion: readonly Suspicion[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
 
 /** Any of several attempts to delete an object may be the one that succeeded, so the least suspicious one counts. */
