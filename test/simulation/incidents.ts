@@ -4,6 +4,7 @@ import { textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { Cluster } from './cluster.ts';
 import { excuseAmong } from './excuses.ts';
 import type { Replica } from './replica.ts';
+import type { Workload } from './workload.ts';
 
 interface Happening {
   readonly causes: readonly Cause[];
@@ -55,6 +56,7 @@ export class Incidents {
   /** Until then, a renewal may be stored although its leader is told that it has failed. */
   #misinformedUntil = -Infinity;
   readonly #wrongClocks: { readonly pod: string; readonly until: number }[] = [];
+  readonly #exits: { readonly holder: string; readonly at: number; readonly isEarly: boolean }[] = [];
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -69,6 +71,14 @@ export class Incidents {
 
   happened(causes: readonly Cause[], target: string | null, ms = 0): void {
     this.#happenings.push({ causes, target, until: this.#cluster.scheduler.now + ms });
+  }
+
+  /** A new leader renews at once. If that fails, it may give up before a regular renewal would have been due. */
+  gaveUp(workload: Workload, holder: string): void {
+    const { now } = this.#cluster.scheduler;
+    const { dialect, timing } = workload.spec;
+    const renewedAt = workload.ledgerOf(dialect.kind).promiseOf(holder)?.storedAt ?? -Infinity;
+    this.#exits.push({ holder, at: now, isEarly: now - renewedAt <= timing.renewMs });
   }
 
   /** A thief has freed a lock without leaving a stamp of its own. Only a replica that has judged the write can tell that from a release. */
@@ -94,12 +104,15 @@ export class Incidents {
       identity === 'shared name' ? pod.startsWith(workload.lock.name) : holder.split('_')[0] === pod;
     // A replica whose watch is behind may date a loss too late.
     const lagMs = this.#cluster.protection.wasDisturbedAfter(lostAt - timing.leaseMs) ? 60_000 : 0;
-    // Without other leaders to compare with, a replica that was cut off cannot tell that from an outage.
-    const isBlind = workloads.length === 1 && replica.process.cutOffUntil > lostAt - timing.leaseMs;
+    const exits = this.#exits.filter((each) => each.holder === holder && each.at > lostAt - timing.leaseMs);
+    // A replica that was cut off cannot tell that from an outage if it knows no other leaders, or if the holder's requests failed too.
+    const isBlind =
+      (workloads.length === 1 || exits.length > 0) && replica.process.cutOffUntil > lostAt - timing.leaseMs;
     // A wrong clock dates the end of a container too early, and the holder of two locks exits if it loses either.
     // Some clients also exit before their next renewal is due, if the last one had to wait for the webhook.
     // A leader that takes its stored renewals for failed ones gives up right after one of them.
     const mayLookCrashed =
+      exits.some(({ isEarly }) => isEarly) ||
       this.#misinformedUntil > lostAt - timing.deadlineMs ||
       workload.spec.skewMs > 100 ||
       this.#wrongClocks.some(({ pod, until }) => isHolder(pod) && until > lostAt - timing.leaseMs) ||

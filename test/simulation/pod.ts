@@ -188,7 +188,10 @@ export class Pod {
     if (workload.spec.isFenced || workload.spec.uselessFence !== undefined) this.#work(candidate, client);
     process.timer(random.between(50, 1_000), () => {
       void candidate.run().then((end) => {
-        if (end === 'lost') this.#cluster.trace.note(this.name, 'exits: leader election lost');
+        if (end === 'lost') {
+          this.#cluster.trace.note(this.name, 'exits: leader election lost');
+          this.#cluster.incidents.gaveUp(workload, identity);
+        }
         this.#exit(end === 'lost' ? 1 : 0);
       });
     });

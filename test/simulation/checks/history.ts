@@ -45,7 +45,13 @@ export class History implements Check {
     // A thief's field manager gives it away only if the lock did not have that manager before.
     const isSigned = hasStampOfThief(write.attempt.object) && !hasStampOfThief(write.attempt.oldObject);
     const isUntimed = Number.isNaN(before.renewedMs);
-    if (actor.role === 'thief' && (!isSigned || isUntimed) && after.holder !== actor.identity) {
+    // A replica that has missed writes sees the stamps of the last renewal and of the thief change at once.
+    const mayBeMissed = this.#cluster.protection.wasHinderedAfter(now - 12_000);
+    if (
+      actor.role === 'thief' &&
+      (!isSigned || isUntimed || mayBeMissed) &&
+      after.holder !== actor.identity
+    ) {
       const witness = verdict.warnings.join().includes('ForeignRelease')
         ? service.judgeOf(verdict)
         : undefined;
