@@ -1,6 +1,7 @@
 /** Turns evidence into incidents: a loss with its cause, in words. Pure. */
 import { bypassRemedy } from '../records/bypass.ts';
 import { admitterOf, advice } from './advice.ts';
+import { bypassedLosses } from './bypassed-losses.ts';
 import { FactIndex, type Circumstances } from './circumstances.ts';
 import { causesOf } from './classify.ts';
 import type { Cause, Evidence, FactOf } from './evidence.ts';
@@ -60,8 +61,9 @@ export function diagnosisOf(found: Evidence, sinceMs = 0, site = unknownSite): D
   const evidence = withLocksNamed(found);
   const facts = new FactIndex(evidence.facts);
   const others = new Set(evidence.facts.filter((fact) => fact.kind === 'failed'));
-  const incidents = mergedLosses(evidence).flatMap((loss) => {
-    const around = facts.circumstancesOf(loss);
+  const seen = mergedLosses(evidence).map((loss) => facts.circumstancesOf(loss));
+  const bypassed = bypassedLosses(evidence.facts, seen).map((loss) => facts.circumstancesOf(loss));
+  const incidents = [...seen, ...bypassed].flatMap((around) => {
     const ofLoss = incidentsOf(around, site);
     if (ofLoss.length > 0) for (const failure of explainedBy(around)) others.delete(failure);
     return ofLoss;
@@ -137,8 +139,10 @@ function wordsOf(
 }
 
 /** When the holder stopped leading: it released, gave up or ended. If it did none of these, its last renewal counts. */
-function stoppedLeadingMs({ loss, end, leaseMs }: Circumstances): number | null {
+function stoppedLeadingMs({ loss, end, leaseMs, bypass }: Circumstances): number | null {
   const { ending, atMs, next, isLastRenewal } = loss;
+  // Somebody else may have released the lock, while its holder went on.
+  if (ending === 'released' && bypass !== null && loss.gaveUpMs === null && end === null) return null;
   if (ending === 'blocked' || ending === 'waiting') return atMs;
   const signs = [ending === 'released' ? loss.releasedMs : null, loss.gaveUpMs, end?.atMs ?? null];
   if (ending === 'taken') signs.push(next?.atMs ?? null);

@@ -35,9 +35,7 @@ export function evidenceOf(cause: Cause, around: Circumstances): readonly string
   const isOutage = cause === 'ControlPlaneUnavailable';
   const isOpen = cause === 'HolderStalled' || cause === 'Unknown';
   const sentences = [
-    cause === 'SharedIdentity' && loss.ending !== 'shared'
-      ? `${candidateOf(loss)} went on leading after another process had begun to.`
-      : endings[loss.ending](loss),
+    endingOf(cause, around),
     around.bypass && `At ${clockTime(around.bypass.atMs)}, ${describeBypass(around.bypass)}.`,
     deletion &&
       `The pod was ${deletion.reason === '' ? 'deleted' : `removed (${deletion.reason})`}${at(deletion.fromMs)}.`,
@@ -61,6 +59,15 @@ export function evidenceOf(cause: Cause, around: Circumstances): readonly string
     successorOf(loss),
   ];
   return sentences.filter((each) => typeof each === 'string');
+}
+
+function endingOf(cause: Cause, { loss, bypass }: Circumstances): string {
+  if (cause === 'SharedIdentity' && loss.ending !== 'shared')
+    return `${candidateOf(loss)} went on leading after another process had begun to.`;
+  const isAuthorUnknown = ['released', 'replaced'].includes(loss.ending) && loss.releaserPod === null;
+  return bypass !== null && isAuthorUnknown
+    ? `It is not known whether ${holderOf(loss)} gave up the lock itself. If not, two may have led at once.`
+    : endings[loss.ending](loss);
 }
 
 function witnessesOf(cause: Cause, around: Circumstances): readonly string[] {

@@ -51,4 +51,4 @@ export function describeBypass({ change, holder, newHolder }: Bypass): string {
 }
 
 export const bypassRemedy =
-  'An API server stored the write without an answer from lockwarden. Check that every API server reaches its pods within two seconds. One that does not logs "failed calling webhook".';
+  'An API server stored the write without an answer from lockwarden. Check that the old holder no longer leads, and that every API server reaches its pods within two seconds. One that does not logs "failed calling webhook".';

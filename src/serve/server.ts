@@ -23,6 +23,7 @@ import type { Log } from '../records/logger.ts';
 import { RecentRejections } from '../records/recent-rejections.ts';
 import { startMessage } from '../records/record.ts';
 import type { Readiness } from '../webhook/readiness.ts';
+import type { BypassCheck } from './bypasses/bypass-check.ts';
 import { createBypassCheck } from './bypasses/create.ts';
 import { Proofs } from './canary/proofs.ts';
 import { connect } from './connect.ts';
@@ -72,7 +73,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     platform.sleep,
   );
   const state = createState(context);
-  const incidents = createIncidentRecorder(context, state);
+  const incidents = createIncidentRecorder(context, state, (lock) => bypasses.recentOf(lock));
   const listeners = createListeners(context, platform, state, (write, decision) => {
     incidents.judged(write, decision);
     bypasses.decided(write, decision);
@@ -81,7 +82,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
   const { events, lockEvents, locks, facts, policies, checks, statistics, lockouts, failover, summary } =
     state;
   const { leadership, roster, certificates, webhookWriter, heartbeat, protection, statuses } = tasks;
-  const bypasses = createBypassCheck(context, { ...state, ...tasks });
+  const bypasses: BypassCheck = createBypassCheck(context, { ...state, ...tasks });
   locks.onEvent((lock, before, stored, isDeleted) => bypasses.event(lock, before, stored, isDeleted));
 
   // The two ways to stop lockwarden.
@@ -377,12 +378,14 @@ function createFenceKeeper(context: Context, store: PolicyStore, checks: PolicyC
 function createIncidentRecorder(
   context: Context,
   { recent, lockEvents, summary, renewals }: State,
+  bypassesOf: BypassCheck['recentOf'],
 ): IncidentRecorder {
   const recorder = new IncidentRecorder({
     ...context,
     ownNamespace: context.config.namespace,
     renewals,
     nowMs: () => context.serverTime.estimateMs,
+    bypassesOf,
     reporter: new IncidentReporter(context, lockEvents, (observed) => summary.observed(observed)),
   });
   recent.subscribe(({ record }) => recorder.refused(record));

@@ -52,6 +52,7 @@ class World {
     const nowMs = (): number => t0 + this.second * 1_000;
     const renewals = trackerOf(this.context.memories, { nowMs });
     this.recorder = new IncidentRecorder({
+      bypassesOf: () => [],
       ...this.context,
       ownNamespace: 'own',
       renewals,

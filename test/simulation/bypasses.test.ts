@@ -1,11 +1,14 @@
 /** Replicas report a stored write that none of them has allowed, and nothing else. */
 import { expect, test } from 'vitest';
+import { incidentMessage } from '../../src/diagnosis/incident-record.ts';
 import { bypassMessage, bypassReason } from '../../src/records/bypass.ts';
 import { recentBypasses, bypassesName } from '../../src/stored/bypasses.ts';
 import { parseSummary, summaryName } from '../../src/stored/summary.ts';
 import { heldRecord, readingOf, releasedRecord, withRecord } from './dialects.ts';
+import { inject } from './faults.ts';
 import { Stage, type Writer } from './habits/stage.ts';
 import { play, type Scenario } from './scenario.ts';
+import { steal } from './thief.ts';
 
 /** A lock with a live lease of two minutes, under replicas that have settled. */
 async function heldLock({ cluster }: Scenario): Promise<{ stage: Stage; holder: Writer }> {
@@ -85,6 +88,51 @@ test('a write that was refused, and stored all the same, is reported', () =>
     await stage.release(stage.pod('thief'), 'refuses for ForeignRelease');
     bypass(stage, null);
     expect(await reported(scenario)).toEqual(['release']);
+  }));
+
+test('no replica calls a theft by release an orderly handover', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const workload = await scenario.addWorkload();
+      await scenario.wait(20_000);
+      const [holder, node] = [workload.leaders[0]!.candidate!.identity, cluster.nodes[1]!];
+      inject(cluster, 'one API server cannot reach the webhook', 60_000, { node });
+      await workload.ledgerOf('Lease').nextRenewal();
+      inject(cluster, 'a candidate is paused', 9_000, { workload });
+      await steal(cluster, workload, 'releases it for the holder', undefined, {
+        manager: 'controller',
+        node,
+      });
+      await scenario.wait(50_000);
+      const incidents = scenario.logged(incidentMessage).filter(({ fields }) => fields['holder'] === holder);
+      expect(incidents.map(({ fields }) => fields['cause'])).toEqual(['Unknown', 'Unknown', 'Unknown']);
+      for (const { fields } of incidents)
+        expect(fields['detail']).toContain('no replica of lockwarden had allowed');
+    },
+    { nodes: 2 },
+  ));
+
+test('a report comes back if its ConfigMap is deleted', () =>
+  play(async (scenario) => {
+    const { api } = scenario.cluster;
+    bypass((await heldLock(scenario)).stage, 'thief');
+    await scenario.wait(30_000);
+    api.etcd.delete(scenario.own('ConfigMap', bypassesName)!);
+    await scenario.wait(13_000);
+    expect(recentBypasses(scenario.own('ConfigMap', bypassesName) ?? {}, api.nowMs())).toHaveLength(1);
+    expect(await reported(scenario)).toEqual(['takeover']);
+  }));
+
+test('the time between two bypasses counts as seen', () =>
+  play(async (scenario) => {
+    const { stage } = await heldLock(scenario);
+    for (const thief of ['first', 'second']) {
+      bypass(stage, thief);
+      await scenario.wait(40_000);
+    }
+    const { dropped } = parseSummary(scenario.own('ConfigMap', summaryName)!)!;
+    expect(dropped.map(({ fromMs, toMs }) => toMs - fromMs)).toEqual([10_000, 10_000]);
   }));
 
 test('handovers, renewals and the takeover of an expired lease are not reported', () =>

@@ -115,7 +115,10 @@ function nextStep(answer: EnforcementAnswer, ownNamespace: string): string {
     return 'lockwarden judges this namespace only if a policy names it: see policies/kube-system-observe.';
   if (last?.toMs !== coverage.toMs)
     return 'The present is not seen either. Run `lockwarden status` to find out why.';
-  return `Ask again later, or accept less evidence with \`--since ${roughly(lengthOf([last]))}\`.`;
+  const later = `Ask again later, or accept less evidence with \`--since ${roughly(lengthOf([last]))}\`.`;
+  return coverage.gaps.some(({ cause }) => cause === 'Bypassed')
+    ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
+    : later;
 }
 
 /** Rounded down to its largest unit, as `--since` takes it. */

@@ -2,7 +2,8 @@
  * Checks outcomes: reports a stored write that ended a live lease, if no replica had allowed it.
  *
  * Only one replica is asked about a write. So each lists the writes that it was not asked about, and a write that is on every list has
- * bypassed lockwarden. The answer to a patch has all lists, so the last replica to list a write reports it.
+ * bypassed lockwarden. The answer to a patch has all lists, so the last replica to list a write reports it. The others learn of it
+ * from their next patch.
  *
  * INVARIANT: silence raises no alarm. A replica that has stopped, lags, or is of an older release lists nothing, and may have been asked.
  */
@@ -49,6 +50,10 @@ const listedMs = 60_000;
 const listedMax = 200;
 /** LIMIT: as many as `status` prints. */
 const foundMax = 5;
+/** LIMIT: a deleted or damaged ConfigMap hides a bypass from `status` for about this long. */
+const repairMs = 10_000;
+/** LIMIT: two comparisons, and as long again for a busy API server. */
+const decidedMs = 4 * gatherMs;
 
 export class BypassCheck {
   readonly #context: Context;
@@ -62,8 +67,12 @@ export class BypassCheck {
   #listed: readonly Suspect[] = [];
   /** The listed writes that have not been compared with the other lists yet. */
   readonly #uncompared = new Set<Suspect>();
+  /** The writes that were compared once. Another replica may have listed them just after that. */
+  #comparedOnce: readonly Suspect[] = [];
+  /** The listed writes that are on every list. */
+  #confirmed: readonly Suspect[] = [];
+  /** The bypasses that this replica has reported. */
   #found: readonly Bypass[] = [];
-  #hasUnsavedFinds = false;
   /** The keys of replicas that have nothing recent to tell. */
   #outdated: readonly string[] = [];
 
@@ -106,6 +115,19 @@ export class BypassCheck {
     this.#loop.wake();
   }
 
+  /** The bypasses of a lock in the last minute, whichever replica has reported them. Null while a write to it is being compared. */
+  recentOf(lock: string): readonly Bypass[] | null {
+    const ofLock = (suspects: readonly Suspect[]): Bypass[] =>
+      suspects.map(({ bypass }) => bypass).filter((bypass) => bypass.lock === lock);
+    const open = ofLock([...this.#uncompared, ...this.#comparedOnce]);
+    if (open.some((bypass) => this.#ageMsOf(bypass) < decidedMs)) return null;
+    return ofLock(this.#confirmed).filter((bypass) => this.#ageMsOf(bypass) < listedMs);
+  }
+
+  #ageMsOf({ atMs }: Bypass): number {
+    return this.#context.serverTime.estimateMs - atMs;
+  }
+
   #look(): void {
     const at = this.#context.clock.monotonicMs();
     const value = this.#sources.coverage();
@@ -122,11 +144,12 @@ export class BypassCheck {
 
   /** @throws KubeError */
   async #compare(signal: AbortSignal): Promise<number> {
-    if (this.#uncompared.size === 0 && !this.#hasUnsavedFinds) return Infinity;
-    const { config, serverTime, sleep } = this.#context;
+    this.#found = this.#found.filter((bypass) => this.#ageMsOf(bypass) < bypassShownMs);
+    if (this.#uncompared.size + this.#comparedOnce.length + this.#found.length === 0) return Infinity;
+    const { config, sleep } = this.#context;
     const earlier = [...this.#replicas.keys()];
     await sleep(gatherMs, signal);
-    const isRecent = ({ bypass }: Suspect): boolean => serverTime.estimateMs - bypass.atMs < listedMs;
+    const isRecent = ({ bypass }: Suspect): boolean => this.#ageMsOf(bypass) < listedMs;
     // An API server may have learnt of a suspension before this replica did.
     const isSettled = this.#isSettled();
     for (const each of this.#uncompared) if (!isSettled || !isRecent(each)) this.#uncompared.delete(each);
@@ -135,16 +158,17 @@ export class BypassCheck {
 
     const entries = await this.#publish(signal);
     for (const each of suspects) this.#uncompared.delete(each);
+    this.#comparedOnce = suspects;
     const replicas = [...earlier, ...this.#replicas.keys()];
     // A roster that lacks this replica may lack others.
-    if (!replicas.includes(config.replicaName)) return 0;
-    const bypassed = suspects.filter(({ id }) =>
+    if (!replicas.includes(config.replicaName)) return repairMs;
+    this.#confirmed = this.#listed.filter(({ id }) =>
       replicas.every((name) => entries.get(name)?.notAllowed.includes(id)),
     );
+    const bypassed = suspects.filter((each) => this.#confirmed.includes(each));
     for (const { bypass, ...object } of bypassed) this.#sources.report(bypass, object);
     this.#found = [...this.#found, ...bypassed.map(({ bypass }) => bypass)].slice(-foundMax);
-    this.#hasUnsavedFinds = bypassed.length > 0;
-    return 0;
+    return suspects.length > 0 ? 0 : repairMs;
   }
 
   /** Resolves to the entries of all replicas. @throws KubeError */
@@ -161,7 +185,6 @@ export class BypassCheck {
     this.#outdated = [...entries]
       .filter(([name, entry]) => atMs - entry.atMs > bypassShownMs && !this.#replicas.has(name))
       .map(([name]) => name);
-    this.#hasUnsavedFinds = false;
     return entries;
   }
 }

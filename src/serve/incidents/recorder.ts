@@ -22,6 +22,7 @@ import { afterLeaseMs, FactIndex, type Circumstances } from '../../diagnosis/cir
 import { lateAfterMs, vacancyOf } from '../../diagnosis/tenure.ts';
 import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
 import { Pacer } from '../../api-server/pacer.ts';
+import type { Bypass } from '../../records/bypass.ts';
 import type { RenewalTracker } from '../renewal-tracker.ts';
 import type { LockChange, LossCase, TrackedLock, Trouble } from '../tracked-lock.ts';
 import { IncidentLookups, type LookupOptions } from './lookups.ts';
@@ -34,6 +35,8 @@ export interface IncidentRecorderOptions extends LookupOptions {
   readonly ownNamespace: string;
   readonly renewals: RenewalTracker;
   readonly reporter: Pick<IncidentReporter, 'lost' | 'recovered' | 'dropped'>;
+  /** The recent writes to a lock that no replica had allowed. Null: that is not known yet. */
+  readonly bypassesOf: (lock: string) => readonly Bypass[] | null;
 }
 
 /** Whether a renewal is late that has not been explained, and whether its holder may still be trying. */
@@ -160,15 +163,27 @@ export class IncidentRecorder {
     const looksNow = at < this.#pausedUntil ? 0 : looksAtOnce;
     for (const each of due.slice(0, casesPerTick)) {
       const { loss } = each;
+      const areBypassesKnown = this.#addBypasses(each);
       const causes = causesOf(this.#circumstancesOf(each));
       const isTaken = loss.next !== null;
-      if (isTaken && causes[0] === 'Released') this.#report(each);
+      // A release that no replica has judged may be a theft.
+      if (causes[0] === 'Released' && !areBypassesKnown) each.dueMs = startMs + tickMs;
+      else if (isTaken && causes[0] === 'Released') this.#report(each);
       else if (looks.length < looksNow && this.#looks.take(at)) looks.push(this.#look(each, signal));
       else if (isTaken && causes[0] === 'ControlPlaneUnavailable') this.#report(each);
       else if (this.#cases.delete(each)) this.#cases.add(each);
     }
     await Promise.all(looks);
     if (looks.length > 0 && this.#pausedUntil <= at) this.#backoff.reset();
+  }
+
+  /** False if they are not known yet. */
+  #addBypasses(open: LossCase): boolean {
+    const facts = this.#options
+      .bypassesOf(open.loss.lock)
+      ?.map((each): Fact => ({ kind: 'bypass', ...each }));
+    if (facts !== undefined && facts.length > 0) open.facts = distinct([...open.facts, ...facts]);
+    return facts !== undefined;
   }
 
   /** Null if the API server fails the lookup. If that may be from overload, all looks pause. */

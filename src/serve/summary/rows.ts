@@ -1,6 +1,6 @@
 /** Merges the rows of summaries, and keeps them within their limits. Pure. */
 import { describedLock } from '../../core/lock.ts';
-import { extentOf, type Period } from '../../records/coverage.ts';
+import { extentOf, joined, type Period } from '../../records/coverage.ts';
 import { timesOf, violationKey, type Summary, type Tally } from '../../stored/summary.ts';
 import { fairShare } from './fair-share.ts';
 import { addTallies } from './tally.ts';
@@ -17,6 +17,8 @@ const incidentsPerLock = 10;
 const sameIncidentMs = 1_000;
 /** LIMIT: 30 KiB. If more namespaces have lost rows, the loss counts for all. */
 const droppedMax = 200;
+/** LIMIT: 4 KiB. Older periods with bypasses become one. */
+const bypassPeriodsMax = 50;
 
 /** Rows that ended before `horizonMs` are forgotten. Any other row that is left out is noted in `dropped`. */
 export function mergeRows(parts: readonly Rows[], horizonMs = 0): Rows {
@@ -96,5 +98,17 @@ function joinDropped(dropped: readonly Dropped[]): Dropped[] {
   const groups = Map.groupBy(dropped, ({ of, namespace }) => `${of} ${namespace}`);
   if (groups.size > droppedMax && dropped.some(({ namespace }) => namespace !== ''))
     return joinDropped(dropped.map((each) => ({ ...each, namespace: '' })));
-  return [...groups.values()].map((group) => group.reduce((a, b) => ({ ...a, ...extentOf([a, b]) })));
+  return [...groups.values()].flatMap((group) =>
+    group[0]?.of === 'bypasses'
+      ? joinBypasses(group)
+      : group.reduce((a, b) => ({ ...a, ...extentOf([a, b]) })),
+  );
+}
+
+/** The time between two bypasses was seen, so their periods stay apart. */
+function joinBypasses(bypasses: readonly Period[]): Dropped[] {
+  const periods = joined(bypasses);
+  const older = extentOf(periods.slice(0, -bypassPeriodsMax));
+  const kept = older === null ? periods : [older, ...periods.slice(-bypassPeriodsMax)];
+  return kept.map((period) => ({ of: 'bypasses', namespace: '', ...period }));
 }

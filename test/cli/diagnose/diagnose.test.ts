@@ -404,6 +404,8 @@ describe('a release that bypassed lockwarden', () => {
     const [incident] = await diagnosed(handover, bypassLine(at('03:00:01')));
     expect(incident?.cause).toBe('Unknown');
     expect(incident?.evidence.join()).toContain('no replica of lockwarden had allowed that write');
+    expect(incident?.evidence[0]).toContain('It is not known whether a-0 gave up the lock itself.');
+    expect(incident?.leaderlessMs).toBeNull();
     expect(incident?.advice).toContain('every API server reaches its pods');
   });
 

@@ -1,0 +1,47 @@
+/** Finds the lost terms that only a bypass reveals. A replica that has not judged a deletion takes it for a cleanup, and reports no loss. Pure. */
+import type { Circumstances } from './circumstances.ts';
+import { causesOf } from './classify.ts';
+import { lossOf, type Fact, type FactOf, type Loss } from './evidence.ts';
+import { podOfHolder } from './pod-facts.ts';
+
+type Bypass = FactOf<'bypass'>;
+
+/** A holder undoes the other changes with its next renewal, unless somebody takes the lock. A replica reports that loss itself. */
+const endsOfTerms: readonly Bypass['change'][] = ['delete', 'create', 'takeover'];
+/** LIMIT: the steps of one theft lie within a lease, and few leases are longer. */
+const sameTermMs = 60_000;
+
+/** One loss for each term that a bypass has ended, unless it is an incident in `known`. */
+export function bypassedLosses(facts: readonly Fact[], known: readonly Circumstances[]): readonly Loss[] {
+  const incidents = known.filter((around) => around.bypass !== null && causesOf(around).length > 0);
+  const explained = new Set(incidents.map(({ bypass }) => bypass));
+  return termsOf(facts.filter((fact) => fact.kind === 'bypass'))
+    .filter((steps) => !steps.some((step) => explained.has(step)))
+    .flatMap(lossIn);
+}
+
+/** Groups the bypasses that concern one term, oldest first. */
+function termsOf(bypasses: readonly Bypass[]): readonly (readonly Bypass[])[] {
+  const terms: Bypass[][] = [];
+  const latest = new Map<string, Bypass[]>();
+  for (const bypass of bypasses.toSorted((a, b) => a.atMs - b.atMs)) {
+    const key = `${bypass.lock} ${bypass.holder}`;
+    const known = latest.get(key) ?? [];
+    const steps = bypass.atMs - (known[0]?.atMs ?? -Infinity) <= sameTermMs ? known : [];
+    if (steps.length === 0) terms.push(steps);
+    steps.push(bypass);
+    latest.set(key, steps);
+  }
+  return terms;
+}
+
+function lossIn(steps: readonly Bypass[]): readonly Loss[] {
+  const ends = steps.filter(({ change }) => endsOfTerms.includes(change));
+  const [first] = ends;
+  const taking = ends.findLast(({ newHolder }) => newHolder !== null);
+  if (first === undefined || taking?.newHolder === first.holder) return [];
+  const { lock, holder, atMs } = first;
+  const next = taking === undefined ? null : { holder: taking.newHolder, atMs: taking.atMs };
+  const ending = first.change === 'takeover' ? 'taken' : 'replaced';
+  return [lossOf({ lock, holder, pod: podOfHolder(lock, holder), ending, atMs, next })];
+}
