@@ -1391,6 +1391,7 @@ spec:
   rules:
   - nonResourceRules:
     - nonResourceURLs:
+      - /api
       - /version
       verbs:
       - get

@@ -16,7 +16,8 @@ spec:
       type: Queue
       queuing: { queues: 16, handSize: 4, queueLengthLimit: 50 }
 ---
-# The election, the heartbeat, the canary, and the API server's time. Each FlowSchema is a flow of its own, so many lookups cannot delay these.
+# The election, the heartbeat, the canary, and each API server's name and time. Each FlowSchema is a flow of its own, so many lookups cannot
+# delay these.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -36,7 +37,7 @@ spec:
           verbs: [get, create, update, delete]
           namespaces: ['*']
       nonResourceRules:
-        - nonResourceURLs: [/version]
+        - nonResourceURLs: [/api, /version]
           verbs: [get]
 ---
 # Lookups of a holder's pod. The write under review holds a seat at its own level while it waits for them.

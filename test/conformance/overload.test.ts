@@ -3,7 +3,7 @@ import type { ClientRequest } from 'node:http';
 import { request } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { KubeClient } from '../../src/api-server/client.ts';
+import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
 import { requestToken } from '../../src/api-server/identity.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
@@ -134,6 +134,19 @@ test(
       expect(await process.metric('lockwarden_canary_proven')).toBe(1);
   },
 );
+
+test('without a free seat, a replica can still ask an API server for its name', async ({
+  onTestFinished,
+}) => {
+  await saturate(0);
+  const replica = createKubeClient(
+    loadKubeconfig({ file: await kubeconfigOfServiceAccount(controlPlane, client) }),
+  );
+  onTestFinished(() => replica.close());
+  expect(
+    await failureOf(replica.request({ method: 'GET', path: '/api', timeoutMs: saturatedMs })),
+  ).toBeNull();
+});
 
 test(
   'a foreign release that holds the last seat is refused, and passes without the FlowSchema',

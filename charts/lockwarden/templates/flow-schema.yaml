@@ -17,6 +17,7 @@ spec:
   rules:
     - nonResourceRules:
         - nonResourceURLs:
+            - /api
             - /version
           verbs:
             - get
