@@ -4,13 +4,13 @@ import { admitterOf, advice } from './advice.ts';
 import { bypassedLosses } from './bypassed-losses.ts';
 import { FactIndex, type Circumstances } from './circumstances.ts';
 import { causesOf } from './classify.ts';
-import type { Cause, Evidence, FactOf } from './evidence.ts';
-import { causeOfFailure, laterFailure, tellingFailure } from './failed-requests.ts';
+import type { Cause, Evidence, Fact, FactOf, Loss } from './evidence.ts';
+import { causeOfFailure, isTimeout, laterFailure, tellingFailure } from './failed-requests.ts';
 import { withLocksNamed } from './lock-names.ts';
 import { mergedLosses } from './merge.ts';
 import { remedyOf, type Remedy, type Site } from './remedy/remedy.ts';
 import { duration, evidenceOf } from './sentences.ts';
-import { isUndated } from './timing.ts';
+import { isUndated, roundingMs } from './timing.ts';
 
 /** docs/diagnose.md describes the keys. Times are RFC 3339. */
 export interface Incident {
@@ -59,10 +59,12 @@ export function incidentsIn(evidence: Evidence): readonly Incident[] {
 /** Failures before `sinceMs` are left out. */
 export function diagnosisOf(found: Evidence, sinceMs = 0, site = unknownSite): Diagnosis {
   const evidence = withLocksNamed(found);
-  const facts = new FactIndex(evidence.facts);
-  const others = new Set(evidence.facts.filter((fact) => fact.kind === 'failed'));
-  const seen = mergedLosses(evidence).map((loss) => facts.circumstancesOf(loss));
-  const bypassed = bypassedLosses(evidence.facts, seen).map((loss) => facts.circumstancesOf(loss));
+  const losses = mergedLosses(evidence);
+  const relevant = withoutLastTimeouts(evidence.facts, losses);
+  const facts = new FactIndex(relevant);
+  const others = new Set(relevant.filter((fact) => fact.kind === 'failed'));
+  const seen = losses.map((loss) => facts.circumstancesOf(loss));
+  const bypassed = bypassedLosses(relevant, seen).map((loss) => facts.circumstancesOf(loss));
   const incidents = [...seen, ...bypassed].flatMap((around) => {
     const ofLoss = incidentsOf(around, site);
     if (ofLoss.length > 0) for (const failure of explainedBy(around)) others.delete(failure);
@@ -83,6 +85,23 @@ export function diagnosisOf(found: Evidence, sinceMs = 0, site = unknownSite): D
       message: failures.at(-1)?.message ?? '',
     })),
   };
+}
+
+/**
+ * A leader that has been replaced logs a timeout when its renew deadline ends. That follows from its loss, and says nothing about the API
+ * server or the next holder.
+ */
+function withoutLastTimeouts(facts: readonly Fact[], losses: readonly Loss[]): readonly Fact[] {
+  const replaced = losses.filter(
+    ({ isLastRenewal, process, next, gaveUpMs }) =>
+      isLastRenewal && process !== null && (next?.atMs ?? Infinity) + roundingMs < (gaveUpMs ?? 0),
+  );
+  const byProcess = Map.groupBy(replaced, ({ process }) => process);
+  const isLast = ({ process, lock, atMs }: FactOf<'failed'>): boolean =>
+    (byProcess.get(process) ?? []).some(
+      (loss) => loss.lock === lock && Math.abs(atMs - (loss.gaveUpMs ?? 0)) <= roundingMs,
+    );
+  return facts.filter((fact) => fact.kind !== 'failed' || !isTimeout(fact) || !isLast(fact));
 }
 
 /** The holder's failures, and those of the other candidates that met the same error. */

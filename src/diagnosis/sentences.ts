@@ -156,7 +156,7 @@ function failuresOf(around: Circumstances): string | null {
 function containerOf(cause: Cause, { end, loss, ranUntilMs }: Circumstances): string | null {
   if (end === null || cause === 'HolderStalled' || cause === 'NoCandidate') {
     const matters = ['HolderStalled', 'NoCandidate', 'Unknown'].includes(cause) && ranUntilMs !== null;
-    return matters ? `The pod’s status showed no restart until ${clockTime(ranUntilMs)}.` : null;
+    return matters ? `At ${clockTime(ranUntilMs)}, the pod’s status showed no restart.` : null;
   }
   const reason = ['', 'Error', 'Completed'].includes(end.reason) ? '' : ` (${end.reason})`;
   const isLate = loss.isLastRenewal && end.atMs - loss.atMs >= 2 * roundingMs;

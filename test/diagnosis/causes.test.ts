@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { AuditedLocks, type AuditedWrite } from '../../src/diagnosis/audited-locks.ts';
 import { addEvent } from '../../src/diagnosis/event-facts.ts';
 import { lossOf, noEvidence, type Evidence, type FactOf } from '../../src/diagnosis/evidence.ts';
-import { incidentsIn } from '../../src/diagnosis/incident.ts';
+import { diagnosisOf, incidentsIn } from '../../src/diagnosis/incident.ts';
 import { addChange, addViolation } from '../../src/diagnosis/judged-writes.ts';
 import { recordOf } from '../../src/core/stamps.ts';
 import { readLock } from '../../src/locks/registry.ts';
@@ -89,6 +89,31 @@ it.each([
   );
   evidence.facts.push({ kind: 'outage', isAudited: false, fromMs: ms(101), toMs: ms(128) });
   expect(causesOf(evidence)).toEqual([cause]);
+});
+
+it('does not count the last timeout of a robbed leader against its successor', () => {
+  const evidence = noEvidence();
+  const term = { lock: 'lease/team/orders', isElection: true, isLastRenewal: true, leaseMs: 15_000 };
+  const robbed = { pod: 'team/a', process: 'log of a' };
+  evidence.losses.push(
+    lossOf({
+      ...term,
+      ...robbed,
+      holder: 'a',
+      ending: 'taken',
+      atMs: ms(99),
+      gaveUpMs: ms(111),
+      next: { holder: 'me', atMs: ms(100) },
+    }),
+    lossOf({ ...term, holder: 'me', ending: 'expired', atMs: ms(100), next: { holder: 'b', atMs: ms(120) } }),
+  );
+  const request = { isHolder: true, isRead: true, isAfterRead: false, isAudited: false };
+  const timeout = { error: 'noAnswer', message: 'context deadline exceeded' } as const;
+  evidence.facts.push({ kind: 'failed', lock: term.lock, atMs: ms(111), ...robbed, ...request, ...timeout });
+  const { incidents, otherFailures } = diagnosisOf(evidence);
+  expect(incidents.map(({ cause }) => cause)).toEqual(['TakenEarly', 'Unknown']);
+  expect(incidents[1]?.evidence.join()).not.toContain('deadline exceeded');
+  expect(otherFailures).toEqual([]);
 });
 
 describe('the end of the leader’s process', () => {
