@@ -1,5 +1,4 @@
 /** Tests a normal installation in a real cluster. Each test leaves the cluster as it found it. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -9,8 +8,7 @@ import { standInNames } from '../../src/stand-in/policies.ts';
 import { failureOf, microTime, Namespace } from '../api-server/support/cluster.ts';
 import { root } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
-import { ClusterAuthority, configurationPath } from '../conformance/support/authority.ts';
-import { Load } from '../conformance/support/load.ts';
+import { ClusterAuthority } from '../conformance/support/authority.ts';
 import { Applier } from '../conformance/support/manifests.ts';
 import { runLockwarden, untilCalled } from '../conformance/support/serve-process.ts';
 import { KindCluster, ownNamespace, replicaSelector } from './support/cluster.ts';
@@ -18,6 +16,7 @@ import { EarlyLeaders } from './support/early-leaders.ts';
 import { KeptThefts } from './support/kept-thefts.ts';
 import { exerciseRelease, uninstall } from './support/lifecycle.ts';
 import { candidates, holderOf, impatient, rogue } from './support/electors.ts';
+import { underLoad } from './support/under-load.ts';
 
 /** LIMIT: a cluster on two cores is about ten times slower than an idle machine. */
 const polling = { timeout: 120_000, interval: 500 };
@@ -26,12 +25,9 @@ const takeover = { timeout: 60_000, interval: 250 };
 
 const elections = 'elections';
 const lock = 'orders';
-const failing = 'fail.leases.lockwarden.dev';
 
 let cluster: KindCluster;
 let applier: Applier;
-/** Counts the load runs, so that each gets its own namespace. */
-let loads = 0;
 /** Holders and transition counts of the control plane's locks before the tests. */
 let controlPlane: Awaited<ReturnType<typeof controlPlaneElections>>;
 
@@ -59,52 +55,8 @@ afterAll(async () => {
   cluster.close();
 });
 
-/** Runs `work` during elections in a namespace that fails closed. None of their writes may fail. */
-async function underLoad(callsMin: number, work: () => Promise<void>): Promise<void> {
-  loads += 1;
-  const closed = `closed-${loads}`;
-  await Namespace.create(cluster.client, closed);
-  await applier.apply({
-    apiVersion: 'lockwarden.dev/v1alpha1',
-    kind: 'LockPolicy',
-    metadata: { name: closed, namespace: closed },
-    spec: { match: { kinds: ['Lease'] }, failurePolicy: 'Fail' },
-  });
-  await vi.waitFor(async () => {
-    const names = listAt(await cluster.get(configurationPath), 'webhooks').map((each) =>
-      textAt(each, 'name'),
-    );
-    expect(names).toContain(failing);
-  }, polling);
-  // The API server needs a moment to apply the new configuration.
-  await sleep(2_000);
-  const load = new Load(cluster.client, closed, { workers: 4, pauseMs: 50 });
-  try {
-    await work();
-    // NB: delayed failures count too.
-    await sleep(2_000);
-    await vi.waitFor(() => expect(load.calls).toBeGreaterThan(callsMin), polling);
-  } finally {
-    await load.stop();
-    await cluster.kubectl('delete', 'namespace', closed, '--wait=false');
-  }
-  expect(load.failures).toEqual([]);
-  console.log(`kind: ${JSON.stringify(load.done)} under failurePolicy Fail, none failed`);
-}
-
 function forceDelete(namespace: string, ...what: readonly string[]): Promise<string> {
   return cluster.kubectl('-n', namespace, 'delete', ...what, '--grace-period=0', '--force');
-}
-
-/** Waits until no lockwarden pod is terminating. */
-async function untilNoneTerminating(): Promise<void> {
-  await vi.waitFor(
-    async () => {
-      const pods = await cluster.kubectl('-n', ownNamespace, 'get', 'pods', '-o', 'name');
-      expect(pods.trim().split('\n')).toHaveLength((await cluster.replicas()).length);
-    },
-    { timeout: 300_000, interval: 1_000 },
-  );
 }
 
 describe('an installation', () => {
@@ -293,12 +245,12 @@ describe('under load', () => {
   test('an upgrade and its roll-back fail no write', { timeout: 1_200_000 }, async () => {
     kept = new KeptThefts(cluster, elections);
     await kept.attempt(5);
-    await underLoad(500, async () => {
+    await underLoad(cluster, 500, async () => {
       await image(cluster.state.images.next);
       await cluster.untilRolledOut();
       await cluster.kubectl('-n', ownNamespace, 'rollout', 'undo', 'deployment/lockwarden');
       await cluster.untilRolledOut();
-      await untilNoneTerminating();
+      await cluster.untilNoneTerminating();
     });
   });
 
@@ -309,7 +261,7 @@ describe('under load', () => {
       const node = `${cluster.state.cluster}-${worker}`;
       await kept.attempt(4);
       try {
-        await underLoad(50, async () => {
+        await underLoad(cluster, 50, async () => {
           await cluster.kubectl(
             'drain',
             node,
@@ -335,7 +287,7 @@ describe('under load', () => {
     const authority = new ClusterAuthority(cluster.client);
     const before = { leaf: await authority.leaf(), ca: await authority.text('ca.crt') };
     const options = ['--wait', '--timeout=5m', `--kubeconfig=${cluster.state.kubeconfig}`];
-    await underLoad(200, async () => {
+    await underLoad(cluster, 200, async () => {
       expect(await runLockwarden(['certs', 'rotate', 'leaf', ...options])).toMatchObject({ code: 0 });
       expect(await authority.leaf()).not.toBe(before.leaf);
       expect(await authority.text('ca.crt')).toBe(before.ca);

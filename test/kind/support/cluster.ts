@@ -1,4 +1,5 @@
 /** Access to the kind cluster that `npm run kind:up` created. */
+import { expect, vi } from 'vitest';
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
@@ -78,6 +79,17 @@ export class KindCluster {
       'status',
       'deployment/lockwarden',
       `--timeout=${rolloutTimeout}`,
+    );
+  }
+
+  /** Waits until no lockwarden pod is terminating. */
+  async untilNoneTerminating(): Promise<void> {
+    await vi.waitFor(
+      async () => {
+        const pods = await this.kubectl('-n', ownNamespace, 'get', 'pods', '-o', 'name');
+        expect(pods.trim().split('\n')).toHaveLength((await this.replicas()).length);
+      },
+      { timeout: 300_000, interval: 1_000 },
     );
   }
 

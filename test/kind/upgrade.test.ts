@@ -1,0 +1,143 @@
+/** The upgrade from the last release and the way back, with the commands of docs/install.md and that release's own image, chart and manifests. */
+import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
+import { dirname, join, relative } from 'node:path';
+
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+
+import { helm } from '../../tools/helm.ts';
+import { buildArguments, programFolder } from '../../tools/image/program.ts';
+import { root, run } from '../../tools/kind/engine.ts';
+import { images } from '../../tools/kind/images.ts';
+import { findKind } from '../../tools/kind/kind-program.ts';
+import { stateFolder } from '../../tools/kind/state.ts';
+import { Applier } from '../conformance/support/manifests.ts';
+import { runLockwarden } from '../conformance/support/serve-process.ts';
+import { buildRelease, lastRelease } from '../support/releases.ts';
+import { KindCluster, ownNamespace } from './support/cluster.ts';
+import { candidates, holderOf } from './support/electors.ts';
+import { uninstall } from './support/lifecycle.ts';
+import { underLoad } from './support/under-load.ts';
+
+/** It takes ten minutes, so it is a trial that CI leaves out. test/conformance/upgrade.test.ts covers the replicas. */
+const isAsked = process.env['LOCKWARDEN_UPGRADE'] === '1';
+const timeout = 1_200_000;
+const [namespace, lock] = ['upgrade', 'orders'];
+const [repository = '', presentTag = ''] = images.lockwarden.split(':');
+
+interface Version {
+  readonly checkout: string;
+  readonly tag: string;
+}
+
+const last: Version = { checkout: join(stateFolder, 'last-release'), tag: lastRelease.name };
+const present: Version = { checkout: root, tag: presentTag };
+
+let cluster: KindCluster;
+
+async function loadLastRelease(): Promise<void> {
+  const env = { ...process.env, ...cluster.state.env };
+  const { folder, program } = await buildRelease(lastRelease);
+  await cp(folder, last.checkout, { recursive: true });
+  await cp(dirname(program), join(last.checkout, programFolder, 'bin'), { recursive: true });
+  // The present image supplies Node, so that nothing has to be pulled.
+  const args = buildArguments({ PROGRAM: 'prebuilt', BASE: images.lockwarden, BUILDER: images.lockwarden });
+  const image = `${repository}:${last.tag}`;
+  await run('docker', ['build', ...args, '--tag', image, last.checkout], env);
+  const kind = await findKind(env, console.log);
+  await run(kind, ['load', 'docker-image', '--name', cluster.state.cluster, image], env);
+}
+
+async function kustomize({ checkout, tag }: Version): Promise<string> {
+  const folder = join(last.checkout, `kustomization-${tag}`);
+  const kustomization = {
+    resources: [relative(folder, join(checkout, 'manifests/base'))],
+    images: [{ name: 'ghcr.io/lockwarden/lockwarden', newName: repository, newTag: tag }],
+  };
+  await mkdir(folder, { recursive: true });
+  await writeFile(join(folder, 'kustomization.yaml'), JSON.stringify(kustomization));
+  return cluster.kubectl('apply', '-k', folder);
+}
+
+function release(command: string, ...args: readonly string[]): Promise<string> {
+  return helm(command, 'lockwarden', ...args, '-n', ownNamespace, `--kubeconfig=${cluster.state.kubeconfig}`);
+}
+
+function chartOf({ checkout, tag }: Version): readonly string[] {
+  return [join(checkout, 'charts/lockwarden'), `--set=image.tag=${tag}`];
+}
+
+const tools = [
+  {
+    name: 'kustomize',
+    install: () => kustomize(last),
+    upgrade: () => kustomize(present),
+    rollBack: () => kustomize(last),
+  },
+  {
+    name: 'Helm',
+    install: () => {
+      // The anchor of the last installation is still there.
+      const flags = ['--create-namespace', '--take-ownership', '--force-conflicts'];
+      return release('install', ...chartOf(last), `--set=image.repository=${repository}`, ...flags);
+    },
+    upgrade: () => release('upgrade', ...chartOf(present), '--reset-then-reuse-values'),
+    rollBack: () => release('rollback'),
+  },
+];
+
+async function expectProtectedBy({ tag }: Version): Promise<void> {
+  await cluster.untilRolledOut();
+  await cluster.untilNoneTerminating();
+  const path = '-o=jsonpath={.items[*].spec.containers[*].image}';
+  const image = `${repository}:${tag}`;
+  expect(await cluster.kubectl('-n', ownNamespace, 'get', 'pods', path)).toBe(`${image} ${image}`);
+  // This also fails if a write was reported as a bypass.
+  const flags = ['--wait', '--enforcing', `--kubeconfig=${cluster.state.kubeconfig}`];
+  const status = await runLockwarden(['status', ...flags]);
+  expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
+  const theft = ['patch', 'lease', lock, '--type=merge', '--patch={"spec":{"holderIdentity":"thief"}}'];
+  await expect(cluster.kubectl('-n', namespace, ...theft)).rejects.toThrow('denied the request');
+}
+
+async function leaderAndAuthority(): Promise<object> {
+  const { holderIdentity, acquireTime } = await cluster.spec(namespace, lock);
+  const path = String.raw`-o=jsonpath={.data.ca\.crt}`;
+  const authority = await cluster.kubectl('-n', ownNamespace, 'get', 'secret/lockwarden-certs', path);
+  expect(authority).not.toBe('');
+  return { holderIdentity, acquireTime, authority };
+}
+
+describe.runIf(isAsked)(`an upgrade from ${lastRelease.name} and its rollback`, () => {
+  beforeAll(async () => {
+    cluster = await KindCluster.open();
+    await loadLastRelease();
+    const applier = new Applier(cluster.client);
+    for (const object of candidates(namespace, lock, images.elector, { isManager: true, replicas: 2 }))
+      await applier.apply(object);
+    await vi.waitUntil(() => holderOf(cluster, namespace, lock), { timeout: 120_000, interval: 500 });
+  });
+
+  afterAll(async () => {
+    await rm(last.checkout, { recursive: true, force: true });
+    await cluster.kubectl('delete', 'namespace', namespace, '--ignore-not-found');
+    await uninstall(cluster);
+    await cluster.kubectl('apply', '-k', join(stateFolder, 'overlay'));
+    await cluster.untilRolledOut();
+    cluster.close();
+  });
+
+  test.for(tools)('with $name fail no write, and keep the leader and the CA', { timeout }, async (tool) => {
+    await uninstall(cluster);
+    await tool.install();
+    await expectProtectedBy(last);
+    const before = await leaderAndAuthority();
+    await underLoad(cluster, 500, async () => {
+      await tool.upgrade();
+      await expectProtectedBy(present);
+      expect(await cluster.kubectl('get', 'clusterrole/lockwarden', '-o=json')).not.toContain('/debug/');
+      await tool.rollBack();
+      await expectProtectedBy(last);
+    });
+    expect(await leaderAndAuthority()).toEqual(before);
+  });
+});
