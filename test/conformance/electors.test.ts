@@ -258,6 +258,7 @@ test('a leader that hung past its lease steps down, and cannot release its succe
   }
 });
 
+// These need an elector of client-go 0.36. Version 0.38 compares the holder first, and sends no such release.
 test.for([...identityForms.entries()].map(([index, [form, identityOf]]) => ({ index, form, identityOf })))(
   'a leader that has not noticed its successor cannot release the lock, with identities of the form $form',
   async ({ index, identityOf }) => {

@@ -164,9 +164,14 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
   const refused = rival.events.filter(({ error }) => error?.includes('PrematureTakeover') === true).length;
   expect(refused).toBeGreaterThan(5);
   const counted = (await refusals()) - before;
-  // The rival may have been stopped before it got its last answer.
-  expect(counted).toBeOneOf([refused, refused + 1]);
+  // A refusal reaches the rival as a conflict if a renewal came during its review. And the rival may have been stopped before its last answer.
+  const conflicts = rival.events.filter(({ error }) => error?.includes('has been modified') === true).length;
+  expect(counted).toBeGreaterThanOrEqual(refused);
+  expect(counted).toBeLessThanOrEqual(refused + conflicts + 1);
 
+  // Repeats are logged late. One that came after this copy of the log would be missing from the report.
+  const logged = (): number => recordsOf('orders').reduce((sum, { count }) => sum + count, 0);
+  await vi.waitFor(async () => expect(logged()).toBe((await refusals()) - before), patience);
   const log = join(folder, 'replica.log');
   await writeFile(log, lockwarden.output);
   const { stdout } = await runLockwarden([
@@ -180,9 +185,7 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
     'json',
   ]);
   const { rejections } = JSON.parse(stdout) as { rejections: RejectionRecord[] };
-  const logged = recordsOf('orders').reduce((sum, { count }) => sum + count, 0);
-  expect(rejections).toEqual([{ ...first, count: logged, lastSeen: recordsOf('orders').at(-1)?.lastSeen }]);
-  expect(logged).toBeLessThanOrEqual(counted);
+  expect(rejections).toEqual([{ ...first, count: logged(), lastSeen: recordsOf('orders').at(-1)?.lastSeen }]);
   expect(await rejectionsFromApi()).toEqual(rejections);
 
   // And the holder never noticed.
