@@ -42,6 +42,7 @@ export const exceptions = {
   'a pod lookup was too slow': [identity, 'Without an answer'],
   'the stand-in lets it pass': [outage, 'Every other write passes'],
   'the stand-in knows less': [outage, 'does not know which pod'],
+  'the stand-in trusts a slow clock': [outage, 'a slow clock'],
   'a step has moved the stamp': [outage, 'looks like a renewal'],
 
   'a fault is recent': [afterFaults, 'notices a fault'],

@@ -104,10 +104,13 @@ export class Incidents {
       identity === 'shared name' ? pod.startsWith(workload.lock.name) : holder.split('_')[0] === pod;
     // A replica whose watch is behind may date a loss too late.
     const lagMs = this.#cluster.protection.wasDisturbedAfter(lostAt - timing.leaseMs) ? 60_000 : 0;
+    // The stamp of an API server whose clock is ahead does so too.
+    const jumpMs = this.#cluster.invariants.jumpMsAt(scheduler.now);
     const exits = this.#exits.filter((each) => each.holder === holder && each.at > lostAt - timing.leaseMs);
-    // A replica that was cut off cannot tell that from an outage if it knows no other leaders, or if the holder's requests failed too.
+    // A replica that was cut off cannot tell that from an outage if it knows no other leaders, or if the holder exited meanwhile.
     const isBlind =
-      (workloads.length === 1 || exits.length > 0) && replica.process.cutOffUntil > lostAt - timing.leaseMs;
+      (workloads.length === 1 || exits.length > 0 || workload.leadingAs(holder).length === 0) &&
+      replica.process.cutOffUntil > lostAt - timing.leaseMs;
     // A wrong clock dates the end of a container too early, and the holder of two locks exits if it loses either.
     // Some clients also exit before their next renewal is due, if the last one had to wait for the webhook.
     // A leader that takes its stored renewals for failed ones gives up right after one of them.
@@ -122,7 +125,7 @@ export class Incidents {
       ({ causes, target, until, notFor }) =>
         notFor !== replica &&
         causes.includes(cause as Cause) &&
-        until > lostAt - timing.leaseMs - lagMs &&
+        until > lostAt - timing.leaseMs - lagMs - jumpMs &&
         (target === null || target === workload.lock.name || isHolder(target)),
     );
     const isRight =

@@ -75,7 +75,10 @@ export class Candidates implements Check {
     if (!write.attempt.dryRun) incidents.happened(['BlockedByAdmission'], workload.lock.name);
     // The replica that judges a release may know another policy than the one that sent it. Releases has a check for those.
     if (actor.role === 'lockwarden') return;
-    const excuse = isRenewal(write) ? null : this.#excuseFor(write);
+    // A candidate that has won only one half of a dual lock takes both again.
+    const takesAgain =
+      write.after.transitions > write.before.transitions && actor.pod?.candidate?.leads === false;
+    const excuse = isRenewal(write) && !takesAgain ? null : this.#excuseFor(write);
     trace.check(
       'no honest write is refused',
       false,

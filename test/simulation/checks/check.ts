@@ -1,6 +1,6 @@
 /** The events that a check can follow. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
-import { listAt, textAt } from '../../../src/locks/json.ts';
+import { at, listAt, textAt } from '../../../src/locks/json.ts';
 import type { ApiNode } from '../api-node.ts';
 import type { Verdict } from '../api-server/admission.ts';
 import type { Attempt } from '../api-server/api-server.ts';
@@ -48,6 +48,14 @@ export const garbageCollector = 'system:serviceaccount:kube-system:generic-garba
 
 export function isStamped({ attempt }: Write): boolean {
   return listAt(attempt.oldObject, 'metadata', 'managedFields').length > 0;
+}
+
+/** Whether the stand-in counts from the holder's own renew time, and that is behind. */
+export function misleadsStandIn(lease: unknown, { latest }: Ledger): boolean {
+  const ownsBoth = (entry: unknown): boolean =>
+    at(entry, 'fieldsV1', 'f:metadata') !== undefined &&
+    at(entry, 'fieldsV1', 'f:spec', 'f:renewTime') !== undefined;
+  return (latest?.clockErrorMs ?? 0) < -1_000 && listAt(lease, 'metadata', 'managedFields').some(ownsBoth);
 }
 
 export function isLease({ attempt }: Write): boolean {

@@ -5,7 +5,7 @@ import { excuseAmong } from '../excuses.ts';
 import { refuses, refusesEveryTheft, toleranceMsOf } from '../policies.ts';
 import type { Replica } from '../replica.ts';
 import type { Workload } from '../workload.ts';
-import { impreciseMs, type Check } from './check.ts';
+import { impreciseMs, misleadsStandIn, type Check } from './check.ts';
 
 const overstated = 'no protection is reported that is not there';
 /** The canary notices a fault within ten seconds. */
@@ -73,7 +73,11 @@ export class Conditions implements Check {
       workload.policyChangedAt < since;
     if (!isKnown || !isGuarded || !isSettled || !this.#isLed(workload) || !workload.isStamped) return;
     const { locksMatched } = objectAt(this.#stored(workload), 'status');
-    const hasStandIn = lock.kind !== 'Lease' || dialects.length > 1 || this.#says(workload, 'StandIn');
+    const hasStandIn =
+      lock.kind !== 'Lease' ||
+      dialects.length > 1 ||
+      misleadsStandIn(workload.storedAs('Lease'), workload.ledgerOf('Lease')) ||
+      this.#says(workload, 'StandIn');
     trace.check(
       'protection that is there is reported',
       this.#says(workload, 'Enforcing') && hasStandIn && locksMatched === dialects.length,

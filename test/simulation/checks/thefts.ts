@@ -12,6 +12,7 @@ import {
   isCurrent,
   isLease,
   isStamped,
+  misleadsStandIn,
   standInWakesMs,
   type Check,
   type LockWrite,
@@ -146,6 +147,7 @@ export class Thefts implements Check {
       protection.noticedNodeFaultAt(write.startedAt)?.of === 'webhook';
     return excuseAmong({
       'the stand-in lets it pass': !isLease(write) || !isStamped(write),
+      'the stand-in trusts a slow clock': misleadsStandIn(write.attempt.oldObject, write.ledger),
       'a fault is recent': !isAwake,
     });
   }
