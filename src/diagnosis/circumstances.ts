@@ -2,7 +2,7 @@
 import { joined } from '../records/coverage.ts';
 import type { Fact, FactOf, Loss } from './evidence.ts';
 import { isHeldUp } from './meanwhile.ts';
-import { usualGraceMs } from './pod-facts.ts';
+import { usualGraceMs, wasKilled } from './pod-facts.ts';
 import { isUndated, roundingMs, Timeline, togetherMs, usualDeadlineMs, usualLeaseMs } from './timing.ts';
 
 type Failure = FactOf<'failed'>;
@@ -104,10 +104,12 @@ export class FactIndex {
     const everyMs = loss.everyMs ?? leaseMs / 5;
     // The jitter must not reach the renew deadline, at which a leader exits by itself.
     const waitMs = Math.min(1.2 * everyMs + latencyMs, Math.max(leaseMs / 2, everyMs + latencyMs));
-    const dueMs = loss.isLastRenewal ? loss.atMs + waitMs : null;
     const ofPod = <Kind extends Fact['kind']>(kind: Kind): readonly FactOf<Kind>[] =>
       loss.pod === null ? [] : this.#of(kind, loss.pod).near(loss.atMs, neighboursMax);
     const end = endOf(loss, leaseMs, ofPod('ended'));
+    const dueMs = loss.isLastRenewal
+      ? Math.max(loss.atMs + waitMs, killedInTimeMs(loss, leaseMs, end))
+      : null;
     const [fromMs, toMs] = troubleOf(loss, leaseMs, end);
     const ofLock = this.#of('failed', loss.lock);
     const failures = ofLock.between(fromMs, toMs).filter((each) => isOfHolder(each, loss));
@@ -209,6 +211,15 @@ export class FactIndex {
 
 function ofKind<Kind extends Fact['kind']>(facts: readonly Fact[], kind: Kind): FactOf<Kind>[] {
   return facts.filter((fact): fact is FactOf<Kind> => fact.kind === kind);
+}
+
+/**
+ * When a leader of unknown rhythm was killed, if no renewal need have been due by then; otherwise 0. Some programs, such as Camel, renew
+ * only after two thirds of the lease.
+ */
+function killedInTimeMs({ atMs, everyMs }: Loss, leaseMs: number, end: Circumstances['end']): number {
+  const isKilled = end !== null && end.isOnly && wasKilled(end);
+  return everyMs === null && isKilled && end.atMs <= atMs + (2 / 3) * leaseMs ? end.atMs : 0;
 }
 
 /** The period in which a failed request may have cost the lock. */

@@ -13,9 +13,9 @@ import {
   lastingFailure,
   tellingSign,
   wasAwayForOthers,
-  wasKilled,
 } from './failed-requests.ts';
 import { isHeldUp, slowAnswerMs } from './meanwhile.ts';
+import { wasKilled } from './pod-facts.ts';
 import { toleranceMs } from './tenure.ts';
 import { roundingMs } from './timing.ts';
 
@@ -204,9 +204,6 @@ function containerEnd(around: Circumstances): Cause | null {
     return end.isOnly && isAbrupt && loss.ending === 'replaced' ? cause : null;
   }
   if (loss.isClockOff && !isOom && !wasKilled(end)) return null;
-  // The rhythm of a new leader is not known, and some programs, such as Camel, renew only after two thirds of the lease.
-  if (loss.everyMs === null && end.isOnly && wasKilled(end) && end.atMs <= loss.atMs + (2 / 3) * leaseMs)
-    return cause;
   // A process stalls for a while before the kernel kills it for its memory.
   return end.atMs <= (isOom ? loss.atMs + leaseMs : dueMs) ? cause : null;
 }

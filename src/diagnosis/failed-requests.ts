@@ -2,6 +2,7 @@
 import type { Circumstances } from './circumstances.ts';
 import type { Cause, FactOf } from './evidence.ts';
 import type { ErrorKind } from './failure.ts';
+import { wasKilled } from './pod-facts.ts';
 import { togetherMs, usualDeadlineMs } from './timing.ts';
 
 type Failure = FactOf<'failed'>;
@@ -26,11 +27,6 @@ export function causeOfFailure({ error, isHolder }: Failure): Cause | null {
 
 export function isTimeout({ error }: Failure): boolean {
   return error === 'noAnswer';
-}
-
-/** SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html (128 plus the signal; runtimes report the same) */
-export function wasKilled({ exitCode }: FactOf<'ended'>): boolean {
-  return exitCode > 128 && exitCode < 160;
 }
 
 const unclear: readonly ErrorKind[] = ['noAnswer', 'limiter', 'conflict', 'other'];

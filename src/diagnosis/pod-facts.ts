@@ -95,3 +95,8 @@ export function podOfHolder(lock: string, holder: string): string | null {
   const pod = resolvePod({ namespace, name }, holder);
   return pod && `${pod.namespace}/${pod.name}`;
 }
+
+/** SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html (128 plus the signal; runtimes report the same) */
+export function wasKilled({ exitCode }: FactOf<'ended'>): boolean {
+  return exitCode > 128 && exitCode < 160;
+}

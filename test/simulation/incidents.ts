@@ -107,10 +107,10 @@ export class Incidents {
     // The stamp of an API server whose clock is ahead does so too.
     const jumpMs = this.#cluster.invariants.jumpMsAt(scheduler.now);
     const exits = this.#exits.filter((each) => each.holder === holder && each.at > lostAt - timing.leaseMs);
+    const hasExited = exits.length > 0 || workload.leadingAs(holder).length === 0;
     // A replica that was cut off cannot tell that from an outage if it knows no other leaders, or if the holder exited meanwhile.
     const isBlind =
-      (workloads.length === 1 || exits.length > 0 || workload.leadingAs(holder).length === 0) &&
-      replica.process.cutOffUntil > lostAt - timing.leaseMs;
+      (workloads.length === 1 || hasExited) && replica.process.cutOffUntil > lostAt - timing.leaseMs;
     // A wrong clock dates the end of a container too early, and the holder of two locks exits if it loses either.
     // Some clients also exit before their next renewal is due, if the last one had to wait for the webhook.
     // A leader that takes its stored renewals for failed ones gives up right after one of them.
@@ -134,8 +134,7 @@ export class Incidents {
     const excuse = isRight
       ? null
       : excuseAmong({
-          'the exit looks like a crash':
-            cause === 'Crashed' && mayLookCrashed && workload.leadingAs(holder).length === 0,
+          'the exit looks like a crash': cause === 'Crashed' && mayLookCrashed && hasExited,
           'the replica could not tell it from an outage': cause === 'ControlPlaneUnavailable' && isBlind,
           'the release was forged': explaining.length > 0,
         });
