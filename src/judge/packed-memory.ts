@@ -6,13 +6,35 @@
  */
 import { none } from '../core/admitted.ts';
 import type { LockMemory } from '../core/lock-memory.ts';
-import type { StampEntry } from '../core/lock.ts';
+import type { LockRecord, LockState, StampEntry } from '../core/lock.ts';
+import type { RenewTimes } from '../core/renew-times.ts';
 import { recordOf } from '../core/stamps.ts';
+import type { Stored } from '../core/stored.ts';
+import type { ServerMs } from '../core/time.ts';
 
-export type PackedMemory = NonNullable<ReturnType<typeof packed>>;
+export interface PackedMemory
+  extends
+    Pick<LockMemory, 'heldAt' | 'unseenUntil' | 'own' | 'known' | 'learntAt'>,
+    Pick<Stored, 'version' | 'stampedAt' | 'tenure'>,
+    Pick<LockState, 'uid' | 'createdAt'>,
+    Pick<LockRecord, 'leaseDurationMs' | 'acquireTime' | 'transitions'>,
+    Pick<StampEntry, 'manager' | 'ownsRenewTime' | 'ownsHolder'> {
+  readonly holder: string;
+  readonly renewTime: string;
+  readonly renewedAt: ServerMs | null;
+  readonly renewTimes: RenewTimes[number]['times'];
+  readonly earlierHolders: RenewTimes;
+  readonly earlierStamps: readonly StampEntry[];
+  readonly stampCount: number;
+  readonly stampKey: string;
+  readonly ownsMetadata: StampEntry['ownsMetadata'];
+  readonly lastStampAt: ServerMs | null;
+  readonly sinceMin: number;
+  readonly sinceMax: number;
+}
 
 /** Null unless a holder simply holds the lock. The result is meant to be assigned to the record that exists already. */
-export function packed(memory: LockMemory) {
+export function packed(memory: LockMemory): PackedMemory | null {
   const { stored, ending, deleter, heldAt, unseenUntil, admitted, own, known, renewTimes, learntAt } = memory;
   if (stored === null || ending !== null || deleter !== null || admitted.length > 0) return null;
   const { state, version, since, stampedAt, tenure } = stored;
