@@ -6,7 +6,7 @@ import { phaseOf, phases, type Phase, type RotationRequest } from '../../certifi
 import { readAuthority } from '../../certificates/read-authority.ts';
 import { requestIn } from '../../certificates/secret-store.ts';
 import { living, readReplicas, type Replica } from '../../stored/presence.ts';
-import type { Installation, ObjectReadResult } from '../cluster/installation.ts';
+import { objectOf, type Installation, type ObjectReadResult } from '../cluster/installation.ts';
 
 /** A webhook entry, with its CA bundle (PEM) and the host name that it calls. */
 export type WebhookEntry = Readonly<Record<'name' | 'bundle' | 'host', string>>;
@@ -64,7 +64,7 @@ export function factsOf(installation: Installation): CertsFacts {
 
 function parse<T>(result: ObjectReadResult, parser: (object: JsonObject | null) => T): T | null {
   if (result.kind === 'refused') return null;
-  return parser(result.kind === 'found' ? result.object : null);
+  return parser(objectOf(result));
 }
 
 function storedPhase(authority: AuthorityReading | null, entries: WebhookEntry[] | null, nowMs: number) {

@@ -8,7 +8,7 @@ import { apiVersion, clusterLockPolicy, lockPolicy } from '../../policy/api.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { policyObjectOf } from '../../policy/stored-object.ts';
-import { readObject } from './installation.ts';
+import { objectOf, readObject } from './installation.ts';
 import { caveatIfDenied, listEach } from './read.ts';
 
 /** Reads as much as RBAC allows. `caveats` describes the rest. */
@@ -62,7 +62,7 @@ export async function requirePolicies(
 /** A store with the default enforcement that the replicas were started with. */
 async function emptyStore(client: KubeClient, ownNamespace: string): Promise<PolicyStore> {
   const read = await readObject(client, configurationPath);
-  return new PolicyStore(ownNamespace, enforcementFlagOf(read.kind === 'found' ? read.object : null));
+  return new PolicyStore(ownNamespace, enforcementFlagOf(objectOf(read)));
 }
 
 /** A policy whose condition `LocksOut` says that a holder could not take its lock again. */

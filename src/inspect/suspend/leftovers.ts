@@ -9,7 +9,7 @@ import { describeLock } from '../../core/lock.ts';
 import { isFencePolicy } from '../../fence/objects.ts';
 import { listAt, textAt, at, type JsonObject } from '../../locks/json.ts';
 import { standInNames } from '../../stand-in/policies.ts';
-import { readObject } from '../cluster/installation.ts';
+import { objectOf, readObject } from '../cluster/installation.ts';
 import { caveatIfDenied, listEach } from '../cluster/read.ts';
 import type { ProbeResult, Refuser } from './probes.ts';
 
@@ -62,7 +62,7 @@ async function deafAuthorizer(client: KubeClient, namespace: string): Promise<re
 
 async function deafEntries(client: KubeClient): Promise<readonly string[]> {
   const read = await readObject(client, configurationPath);
-  const deaf = listAt(read.kind === 'found' ? read.object : null, 'webhooks').filter(
+  const deaf = listAt(objectOf(read), 'webhooks').filter(
     (entry) => textAt(entry, 'name').startsWith('fail') && !isSuspendable(entry),
   );
   return deaf.length === 0
