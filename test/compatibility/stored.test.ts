@@ -13,6 +13,8 @@ import { parseFence } from '../../src/fence/parse.ts';
 import { readSuspension, suspensionObject } from '../../src/judge/suspension.ts';
 import { labelledEnforcement } from '../../src/policy/built-in.ts';
 import type { Labels } from '../../src/policy/selector.ts';
+import { bypassAnnotation, parseBypass } from '../../src/records/bypass.ts';
+import { recentBypasses } from '../../src/stored/bypasses.ts';
 import { readLine } from '../../src/stored/fact-entry.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
 import { parsePolicy } from '../../src/policy/policy.ts';
@@ -171,5 +173,15 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     });
     const incident = summary?.incidents.find(({ holder }) => holder === 'billing-1');
     expect(parseObserved(incident?.observed)).toMatchObject({ loss: { ending: 'expired', leaseMs: 4_000 } });
+  });
+
+  if (format < 5) return;
+
+  it('a bypass, in its ConfigMap and in its Event', () => {
+    const stored = object('ConfigMap-lockwarden-bypasses');
+    const annotation = textAt(object('Event-bypass'), 'metadata', 'annotations', bypassAnnotation);
+    const theft = { change: 'takeover', holder: 'search-1', newHolder: 'search-2' };
+    expect(recentBypasses(stored, recordedAtMs(stored))).toMatchObject([theft]);
+    expect(parseBypass(JSON.parse(annotation))).toMatchObject(theft);
   });
 });
