@@ -3,7 +3,7 @@
  * between the API server and lockwarden makes it expire. The exception is an administrator who has turned lockwarden off.
  *
  * While one API server does not call lockwarden and another does, the Lease is released. It carries that finding, so that a replica that
- * has not met the faulty server does not renew it.
+ * has not met the faulty server does not renew it. The same holds while calls fail on and off (failed-calls.ts).
  *
  * Several replicas write the Lease, so each write is a compare-and-swap on the resource version. A patch would save a request, but
  * concurrent patches could move the renew time back, and a paused replica could write long after the last one released the Lease. The watch
@@ -25,6 +25,16 @@ import { messageOf } from '../errors.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Log } from '../records/logger.ts';
+import {
+  afterFailure,
+  afterProof,
+  awakeUntilIn,
+  doubtEndsAt,
+  nextAwakeUntil,
+  proofsCountFrom,
+  withAwakeUntil,
+  type FailedCalls,
+} from './failed-calls.ts';
 import { outageBefore, recreatedRecord, released, renewed, type Renewal } from './heartbeat-record.ts';
 import { nextReport, reportIn, withReport, type NotedReport, type ServerReport } from './server-report.ts';
 import type { JsonObject } from '../locks/json.ts';
@@ -57,16 +67,20 @@ const timeoutMs = 2_000;
 const retryMs = 3_000;
 /** LIMIT: a conflict means that another replica has renewed, or that somebody edits labels; the next proof is seconds away. */
 const conflictsMax = 2;
+/** LIMIT: calls fail at each installation, until a readiness probe has passed and the Service has an endpoint. */
+const startsMs = 20_000;
 
 /** A record to write, and the report that goes with it; null: the stored one stays. */
 interface Change {
   readonly record: LeaseRecord;
   readonly report: NotedReport | null;
+  /** Default: the stored time stays. */
+  readonly awakeUntilMs?: number;
 }
 
 const isConflict = (error: unknown): boolean => error instanceof LeaseConflict;
 
-/** Call `proven` for each proof between `start` and `stop`. The last replica then calls `release`. */
+/** Call `proven` or `failed` for each canary attempt between `start` and `stop`. The last replica then calls `release`. */
 export class Heartbeat {
   readonly #options: HeartbeatOptions;
   readonly #lock: ElectionLock;
@@ -78,6 +92,9 @@ export class Heartbeat {
   /** The last known object, for its report. */
   #lastObject: JsonObject | null = null;
   #surveyed: ServerReport | null = null;
+  #failedCalls: FailedCalls | null = null;
+  /** Failed calls are expected until then, or until the first proof. */
+  #startsUntil = Infinity;
   /** Whether the current failure was already logged. */
   #isFailing = false;
 
@@ -119,14 +136,23 @@ export class Heartbeat {
     return bounds && reportIn(this.#lastObject, bounds.min);
   }
 
+  /** Whether calls have failed so recently that the canary should be tried more often. */
+  get isInDoubt(): boolean {
+    return this.#options.clock.monotonicMs() < doubtEndsAt(this.#failedCalls);
+  }
+
   start(): void {
+    this.#startsUntil = this.#options.clock.monotonicMs() + startsMs;
     this.#observed.start();
     this.#loop.start();
   }
 
   /** Records a canary proof, and renews the Lease if that is due. */
   proven({ serverAt, sentAt }: CanaryProof): void {
-    const { config, memories } = this.#options;
+    const { config, controls, memories } = this.#options;
+    this.#startsUntil = -Infinity;
+    this.#failedCalls = controls?.isTurnedOff === true ? null : afterProof(this.#failedCalls);
+    if (sentAt < proofsCountFrom(this.#failedCalls)) return;
     // Rounding down to whole seconds would lose up to one of the ten. The finer estimate is trusted only if it lies in the same second.
     const estimate = memories.serverTimeAt(sentAt);
     const finer = estimate?.min ?? serverAt;
@@ -134,6 +160,15 @@ export class Heartbeat {
     const isTrusted = estimate?.isSpread === true || (finer > serverAt && finer < serverAt + 1_000);
     const atMs = isTrusted ? finer : serverAt;
     this.#proof = { by: config.replicaName, atMs };
+    this.#loop.wake();
+  }
+
+  /** Records a canary attempt whose call of the webhook has failed. */
+  failed(): void {
+    const { clock, controls } = this.#options;
+    const at = clock.monotonicMs();
+    if (at < this.#startsUntil || controls?.isTurnedOff === true) return;
+    this.#failedCalls = afterFailure(this.#failedCalls, at);
     this.#loop.wake();
   }
 
@@ -186,11 +221,32 @@ export class Heartbeat {
       this.#surveyed && { ...this.#surveyed, by: config.replicaName, atMs: Math.floor(bounds.min) };
     const { report, isDue } = nextReport(this.report, own);
     const nowMs = bounds?.isSpread === true ? bounds.min + stampResolutionMs : (bounds?.max ?? Infinity);
-    const mustWake = (report?.uncalled.length ?? 0) > 0 && controls?.isTurnedOff !== true;
+    const { awakeUntilMs, isLater } = this.#awakeUntil();
+    const isTooEarly = awakeUntilMs > (proof?.atMs ?? bounds?.min ?? 0);
+    const mustWake = ((report?.uncalled.length ?? 0) > 0 || isTooEarly) && controls?.isTurnedOff !== true;
     const renewal = () =>
       stored === null ? recreatedRecord(this.#last, proof) : proof && renewed(stored, proof, nowMs);
-    const record = (mustWake ? released(stored, bounds?.min ?? 0) : renewal()) ?? (isDue ? stored : null);
-    return record && { record, report: report === own ? own : null };
+    const record =
+      (mustWake ? released(stored, bounds?.min ?? 0) : renewal()) ?? (isDue || isLater ? stored : null);
+    return (
+      record && {
+        record,
+        report: report === own ? own : null,
+        awakeUntilMs: record.holder === '' ? awakeUntilMs : 0,
+      }
+    );
+  }
+
+  #awakeUntil(): { readonly awakeUntilMs: number; readonly isLater: boolean } {
+    const { serverTime, clock, controls } = this.#options;
+    const serverMs = serverTime.bounds?.min;
+    if (serverMs === undefined || controls?.isTurnedOff === true) return { awakeUntilMs: 0, isLater: false };
+    // An earlier release may renew the Lease and leave an old note in it.
+    const isReleased = recordOf(this.#lastObject?.['spec']).holder === '';
+    const notedMs = awakeUntilIn(this.#lastObject, serverMs);
+    const untilMs = nextAwakeUntil(notedMs, this.#failedCalls, { at: clock.monotonicMs(), serverMs });
+    const isLater = untilMs > notedMs;
+    return { awakeUntilMs: isReleased || isLater ? untilMs : 0, isLater };
   }
 
   /** Creates the Lease if it is missing, and writes it if that is due. */
@@ -210,10 +266,11 @@ export class Heartbeat {
     const stored = await this.#lock.read(limits);
     const before = stored?.record ?? this.#last;
     this.#lastObject = stored?.object ?? this.#lastObject;
-    const { record: written = null, report = null } = change(stored?.record ?? null) ?? {};
+    const { record: written = null, report = null, awakeUntilMs } = change(stored?.record ?? null) ?? {};
     if (written === null) this.#last = before;
     else if (stored !== null) {
-      const object = report === null ? stored.object : withReport(stored.object, report);
+      const reported = report === null ? stored.object : withReport(stored.object, report);
+      const object = awakeUntilMs === undefined ? reported : withAwakeUntil(reported, awakeUntilMs);
       this.#know((await this.#lock.replace({ ...stored, object }, written, limits)).object);
     } else {
       this.#know((await this.#lock.create(written, limits)).object);

@@ -19,7 +19,7 @@ let canary: Canary;
 
 beforeEach(() => {
   vi.clearAllMocks();
-  canary = new Canary(context, { recheck }, { proven });
+  canary = new Canary(context, { recheck }, { proven, failed: vi.fn(), isInDoubt: false });
   canary.start();
 });
 

@@ -14,6 +14,8 @@ const probesFailMs = { paused: 10_000, ended: 2_000 };
 export class Service {
   /** A NetworkPolicy drops the calls. */
   isBlocked = false;
+  /** Asked for each call. True: the call fails at once. */
+  losesCall: (review: JsonObject) => boolean = () => false;
   /** Before Kubernetes 1.37, an API server sends its calls over one connection. Since then, each may reach another replica. */
   keepsConnections = false;
   /** The reviews of these namespaces go over one connection, to the oldest endpoint. */
@@ -42,6 +44,7 @@ export class Service {
   call(node: ApiNode, webhook: JsonObject, review: JsonObject): Promise<CallResult> {
     const { scheduler, network } = this.#cluster;
     if (this.#endpoints.size === 0) return Promise.resolve('no endpoints available for service "lockwarden"');
+    if (this.losesCall(review)) return Promise.resolve('connection refused');
     const replica = this.#endpointFor(node, textAt(review, 'namespace'));
     const { process } = replica;
     if (process.state === 'ended' || !replica.isListening) return Promise.resolve('connection refused');

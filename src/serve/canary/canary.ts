@@ -40,7 +40,7 @@ const renewalGapMs = 5_000;
 export class Canary {
   readonly #context: Context;
   readonly #writer: Pick<WebhookWriter, 'recheck'>;
-  readonly #heartbeat: Pick<Heartbeat, 'proven'> | null;
+  readonly #heartbeat: Pick<Heartbeat, 'proven' | 'failed' | 'isInDoubt'> | null;
   readonly #lease: CanaryLease;
   readonly #loop: Loop;
   #reading: CanaryReading | null = null;
@@ -54,7 +54,7 @@ export class Canary {
   constructor(
     context: Context,
     writer: Pick<WebhookWriter, 'recheck'>,
-    heartbeat: Pick<Heartbeat, 'proven'> | null,
+    heartbeat: Pick<Heartbeat, 'proven' | 'failed' | 'isInDoubt'> | null,
   ) {
     const { config, client, metrics, readiness, logger, sleep } = context;
     this.#context = context;
@@ -106,7 +106,7 @@ export class Canary {
     }
     this.#isProven = true;
     this.#proven(outcome);
-    return intervalMs;
+    return this.#heartbeat?.isInDoubt === true ? retryMs : intervalMs;
   }
 
   async #attempt(signal: AbortSignal): Promise<CanaryProof | CanaryFailure> {
@@ -153,6 +153,8 @@ export class Canary {
     metrics.canary.attempts.inc({ outcome: cause });
     metrics.canary.proven.set(0);
     readiness.setDetail('canary', false, `not proven: ${cause}: ${remedies[cause]}`);
+    // A wrong verdict came from a replica, so the call has worked.
+    if (this.#isProven === false && cause !== 'judgedWrongly') this.#heartbeat?.failed();
     if (cause === 'allowed' || cause === 'untrusted') this.#writer.recheck();
     if (!this.#shouldLog(cause, now)) return;
     this.#logged = { cause, at: now };

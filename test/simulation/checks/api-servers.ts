@@ -1,4 +1,5 @@
 /** lockwarden notices the faults of one API server, although the others are well (docs/guarantees.md). */
+import { awakeUntilIn } from '../../../src/stand-in/failed-calls.ts';
 import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf, type Reading } from '../dialects.ts';
@@ -43,8 +44,9 @@ export class ApiServers implements Check {
 
   /** A fault that comes and goes keeps the stand-in awake a little longer. For the other checks, the fault lasts until then. */
   #prolongFault(): void {
-    const { protection, scheduler } = this.#cluster;
-    const isHeld = this.#hasReturned && scheduler.now - this.#missedAt < holdsMs;
+    const { protection, scheduler, api } = this.#cluster;
+    const isNoted = awakeUntilIn(api.etcd.get('Lease', ownNamespace, heartbeatLeaseName), api.nowMs()) > 0;
+    const isHeld = (this.#hasReturned || isNoted) && scheduler.now - this.#missedAt < holdsMs;
     const excuse = excuseAmong({ 'the fault of one API server has returned': isHeld });
     if (excuse !== null && protection.soleNodeFault === null && this.#heartbeat.holder === '')
       protection.disturb(1_000, { hitsOnlyCalls: true });

@@ -1,4 +1,5 @@
 /** The heartbeat keeps the stand-in asleep for exactly as long as the API server calls lockwarden. */
+import { awakeUntilIn } from '../../../src/stand-in/failed-calls.ts';
 import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
 import { reportIn } from '../../../src/stand-in/server-report.ts';
 import type { Cluster } from '../cluster.ts';
@@ -40,7 +41,9 @@ export class Heartbeat implements Check {
     const before = readingOf(attempt.oldObject);
     if (holder === before.holder && renewedMs === before.renewedMs) return;
     if (holder === '') {
-      const hasFinding = (reportIn(attempt.object, node.api.nowMs())?.uncalled.length ?? 0) > 0;
+      const hasFinding =
+        awakeUntilIn(attempt.object, node.api.nowMs()) > 0 ||
+        (reportIn(attempt.object, node.api.nowMs())?.uncalled.length ?? 0) > 0;
       const other = replicas.find((each) => each.isAtWork && each.process.isInReachFor(20_000));
       trace.check(
         wakes,
