@@ -58,6 +58,11 @@ export function awakeUntilIn(lease: JsonObject | null, nowMs: number): number {
   return untilMs <= nowMs + waitMaxMs + 2 * noteAheadMs ? untilMs : 0;
 }
 
+/** Whether this heartbeat Lease is released because calls fail on and off. */
+export function isIntermittent(lease: JsonObject | null, nowMs: number): boolean {
+  return textAt(lease, 'spec', 'holderIdentity') === '' && awakeUntilIn(lease, nowMs) > nowMs;
+}
+
 /**
  * The time that the Lease should note. Failures without a relapse need no note, because the heartbeat runs out by itself.
  *

@@ -20,6 +20,8 @@ export interface GuardFacts {
   readonly isProven: boolean | null;
   /** Whether attempts on many new connections have all failed just now. That outweighs the heartbeat, which is older. */
   readonly isUncalledEverywhere?: boolean;
+  /** Whether a replica has noted in the heartbeat that calls fail on and off. One proof means nothing then. */
+  readonly isIntermittent?: boolean;
   /** The findings about single API servers. The worst of them decides, because a thief can choose. */
   readonly servers?: ServerReport | null;
   /** The difference between clocks that the heartbeat notes. Default: that of `servers`. */
@@ -35,7 +37,7 @@ export interface GuardFacts {
 
 export function guardOf(facts: GuardFacts): Guard {
   const { configuration, heartbeat, servers, isSuspended, standIn, store, nowMs } = facts;
-  const hasUncalled = (servers?.uncalled.length ?? 0) > 0;
+  const hasUncalled = (servers?.uncalled.length ?? 0) > 0 || facts.isIntermittent === true;
   const isProven = hasUncalled ? false : facts.isProven;
   const skew = servers?.clockSkewMs ?? { min: 0, max: 0 };
   const isAsleep = isBeating(heartbeat, nowMs);

@@ -30,6 +30,7 @@ import {
   afterProof,
   awakeUntilIn,
   doubtEndsAt,
+  isIntermittent,
   nextAwakeUntil,
   proofsCountFrom,
   withAwakeUntil,
@@ -134,6 +135,11 @@ export class Heartbeat {
   get report(): NotedReport | null {
     const { bounds } = this.#options.serverTime;
     return bounds && reportIn(this.#lastObject, bounds.min);
+  }
+
+  /** Whether any replica has found that calls fail on and off. */
+  get isIntermittent(): boolean {
+    return isIntermittent(this.#lastObject, this.#options.serverTime.bounds?.min ?? Infinity);
   }
 
   /** Whether calls have failed so recently that the canary should be tried more often. */

@@ -13,6 +13,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { instant } from '../../print/words.ts';
 import { CanaryLease } from '../../stored/canary-lease.ts';
 import { isConclusive, remedies, type CanaryFailure } from '../../stored/canary-outcome.ts';
+import { awakeUntilIn, isIntermittent } from '../../stand-in/failed-calls.ts';
 import { guardOf, isBeating, type GuardFacts } from '../../stand-in/guard.ts';
 import { installedScope } from '../../stand-in/installed.ts';
 import { heartbeatLeaseName, inertObjects, standInNames } from '../../stand-in/policies.ts';
@@ -104,6 +105,8 @@ export async function readGuard(
     heartbeat: record,
     notedSkewMs: notedSkewMs(objectOf(heartbeat)),
     isProven: attempt === 'proven' || isCalledElsewhere ? true : failure && false,
+    // A finding about one API server says more.
+    isIntermittent: !servers?.uncalled.length && isIntermittent(objectOf(heartbeat), nowMs),
     isUncalledEverywhere: asked === 'uncalled',
     isSuspended,
     standIn: scope,
@@ -184,12 +187,16 @@ async function obstacleOf(
 }
 
 function whyUnproven({ heartbeat, failure }: Objects, proof: Proof | null): string {
+  const advice = 'the log of a replica says why: `canary not proven`';
+  if (proof?.replica === '' && awakeUntilIn(objectOf(heartbeat), Infinity) > 0) {
+    const cause = failure === null ? advice : remedies[failure.cause];
+    return `calls have failed on and off, and must work for up to a minute before they count: ${cause}`;
+  }
   if (proof?.replica === '') return `the last replica was stopped ${span(proof.ageMs)} ago`;
   if (failure !== null) return remedies[failure.cause];
   if (heartbeat.kind === 'refused') return `the last proof cannot be read: ${heartbeat.why}`;
   if (heartbeat.kind === 'missing')
     return `\`lease/${heartbeatLeaseName}\` does not exist, so there is no proof: no replica runs, or they run with --stand-in=false`;
-  const advice = 'the log of a replica says why: `canary not proven`';
   if (proof === null) return `no API server has asked lockwarden yet; ${advice}`;
   return `no API server has asked lockwarden for ${span(proof.ageMs)}; ${advice}`;
 }

@@ -33,7 +33,7 @@ interface Sources {
   readonly holders: Pick<Holders, 'holdingOf'>;
   readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
-  readonly heartbeat: Pick<Heartbeat, 'record'> | null;
+  readonly heartbeat: Pick<Heartbeat, 'record' | 'isIntermittent'> | null;
   readonly canary: Pick<Proofs, 'isProven' | 'servers'>;
 }
 
@@ -124,6 +124,7 @@ export class ProtectionReport implements LeaderTask {
     return {
       configuration: webhookWriter.configuration,
       heartbeat: heartbeat?.record ?? null,
+      isIntermittent: heartbeat?.isIntermittent === true,
       isProven: canary.isProven,
       servers: canary.servers,
       isSuspended: controls.suspension !== null,

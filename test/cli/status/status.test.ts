@@ -1,5 +1,6 @@
 /** `lockwarden status` as it is called, against an API server that answers what each test says. */
 import { describe, expect, it } from 'vitest';
+import { textAt } from '../../../src/locks/json.ts';
 import { pathOf } from '../../../src/cel/admission-paths.ts';
 import { suspensionPlace } from '../../../src/judge/suspension.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
@@ -111,6 +112,18 @@ describe('lockwarden status', () => {
     ['its registration is empty', () => objects.set(configuration, { webhooks: [] }), /has no entries yet/],
     ['there is no proof', () => objects.delete(heartbeat), /`lease\/lockwarden-guard` does not exist/],
     ['the proof is old', () => objects.set(heartbeat, proof(11)), /has asked lockwarden for 11s/],
+    [
+      'calls fail on and off',
+      () => {
+        const lease = proof(5, '');
+        const until = new Date(Date.parse(textAt(lease, 'spec', 'renewTime')) + 30_000).toISOString();
+        return objects.set(heartbeat, {
+          ...lease,
+          metadata: { annotations: { 'lockwarden.dev/awake-until': until } },
+        });
+      },
+      /calls have failed on and off/,
+    ],
     ['it was stopped', () => objects.set(heartbeat, proof(5, '')), /the last replica was stopped 5s ago/],
     ['the proof may not be read', () => cluster.forbidden.add(heartbeat), /the last proof cannot be read: /],
   ])('ends with 1 if %s', async (_, change, why) => {
