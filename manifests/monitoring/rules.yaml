@@ -17,6 +17,18 @@ groups:
             {{ $labels.instance }} has not had its canary refused for two minutes: locks change hands unjudged. Look for `canary not proven`
             in its log, whose `remedy` says what to do. Electors go on working, so nothing of yours is down because of it.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
+      - alert: LockwardenFailing
+        # LIMIT: a replica recovers from a restart of the API server in less than a minute.
+        expr: max by (cluster, task) (lockwarden_failing) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A task of lockwarden fails, so locks may have less protection.
+          description: >-
+            The task {{ $labels.task }} fails at a replica. `lockwarden status` shows the API server's reason, which is usually a missing
+            right, a quota or an admission rule. Elections go on.
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
       - alert: LockwardenBypassed
         expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
         labels:

@@ -167,7 +167,12 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
       response.destroy();
       return open(request, deadline, true);
     }
-    throw errorOfStatus(status, await readJson(response, request), retryAfterMsOf(response));
+    throw errorOfStatus(
+      status,
+      await readJson(response, request),
+      retryAfterMsOf(response),
+      warningsOf(response),
+    );
   }
 
   return {
@@ -320,7 +325,7 @@ async function readResponse(response: http.IncomingMessage, request: KubeRequest
   if (body === undefined)
     throw new KubeError('malformed', 'the API server answered with something that is not JSON');
   const dateMs = Date.parse(response.headers.date ?? '');
-  const warnings = (response.headersDistinct['warning'] ?? []).flatMap(warningIn);
+  const warnings = warningsOf(response);
   return { status: response.statusCode ?? 0, body, dateMs: Number.isNaN(dateMs) ? null : dateMs, warnings };
 }
 
@@ -335,6 +340,10 @@ async function readJson(response: AsyncIterable<Buffer>, request: KubeRequest): 
     chunks.push(chunk);
   }
   return parseJson(Buffer.concat(chunks, bytes).toString());
+}
+
+function warningsOf({ headersDistinct }: http.IncomingMessage): readonly string[] {
+  return (headersDistinct['warning'] ?? []).flatMap(warningIn);
 }
 
 function retryAfterMsOf({ headers }: http.IncomingMessage): number {

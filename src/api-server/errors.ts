@@ -31,7 +31,9 @@ export interface MissingPermission {
   readonly namespace: string | null;
 }
 
-type KubeErrorDetails = Partial<Pick<KubeError, 'status' | 'reason' | 'missing' | 'retryAfterMs' | 'cause'>>;
+type KubeErrorDetails = Partial<
+  Pick<KubeError, 'status' | 'reason' | 'missing' | 'retryAfterMs' | 'warnings' | 'cause'>
+>;
 
 /** A request that did not succeed. The message is one line: lower case, no full stop. */
 export class KubeError extends Error {
@@ -45,6 +47,8 @@ export class KubeError extends Error {
   readonly missing: MissingPermission | null;
   /** How long the API server asks to wait; 0 when it does not say. */
   readonly retryAfterMs: number;
+  /** The texts of the answer's `Warning` headers. */
+  readonly warnings: readonly string[];
 
   constructor(kind: KubeErrorKind, message: string, details: KubeErrorDetails = {}) {
     super(message, { cause: details.cause });
@@ -53,6 +57,7 @@ export class KubeError extends Error {
     this.reason = details.reason ?? '';
     this.missing = details.missing ?? null;
     this.retryAfterMs = details.retryAfterMs ?? 0;
+    this.warnings = details.warnings ?? [];
   }
 }
 
@@ -90,13 +95,18 @@ export function isMissing(error: unknown): boolean {
 }
 
 /** Converts an error response to a KubeError. `body` is usually a Status, but may be anything. */
-export function errorOfStatus(status: number, body: unknown, retryAfterMs = 0): KubeError {
+export function errorOfStatus(
+  status: number,
+  body: unknown,
+  retryAfterMs = 0,
+  warnings: readonly string[] = [],
+): KubeError {
   const reason = textAt(body, 'reason');
   const serverMessage = textAt(body, 'message');
   const missing = status === 403 ? parseForbidden(serverMessage) : null;
   const kind = kindOf(status, reason);
   const message = missing === null ? sentenceOf(kind, status, serverMessage) : sentenceOfMissing(missing);
-  return new KubeError(kind, message, { status, reason, missing, retryAfterMs });
+  return new KubeError(kind, message, { status, reason, missing, retryAfterMs, warnings });
 }
 
 /** Converts a transport error to a KubeError. A KubeError is returned unchanged. `proxy` is the proxy's URL, if one is used. */
@@ -201,6 +211,13 @@ const transportSentences: Readonly<Partial<Record<string, string>>> = {
 /** Whether a request got no definite answer. A write may have been stored all the same. */
 export function isUnanswered(error: unknown): error is KubeError {
   return error instanceof KubeError && ['unreachable', 'timeout', 'server-error'].includes(error.kind);
+}
+
+/** Whether the API server turns a request down until somebody changes a role, a quota, an admission rule or a namespace. */
+export function isRefusal(error: unknown): boolean {
+  return (
+    error instanceof KubeError && ['forbidden', 'unauthorized', 'invalid', 'not-found'].includes(error.kind)
+  );
 }
 
 /** Whether the same request may succeed later. */

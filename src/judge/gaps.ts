@@ -20,6 +20,7 @@ const causes = {
     'the clocks of the API servers differ by more than the tolerance, so the age of a lease is in doubt',
     'synchronise the clocks of the control plane',
   ],
+  ReplicaFails: ['a replica', 'remove that cause, and lockwarden recovers by itself'],
   // Of the settings.
   MildRule: ['the enforcement is not `Deny` for', 'set the enforcement to `Deny`'],
   Exempt: ['a candidate is exempt:', 'exempt only people'],
@@ -147,7 +148,10 @@ export interface GapText {
 export function describeGap({ cause, ways, subjects }: ProtectionGap): GapText {
   const [why, remedy] = causes[cause];
   const more = subjects.length > subjectsMax ? [`and ${subjects.length - subjectsMax} more`] : [];
-  const named = [...subjects.slice(0, subjectsMax).map((each) => printable(each, 256)), ...more].join(', ');
+  const lengthMax = cause === 'ReplicaFails' ? Infinity : 256;
+  const named = [...subjects.slice(0, subjectsMax).map((each) => printable(each, lengthMax)), ...more].join(
+    ', ',
+  );
   // A thief that can simply take the lock needs no other way.
   const shown = ways.includes('Take') ? [] : ways;
   const steps = shown.map((way) => firstSteps[way]);

@@ -17,10 +17,15 @@ export type ReviewHandler = (
 export type Report = (write: LockWrite, decision: Decision, reviewUid: string) => void;
 
 /** The handler is synchronous unless it must look up a pod. It throws or rejects only on a bug, and `app.ts` then answers. */
-export function createHandler(judge: Judge, report?: Report, reviewer?: PolicyReviewer): ReviewHandler {
+export function createHandler(
+  judge: Judge,
+  report?: Report,
+  reviewer?: PolicyReviewer,
+  canaryWarnings: () => readonly string[] = () => [],
+): ReviewHandler {
   function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
     if (decision === null) return allowed(uid);
-    if (judge.isCanary(write)) return answerCanary(uid, decision);
+    if (judge.isCanary(write)) return answerCanary(uid, decision, canaryWarnings());
     report?.(write, decision, uid);
     return answer(uid, decision);
   }
@@ -37,16 +42,23 @@ export function createHandler(judge: Judge, report?: Report, reviewer?: PolicyRe
 }
 
 /** An allowed attempt gets a warning, so that the canary can distinguish it from one that never reached lockwarden. */
-function answerCanary(uid: string, decision: Decision): AdmissionReviewResponse {
-  if (decision.outcome === 'Deny') return answer(uid, decision);
+function answerCanary(uid: string, decision: Decision, warnings: readonly string[]): AdmissionReviewResponse {
+  if (decision.outcome === 'Deny') return answer(uid, decision, warnings);
   const why = decision.violations[0]?.message ?? 'it found nothing wrong';
   return allowed(uid, { warnings: [`lockwarden did not refuse an attempt on its canary: ${why}`] });
 }
 
-function answer(uid: string, { outcome, violations }: Decision): AdmissionReviewResponse {
+function answer(
+  uid: string,
+  { outcome, violations }: Decision,
+  moreWarnings: readonly string[] = [],
+): AdmissionReviewResponse {
   const [first] = violations;
   if (first === undefined) return allowed(uid);
-  const warnings = violations.filter((each) => each.enforcement === 'Warn').map((each) => each.message);
+  const warnings = violations
+    .filter((each) => each.enforcement === 'Warn')
+    .map((each) => each.message)
+    .concat(moreWarnings);
   const auditAnnotations = { reason: first.reason, clause: first.clause, detail: first.message };
   if (outcome === 'Deny') return denied(uid, { message: first.message, warnings, auditAnnotations });
   return allowed(uid, { warnings, auditAnnotations });

@@ -12,6 +12,7 @@ import { recordOf } from '../core/stamps.ts';
 import { holderPodOf, type Tenure } from '../core/stored.ts';
 import type { Effective } from '../policy/effective.ts';
 import { readsRequester } from '../policy/policy.ts';
+import { describeFailure, traitsOf, type Failure } from './failures.ts';
 import { causeOf, type Cause, type ProtectionGap } from './gaps.ts';
 import {
   attempt,
@@ -68,6 +69,8 @@ export interface Guard {
   readonly isStandInAwake: boolean;
   /** The clocks of API servers differ by at least this much. Absent if they agree. */
   readonly clockSkewMs?: number;
+  /** The tasks that fail at any replica. */
+  readonly failures?: readonly Failure[];
 }
 
 export interface Protection {
@@ -91,7 +94,7 @@ export function protectionOf(guard: Guard, target: Target, settings: Settings | 
     const isInDoubt = (guard.clockSkewMs ?? 0) > settings.toleranceMs;
     if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
       return open('WarningOnly', 'ClocksDiffer');
-    return protectionWhileCalled(target, settings);
+    return withFailures(protectionWhileCalled(target, settings), target.lock, guard.failures ?? []);
   }
   const { by } = protectionWhileDown(guard, target, settings);
   if (by === 'Closed') {
@@ -103,6 +106,24 @@ export function protectionOf(guard: Guard, target: Target, settings: Settings | 
     return open('Nothing', settings ? 'NotCalled' : 'NotGuarded');
   const ways = waysFor(target.lock).filter((way) => way !== 'Take');
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
+}
+
+/** A replica refuses these only if it knows which pod holds the lock, that this pod runs, and who made the first step. */
+const waysThatNeedFacts: readonly Way[] = ['EmptyAndTake', 'ShortenAndTake', 'DeleteAndCreate'];
+
+/** Nobody can tell which facts a failing replica lacks, so every way that needs one counts as open. */
+function withFailures(protection: Protection, { kind }: LockRef, failures: readonly Failure[]): Protection {
+  const failure = failures.find((each) => traitsOf(each).opens?.includes(kind));
+  if (failure === undefined || (protection.state !== 'Enforcing' && protection.state !== 'Partial'))
+    return protection;
+  // The failure may be why the holder's pod is not known, and the advice to change its identity would then be wrong.
+  const others = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
+  const unknown = protection.gaps.find(({ cause }) => cause === 'HolderUnknown')?.ways ?? [];
+  const ways = [...new Set([...waysThatNeedFacts, ...unknown])];
+  return {
+    state: 'Partial',
+    gaps: [...others, { cause: 'ReplicaFails', ways, subjects: [describeFailure(failure)] }],
+  };
 }
 
 /** A result, with its inputs. `rest` is a short text of the small ones, because every lock has a trial. */

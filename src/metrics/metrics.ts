@@ -263,6 +263,11 @@ export class Metrics {
   };
 
   readonly ready = this.registry.computed('lockwarden_ready', '1 if ready, else 0; see /readyz?verbose.');
+  readonly failing = this.registry.computed(
+    'lockwarden_failing',
+    '1 if a task of this replica fails, else 0. `lockwarden status` has the reason.',
+    'task',
+  );
   readonly serverClockWidthSeconds = this.registry.gauge(
     'lockwarden_server_clock_width_seconds',
     "Uncertainty of this replica's estimate of the API server's time.",

@@ -10,6 +10,7 @@ import { isNodeLease } from '../policy/built-in.ts';
 import type { Log } from '../records/logger.ts';
 import { LockMemories, locksThatFit } from '../judge/lock-memories.ts';
 import { Readiness } from '../webhook/readiness.ts';
+import { Failures } from './failures.ts';
 import { InitialSync } from './initial-sync.ts';
 import { ServerTime } from './server-time.ts';
 import type { TrackedLock } from './tracked-lock.ts';
@@ -30,6 +31,7 @@ export interface Context extends Environment {
   /** How an administrator has stopped lockwarden, if at all: by a suspension, or by deleting the webhook configuration. */
   readonly controls: { suspension: Suspension | null; isTurnedOff: boolean };
   readonly readiness: Readiness;
+  readonly failures: Failures;
   readonly sync: InitialSync;
   readonly memories: LockMemories<TrackedLock>;
   readonly serverTime: ServerTime;
@@ -57,6 +59,7 @@ export function createContext(config: ServeConfig, environment: Environment, sle
     identity,
     controls,
     readiness,
+    failures: new Failures(config.replicaName, environment),
     sync,
     memories,
     serverTime,

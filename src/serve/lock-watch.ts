@@ -93,7 +93,7 @@ export class LockWatches {
   }
 
   #sink(watchName: WatchName, logger: Logger): WatchSink {
-    const { memories, metrics, sync, clock } = this.#context;
+    const { memories, metrics, sync, clock, failures } = this.#context;
     const kind = watchName === 'NodeLease' ? 'Lease' : watchName;
     const store = ({ namespace, name, object }: WatchedObject, isEvent: boolean): void => {
       const lock = { kind, namespace, name };
@@ -123,6 +123,7 @@ export class LockWatches {
         memories.deleted({ kind, namespace, name }, null, clock.monotonicMs()),
       connected: () => {
         memories.watched(watchName, true);
+        failures.worked(`${kind}Watch`, watchName);
         metrics.watch.connected.set({ kind: watchName }, 1);
         if (wasConnected) metrics.watch.restarts.inc({ kind: watchName });
         wasConnected = true;
@@ -132,6 +133,7 @@ export class LockWatches {
         // Only a timeout means stale data. A watch whose connection was closed was up to date until a moment ago.
         if (error.kind === 'timeout') memories.watched(watchName, false);
         metrics.watch.connected.set({ kind: watchName }, 0);
+        failures.failed(`${kind}Watch`, error, watchName);
         logger.warn({ reason: error.message, retryInMs }, 'watch on locks interrupted');
         if (!wasConnected) return;
         this.#problems.set(watchName, error.message);

@@ -30,6 +30,7 @@ import { connect } from './connect.ts';
 import { createContext, type Context } from './context.ts';
 import { Heartbeat } from '../stand-in/heartbeat.ts';
 import { TurnOffWatch } from './turn-off-watch.ts';
+import { podAccessCheck } from './facts/access-checks.ts';
 import { HolderSearch } from './facts/holder-search.ts';
 import { IncidentRecorder } from './incidents/recorder.ts';
 import { IncidentReporter } from './incidents/reporter.ts';
@@ -121,6 +122,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     checks,
     facts,
     state.holderSearch,
+    podAccessCheck(context),
     certificates,
     roster,
     lockouts,
@@ -209,7 +211,7 @@ function createTasks(
   const heartbeat = config.standIn ? new Heartbeat(context) : null;
   const canary = new Proofs(context, webhookWriter, heartbeat);
   const guards = { webhookWriter, standInKeeper, heartbeat, canary };
-  const protection = new ProtectionReport(context, { store, holders: checks.holders, ...guards });
+  const protection = new ProtectionReport(context, { store, holders: checks.holders, roster, ...guards });
   const sources = { policies, checks, leadership, failover, standInKeeper, protection };
   const statuses = new PolicyStatusWriter(context, sources);
 

@@ -8,6 +8,7 @@ import type { Log } from '../records/logger.ts';
 import { requestLimits } from '../webhook/limits.ts';
 import type { DecisionReporter } from '../records/decision-reporter.ts';
 import type { PolicyStore } from '../policy/store.ts';
+import { asWarnings } from '../stored/failures.ts';
 import type { Context } from './context.ts';
 import type { PolicyChecks } from './policies/policy-checks.ts';
 import { createHttpsListener, type WebhookListener } from './platform.ts';
@@ -39,7 +40,9 @@ export function createWebhookServer(
     metrics,
   });
   const app = {
-    judge: createHandler(judge, reportAfterAnswer(reporter, log, checks), checks?.reviewer),
+    judge: createHandler(judge, reportAfterAnswer(reporter, log, checks), checks?.reviewer, () =>
+      asWarnings(context.failures.current),
+    ),
     settingsFor,
     ownNamespace: config.namespace,
     limits: requestLimits,

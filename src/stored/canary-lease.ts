@@ -75,14 +75,21 @@ export class CanaryLease {
     return found !== null && isProvablyLive(found) ? found : null;
   }
 
-  /** One attempt on the Lease as it is, for commands. Null if `readLive` finds none. Never rejects with a KubeError. */
-  async probe(): Promise<'proven' | CanaryFailure | null> {
+  /**
+   * One attempt on the Lease as it is, for commands. Null if `readLive` finds none. Never rejects with a KubeError.
+   *
+   * @param onWarnings gets the warnings that come with a refusal
+   */
+  async probe(onWarnings?: (warnings: readonly string[]) => void): Promise<'proven' | CanaryFailure | null> {
     const { signal } = new AbortController();
     const found = await this.readLive();
     if (found === null) return null;
     return this.trySteal(found, signal).then(
       (warnings) => this.withCause(failureOfPass(warnings), signal),
-      (error: unknown) => (isProof(error) ? 'proven' : failureOfError(error)),
+      (error: unknown) => {
+        if (error instanceof KubeError) onWarnings?.(error.warnings);
+        return isProof(error) ? 'proven' : failureOfError(error);
+      },
     );
   }
 

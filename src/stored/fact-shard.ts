@@ -43,7 +43,15 @@ export type Lines = ReadonlyMap<string, ShardLine>;
 export function shardOf(lock: LockRef): string {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(describeLock(lock))) hash = Math.imul(hash ^ byte, 0x01000193);
-  return `${namePrefix}${String((hash >>> 0) % shardsMax).padStart(2, '0')}`;
+  return shardName((hash >>> 0) % shardsMax);
+}
+
+export const shardNames: readonly string[] = Array.from({ length: shardsMax }, (_, index) =>
+  shardName(index),
+);
+
+function shardName(index: number): string {
+  return `${namePrefix}${String(index).padStart(2, '0')}`;
 }
 
 /** Parses a ConfigMap. Returns its lines, the facts from lines that differ from `known`, and the number of invalid lines. */

@@ -7,6 +7,7 @@
 import { z } from 'zod';
 import type { Plan } from '../certificates/plan.ts';
 import { objectAt, parseJson, type JsonObject } from '../locks/json.ts';
+import { failureSchema } from './failures.ts';
 
 /** Name of the ConfigMap in lockwarden's namespace. */
 export const presenceName = 'lockwarden-replicas';
@@ -32,6 +33,8 @@ const lineSchema = z.object({
   brought: text.optional().catch(undefined),
   /** The rotation plan. Only the leader reports it, because the lifetimes come from the leader's flags. */
   plan: planSchema.optional().catch(undefined),
+  /** Its tasks that fail; absent if none does. */
+  failures: z.array(failureSchema).optional().catch(undefined),
   /** The replica is shutting down, and answers only the remaining calls. */
   leaves: z.literal(true).optional().catch(undefined),
 });

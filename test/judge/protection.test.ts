@@ -41,6 +41,7 @@ const mild = (reason: Reason): LockPolicySpec => ({ rules: [{ reason, enforcemen
 const untracked = { stamps: { entries: [], count: 0 } };
 const closed: Guard = { ...down, failurePolicyFor: () => 'Fail' };
 const partlyClosed: Guard = { ...closed, isPartlyCalled: true };
+const failing = (task: string): Guard => ({ ...called, failures: [{ replica: 'b', task, reason: 'no' }] });
 const twoSteps = 'EmptyAndTake ShortenAndTake DeleteAndCreate';
 const exempting = { exempt: { users: [account] } };
 
@@ -48,6 +49,19 @@ describe('a theft now', () => {
   it.each<[string, string, Situation]>([
     ['by default', 'Enforcing', {}],
     ['of a ConfigMap', 'Enforcing', { lock: { ...lock, kind: 'ConfigMap' } }],
+    ['if pod lookups fail', `Partial ReplicaFails ${twoSteps}`, { guard: failing('PodLookups') }],
+    [
+      'if the holder’s pod cannot be shared',
+      `Partial ReplicaFails ${twoSteps}`,
+      { guard: failing('FactWrites'), isPodKnown: false },
+    ],
+    ['if the watch of its kind fails', `Partial ReplicaFails ${twoSteps}`, { guard: failing('LeaseWatch') }],
+    ['if the watch of another kind fails', 'Enforcing', { guard: failing('EndpointsWatch') }],
+    [
+      'under Audit, if a task fails',
+      'AuditOnly MildRule',
+      { guard: failing('FactWatch'), spec: { enforcement: 'Audit' } },
+    ],
     ['under Strict', 'Enforcing', { spec: { profile: 'Strict' } }],
     ['without a tolerance', 'Enforcing', { spec: { tolerance: '0s' } }],
     ['under Warn', 'WarningOnly MildRule', { spec: { enforcement: 'Warn' } }],

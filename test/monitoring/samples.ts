@@ -113,6 +113,14 @@ export const cases: readonly Case[] = [
     ],
   },
   {
+    title: 'a replica may not look up pods',
+    changed: { 'lockwarden_failing{task="PodLookups", instance="b"}': then(0, 60, 1) },
+    moments: [
+      { at: 29, fires: [] },
+      { at: 32, fires: ['LockwardenFailing'] },
+    ],
+  },
+  {
     title: 'one write that bypassed lockwarden',
     changed: { 'lockwarden_bypasses_total{kind="Lease", instance="a"}': then(0, 60, 1) },
     moments: [

@@ -53,6 +53,8 @@ async function startUntilList(
   const probe = both.find(({ method }) => method === 'POST')!;
   expect(Object.fromEntries(probe.url.searchParams)).toEqual({ fieldManager: 'lockwarden', dryRun: 'All' });
   answer(probe);
+  // The next dry run is planned once the answer has arrived.
+  await time.asleep(5_000, 20_000);
   return both.find(({ method }) => method === 'GET')!;
 }
 
@@ -98,7 +100,7 @@ describe('facts of other replicas', () => {
     for (const attempt of [1, 2]) {
       if (attempt > 1) list = await server.next();
       list.reply(403, failure(403, 'Forbidden', 'no'));
-      time.advance(await time.asleep(250, 60_000));
+      time.advance(await time.asleep(250, 10_000));
       expect(context.sync.isDone).toBe(true);
       expect(logger.lines, String(attempt)).toEqual(['warn watch on shared facts interrupted']);
     }
@@ -219,27 +221,44 @@ describe('published facts', () => {
   it.each([
     [404, 'NotFound'],
     [403, 'Forbidden'],
-  ] as const)('are dropped on status %i, with one probe a minute', async (status, reason) => {
+    [422, 'Invalid'],
+  ] as const)('are kept on status %i, and written once that is possible', async (status, reason) => {
     await start();
     shared.publish(lock, facts(5));
-    (await server.next()).reply(status, failure(status, reason, 'no'));
+    (await server.next()).reply(status, failure(status, reason, 'no room'));
     await logger.until(cannotWrite);
-    expect(await metric('shared_facts_dropped_total{cause="unavailable"}')).toBe(1);
     shared.publish(lock, facts(6));
-    time.advance(await time.asleep(60_000, 60_000));
-    const probe = await server.next();
-    expect(probe.url.searchParams.get('dryRun')).toBe('All');
-    probe.reply(status, failure(status, reason, 'no'));
-    await expect.poll(() => metric('shared_facts_dropped_total{cause="unavailable"}')).toBe(2);
-    shared.publish(lock, facts(8));
-    time.advance(await time.asleep(60_000, 60_000));
-    (await server.next()).reply(201, {});
+    shared.publish(named('l0'), facts(7));
+    time.advance(await time.asleep(25, 25));
+    // Another ConfigMap does not wait, and its success does not hide the failure.
+    const other = await server.next();
+    expect(textOf(other)).toContain('[7,');
+    other.reply(201, configMap(101, [], shardOf(named('l0'))));
+    time.advance(await time.asleep(25, 25));
+    expect(context.failures.current.map((each) => each.reason).join()).toContain('no room');
+    time.advance(await time.asleep(4_950, 4_950));
     const write = await server.next();
-    expect(textOf(write)).toContain('[8,');
-    expect(textOf(write)).not.toContain('[5,');
-    write.reply(201, configMap(101, []));
+    expect(textOf(write)).toContain('[5,');
+    expect(textOf(write)).toContain('[6,');
+    write.reply(201, configMap(102, []));
     await logger.until('info shared facts are written again');
     expect(logger.lines).toHaveLength(2);
+    expect(context.failures.current).toEqual([]);
+  });
+
+  it('are tried in dry runs while there are none', async () => {
+    await start([configMap(90, [])]);
+    time.advance(await time.asleep(20_000, 20_000));
+    (await server.next()).reply(201, {});
+    const update = await server.next();
+    expect([update.method, update.url.searchParams.get('dryRun')]).toEqual(['PUT', 'All']);
+    update.reply(403, failure(403, 'Forbidden', 'no'));
+    await logger.until(cannotWrite);
+    expect(await metric('failing{task="FactWrites"}')).toBe(1);
+    time.advance(await time.asleep(5_000, 5_000));
+    for (const status of [201, 200]) (await server.next()).reply(status, {});
+    await logger.until('info shared facts are written again');
+    expect(await metric('failing{task="FactWrites"}')).toBe(0);
   });
 
   it('cause a warning at startup if the namespace is missing', async () => {
@@ -251,10 +270,10 @@ describe('published facts', () => {
     await logger.until(cannotWrite);
   });
 
-  it('are dropped if the API server rejects them as invalid', async () => {
+  it('are dropped if the API server rejects them as too large', async () => {
     await start();
     shared.publish(lock, facts(5));
-    (await server.next()).reply(422, failure(422, 'Invalid', 'no'));
+    (await server.next()).reply(413, failure(413, 'RequestEntityTooLarge', 'no'));
     await logger.until('warn shared facts refused by the API server');
     expect(await metric('shared_facts_dropped_total{cause="refused"}')).toBe(1);
   });

@@ -25,6 +25,15 @@ spec:
           for: 2m
           labels:
             severity: critical
+        - alert: LockwardenFailing
+          annotations:
+            description: The task {{ "{{" }} $labels.task }} fails at a replica. `lockwarden status` shows the API server's reason, which is usually a missing right, a quota or an admission rule. Elections go on.
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
+            summary: A task of lockwarden fails, so locks may have less protection.
+          expr: max by (cluster, task) (lockwarden_failing) > 0
+          for: 1m
+          labels:
+            severity: warning
         - alert: LockwardenBypassed
           annotations:
             description: An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden status` names the lock. Check that every API server reaches lockwarden's pods.

@@ -2,6 +2,7 @@
 import { describedLock } from '../../core/lock.ts';
 import { followsFromOutage } from '../../history/lock-findings.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
+import { limitsProtection, traitsOf } from '../../judge/failures.ts';
 import { protectionStates } from '../../judge/protection.ts';
 import type { Style } from '../../print/terminal.ts';
 import { counted } from '../../print/words.ts';
@@ -16,7 +17,7 @@ export interface StatusVerdict {
 export function statusVerdict(status: ClusterStatus): StatusVerdict {
   const verdict =
     status.state === 'Running'
-      ? (withServerGap(status) ?? withoutHeartbeat(status, whileRunning(status)))
+      ? (withServerGap(status) ?? withFailure(status) ?? withoutHeartbeat(status, whileRunning(status)))
       : whileNotRunning(status);
   const [first] = status.lockedOut;
   if (first === undefined) return verdict;
@@ -48,6 +49,20 @@ function withServerGap({ apiServers, protection, namespace }: ClusterStatus): St
       : 'a replica’s view is stale';
   const next = `Ask again in a minute. If it stays so, look at the API servers, and at: kubectl -n ${namespace} logs deployment/lockwarden`;
   return { headline: `Protection is not known: ${what}.`, style: 'yellow', next };
+}
+
+const failureRemedy =
+  'Remove the cause that `lockwarden status` shows under "Failing". lockwarden then recovers by itself.';
+
+/** Null unless a failure is the reason for the verdict. A mild default lets more thefts pass, so it comes first. */
+function withFailure({ failures, protection }: ClusterStatus): StatusVerdict | null {
+  const failure = failures.find(limitsProtection);
+  if (failure === undefined || (protection.isCertain && protection.remedy !== null)) return null;
+  const cause = `a replica cannot ${traitsOf(failure).words}`;
+  const headline = protection.isCertain
+    ? `Partly protected: ${cause}, so a theft in two steps may pass.`
+    : `Protection is not known: ${cause}.`;
+  return { headline, style: 'yellow', next: failureRemedy };
 }
 
 /** A replica that shuts down answers for some more seconds, so the verdict may not last. */
@@ -141,6 +156,7 @@ function nextWhileProtected(status: ClusterStatus): string {
   const [policy] = [...riskyPolicies, ...invalidPolicies];
   if (policy !== undefined) return `Correct ${policy.policy}.`;
   if (status.bypasses.length > 0) return bypassRemedy;
+  if (status.failures.length > 0) return failureRemedy;
   if (status.switch === 'Missing')
     return 'To restore the stand-in, repeat the command that installed lockwarden.';
   if (certificates.isKnown && !certificates.ok)

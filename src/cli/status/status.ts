@@ -2,6 +2,7 @@
 import { namespaceOf } from '../../config.ts';
 import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
 import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
+import { limitsProtection } from '../../judge/failures.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { takesColour, widthOf } from '../../print/terminal.ts';
 import { showProgress } from '../../print/progress.ts';
@@ -38,7 +39,11 @@ export async function status(options: StatusOptions, io: Io = processIo()): Prom
       output === 'table' ? statusTable(report, colour, widthOf(io.stdout)) : printData(report, output),
     );
     const isCalled = report.called && !letsTheftsPass(report.apiServers?.gap ?? null);
-    const works = isCalled && report.suspension === null && report.lockedOut.length === 0;
+    const works =
+      isCalled &&
+      report.suspension === null &&
+      report.lockedOut.length === 0 &&
+      !report.failures.some(limitsProtection);
     return works && (report.protection.isEnforced || !enforcing) ? 0 : 1;
   });
 }

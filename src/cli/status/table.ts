@@ -2,6 +2,7 @@
 import { span } from '../../core/span.ts';
 import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
+import { describeFailure } from '../../judge/failures.ts';
 import { describeCounts, noLocks, protectionOrder } from '../../judge/protection.ts';
 import { painter, type Style } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
@@ -44,10 +45,12 @@ export function statusTable(status: ClusterStatus, colour: boolean, width: numbe
 function topicsOf(status: ClusterStatus): readonly Topic[] {
   const { state, protection, lockedOut, limits, certificates } = status;
   const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
+  const failing: Topic = ['Failing', firstOf(failureLines(status)), 'red'];
   const unread: Topic = ['Not read', firstOf(limits, 1)];
   if (state === 'Unread') return [['Not read', firstOf([protection.sentence, ...limits], 1)]];
   if (state === 'Elsewhere') return [cause];
-  if (state === 'NotInstalled' || state === 'Starting') return [cause, ['Locks', lockLines(status)], unread];
+  if (state === 'NotInstalled' || state === 'Starting')
+    return [cause, failing, ['Locks', lockLines(status)], unread];
   const replicas = status.replicas.map(
     ({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`,
   );
@@ -58,6 +61,7 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
   return [
     ['No leader', firstOf(lockedOut.map(({ lock, message }) => `${lock}: ${message}`)), 'red'],
     cause,
+    failing,
     [
       'Bypassed',
       firstOf(status.bypasses.map(({ lock, at, message }) => `${lock}: at ${at}, ${message}`)),
@@ -78,6 +82,13 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
     ],
     unread,
   ];
+}
+
+/** Replicas share their rights and their namespace, so they usually fail alike. */
+function failureLines({ failures }: ClusterStatus): readonly string[] {
+  return [...Map.groupBy(failures, describeFailure)].map(
+    ([text, all]) => `${all.map(({ replica }) => replica).join(', ')} ${text}`,
+  );
 }
 
 function standInLine({ switch: standIn, apiServers }: ClusterStatus): string {
@@ -132,9 +143,10 @@ function lockLines({
 function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {
   // The headline has said that the default is mild.
   const shown = exposed.filter(({ cause }) => isCertain && (remedy === null || cause !== 'MildRule'));
-  return shown.map(({ locks: [first = '', ...others], thief, why }) => {
+  return shown.map(({ locks: [first = '', ...others], thief, why, cause }) => {
+    const because = cause === 'ReplicaFails' ? 'of that failure' : why;
     const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other lock')}`;
-    return `${first}${more}: ${remedy === null ? '' : 'even with enforcement, '}${thief}, because ${why}`;
+    return `${first}${more}: ${remedy === null ? '' : 'even with enforcement, '}${thief}, because ${because}`;
   });
 }
 

@@ -14,11 +14,13 @@ import { instant } from '../../print/words.ts';
 import { CanaryLease } from '../../stored/canary-lease.ts';
 import { isConclusive, remedies, type CanaryFailure } from '../../stored/canary-outcome.ts';
 import { awakeUntilIn, isIntermittent } from '../../stand-in/failed-calls.ts';
+import { failuresIn } from '../../stored/failures.ts';
 import { guardOf, isBeating, type GuardFacts } from '../../stand-in/guard.ts';
 import { installedScope } from '../../stand-in/installed.ts';
 import { heartbeatLeaseName, inertObjects, standInNames } from '../../stand-in/policies.ts';
 import { notedSkewMs, reportIn, worseOf, type ServerReport } from '../../stand-in/server-report.ts';
 import type { Asked } from './api-servers.ts';
+import { readFailures } from './failures.ts';
 import { objectOf, readHeartbeat, readObject, timeOf, type ObjectReadResult } from './installation.ts';
 import { namespaceOfCanary } from './own-namespace.ts';
 
@@ -50,7 +52,7 @@ export interface GuardReading {
   readonly servers?: ServerReport;
   readonly suspension: Suspension | null;
   readonly standIn: StandInState;
-  /** Why `guard` may be wrong: a read that RBAC denies. Null if it is certain. */
+  /** Why `guard` may be wrong, such as a read that RBAC denies. Null if it is certain. */
   readonly doubt: string | null;
   /** Whether `doubt` is only about the pods of holders. */
   readonly doubtsOnlyHolders?: boolean;
@@ -78,8 +80,9 @@ export async function readGuard(
   store: PolicyStore,
   asked: Asked = null,
 ): Promise<GuardReading> {
+  const warnings: string[] = [];
   // The heartbeat can be ten seconds old. A dry run on the canary tells about this moment, if the user may make one.
-  const attempt = await new CanaryLease(client, namespace).probe();
+  const attempt = await new CanaryLease(client, namespace).probe((each) => warnings.push(...each));
   const failure = attempt !== null && attempt !== 'proven' && isConclusive(attempt) ? attempt : null;
   const [nowMs, configuration, heartbeat, binding, standInObjects] = await Promise.all([
     timeOf(client),
@@ -117,15 +120,21 @@ export async function readGuard(
   const lastProof = proofOf(record, nowMs);
   const isCalled = guard.webhook === 'called';
   const objects = { namespace, installedIn, configuration, heartbeat, failure };
+  const { failures, doubt } = await readFailures(client, {
+    namespace,
+    configuration: objectOf(configuration),
+    answered: attempt === 'proven' ? failuresIn(warnings) : null,
+    nowMs: nowMs - notedSkewMs(objectOf(heartbeat)),
+  });
   return {
     nowMs,
-    guard: guardOf({ ...facts, servers }),
+    guard: { ...guardOf({ ...facts, servers }), failures },
     ...(isCalled && servers !== null && { servers }),
     obstacle: isCalled ? null : await obstacleOf(client, objects, guard, lastProof),
     lastProof,
     suspension: isSuspended ? readSuspension(binding.object) : null,
     standIn,
-    doubt: doubtOf(binding, guard.webhook === 'silent' ? heartbeat : null),
+    doubt: doubtOf(binding, guard.webhook === 'silent' ? heartbeat : null) ?? (isCalled ? doubt : null),
   };
 }
 

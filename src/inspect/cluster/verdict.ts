@@ -4,6 +4,7 @@ import { emptyMemory } from '../../core/lock-memory.ts';
 import { builtInDefaults } from '../../core/settings.ts';
 import { span } from '../../core/span.ts';
 import { withoutRecord } from '../../history/lock-rows.ts';
+import { describeFailure, limitsProtection } from '../../judge/failures.ts';
 import { causesInLock, describeGap, keyOfGap, type Cause, type GapText } from '../../judge/gaps.ts';
 import {
   noLocks,
@@ -59,7 +60,9 @@ export function verdictOf(reading: GuardReading, view: View): Verdict {
     view.policyDoubt === null && (reading.doubt === null || reading.doubtsOnlyHolders === true);
   const isOnlyByHolders = survey.exposed.every(({ cause }) => causesInLock.includes(cause));
   const gap = gapOf(reading.servers ?? null);
-  const isEnforced = knowsSettings && gap === null && survey.byDefault === 'Enforcing' && isOnlyByHolders;
+  const isFailing = reading.guard.failures?.some(limitsProtection) === true;
+  const isEnforced =
+    knowsSettings && !isFailing && gap === null && survey.byDefault === 'Enforcing' && isOnlyByHolders;
   const isMild =
     reading.obstacle === null &&
     reading.suspension === null &&
@@ -95,8 +98,12 @@ function surveyOf(reading: GuardReading, view: View): Survey {
       }
   }
   const target = { lock: anyLock, memory: emptyMemory, now: null };
-  // A provider may restrict the webhook to namespaces with some label, which the made-up one lacks.
-  const selectsAll = { ...guard, failurePolicyFor: () => guard.failurePolicyFor(anyLock) ?? 'Ignore' };
+  // A provider may restrict the webhook to namespaces with some label, which the made-up one lacks. Failures say nothing about the default.
+  const selectsAll = {
+    ...guard,
+    failures: [],
+    failurePolicyFor: () => guard.failurePolicyFor(anyLock) ?? 'Ignore',
+  };
   const { state: byDefault } = protectionOf(
     selectsAll,
     target,
@@ -126,6 +133,8 @@ function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['
       refusesAny || byDefault === 'Partial' ? 'partly' : 'no',
       `${protectionStates[byDefault].join(': ')}; to enforce: ${remedyOf(view)}`,
     ];
+  const failure = reading.guard.failures?.find(limitsProtection);
+  if (failure !== undefined) return ['partly', `a replica ${describeFailure(failure)}`];
   const stealable = [...new Set(exposed.flatMap((each) => each.locks))];
   const [first] = stealable;
   if (first !== undefined)

@@ -1,4 +1,5 @@
 /** Reads what `status` reports from a cluster. */
+import { describeFailure, limitsProtection } from '../../judge/failures.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { bypassesName } from '../../stored/bypasses.ts';
 import { askServers, gapOf } from '../cluster/api-servers.ts';
@@ -40,6 +41,7 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
 export async function awaitedStatus(scope: ClusterScope, enforcing: boolean): Promise<string | null> {
   const { client, ownNamespace } = scope;
   const {
+    guard,
     obstacle,
     lastProof,
     servers = null,
@@ -49,6 +51,8 @@ export async function awaitedStatus(scope: ClusterScope, enforcing: boolean): Pr
   if (gap?.kind === 'Uncalled') return `every API server to call lockwarden (${gap.why})`;
   // The stand-in refuses until a replica has made its own first proof.
   if (lastProof?.replica === '') return 'the first heartbeat of a replica';
+  const failure = guard.failures?.find(limitsProtection);
+  if (failure !== undefined) return `a replica that ${describeFailure(failure)}`;
   const verdict = enforcing ? (await readStatus(scope)).protection : null;
   return verdict === null || verdict.isEnforced ? null : `enforcement (${verdict.sentence})`;
 }

@@ -2,6 +2,7 @@
 import { describeLock } from '../../core/lock.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
 import { problemsOf } from '../../history/lock-rows.ts';
+import type { Failure } from '../../judge/failures.ts';
 import type { Suspension } from '../../judge/suspension.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { instant } from '../../print/words.ts';
@@ -39,6 +40,8 @@ export interface ClusterStatus {
     readonly clockSkewMs: number;
     readonly gap: ServerGap | null;
   } | null;
+  /** The tasks that fail at a replica, with the reasons that it gives. */
+  readonly failures: readonly Failure[];
   readonly suspension: Suspension | null;
   /** The locks that have no leader because of lockwarden. */
   readonly lockedOut: readonly LockedOut[];
@@ -114,6 +117,7 @@ export function clusterStatus({
     protection,
     called,
     apiServers: apiServersOf(reading),
+    failures: reading.guard.failures ?? [],
     suspension: reading.suspension,
     lockedOut: lockedOut(lockouts, reading, view, rows),
     bypasses: bypasses.map((each) => ({

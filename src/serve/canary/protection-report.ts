@@ -23,6 +23,7 @@ import { guardOf } from '../../stand-in/guard.ts';
 import type { Heartbeat } from '../../stand-in/heartbeat.ts';
 import type { StandInKeeper } from '../../stand-in/keeper.ts';
 import type { Proofs } from './proofs.ts';
+import type { Roster } from '../certificates/roster.ts';
 import type { Context } from '../context.ts';
 import type { Holders } from '../facts/holders.ts';
 import { Pacer } from '../../api-server/pacer.ts';
@@ -31,6 +32,7 @@ import type { WebhookWriter } from '../webhook-writer.ts';
 interface Sources {
   readonly store: PolicyStore;
   readonly holders: Pick<Holders, 'holdingOf'>;
+  readonly roster: Pick<Roster, 'living'>;
   readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
   readonly heartbeat: Pick<Heartbeat, 'record' | 'isIntermittent'> | null;
@@ -64,7 +66,13 @@ export class ProtectionReport implements LeaderTask {
   }
 
   get guard(): Guard {
-    return guardOf(this.#facts());
+    const { config, failures } = this.#context;
+    // A thief can try again until its write reaches the replica that fails.
+    const others = this.#sources.roster.living().filter(({ name }) => name !== config.replicaName);
+    return {
+      ...guardOf(this.#facts()),
+      failures: [...failures.current, ...others.flatMap((each) => each.failures ?? [])],
+    };
   }
 
   /** The protection of a lock now, and while lockwarden is down. */
@@ -139,9 +147,10 @@ export class ProtectionReport implements LeaderTask {
     const { guard } = this;
     // The stand-in matters only while the webhook is not called, and may wake at any time then.
     const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
+    const failing = guard.failures?.map(({ task }) => task).join();
     const inputs =
       guard.webhook === 'called'
-        ? `${guard.isSuspended} ${guard.clockSkewMs} ${this.#sources.store.version} ${period}`
+        ? `${guard.isSuspended} ${guard.clockSkewMs} ${this.#sources.store.version} ${period} ${failing}`
         : null;
     if (inputs !== null && inputs === this.#counted) return intervalMs;
     this.#counted = inputs;

@@ -78,6 +78,7 @@ export class Roster {
       retryMs: intervalMs,
       sleep,
     });
+    context.failures.onChange(() => this.#loop.wake());
   }
 
   start(): void {
@@ -182,7 +183,13 @@ export class Roster {
   #line(): string | null {
     const saidAtMs = this.#context.serverTime.atLeastMs;
     if (this.#state === null || saidAtMs === null) return null;
-    return JSON.stringify({ ...this.#state, saidAtMs, ...(this.#isLeaving && { leaves: true }) });
+    const failures = this.#context.failures.current;
+    return JSON.stringify({
+      ...this.#state,
+      saidAtMs,
+      ...(failures.length > 0 && { failures }),
+      ...(this.#isLeaving && { leaves: true }),
+    });
   }
 
   /** Resolves to the new state of the ConfigMap. @throws KubeError */

@@ -7,7 +7,7 @@
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { mergeFacts, noFacts, type LockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import { isKind, KubeError, nullIf } from '../../api-server/errors.ts';
+import { isKind, isRefusal, KubeError, nullIf } from '../../api-server/errors.ts';
 import { objectAt, textAt } from '../../locks/json.ts';
 import { Loop } from '../../api-server/loop.ts';
 import { isOlder, watchedObject, type WatchedObject } from '../../api-server/resource.ts';
@@ -25,6 +25,7 @@ import {
   type FactsOfLock,
 } from '../../stored/fact-shard.ts';
 import type { Context } from '../context.ts';
+import { accessCheck, checkPart, retryMs, tryFactWrites } from './access-checks.ts';
 
 /** LIMIT: 40 writes a second are less than the renewals of a hundred elections. */
 const gapMs = 25;
@@ -41,8 +42,6 @@ const bytesPerMs = (256 * 1024) / 1000;
 const burstMs = 128_000;
 /** LIMIT: for each ConfigMap: three times the 10,000 locks that may change holders in a minute; at a kilobyte each, 32 MiB in all. */
 const batchMax = 512;
-/** LIMIT: one request a minute checks whether the missing namespace or permission exists now. */
-const unavailableRetryMs = 60_000;
 /** LIMIT: the time for the last writes, out of the thirty seconds that Kubernetes gives a pod to stop. */
 const flushMs = 1_500;
 /** LIMIT: some twenty times what a write takes. */
@@ -50,6 +49,7 @@ const timeoutMs = 5_000;
 /** LIMIT: a full ConfigMap takes 30 ms to read. All 64 in one page would stop the replica for longer than a review may take. */
 const pageObjects = 4;
 
+const notWrittenYet = 'shared facts not written yet';
 const cannotWrite =
   'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
 
@@ -82,10 +82,14 @@ export class SharedFacts {
   readonly #queue = new Map<string, Batch>();
   readonly #watch: Watch;
   readonly #loop: Loop;
+  readonly #accessCheck: Loop;
   /** Aborted when `stop` has taken `flushMs`. */
   readonly #flushTimeout = new AbortController();
   #isStopped = false;
-  #mayWrite = false;
+  /** The ConfigMaps whose last write was refused. Their facts stay queued, and do not hold up the others. */
+  readonly #refused = new Set<string>();
+  /** The time at which one of them is tried again. */
+  #retryAt = -Infinity;
   /** The write in flight, so that its watch event is not taken for new facts. */
   #sending: { readonly name: string; readonly lines: Lines } | null = null;
   /** The earliest time at which the byte rate limit allows the next write. */
@@ -109,15 +113,23 @@ export class SharedFacts {
     this.#loop = new Loop({
       check: (signal) => this.#check(signal),
       onError: (error) => this.#failed(error),
-      retryAfterMs: (error) =>
-        isUnavailable(error) ? unavailableRetryMs : error instanceof KubeError ? error.retryAfterMs : 0,
       sleep,
     });
+    this.#accessCheck = accessCheck(
+      context,
+      'FactWrites',
+      (signal) => this.#tryWrites(signal),
+      (error) => {
+        // Other components log an outage.
+        if (isRefusal(error)) this.#warn(error);
+      },
+    );
   }
 
   start(): void {
     this.#watch.start();
     this.#loop.start();
+    this.#accessCheck.start();
   }
 
   /** Writes the queued facts, for at most `flushMs`, and stops. */
@@ -125,7 +137,7 @@ export class SharedFacts {
     this.#isStopped = true;
     const flushed = new AbortController();
     const timer = this.#context.sleep(flushMs, flushed.signal).then(() => this.#flushTimeout.abort());
-    await this.#loop.stop();
+    await Promise.all([this.#loop.stop(), this.#accessCheck.stop()]);
     for (const [name, batch] of this.#queue) {
       await this.#write(name, batch).catch(() => this.#drop('stopped', batch.size));
     }
@@ -139,8 +151,10 @@ export class SharedFacts {
     const { facts, dropped } = encodable(all);
     this.#drop('size', dropped);
     if (facts.asserted.length === 0 && facts.deleted === null) return;
+    const batch = this.#queue.get(shardOf(lock));
+    const isFull = batch !== undefined && batch.size >= batchMax && !batch.has(describeLock(lock));
     if (this.#isStopped) this.#drop('stopped', 1);
-    else if ((this.#queue.get(shardOf(lock))?.size ?? 0) >= batchMax) this.#drop('queue', 1);
+    else if (isFull) this.#drop(this.#refused.has(shardOf(lock)) ? 'unavailable' : 'queue', 1);
     else {
       this.#metrics.published.inc();
       this.#enqueue({ lock, facts, since: this.#context.clock.monotonicMs() });
@@ -159,40 +173,65 @@ export class SharedFacts {
 
   /** Writes the ConfigMap that has waited longest. */
   async #check(signal: AbortSignal): Promise<number> {
-    if (!this.#mayWrite) await this.#probe();
-    const [next] = this.#queue;
-    if (next === undefined) return Infinity;
+    const { clock, failures } = this.#context;
+    if (this.#queue.size === 0) {
+      failures.worked('FactWrites');
+      return Infinity;
+    }
+    const retryInMs = this.#retryAt - clock.monotonicMs();
+    const next = [...this.#queue].find(([name]) => retryInMs <= 0 || !this.#refused.has(name));
+    if (next === undefined) return retryInMs;
     const [name, batch] = next;
     // The batch is dequeued before the write, so that facts that arrive meanwhile start a new batch.
     this.#queue.delete(name);
     try {
       await this.#write(name, batch);
+      this.#written(name);
     } catch (error) {
-      if (!isKind(error, 'invalid') && !isKind(error, 'too-large')) {
-        for (const queued of batch.values()) this.#enqueue(queued);
-        throw error;
-      }
-      this.#drop('refused', batch.size);
-      const fields = { reason: error.message, namespace: this.#namespace };
-      this.#context.logger.warn(fields, 'shared facts refused by the API server');
+      this.#notWritten(name, batch, error);
     }
-    const waitMs = this.#nextWriteAt - this.#context.clock.monotonicMs();
+    const waitMs = this.#nextWriteAt - clock.monotonicMs();
     await this.#context.sleep(Math.max(gapMs, this.#lastBytes / burstBytesPerMs, waitMs), signal);
     return 0;
   }
 
-  /** Tests write access with a dry run, so that a problem is logged at startup and not at the first real write. */
-  async #probe(): Promise<void> {
-    const { client } = this.#context;
-    const body = shardObject('lockwarden-facts-00', this.#namespace, new Map());
-    const query = { fieldManager: 'lockwarden', dryRun: 'All' };
-    try {
-      await client.request({ method: 'POST', path: this.#path, query, body, timeoutMs });
-    } catch (error) {
-      // `already-exists` is fine, and the first real write reports any other error.
-      if (isUnavailable(error)) throw error;
+  async #tryWrites(signal: AbortSignal): Promise<void> {
+    // Real writes are backing off. They report their own failure, and an API server in trouble needs no further requests.
+    if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
+    await tryFactWrites(this.#context.client, this.#namespace, (name) => this.#shards.has(name), signal);
+    this.#worked(checkPart);
+  }
+
+  #written(name: string): void {
+    this.#refused.delete(name);
+    if (this.#refused.size === 0) this.#worked();
+  }
+
+  #worked(part?: string): void {
+    const { failures, logger } = this.#context;
+    failures.worked('FactWrites', part);
+    if (failures.current.some(({ task }) => task === 'FactWrites')) return;
+    if (this.#lastWarning === cannotWrite) logger.info({}, 'shared facts are written again');
+    this.#lastWarning = null;
+  }
+
+  /** Queues the batch again, unless no later attempt can succeed. Rethrows an error that calls for a back-off. */
+  #notWritten(name: string, batch: Batch, error: unknown): void {
+    const { clock, logger } = this.#context;
+    if (error instanceof KubeError && (error.kind === 'too-large' || error.status === 413)) {
+      this.#refused.delete(name);
+      this.#drop('refused', batch.size);
+      logger.warn(
+        { reason: error.message, namespace: this.#namespace },
+        'shared facts refused by the API server',
+      );
+      return;
     }
-    this.#mayWrite = true;
+    for (const queued of batch.values()) this.#enqueue(queued);
+    if (!isRefusal(error)) throw error;
+    this.#refused.add(name);
+    this.#retryAt = clock.monotonicMs() + retryMs;
+    this.#failed(error);
   }
 
   async #write(name: string, batch: Batch): Promise<void> {
@@ -211,8 +250,6 @@ export class SharedFacts {
         isKind(error, 'already-exists') ||
         (isKind(error, 'not-found') && this.#shards.has(name)),
     );
-    if (this.#lastWarning === cannotWrite) this.#context.logger.info({}, 'shared facts are written again');
-    this.#lastWarning = null;
   }
 
   async #writeOnce(name: string, batch: Batch): Promise<void> {
@@ -264,22 +301,21 @@ export class SharedFacts {
   }
 
   #failed(error: unknown): void {
+    this.#context.failures.failed('FactWrites', error);
+    this.#warn(error);
+  }
+
+  #warn(error: unknown): void {
     const { logger } = this.#context;
     const fields =
       error instanceof KubeError ? { reason: error.message, namespace: this.#namespace } : { err: error };
-    let warning = 'shared facts not written yet';
-    if (isUnavailable(error)) {
-      warning = cannotWrite;
-      this.#mayWrite = false;
-      for (const batch of this.#queue.values()) this.#drop('unavailable', batch.size);
-      this.#queue.clear();
-    }
+    const warning = isRefusal(error) ? cannotWrite : notWrittenYet;
     if (this.#lastWarning !== warning) logger.warn(fields, warning);
     this.#lastWarning = warning;
   }
 
   #sink(): WatchSink {
-    const { logger, sync } = this.#context;
+    const { logger, sync, failures } = this.#context;
     let isLogged = false;
     const receive = (object: WatchedObject): void => {
       const shard = this.#receive(object);
@@ -294,6 +330,7 @@ export class SharedFacts {
         // The queued facts are about writes that the restore undid.
         this.#queue.clear();
         this.#shards.clear();
+        this.#refused.clear();
       },
       listed: (objects) => objects.forEach(receive),
       synced: () => sync.listed('SharedFacts'),
@@ -303,10 +340,15 @@ export class SharedFacts {
       deletedUnseen: drop,
       connected: () => {
         isLogged = false;
+        failures.worked('FactWatch');
       },
-      disconnected: ({ message: reason }) => {
+      disconnected: (error) => {
+        failures.failed('FactWatch', error);
         if (!isLogged)
-          logger.warn({ reason, namespace: this.#namespace }, 'watch on shared facts interrupted');
+          logger.warn(
+            { reason: error.message, namespace: this.#namespace },
+            'watch on shared facts interrupted',
+          );
         isLogged = true;
         // Readiness does not wait for facts that cannot be listed.
         sync.listed('SharedFacts');
@@ -349,9 +391,4 @@ export class SharedFacts {
   #drop(cause: 'size' | 'queue' | 'room' | 'refused' | 'unavailable' | 'stopped', count: number): void {
     if (count > 0) this.#metrics.dropped.inc({ cause }, count);
   }
-}
-
-/** There is no such namespace, or no permission. */
-function isUnavailable(error: unknown): boolean {
-  return isKind(error, 'forbidden') || isKind(error, 'unauthorized') || isKind(error, 'not-found');
 }

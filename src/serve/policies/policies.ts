@@ -113,12 +113,14 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
       ...this.#sink(kind, put, remove),
       connected: () => {
         notFound = 0;
+        this.#context.failures.worked('PolicyWatch', kind);
       },
       disconnected: (error, retryInMs) => {
         if (error.kind !== 'not-found') {
           this.#interrupted(kind, error, retryInMs);
           return;
         }
+        this.#context.failures.worked('PolicyWatch', kind);
         notFound += 1;
         if (notFound === 1) this.#synced(kind);
         if (notFound !== notFoundMax) return;
@@ -150,7 +152,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
       modified: put,
       deleted: remove,
       deletedUnseen: remove,
-      connected: () => undefined,
+      connected: () => this.#context.failures.worked('PolicyWatch', kind),
       disconnected: (error, retryInMs) => this.#interrupted(kind, error, retryInMs),
     };
   }
@@ -219,6 +221,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
   }
 
   #interrupted(kind: string, error: KubeError, retryInMs: number): void {
+    this.#context.failures.failed('PolicyWatch', error, kind);
     this.#context.logger.warn({ kind, reason: error.message, retryInMs }, 'watch on policies interrupted');
   }
 

@@ -91,24 +91,31 @@ export class PolicyStatusWriter {
 
   async #writeAll(): Promise<void> {
     const { policies, leadership } = this.#sources;
-    const { clock, sleep } = this.#context;
+    const { clock, sleep, failures } = this.#context;
     const { signal } = this.#stopping;
-    if (policies.watched.size === 0) return;
+    if (policies.watched.size === 0) {
+      failures.worked('PolicyStatus');
+      return;
+    }
     const restMs = this.#restsUntil - clock.monotonicMs();
     if (restMs > 0) await sleep(restMs, signal);
     const pacer = new Pacer(this.#context, signal);
     const coverages = leadership.leads ? await this.#countLocks(pacer) : null;
+    let hasFailed = false;
     for (const policy of [...policies.store.policies]) {
       // Thousands of writes take a while. If leadership is lost meanwhile, the next leader writes the rest.
       if (signal.aborted || (coverages !== null && !leadership.leads)) return;
       const coverage = coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally());
       const error = await this.#write(policy, coverage, pacer);
+      if (error !== null) failures.failed('PolicyStatus', error);
+      hasFailed ||= error !== null;
       if (isTransient(error)) {
         this.#restsUntil = clock.monotonicMs() + this.#backoff.nextMs(retryAfterOf(error));
         return;
       }
       if (pacer.isSliceOver) await pacer.pause();
     }
+    if (!hasFailed) failures.worked('PolicyStatus');
     this.#backoff.reset();
     this.#restsUntil = clock.monotonicMs() + Math.min(restFactor * pacer.workMs, restMsMax);
   }

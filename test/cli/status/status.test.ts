@@ -67,6 +67,42 @@ async function data(): Promise<ClusterStatus> {
   return JSON.parse((await run({ output: 'json' })).text) as ClusterStatus;
 }
 
+describe('a task that fails at a replica', () => {
+  const roster = `${own}/configmaps/lockwarden-replicas`;
+  function report(task: string, agoMs = 0): void {
+    const failures = [{ replica: 'b', task, reason: 'exceeded quota\u001b[2J' }];
+    objects.set(roster, {
+      data: { a: JSON.stringify({ saidAtMs: t0 }), b: JSON.stringify({ saidAtMs: t0 - agoMs, failures }) },
+    });
+  }
+
+  it.each([
+    ['FactWrites', 1, 'Partly protected: a replica cannot write shared facts'],
+    ['PolicyWatch', 1, 'Protection is not known: a replica cannot watch policies'],
+    ['PolicyStatus', 0, 'Protected'],
+    ['OfALaterRelease', 0, 'Protected'],
+  ])('is shown with its reason: %s', async (task, code, headline) => {
+    report(task);
+    const { exitCode, text } = await run();
+    expect([exitCode, text.slice(0, headline.length)]).toEqual([code, headline]);
+    expect(text).toMatch(/Failing +b cannot [^:]+: exceeded\s+quota\\u\{1b\}/);
+    expect(text).toContain('Remove the cause');
+    expect((await data()).protected).toBe(code === 0);
+  });
+
+  it('does not count once the replica is gone', async () => {
+    report('PodLookups', 60_000);
+    expect(await data()).toMatchObject({ protected: true, failures: [] });
+  });
+
+  it('is not ruled out without the canary or a recent report', async () => {
+    objects.set(roster, { data: { a: JSON.stringify({ saidAtMs: t0 - 60_000 }) } });
+    expect((await data()).why).toContain('none has written `configmap/lockwarden-replicas` lately');
+    cluster.forbidden.add(roster);
+    expect((await data()).why).toContain('whether the replicas work is not known');
+  });
+});
+
 describe('a write that bypassed lockwarden', () => {
   function reportBypass(agoMs: number): void {
     const bypass = { lock: 'lease/team/orders', change: 'takeover', holder: 'a', newHolder: 'b\u001b[2J' };

@@ -19,7 +19,7 @@ const ways: Partial<Record<Intent, Way>> = {
 };
 
 /** With these gaps, a theft may pass or not, depending on the replica and on the phase of the second. */
-const uncertain = ['NoStamps', 'ShortLease'];
+const uncertain = ['NoStamps', 'ShortLease', 'ReplicaFails'];
 
 const refusingTakeovers: readonly ProtectionState[] = [
   'Enforcing',
