@@ -1,5 +1,5 @@
 /**
- * Looks up whether a lock holder's process still runs. This is the only request to the API server that a decision can cause. It is on the
+ * Looks up whether a lock holder's process still runs. This request to the API server is on the
  * admission path, so the caller gets an answer within a deadline, "unknown" at worst. A later answer is still useful, because a theft takes
  * more than one write.
  */
@@ -23,7 +23,7 @@ export interface ProcessAnswer {
 }
 
 /** LIMIT: the API server waits two seconds, of which a decision may take one (`requestLimits`). Only handovers wait for this. */
-const deadlineMsDefault = 800;
+export const lookupDeadlineMs = 800;
 /** LIMIT: an answer after five seconds is too late to stop the next step of a theft. */
 const lateMs = 5_000;
 /** LIMIT: the API server replays past watch events immediately, so waiting longer gains nothing. */
@@ -40,7 +40,7 @@ export class HolderProcesses {
   /** The uids of pods that are gone, and whose deletion the replay has not shown so far. */
   readonly #replaying = new Set<string>();
 
-  constructor(client: KubeClient, deadlineMs = deadlineMsDefault, sleep = timerSleep) {
+  constructor(client: KubeClient, deadlineMs = lookupDeadlineMs, sleep = timerSleep) {
     this.#sleep = sleep;
     this.#client = client;
     this.#deadlineMs = deadlineMs;

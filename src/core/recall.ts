@@ -40,7 +40,7 @@ export function factsFor(
 }
 
 /** The memory as it will be once the watch has reached `before`, the object of a request. */
-function caughtUp(memory: LockMemory, before: LockState | null, at: MonotonicMs): LockMemory {
+export function caughtUp(memory: LockMemory, before: LockState | null, at: MonotonicMs): LockMemory {
   const show = (view: LockMemory, state: LockState): LockMemory =>
     state.version === view.stored?.version && state.uid === view.stored.state.uid
       ? view

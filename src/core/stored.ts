@@ -22,6 +22,8 @@ export interface Tenure extends TenureMarks {
   readonly heldFrom: ResourceVersion;
   /** From this version on, no change of holder was missed. */
   readonly seenFrom: ResourceVersion;
+  /** When the holder was first seen, on the monotonic clock. */
+  readonly shownAt: number;
 }
 
 export interface Stored extends Pair {
@@ -51,7 +53,7 @@ export function storedAs(before: Stored | null, state: LockState, source: Source
     return { ...previous, state, renewTime, version, since: earlier, stampedAt: promisedAt(previous.state) };
   }
   const stampedAt = source === 'watch' ? (writtenEntry(previous?.state ?? null, state)?.at ?? null) : null;
-  const tenure = tenureFrom(previous, state, version, source);
+  const tenure = tenureFrom(previous, state, version, source, since.max);
   return { state, holder, renewTime, version, since, stampedAt, tenure };
 }
 
@@ -60,6 +62,7 @@ function tenureFrom(
   state: LockState,
   version: ResourceVersion,
   source: Source,
+  at: number,
 ): Tenure {
   const record = recordOf(state);
   const earlier = previous?.holder === (record?.holder ?? null) ? previous.tenure : null;
@@ -67,9 +70,9 @@ function tenureFrom(
   const { acquireTime, transitions } = marksOf(record);
   // A list shows the same holder. If its marks differ, it may have lost the lock and got it again.
   const goesOn = earlier?.transitions === transitions && keepsAcquireTime(earlier.acquireTime, acquireTime);
-  const heldFrom = goesOn ? earlier.heldFrom : version;
+  const { heldFrom, shownAt } = goesOn ? earlier : { heldFrom: version, shownAt: at };
   const after = earlier?.after ?? (source === 'watch' ? versionPlus(version, -1) : (previous?.version ?? 0));
-  return { after, heldFrom, seenFrom: version, acquireTime, transitions };
+  return { after, heldFrom, seenFrom: version, shownAt, acquireTime, transitions };
 }
 
 export function pairOf(state: LockState | null): Pair {

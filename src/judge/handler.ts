@@ -11,12 +11,13 @@ import type { AdmissionRequest } from './review.ts';
 /** Answers one review, synchronously if possible. It is never cancelled, so slow operations need their own timeouts. */
 export type ReviewHandler = (
   request: AdmissionRequest,
+  bytes?: number,
 ) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
 
 /** Called with each decision, except for the canary. Must not throw or block. */
 export type Report = (write: LockWrite, decision: Decision, reviewUid: string) => void;
 
-/** The handler is synchronous unless it must look up a pod. It throws or rejects only on a bug, and `app.ts` then answers. */
+/** The handler is synchronous unless it must look up a pod, or wait for a fact. It throws or rejects only on a bug, and `app.ts` then answers. */
 export function createHandler(
   judge: Judge,
   report?: Report,
@@ -30,12 +31,12 @@ export function createHandler(
     return answer(uid, decision);
   }
 
-  return (request) => {
+  return (request, bytes) => {
     if (request.kind.group === apiGroup)
       return allowed(request.uid, { warnings: reviewer?.warningsFor(request) ?? reviewObject(request) });
     const write = toLockWrite(request);
     if ('notALock' in write) return couldNotJudge(request.uid, write.notALock);
-    const judged = judge.judge(write);
+    const judged = judge.judge(write, bytes);
     if (!(judged instanceof Promise)) return conclude(request.uid, write, judged);
     return judged.then((decision) => conclude(request.uid, write, decision));
   };

@@ -1,6 +1,6 @@
 /**
  * Wraps the pure decision with state and I/O: gets the facts, decides, checks the holder's process if needed, and records the effect of an
- * allowed write. That check is the only wait on the admission path.
+ * allowed write. That check and `fact-waits.ts` are the only waits on the admission path.
  */
 import type { ProcessAnswer } from '../api-server/holder-processes.ts';
 import { canarySettings, isCanaryAttempt } from '../core/canary.ts';
@@ -12,6 +12,7 @@ import { describeLock, type LockRef, type LockWrite } from '../core/lock.ts';
 import type { ProcessState } from '../core/process.ts';
 import type { Settings } from '../core/settings.ts';
 import type { MonotonicMs } from '../core/time.ts';
+import type { FactWaits, Review } from './fact-waits.ts';
 import type { LockMemories } from './lock-memories.ts';
 import { LookupBudget } from './lookup-budget.ts';
 
@@ -31,6 +32,8 @@ export interface JudgePorts {
   readonly isReleaser?: (write: LockWrite) => boolean;
   /** Whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
   readonly processOf: (question: ProcessQuestion) => ProcessAnswer;
+  /** Default: no review waits for the watch or for other replicas. */
+  readonly waits?: FactWaits;
   readonly metrics?: JudgeMetrics;
 }
 
@@ -39,11 +42,7 @@ interface JudgeMetrics {
   readonly decisions: { record(write: LockWrite, decision: Decision, tookMs: number): void };
 }
 
-interface Case {
-  readonly write: LockWrite;
-  readonly facts: Facts;
-  readonly settings: Settings;
-}
+type LookUp = JudgePorts['processOf'];
 
 export class Judge {
   readonly #ports: JudgePorts;
@@ -58,49 +57,62 @@ export class Judge {
     return ownNamespace !== undefined && isCanaryAttempt(write, ownNamespace);
   }
 
-  /** The decision about a write, or null if no settings cover its lock. Synchronous unless the holder's process must be checked. */
-  judge(given: LockWrite): Decision | null | Promise<Decision> {
-    const { memories, monotonicNow, settingsFor, isReleaser, metrics } = this.#ports;
+  /**
+   * The decision about a write, or null if no settings cover its lock. Synchronous unless a fact is on its way, or the holder's process must
+   * be checked. `bytes` is the size of the review.
+   */
+  judge(given: LockWrite, bytes = 0): Decision | null | Promise<Decision> {
+    const { memories, monotonicNow, settingsFor, isReleaser, processOf, waits } = this.#ports;
     const write = isReleaser?.(given) === true ? asReleaser(given) : given;
     const isCanary = this.isCanary(write);
     const settings = isCanary ? canarySettings : settingsFor(write.lock);
     if (settings === null) return null;
     const at = monotonicNow();
-    const facts = memories.factsFor(write, at);
+    const review = { write, facts: memories.factsFor(write, at), settings, at, bytes };
+    if (isCanary || waits === undefined) return this.#decide(review, processOf);
+    const hurried: LookUp = (question) => {
+      const { soon, late } = processOf(question);
+      return { soon: waits.inTime(review, soon), late };
+    };
+    const decideAgain = () => this.#decide({ ...review, facts: memories.factsFor(write, at) }, hurried);
+    return waits.untilKnown(review)?.then(decideAgain) ?? this.#decide(review, processOf);
+  }
+
+  #decide(review: Review, lookUp: LookUp): Decision | Promise<Decision> {
+    const { memories, monotonicNow, metrics, waits } = this.#ports;
+    const { write, facts, settings, at } = review;
     const conclude = (decision: Decision): Decision => {
       if (decision.effect !== null) memories.admitted(write.lock, decision.effect, at);
-      if (isCanary) metrics?.canary.reviews.inc({ outcome: decision.outcome });
+      if (this.isCanary(write)) metrics?.canary.reviews.inc({ outcome: decision.outcome });
       else metrics?.decisions.record(write, decision, monotonicNow() - at);
       return decision;
     };
     const decision = decide(write, facts, settings);
-    if (decision.question === null) {
-      const reviewed = this.#forDeadHolder(decision, { write, facts, settings }, at);
-      return reviewed === null ? conclude(decision) : reviewed.then(conclude);
-    }
-    const { soon, late } = this.#ports.processOf(decision.question);
+    if (decision.question === null)
+      return this.#forDeadHolder(decision, review, lookUp)?.then(conclude) ?? conclude(decision);
+    const { soon, late } = lookUp(decision.question);
     return soon.then((state) => {
       // The watch has had the time of the lookup to catch up.
       const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
       const final = conclude(decide(write, withProcess({ ...facts, tombstone }, state), settings));
       if (state === 'unknown' && final.outcome === 'Allow')
         void late.then((lateState) => this.#attribute(write, withProcess(facts, lateState), settings));
-      return final;
+      return waits?.untilSpread(review, final)?.then(() => final) ?? final;
     });
   }
 
   /** Decides again on an early takeover if the pod that stored its holder has ended. Null if there is no lookup. Without a proof the decision stands. */
   #forDeadHolder(
     decision: Decision,
-    { write, facts, settings }: Case,
-    at: MonotonicMs,
+    { write, facts, settings, at }: Review,
+    lookUp: LookUp,
   ): Promise<Decision> | null {
     if (!decision.violations.some(({ clause }) => clause === 'U15')) return null;
     const question = questionAfterTakeover(write, facts, settings);
     if (question === null) return null;
     const key = `${describeLock(write.lock)} ${question.pod.uid}`;
     if (!this.#lookups.spend(key, at)) return null;
-    return this.#ports.processOf(question).soon.then((state) => {
+    return lookUp(question).soon.then((state) => {
       if (state !== 'ended' && state !== 'outlived') return decision;
       // The API server asks again after a conflict, and must get the same answer.
       const final = decide(write, withProcess(facts, state), settings);

@@ -55,6 +55,8 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   readonly #evicted = new Set<string>();
   /** Includes every entry without a stored lock, so that `sweep` need not visit the others. */
   readonly #absent = new Set<LockEntry<Notes>>();
+  /** By lock: the reviews that wait for a change of its memory. */
+  readonly #followers = new Map<string, Set<() => void>>();
 
   constructor(options: LockMemoriesOptions = {}) {
     super(options.locksMax ?? locksMax);
@@ -69,6 +71,23 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   /** `listener` gets the old and new state on each change of a lock (null: none). It must be fast, because it runs on each renewal. */
   onShown(listener: (lock: LockRef, before: Stored | null, after: Stored | null) => void): void {
     this.#onShown = listener;
+  }
+
+  /** Calls `listener` after each change of one lock's memory, until the returned function is called. */
+  follow(lock: LockRef, listener: () => void): () => void {
+    const key = describeLock(lock);
+    const listeners = this.#followers.get(key) ?? new Set();
+    this.#followers.set(key, listeners.add(listener));
+    return () => {
+      if (listeners.delete(listener) && listeners.size === 0) this.#followers.delete(key);
+    };
+  }
+
+  /** Whether the memory of a lock follows its watch, so that a missing event can be expected soon. */
+  isWatched(lock: LockRef): boolean {
+    return (
+      this.#listed.has(this.#groupOf(lock)) && !this.isStale(lock) && !this.#evicted.has(describeLock(lock))
+    );
   }
 
   /** Every lock that exists as far as is known. A caller may pause between two locks: one that is renewed meanwhile does not come twice. */
@@ -198,6 +217,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     else if (before.stored === null) this.#evicted.delete(describeLock(lock));
     if (after.own !== before.own) this.#onFacts(lock, after.own);
     if (after.stored !== before.stored) this.#onShown(lock, before.stored, after.stored);
+    if (this.#followers.size > 0) this.#followers.get(describeLock(lock))?.forEach((listener) => listener());
   }
 
   #evict(entry: LockEntry<Notes>): void {

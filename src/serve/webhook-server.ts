@@ -1,4 +1,6 @@
 /** Creates the webhook's HTTPS listener, and connects it to the judge. */
+import { lockExists } from '../api-server/lock-exists.ts';
+import { FactWaits } from '../judge/fact-waits.ts';
 import { createHandler, type Report } from '../judge/handler.ts';
 import { Judge } from '../judge/judge.ts';
 import type { LockRef } from '../core/lock.ts';
@@ -31,6 +33,12 @@ export function createWebhookServer(
     memories,
     monotonicNow: () => clock.monotonicMs(),
     settingsFor,
+    waits: new FactWaits({
+      memories,
+      clock,
+      sleep: context.sleep,
+      exists: (lock) => lockExists(client, lock),
+    }),
     ownNamespace: config.namespace,
     // A person who runs lockwarden outside the cluster may share its user name. So the name counts only for locks with early release.
     isReleaser: ({ lock, requester }) =>

@@ -80,7 +80,7 @@ async function serve(options: AppOptions, bodies: BodyReader, response: ServerRe
   const body = await bodies.read(response.req);
   try {
     const review = readReview(options, body, response);
-    const judged = review === null ? null : judgeInTime(options, review, response);
+    const judged = review === null ? null : judgeInTime(options, review, body.bytes.length, response);
     const answer = judged instanceof Promise ? await judged : judged;
     if (answer !== null) response.end(writeHead(response, 200, answer));
   } catch (error) {
@@ -122,13 +122,14 @@ function isJson({ headers }: IncomingMessage): boolean {
 function judgeInTime(
   options: AppOptions,
   review: AdmissionRequest,
+  bytes: number,
   response: ServerResponse,
 ): AdmissionReviewResponse | Promise<AdmissionReviewResponse | null> {
   // Each canary attempt needs a new connection, because a reused one tests neither the Service nor the certificate.
   if (review.dryRun && review.name === canaryName && review.namespace === options.ownNamespace)
     response.shouldKeepAlive = false;
   try {
-    const answer = options.judge(review);
+    const answer = options.judge(review, bytes);
     return answer instanceof Promise ? waitFor(answer, options, review, response) : answer;
   } catch (error) {
     return answerFailed(options, review, error);

@@ -9,7 +9,7 @@ export const requestLimits = {
   // LIMIT: an API server sends a review in one go and waits `timeoutSeconds` in all: 1 or 2 as lockwarden registers
   // itself, 30 at the very most. Half a review after 5 s is a fault or an attack.
   bodyTimeoutMs: 5_000,
-  // LIMIT: a judgement waits for at most one request to the API server, for up to 800 ms.
+  // LIMIT: a judgement waits for facts and for a pod lookup, for up to 800 ms in all.
   judgeTimeoutMs: 1_000,
   // LIMIT: all bodies being read or judged: three of the largest reviews, or four thousand usual ones. Further requests get 503 at once.
   bytesInFlightMax: 64 * 1024 * 1024,

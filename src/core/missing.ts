@@ -1,0 +1,115 @@
+/**
+ * Finds out whether a replica is about to learn something that could change a decision. The steps of a theft can follow each other faster
+ * than a watch event or a shared fact travels. `judge/fact-waits.ts` does the waiting.
+ */
+import { endsOf } from './admitted.ts';
+import { contextOf, isPermitted, lengthens, reusesDeletedHolder, type Context } from './context.ts';
+import type { Decision } from './decision.ts';
+import { isAbout } from './ending.ts';
+import { mayBeLive } from './expiry.ts';
+import type { Facts } from './facts.ts';
+import { isCollector, isSystemDeleter } from './identity.ts';
+import type { LockMemory } from './lock-memory.ts';
+import type { LockWrite } from './lock.ts';
+import { caughtUp } from './recall.ts';
+import { laterVersion } from './resource-version.ts';
+import type { Settings } from './settings.ts';
+import { authorsOf } from './stored.ts';
+import type { MonotonicMs } from './time.ts';
+
+/**
+ * - `event`: the watch has yet to show a write.
+ * - `deletion`: the request creates a lock that the watch still shows. Either the watch is behind, or the creation will fail.
+ * - `fact`: another replica must have judged the write that stored the holder, or that deleted the lock.
+ */
+export type Missing = 'event' | 'deletion' | 'fact';
+
+export interface Case {
+  readonly write: LockWrite;
+  readonly facts: Facts;
+  readonly settings: Settings;
+}
+
+/** LIMIT: a fact takes about 50 ms. If it has not come after three seconds, probably no replica has judged the write. */
+const expectedMs = 3_000;
+/** LIMIT: five times as long as a fact takes. The watch is faster still, and either of them is enough. */
+const spreadMs = 250;
+
+/** Null if the write can be decided now. `at` is the time of its arrival. */
+export function missingFor(memory: LockMemory, given: Case, at: MonotonicMs): Missing | null {
+  const { write, facts, settings } = given;
+  const context = contextOf(write, facts, settings);
+  if (isHarmless(context) || isOvertaken(memory, write)) return null;
+  if (write.before === null && memory.stored !== null) return 'deletion';
+  if (lacksEvent(memory, context, at)) return 'event';
+  const view = caughtUp(memory, write.before, at);
+  return lacksAuthor(view, context, at) || lacksDeleter(view, context, at) ? 'fact' : null;
+}
+
+/**
+ * How long after its arrival a stranger's deletion may be answered. A replica that has heard of neither the holder nor the deletion would
+ * take the next creation for that of a new lock, and would not wait. So the news of a new holder gets a head start.
+ */
+export function headStartMs(memory: LockMemory, { effect }: Decision, at: MonotonicMs): number {
+  if (effect?.kind !== 'ended' || effect.isEmptying === true) return 0;
+  if (effect.attribution !== 'other' && effect.attribution !== 'suspected') return 0;
+  const shownAt = caughtUp(memory, effect.state, at).stored?.tenure.shownAt ?? -Infinity;
+  return Math.max(0, Math.min(shownAt, at) + spreadMs - at);
+}
+
+/** Whether the write is a renewal, or passes whatever the replica may learn. */
+function isHarmless(context: Context): boolean {
+  const { write, transition, before, after, relation, settings } = context;
+  if (transition === 'unchanged' || transition === 'unheld') return true;
+  if (transition === 'create-free' && write.after?.reading.kind !== 'unreadable') return true;
+  if (transition === 'renew' && before?.renewTime?.raw !== after?.renewTime?.raw && !lengthens(context))
+    return true;
+  if (relation === 'own' && transition !== 'takeover') return true;
+  if (transition === 'delete' && isSystemDeleter(write.requester) && !isCollector(write.requester))
+    return true;
+  return isPermitted(context) || !Object.values(settings.enforcement).includes('Deny');
+}
+
+/** Whether the API server has shown an old object. It will try again with the current one. */
+function isOvertaken({ stored, ending }: LockMemory, { before }: LockWrite): boolean {
+  return (before?.version ?? Infinity) < ((stored ?? ending?.promise)?.version ?? 0);
+}
+
+function lacksEvent(memory: LockMemory, { write, expiry, facts }: Context, at: MonotonicMs): boolean {
+  const [{ stored }, { before }] = [memory, write];
+  // The watch does not show an object without a record.
+  if (before === null || before.reading.kind === 'none')
+    return stored !== null || hasUnshownHolder(memory, at);
+  if (before.version === null || before.version === stored?.version) return false;
+  // Most handovers need no event, because the request shows a lease that was released or has run out.
+  return before.uid !== stored?.state.uid || expiry.verdict === 'doubt' || facts.tombstone !== null;
+}
+
+/** Whether a fact or a review has just told of a holder, while the watch shows no object. */
+function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at: MonotonicMs): boolean {
+  const knownUpTo = laterVersion(known.deleted?.version ?? 0, heldAt);
+  const isTold = known.asserted.some(({ version, pod }) => version > knownUpTo && pod?.isFound !== true);
+  if (isTold && isRecent(learntAt, at)) return true;
+  return endsOf(admitted).some((end) => (end.state.version ?? 0) > knownUpTo && isRecent(end.at, at));
+}
+
+/** A suspicion about a deleted lock can only be confirmed with its holder's pod. */
+function lacksAuthor({ stored, ending, known }: LockMemory, context: Context, at: MonotonicMs): boolean {
+  const isSuspected = context.facts.tombstone?.attribution === 'suspected' && mayBeLive(context.predecessor);
+  const held = mayBeLive(context.expiry) ? stored : isSuspected ? ending?.promise : null;
+  return held != null && isRecent(held.tenure.shownAt, at) && authorsOf(held, known.asserted).length === 0;
+}
+
+function lacksDeleter({ ending, known, learntAt }: LockMemory, context: Context, at: MonotonicMs): boolean {
+  if (ending?.by !== null || ending.isEmptying || !mayBeLive(context.predecessor)) return false;
+  // The holder brings its own lock back, which is its renewal.
+  if (reusesDeletedHolder(context) && context.predecessorRelation === 'own') return false;
+  const { deleted } = known;
+  const { state, version } = ending.promise;
+  const isTold = deleted !== null && (deleted.version > version || isAbout(deleted, state));
+  return !isTold && isRecent(learntAt, at);
+}
+
+function isRecent(since: number | null, at: MonotonicMs): boolean {
+  return since !== null && at - since < expectedMs;
+}
