@@ -1,7 +1,7 @@
 /**
  * Shares facts about locks between replicas, and across restarts, through ConfigMaps in lockwarden's namespace.
  *
- * Facts are written after the review is answered, and nothing waits for them. A late or lost fact is simply unknown to other replicas, and
+ * Facts are written after the review is answered. A late or lost fact is simply unknown to other replicas, and
  * missing knowledge never causes a refusal. Anyone who may write ConfigMaps in the namespace is trusted.
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
@@ -26,9 +26,8 @@ import {
 } from '../../stored/fact-shard.ts';
 import type { Context } from '../context.ts';
 import { accessCheck, checkPart, retryMs, tryFactWrites } from './access-checks.ts';
+import { Turns } from './turns.ts';
 
-/** LIMIT: 40 writes a second are less than the renewals of a hundred elections. */
-const gapMs = 25;
 /**
  * LIMIT: with 100,000 locks a ConfigMap has 400 KiB, which the API server stores and every replica reads. Forty of those a second would
  * keep them all busy.
@@ -80,6 +79,7 @@ export class SharedFacts {
   readonly #shards = new Map<string, Shard>();
   /** Queued facts by ConfigMap name, oldest first. */
   readonly #queue = new Map<string, Batch>();
+  readonly #turns = new Turns();
   readonly #watch: Watch;
   readonly #loop: Loop;
   readonly #accessCheck: Loop;
@@ -171,15 +171,18 @@ export class SharedFacts {
     this.#queue.set(name, batch);
   }
 
-  /** Writes the ConfigMap that has waited longest. */
+  /** Writes the ConfigMap whose turn it is. */
   async #check(signal: AbortSignal): Promise<number> {
     const { clock, failures } = this.#context;
     if (this.#queue.size === 0) {
       failures.worked('FactWrites');
       return Infinity;
     }
-    const retryInMs = this.#retryAt - clock.monotonicMs();
-    const next = [...this.#queue].find(([name]) => retryInMs <= 0 || !this.#refused.has(name));
+    const startedAt = clock.monotonicMs();
+    const retryInMs = this.#retryAt - startedAt;
+    const next = this.#turns.choose(
+      [...this.#queue].filter(([name]) => retryInMs <= 0 || !this.#refused.has(name)),
+    );
     if (next === undefined) return retryInMs;
     const [name, batch] = next;
     // The batch is dequeued before the write, so that facts that arrive meanwhile start a new batch.
@@ -190,6 +193,7 @@ export class SharedFacts {
     } catch (error) {
       this.#notWritten(name, batch, error);
     }
+    const gapMs = this.#turns.pauseMs(startedAt, clock.monotonicMs());
     const waitMs = this.#nextWriteAt - clock.monotonicMs();
     await this.#context.sleep(Math.max(gapMs, this.#lastBytes / burstBytesPerMs, waitMs), signal);
     return 0;
