@@ -111,6 +111,7 @@ class Replay {
         path: `/api/v1/namespaces/${team.name}/pods/${podNames.leader}`,
       });
     if (step.kind === 'write') {
+      if (step.isInTime) await this.#deliver(played);
       const write = () => this.#write(step, before.nowMs);
       expect(await (step.isSlow ? replicas[step.side].slowly(write) : write()), text).toBe(refusalOf(played));
     }
@@ -136,6 +137,18 @@ class Replay {
     await replicas.B.untilTold(this.lock.ref, replicas.A);
   }
 
+  /** These replicas do not wait, so they get beforehand what has arrived during the wait in the model. */
+  async #deliver({ before, world }: PlayedStep): Promise<void> {
+    const added = world.object === before.object ? 0 : 1;
+    for (const side of sides) {
+      replicas[side].showLateEvents((world[side].lateEvents?.length ?? 0) - added);
+      if (before[side].areFactsLate) await replicas[side].change('facts arrive');
+    }
+    await replicas.A.untilTold(this.lock.ref, replicas.B);
+    await replicas.B.untilTold(this.lock.ref, replicas.A);
+    for (const side of sides) if (before[side].areFactsLate) await replicas[side].change('facts fall behind');
+  }
+
   async #read() {
     const objects = this.#objects;
     const current = await this.lock.read(admin);
@@ -149,6 +162,10 @@ class Replay {
     const { write, side, lostOn } = step;
     router.judge = replicas[side].replica;
     if (lostOn !== undefined) return this.#review(step, this.#objects[lostOn], nowMs).then(() => null);
+    if (step.isApplied && write.request.verb === 'create') {
+      const request = { ...write.request, verb: 'update' } as const;
+      await this.#review({ ...step, write: { ...write, request } }, this.#objects.previous, nowMs);
+    }
     const failure = await failureOf(
       this.lock.send(writers[write.actor].locks, write.request, this.#objects.current, nowMs),
     );

@@ -91,6 +91,7 @@ export const fixedSearches: readonly FixedSearch[] = [
   proven('honest pods and faults', {}, depthOf(0, 2, 1, 1)),
   proven('a ConfigMap', { kind: 'ConfigMap' }, depthOf(3, 0, 0, 0)),
   proven('a ConfigMap and a fault', { kind: 'ConfigMap' }, depthOf(1, 1, 0, 1)),
+  proven('a new ConfigMap and a fault', { kind: 'ConfigMap', isNew: true }, depthOf(1, 1, 0, 1)),
   proven('a fault and time', {}, depthOf(1, 0, 1, 1)),
   proven('a fault and a holder who returns', {}, depthOf(1, 2, 0, 1)),
   proven('time', {}, depthOf(1, 2, 2, 0)),

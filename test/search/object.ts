@@ -79,11 +79,6 @@ export function outcome(old: LockObject | null, request: Request, moment: Moment
   return { ...(proposed(old, request, moment) ?? old), version };
 }
 
-/** Whether a state is the first one of its object. */
-export function isCreation({ uid, version }: LockState): boolean {
-  return uid === `uid-${version}`;
-}
-
 /** Whether the match conditions send an update to the webhook (src/cel/match-conditions.ts). */
 export function isSent(kind: LockKind, old: Content, next: Content): boolean {
   const [then, now] = [fieldsOf(old), fieldsOf(next)];

@@ -2,6 +2,7 @@
 import type { Attribution, Decision } from '../../src/core/decision.ts';
 import { emptyMemory, next, type LockMemory } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
+import { missingFor } from '../../src/core/missing.ts';
 import type { ProcessState } from '../../src/core/process.ts';
 import { factsFor } from '../../src/core/recall.ts';
 import type { Settings } from '../../src/core/settings.ts';
@@ -54,6 +55,14 @@ export interface Reviewed {
 /** A replica knows the API server's time to a tenth of a second. */
 export function serverTime(nowMs: number): Interval {
   return { min: nowMs - 50, max: nowMs + 50 };
+}
+
+/** Whether a review waits. `exists` is the API server's answer about the lock's object. */
+export function waits({ memory }: Replica, { write, settings, nowMs }: Review, exists: boolean): boolean {
+  const at = monotonicMs(nowMs);
+  const facts = factsFor(memory, write, at, serverTime(at), null);
+  const missing = missingFor(memory, { write, facts, settings }, at);
+  return missing === 'deletion' ? !exists : missing !== null;
 }
 
 export async function review(before: Replica, given: Review): Promise<Reviewed> {

@@ -17,6 +17,7 @@ const usage = `Usage: npx node test/search/run.ts [FLAGS]
   --kind KIND        ${lockKinds.join(', ')} (default Lease)
   --identities FORM  ${identityForms.join(', ')} (default "pod and UUID")
   --found            no replica saw the leader take the lock
+  --new              begin before the lock exists
   --max N            stop after so many counterexamples (default 10)
 
 The defaults take about a second. Each further step takes five to fifty times as long.`;
@@ -31,6 +32,7 @@ const { values } = parseArgs({
     kind: text('Lease'),
     identities: text('pod and UUID'),
     found: { type: 'boolean', default: false },
+    new: { type: 'boolean', default: false },
     max: text('10'),
     help: { type: 'boolean', default: false },
   },
@@ -56,6 +58,7 @@ const setup: Setup = {
   identities: choice('identities', identityForms),
   leaderPod: values.found ? 'found' : 'seen',
   settings: builtInDefaults,
+  ...(values.new && { isNew: true }),
 };
 const depth = {
   stranger: count('stranger'),

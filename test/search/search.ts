@@ -5,7 +5,7 @@
 import { hash } from 'node:crypto';
 
 import type { Replica } from './replica.ts';
-import { describeStep, spend, stepsIn, type Depth } from './steps.ts';
+import { describeStep, inTime, spend, stepsIn, type Depth } from './steps.ts';
 import type { Exception } from './truth.ts';
 import { after, firstWorld, type Result, type SearchStep, type Setup, type World } from './world.ts';
 
@@ -44,11 +44,13 @@ export async function search(setup: Setup, depth: Depth, counterexamplesMax = 1)
     const nextLevel: Node[] = [];
     for (let node = level.pop(); node !== undefined; node = level.pop()) {
       const isSymmetric = textOf(node.world.A) === textOf(node.world.B);
-      for (const step of stepsIn(node.world, node.left, setup)) {
+      const steps = [...stepsIn(node.world, node.left, setup)];
+      for (const step of steps) {
         if (isSymmetric && 'side' in step && step.side === 'B') continue;
         const left = spend(node.left, step);
         const isLast = Math.min(left.stranger, left.honest, left.waits, left.faults) < 0;
         const result = await after(node.world, step, setup, isLast);
+        if (result.isOverdue === true) steps.push(inTime(step));
         const next = { world: result.world, left, story: { step, before: node.story } };
         findings.add(result, next.story);
         if (findings.counterexamples.length >= counterexamplesMax) return findings.report(seen.size);
@@ -88,11 +90,13 @@ function isNew(seen: Map<string, Depth[]>, { world, left }: Node): boolean {
 
 const versionPattern = /(?<!\d)7\d{6}(?!\d)/g;
 
-/** Only the order of versions matters, so each is replaced by its rank. The API server's cache matters only to a fault. */
+/** Only the order of versions matters, so each is replaced by its rank. The API server's cache matters only to a fault, or to the apply of a deleted lock. */
 function keyOf({ A, B, cached, ...rest }: World, left: Depth): string {
   const text =
-    JSON.stringify([{ ...rest, version: null }, left.faults > 0 ? cached : null]) +
-    [textOf(A), textOf(B)].sort().join();
+    JSON.stringify([
+      { ...rest, version: null },
+      left.faults > 0 ? cached : rest.object ? null : cached.previous,
+    ]) + [textOf(A), textOf(B)].sort().join();
   const versions = [...new Set(text.match(versionPattern))].sort();
   const ranked = text.replace(versionPattern, (version) => String(versions.indexOf(version)));
   return hash('sha1', ranked, 'base64');

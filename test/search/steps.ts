@@ -56,6 +56,9 @@ export function spend(left: Depth, step: SearchStep): Depth {
 export function stepsIn(world: World, left: Depth, setup: Setup): readonly SearchStep[] {
   const writes = writesOn(world, world.object, setup, left.stranger > 0);
   const steps: SearchStep[] = writes.flatMap((write) => atEachReplica({ kind: 'write', write }));
+  if (world.object === null && world.cached.previous !== null)
+    for (const write of strangerTakes({ ...world, program: setup }))
+      steps.push(...atEachReplica({ kind: 'write', write, isApplied: true }));
   if (left.waits > 0) steps.push(...waitsMs.map((ms) => ({ kind: 'wait', ms }) as const));
   if (left.honest > 0 && !world.hasLeaderEnded) steps.push({ kind: 'leader ends' });
   if (left.faults > 0) steps.push(...faultyWrites(world, writes, setup));
@@ -63,6 +66,11 @@ export function stepsIn(world: World, left: Depth, setup: Setup): readonly Searc
     for (const change of changesOf(world, side))
       if (left.faults > 0 || !faults.includes(change)) steps.push({ kind: 'replica', side, change });
   return steps;
+}
+
+/** The same step, but the events and facts that its review waits for arrive in time. */
+export function inTime(step: SearchStep): SearchStep {
+  return step.kind === 'write' ? { ...step, isInTime: true } : step;
 }
 
 function writesOn(world: World, object: World['object'], program: Setup, mayPrepare: boolean): Write[] {
@@ -122,7 +130,9 @@ export function describeStep(step: SearchStep): string {
     case 'write': {
       const { write, side, lostOn, isSlow } = step;
       const fault = lostOn === undefined ? (isSlow ? ', and the lookup is slow' : '') : lostWords[lostOn];
-      return `the ${write.actor} ${write.text} at ${side}${fault}`;
+      const how = step.isApplied ? ' by server-side apply' : '';
+      const wait = step.isInTime ? ', after a wait for what is late' : '';
+      return `the ${write.actor} ${write.text}${how} at ${side}${wait}${fault}`;
     }
   }
 }

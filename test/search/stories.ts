@@ -89,6 +89,36 @@ export const knownStories: readonly KnownStory[] = [
     refusal: 'C3',
   },
   {
+    name: 'a ConfigMap is deleted and applied again before the watch has shown it',
+    setup: { kind: 'ConfigMap', isNew: true },
+    lines: [
+      'A’s watch falls behind',
+      'the leader creates the lock at A',
+      'the stranger deletes the lock at A',
+      'the stranger takes the lock by server-side apply at A, after a wait for what is late',
+    ],
+    refusal: 'C3',
+  },
+  {
+    name: 'a creation waits to hear who deleted the lock',
+    lines: [
+      'B’s facts fall behind',
+      'the stranger deletes the lock at A',
+      'the stranger takes the lock at B, after a wait for what is late',
+    ],
+    refusal: 'C3',
+  },
+  {
+    name: 'a release waits to hear who the new holder is',
+    setup: { isNew: true },
+    lines: [
+      'B’s facts fall behind',
+      'the leader creates the lock at A',
+      'the stranger empties the holder at B, after a wait for what is late',
+    ],
+    refusal: 'U11',
+  },
+  {
     name: 'a ConfigMap comes back without its record, so the lock is created by an update',
     setup: { kind: 'ConfigMap' },
     lines: [

@@ -1,6 +1,6 @@
 /** A story is the text that the search prints. This file reads it back, and plays it on the model. */
 import { lockKinds } from '../../src/core/lock.ts';
-import { describeStep, stepsIn } from './steps.ts';
+import { describeStep, inTime, stepsIn } from './steps.ts';
 import { after, firstWorld, type Setup, type TakenStep } from './world.ts';
 import { identityForms, type Program } from './writes.ts';
 
@@ -31,7 +31,8 @@ export async function play(setup: Setup, lines: readonly string[]): Promise<read
   const played: PlayedStep[] = [];
   let world = await firstWorld(setup);
   for (const text of lines) {
-    const step = stepsIn(world, anyDepth, setup).find((each) => describeStep(each) === text);
+    const steps = stepsIn(world, anyDepth, setup);
+    const step = [...steps, ...steps.map(inTime)].find((each) => describeStep(each) === text);
     if (step === undefined) throw new Error(`this step is not possible here: ${text}`);
     const result = await after(world, step, setup);
     played.push({ ...result, text, step, before: world });

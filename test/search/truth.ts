@@ -30,14 +30,16 @@ export interface Truth {
 }
 
 /**
- * - `window`: a replica has passed a step before it knew of one that the other replica had judged, or before its watch had shown the object.
+ * - `late fact`: a replica has waited in vain for a fact or for its watch, or one of them has been late for seconds.
+ * - `outdated fact`: a stranger has ended a promise, and a replica refuses because it has yet to hear that the holder has let go since.
  * - `restart`: a replica has restarted or lost its watch during a theft. It had not told of a step, or finds a lock that looks released.
  * - `slow lookup`: a step has passed without an answer about the holder's pod, or the proof of its end did not come in time.
  * - `stamps alone`: a replica has not seen the last renewal, and the renew time does not agree with its stamp.
  * - `no stamps`: the lock has lost its stamps while it showed no live promise.
  * - `appointed`: the stranger has stored the leader's identity itself, when the lock was free.
  */
-export type Exception = 'window' | 'restart' | 'slow lookup' | 'stamps alone' | 'no stamps' | 'appointed';
+export type Exception =
+  'late fact' | 'outdated fact' | 'restart' | 'slow lookup' | 'stamps alone' | 'no stamps' | 'appointed';
 
 export const noTruth: Truth = {
   promise: null,

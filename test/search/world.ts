@@ -2,12 +2,14 @@
 import type { Decision } from '../../src/core/decision.ts';
 import { next } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
+import { headStartMs } from '../../src/core/missing.ts';
 import type { Settings } from '../../src/core/settings.ts';
 import { mergeFacts, noFacts, type LockFacts } from '../../src/core/shared-facts.ts';
 import { authorsOf } from '../../src/core/stored.ts';
-import { fieldsOf, isCreation, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
+import { monotonicMs } from '../../src/core/time.ts';
+import { fieldsOf, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
 import * as replicas from './replica.ts';
-import type { Replica, WatchEvent } from './replica.ts';
+import type { Replica, Review, WatchEvent } from './replica.ts';
 import { afterWrite, isRightful, isTheft, letsGo, noTruth, type Exception, type Truth } from './truth.ts';
 import {
   honestWrites,
@@ -28,6 +30,8 @@ export interface Setup extends Program {
   readonly settings: Settings;
   /** How the replicas know the leader's pod: A saw it take the lock, or found it by its name. */
   readonly leaderPod: 'seen' | 'found';
+  /** The story begins before the lock exists, so that a watch can be behind its creation. */
+  readonly isNew?: true;
 }
 
 export interface World {
@@ -51,6 +55,10 @@ export interface WriteStep {
   /** Only the review takes place, on this object: the write loses a race, or another webhook refuses it. */
   readonly lostOn?: 'current' | 'previous' | 'first';
   readonly isSlow?: true;
+  /** Late events and facts arrive while the review waits for them. Otherwise they stay late. */
+  readonly isInTime?: true;
+  /** A creation by server-side apply. The API server first sends it as an update of the deleted object in its cache. */
+  readonly isApplied?: true;
 }
 
 export type ReplicaChange =
@@ -75,6 +83,8 @@ export interface Result {
   readonly broken: 'theft' | 'wrong refusal' | null;
   /** The exception that covers what is broken. */
   readonly exception: Exception | null;
+  /** The review has waited in vain, so the step may end differently with `isInTime`. */
+  readonly isOverdue?: boolean;
 }
 
 /** Versions have seven digits and begin with 7, so that `keyOf` in search.ts can tell them from other numbers. */
@@ -103,7 +113,7 @@ const nothingYet: World = {
 export async function prelude(setup: Setup): Promise<readonly TakenStep[]> {
   const taken: TakenStep[] = [];
   let world = nothingYet;
-  for (const ms of [17_000, 1_000]) {
+  for (const ms of setup.isNew ? [] : [17_000, 1_000]) {
     const writes = honestWrites('leader', { ...world, program: setup }, false).slice(0, 1);
     const steps = writes.map((write): SearchStep => ({ kind: 'write', write, side: 'A' }));
     for (const step of [...steps, { kind: 'wait', ms } as const]) {
@@ -147,7 +157,7 @@ export function after(
     case 'write':
       return written(world, step, setup, isLast);
     case 'wait':
-      return unbroken({ ...world, nowMs: world.nowMs + step.ms });
+      return unbroken(afterSeconds(world, step.ms));
     case 'leader ends':
       return unbroken({ ...world, hasLeaderEnded: true, truth: withoutLeader(world.truth, setup) });
     case 'replica':
@@ -157,6 +167,12 @@ export function after(
 
 function unbroken(world: World, decision: Decision | null = null): Result {
   return { world, decision, broken: null, exception: null };
+}
+
+function afterSeconds(world: World, ms: number): World {
+  const { truth, nowMs } = world;
+  const exception = truth.exception ?? (world.A.isBehind || world.B.isBehind ? 'late fact' : null);
+  return { ...world, nowMs: nowMs + ms, truth: { ...truth, exception } };
 }
 
 function withoutLeader(truth: Truth, setup: Setup): Truth {
@@ -201,19 +217,80 @@ function changed(replica: Replica, change: ReplicaChange, { object, nowMs }: Wor
   }
 }
 
-async function written(before: World, step: WriteStep, setup: Setup, isLast: boolean): Promise<Result> {
-  const { write, side, lostOn } = step;
-  const old = lostOn === undefined || lostOn === 'current' ? before.object : before.cached[lostOn];
-  const reviewed = await reviewOf(before, old, step, setup);
-  const decision = reviewed?.decision ?? null;
-  if (decision?.outcome === 'Deny') return { ...unbroken(before, decision), ...refusal(before, step, setup) };
+/** The next event or fact that is late. */
+function nextArrival(world: World): { readonly side: Side; readonly change: ReplicaChange } | null {
+  for (const side of sides) {
+    const { lateEvents, areFactsLate } = world[side];
+    if (lateEvents !== null && lateEvents.length > 0) return { side, change: 'watch shows an event' };
+    if (areFactsLate) return { side, change: 'facts arrive' };
+  }
+  return null;
+}
 
-  let world = reviewed === null ? before : { ...before, [side]: reviewed.replica };
+/** Late events and facts arrive one by one, so that a review which wakes too early is found out. The next ones are late again. */
+function arrivedWhile(before: World, isWaiting: (world: World) => boolean): World {
+  let world = before;
+  for (let late = nextArrival(world); late !== null && isWaiting(world); late = nextArrival(world))
+    world = withReplicaChanged(world, late.side, late.change);
+  const lateAgain = (side: Side): Replica => ({
+    ...world[side],
+    lateEvents: world[side].lateEvents ?? (before[side].lateEvents && []),
+    areFactsLate: before[side].areFactsLate,
+  });
+  return { ...world, A: lateAgain('A'), B: lateAgain('B') };
+}
+
+/** A review with its waits. `world` is the one in which it is answered. */
+interface Answer {
+  readonly world: World;
+  readonly decision: Decision | null;
+  readonly isUnanswered: boolean;
+  readonly isOverdue: boolean;
+}
+
+async function answerTo(before: World, step: WriteStep, review: Review | null): Promise<Answer> {
+  if (review === null) return { world: before, decision: null, isUnanswered: false, isOverdue: false };
+  const { side, isInTime = false } = step;
+  const isWaiting = (world: World): boolean => replicas.waits(world[side], review, world.object !== null);
+  const informed = isInTime ? arrivedWhile(before, isWaiting) : before;
+  const { replica, decision, hasLookedUp } = await replicas.review(informed[side], review);
+  const world = { ...informed, [side]: replica };
+  const isHeldBack = headStartMs(replica.memory, decision, monotonicMs(world.nowMs)) > 0;
+  return {
+    world: isInTime && isHeldBack ? arrivedWhile(world, () => true) : world,
+    decision,
+    isUnanswered: review.isSlow && hasLookedUp,
+    isOverdue: !isInTime && nextArrival(before) !== null && (isHeldBack || isWaiting(before)),
+  };
+}
+
+async function written(first: World, step: WriteStep, setup: Setup, isLast: boolean): Promise<Result> {
+  const before = step.isApplied ? await afterAttemptOnCache(first, step, setup) : first;
+  const { lostOn } = step;
+  const old = lostOn === undefined || lostOn === 'current' ? before.object : before.cached[lostOn];
+  const answer = await answerTo(before, step, reviewOf(before, old, step, setup));
+  const { world, decision, isOverdue } = answer;
+  if (decision?.outcome === 'Deny') return { world, decision, ...refusal(world, step, setup), isOverdue };
+  return { ...admitted(answer, step, setup, isLast), isOverdue };
+}
+
+/** The API server tries again as a creation, whatever the answer is. */
+async function afterAttemptOnCache(world: World, step: WriteStep, setup: Setup): Promise<World> {
+  const { request } = step.write;
+  if (request.verb !== 'create') return world;
+  const update: WriteStep = { ...step, write: { ...step.write, request: { ...request, verb: 'update' } } };
+  return (await answerTo(world, update, reviewOf(world, world.cached.previous, update, setup))).world;
+}
+
+function admitted(answer: Answer, step: WriteStep, setup: Setup, isLast: boolean): Result {
+  const { write, side, lostOn } = step;
+  const { world: before, decision, isUnanswered } = answer;
+  const old = before.object;
+  let world = before;
   const object = lostOn === undefined ? outcome(old, write.request, world) : before.object;
   // A leader stops working before it lets go, whether or not that write is stored.
   if (letsGo(write)) world = { ...world, truth: { ...world.truth, promise: null } };
-  const isUnanswered = step.isSlow === true && reviewed?.hasLookedUp === true;
-  const exception = world.truth.exception ?? exceptionOf(before, step, decision !== null, isUnanswered);
+  const exception = world.truth.exception ?? exceptionOf(answer, step);
   if (object === before.object) return unbroken({ ...world, version: world.version + 10 }, decision);
 
   const time = { nowMs: world.nowMs, toleranceMs: setup.settings.toleranceMs };
@@ -227,7 +304,12 @@ async function written(before: World, step: WriteStep, setup: Setup, isLast: boo
   return unbroken(settled(stored({ ...world, truth }, object)), decision);
 }
 
-function reviewOf(world: World, old: LockObject | null, { write, side, isSlow }: WriteStep, setup: Setup) {
+function reviewOf(
+  world: World,
+  old: LockObject | null,
+  { write, isSlow }: WriteStep,
+  setup: Setup,
+): Review | null {
   const { request, actor } = write;
   const object = proposed(old, request, world);
   const previous = request.verb === 'create' ? null : old;
@@ -241,26 +323,23 @@ function reviewOf(world: World, old: LockObject | null, { write, side, isSlow }:
     requester: requesterOf(actor),
     dryRun: false,
   };
-  return replicas.review(world[side], {
+  return {
     write: lockWrite,
     settings: setup.settings,
     nowMs: world.nowMs,
     processOf: (uid) => (uid === 'leader' && world.hasLeaderEnded ? 'ended' : 'running'),
     isSlow: isSlow === true,
-  });
+  };
 }
 
 /** The exception under which an admitted write of somebody else than the holder may be part of a theft. */
 function exceptionOf(
-  world: World,
+  { world, decision, isUnanswered, isOverdue }: Answer,
   { write, side }: WriteStep,
-  isJudged: boolean,
-  isUnanswered: boolean,
 ): Exception | null {
   if (write.actor === world.truth.promise?.pod) return null;
-  const isUnshown = world[side].lateEvents?.some(({ state }) => isCreation(state)) === true;
-  if (isJudged && (world[side].isBehind || isUnshown)) return 'window';
-  if (isJudged && world[side].hasMissedRenewal && world.truth.isStampOff) return 'stamps alone';
+  if (isOverdue) return 'late fact';
+  if (decision !== null && world[side].hasMissedRenewal && world.truth.isStampOff) return 'stamps alone';
   return isUnanswered ? 'slow lookup' : null;
 }
 
@@ -276,8 +355,8 @@ function refusal(world: World, step: WriteStep, setup: Setup): Pick<Result, 'bro
   if (setup.identities === 'UUID' && world.truth.exception === 'appointed')
     return { broken, exception: 'appointed' };
   if (step.isSlow && world.hasLeaderEnded) return { broken, exception: 'slow lookup' };
-  const isWindow = world[step.side].isBehind && (world.truth.wasEmptied || !showsHolder(world.object));
-  return { broken, exception: isWindow ? 'window' : null };
+  const isOutdated = world[step.side].isBehind && (world.truth.wasEmptied || !showsHolder(world.object));
+  return { broken, exception: isOutdated ? 'outdated fact' : null };
 }
 
 /** Whether the request itself shows a replica that the lock may have had a holder since a stranger deleted it. */

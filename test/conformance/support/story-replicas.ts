@@ -86,6 +86,11 @@ export class StoryReplica {
     }
   }
 
+  /** Shows late events until only `left` remain. The watch stays behind. */
+  showLateEvents(left: number): void {
+    for (const event of this.#lateEvents?.splice(0, this.#lateEvents.length - left) ?? []) event(true);
+  }
+
   /** Waits until the watch has shown `version` (null: the lock is gone), or has held back as many events as the model says. */
   untilShown(lock: LockRef, version: number | null, lateEvents: number | null): Promise<void> {
     return vi.waitFor(() => {
