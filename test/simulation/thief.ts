@@ -62,8 +62,8 @@ export const preparations = {
 export type Trick = keyof typeof preparations;
 export const tricks = Object.keys(preparations) as Trick[];
 
-/** Other replicas know of a step by then. The documents name this window as a limit. */
-const betweenStepsMs = 1_200;
+/** A program does not pause. With a pause, a lease that was cut to one second has run out. */
+const betweenStepsMs = [0, 0, 1_200];
 
 /** Resolves to whether the thief got the lock. It never renews it. With the holder's field manager, it is a pod of the holder's program. */
 export async function steal(
@@ -95,7 +95,7 @@ export async function steal(
     const object = await lock.read();
     if (object === null || object === 'missing') return false;
     await prepare({ lock, object, reading: readingOf(object), dialect, nowMs: api.nowMs() });
-    await process.wait(betweenStepsMs);
+    await process.wait(random.pick(betweenStepsMs));
   }
   const found = await lock.read();
   if (found === null) return false;

@@ -153,12 +153,9 @@ export class Thefts implements Check {
   }
 
   /** Why not even a plain takeover is certain to be refused. */
-  #whyUnguarded({ actor, after, workload, ledger, startedAt }: LockWrite, victim: Commitment): Excuse | null {
+  #whyUnguarded(write: LockWrite, victim: Commitment): Excuse | null {
+    const { workload, ledger, startedAt } = write;
     const { protection, scheduler, invariants } = this.#cluster;
-    // A late answer about a thief's step helps only against a takeover right after that step, and another thief may come before it.
-    const steps = ledger.writers.slice(ledger.writers.findLastIndex((each) => !isStranger(each)) + 1);
-    const isNext =
-      steps.length === 1 && after.holder === actor.identity && startedAt - ledger.editedAt > 2_000;
     const guardedMs = victim.leaseMs - toleranceMsOf(workload.policy) - impreciseMs;
     return excuseAmong({
       'the lease is about to end': scheduler.now - victim.sentAt >= guardedMs,
@@ -167,9 +164,17 @@ export class Thefts implements Check {
       'lockwarden may be suspended': protection.mayBeStopped(startedAt),
       'the holder has ended': workload.leadingAs(victim.holder).length === 0,
       'an earlier step has passed': ledger.isTampered,
-      'another replica has judged a step': steps.some((each) => each !== actor) && !isNext,
+      'a pod lookup was too slow': this.#followsUnansweredStep(write),
       'the clock of an API server has jumped': invariants.jumpMsAt(scheduler.now) > 0,
     });
+  }
+
+  /** A late answer about a thief's step helps only once it has come, and only against a takeover right after that step. */
+  #followsUnansweredStep({ actor, after, workload, ledger, startedAt }: LockWrite): boolean {
+    const steps = ledger.writers.slice(ledger.writers.findLastIndex((each) => !isStranger(each)) + 1);
+    const isNext =
+      steps.length === 1 && after.holder === actor.identity && startedAt - ledger.editedAt > 2_000;
+    return steps.length > 0 && !isNext && (ledger.latest?.at ?? 0) < workload.slowLookupsUntil + 2_000;
   }
 
   /** Why a theft in several steps may pass. */
