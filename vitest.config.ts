@@ -4,7 +4,9 @@ import { defineConfig } from 'vitest/config';
 // and etcd, which its global set-up provides (test/support/integration-setup.ts); `alone` does too, one file at a time and
 // nothing beside it, because it counts calls that must be answered within two seconds while several replicas run.
 // tools/test/selection.ts says which files `npm test` runs.
-const alone = ['rotation', 'recovery', 'upgrade'].map((name) => `test/conformance/${name}.test.ts`);
+const alone = ['rotation', 'recovery', 'upgrade', 'two-replicas'].map(
+  (name) => `test/conformance/${name}.test.ts`,
+);
 
 export default defineConfig({
   test: {

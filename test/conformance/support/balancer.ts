@@ -83,6 +83,12 @@ export class Balancer {
     this.hangUp();
   }
 
+  /** Sends the connections for the present replicas to `port` instead, and closes the open ones. */
+  divert(port: number): void {
+    this.#members = this.#members.map((each) => ({ ...each, port }));
+    this.hangUp();
+  }
+
   /** Simulates a blocked path: connections are accepted, but nothing is forwarded. */
   block(blocked: boolean): void {
     this.#blocked = blocked;
