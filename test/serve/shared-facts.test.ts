@@ -229,14 +229,14 @@ describe('published facts', () => {
     await logger.until(cannotWrite);
     shared.publish(lock, facts(6));
     shared.publish(named('l0'), facts(7));
-    time.advance(await time.asleep(25, 25));
+    time.advance(await time.asleep(1, 1));
     // Another ConfigMap does not wait, and its success does not hide the failure.
     const other = await server.next();
     expect(textOf(other)).toContain('[7,');
     other.reply(201, configMap(101, [], shardOf(named('l0'))));
-    time.advance(await time.asleep(25, 25));
+    time.advance(await time.asleep(1, 1));
     expect(context.failures.current.map((each) => each.reason).join()).toContain('no room');
-    time.advance(await time.asleep(4_950, 4_950));
+    time.advance(await time.asleep(4_998, 4_998));
     const write = await server.next();
     expect(textOf(write)).toContain('[5,');
     expect(textOf(write)).toContain('[6,');

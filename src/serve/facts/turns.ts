@@ -3,8 +3,8 @@ import type { FactsOfLock } from '../../stored/fact-shard.ts';
 
 /** LIMIT: 40 writes a second are less than the renewals of a hundred elections. */
 const gapMs = 25;
-/** LIMIT: after a quiet time, each ConfigMap can be written once without a gap. */
-const burstWrites = 64;
+/** LIMIT: after a quiet time, this many writes need no gap. More would not be stored while a review waits. */
+const burstWrites = 32;
 
 type NamedBatch = readonly [name: string, batch: ReadonlyMap<string, FactsOfLock>];
 

@@ -26,10 +26,10 @@ test('the facts of a quiet namespace overtake those of a busy one', () =>
 test('a busy namespace gets its turn although new ones keep coming', () =>
   expect(orderOf([['a1', 'a2'], ['b1'], ['c1'], ['d1']])).toBe('a1 b1 a2 c1'));
 
-test('64 writes may follow each other at once, and then 40 a second', () => {
+test('32 writes may follow each other at once, and then 40 a second', () => {
   const turns = new Turns();
   const times = [0];
   while (times.length < 500) times.push(times.at(-1)! + turns.pauseMs(times.at(-1)!, times.at(-1)!));
-  expect(times[64]).toBe(64);
+  expect(times[32]).toBe(32);
   expect(times[499]! - times[99]!).toBe(10_000);
 });
