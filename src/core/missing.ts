@@ -39,7 +39,7 @@ const spreadMs = 250;
 export function missingFor(memory: LockMemory, given: Case, at: MonotonicMs): Missing | null {
   const { write, facts, settings } = given;
   const context = contextOf(write, facts, settings);
-  if (isHarmless(context) || isOvertaken(memory, write)) return null;
+  if (isHarmless(context) || isOvertaken(memory, write) || isOutOfSight(memory, given)) return null;
   if (write.before === null && memory.stored !== null) return 'deletion';
   if (lacksEvent(memory, context, at)) return 'event';
   const view = caughtUp(memory, write.before, at);
@@ -73,6 +73,13 @@ function isHarmless(context: Context): boolean {
 /** Whether the API server has shown an old object. It will try again with the current one. */
 function isOvertaken({ stored, ending }: LockMemory, { before }: LockWrite): boolean {
   return (before?.version ?? Infinity) < ((stored ?? ending?.promise)?.version ?? 0);
+}
+
+/** Whether the watch should have shown the object seconds ago. Other kinds than Leases may have got their record only now. */
+function isOutOfSight({ stored }: LockMemory, { write: { lock, before }, facts }: Case): boolean {
+  if (before === null || before.uid === stored?.state.uid) return false;
+  const ageMs = (facts.serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity);
+  return before.version === null || (lock.kind === 'Lease' && ageMs > expectedMs);
 }
 
 function lacksEvent(memory: LockMemory, { write, expiry, facts }: Context, at: MonotonicMs): boolean {

@@ -21,6 +21,7 @@ import {
   t0,
   update,
   user,
+  wholeSecond,
   type RecordOptions,
 } from '../support/locks.ts';
 
@@ -187,6 +188,11 @@ test.for([
   B.show();
   prepare();
   expect(await B.review(release)()).toBe('Allow');
+});
+
+test('nothing waits for a watch that is many seconds behind', async () => {
+  const old = { ...held, createdAt: wholeSecond(t0 - 10_000) };
+  expect(await B.review(change({ holder: null }, pod('b'), old))()).toBe('Allow');
 });
 
 test('a write passes after 700 ms without the fact', async () => {
