@@ -37,7 +37,6 @@ export const exceptions = {
   'lockwarden may be suspended': [claims, 'stays suspended'],
   'the pod of the holder is not known': [limits, 'A holder that no replica saw'],
   'the lock has no stamps': [limits, 'An untracked lock'],
-  'another replica has judged a step': [limits, 'do not know a step of a theft'],
   'the identity is shared': [identity, 'belongs to every pod that uses it'],
   'a pod lookup was too slow': [identity, 'Without an answer'],
   'the stand-in lets it pass': [outage, 'Every other write passes'],
