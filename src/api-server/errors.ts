@@ -172,7 +172,7 @@ function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string):
   return detail === '' ? `${sentence} (status ${status})` : `${sentence}: ${detail}`;
 }
 
-function sentenceOfMissing(missing: MissingPermission): string {
+export function sentenceOfMissing(missing: MissingPermission): string {
   const { user, verb, resource, apiGroup, namespace } = missing;
   const where = namespace === null ? 'in the whole cluster' : `in the namespace \`${namespace}\``;
   const group = apiGroup === '' ? 'the core API group' : `the API group \`${apiGroup}\``;

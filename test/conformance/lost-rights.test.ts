@@ -30,7 +30,7 @@ const noticeMs = 30_000;
 
 /** The rules without which thefts pass, and the cause that must be named. */
 const causes: Readonly<Partial<Record<string, RegExp>>> = {
-  'ClusterRole pods': /may not (get|watch) pods/,
+  'ClusterRole pods': /may not (get|watch) pods in the whole cluster/,
   'Role configmaps': /may not (create|update) configmaps/,
 };
 

@@ -134,7 +134,8 @@ test('replicas look up the pod of a lock’s holder', { timeout: 120_000 }, asyn
   });
   await vi.waitFor(async () => {
     await tryRelease();
-    const isWatch = ({ verb, resource }: Use): boolean => verb === 'watch' && resource === 'pods';
+    const isWatch = (use: Use): boolean =>
+      use.verb === 'watch' && use.resource === 'pods' && use.namespace === namespace.name;
     expect((await uses()).some(isWatch)).toBe(true);
   }, patience);
   for (const each of [holder, thief]) each?.close();

@@ -34,6 +34,13 @@ it('a refusal is a failure at once, until pods can be both read and watched', as
   expect(logger.lines).toEqual(['warn pods cannot be looked up']);
 });
 
+it('a missing right is asked for in the whole cluster', async () => {
+  const said = 'User "lw" cannot get resource "pods" in API group "" in the namespace "made-up"';
+  (await server.next()).reply(403, failure(403, 'Forbidden', said));
+  await logger.until('warn pods cannot be looked up');
+  expect(context.failures.current[0]?.reason).toContain('may not get pods in the whole cluster');
+});
+
 it('another error is a failure only if it is repeated', async () => {
   await answer(500, 'InternalError');
   expect(await failingBefore(5_000)).toBe(0);

@@ -127,9 +127,9 @@ function ruleTable(rules: readonly ExplainedRule[], width: number): string {
   return `The enforcement of all rules is from ${printable(source ?? '')}.\n${table.print(rules)}`;
 }
 
-function verdictSentence({ lock, protection, exists }: Explanation): string {
+function verdictSentence({ lock, protection, exists, failure }: Explanation): string {
   if (protection === 'Unknown')
-    return `The protection of ${lock} is not known: you may not read lockwarden’s own objects.`;
+    return `The protection of ${lock} is not known: ${failure ?? 'you may not read lockwarden’s own objects'}.`;
   const [, meaning] = protectionStates[protection];
   return `${lock} ${exists ? 'is' : 'does not exist. It would be'} ${verdicts[protection]}: ${meaning}.`;
 }

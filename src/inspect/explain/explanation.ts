@@ -82,6 +82,8 @@ export interface Explanation {
   readonly takeover: ExplainedTakeover | null;
   /** The lock's protection now. `Unknown` if the state of the installation may not be read. */
   readonly protection: ProtectionState | 'Unknown';
+  /** The failure of a replica that leaves the protection `Unknown`. */
+  readonly failure?: string;
   /** The thefts that pass now, by their cause. */
   readonly gaps: readonly ExplainedGap[];
   /** The writers that pass although `gaps` has no such theft; null: there are none. */
@@ -121,6 +123,7 @@ export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'w
   readonly fencing?: Fencing | null;
   /** Absent if the state of the installation is not known. */
   readonly protection?: Protection;
+  readonly failure?: string;
   readonly gapWhileDown?: ProtectionGap | null;
   readonly isInstalled?: boolean;
   /** The candidate with the best chances. Default: somebody who is not exempt. */
@@ -176,6 +179,7 @@ export function explanationOf(subject: Subject): Explanation {
     ),
     takeover: effective && takeoverOf(subject, effective.settings),
     protection,
+    ...(subject.failure !== undefined && { failure: subject.failure }),
     gaps: gaps.map(explainGap),
     exception: protection === 'Enforcing' ? exceptionOf(subject) : null,
   };

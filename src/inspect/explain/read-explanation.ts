@@ -2,6 +2,7 @@
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { ProcessState } from '../../core/process.ts';
 import type { Settings } from '../../core/settings.ts';
+import { describeFailure, limitsProtection } from '../../judge/failures.ts';
 import type { Cause } from '../../judge/gaps.ts';
 import { protectionOf, protectionWhileDown, thiefOf } from '../../judge/protection.ts';
 import { waysFor, type Target } from '../../judge/thefts.ts';
@@ -17,7 +18,7 @@ import { faultsOf, holdingOf } from './cluster-faults.ts';
 import { hindrancesOf } from './early-release.ts';
 import { explanationOf, type Explanation, type Subject } from './explanation.ts';
 
-type Claims = Pick<Subject, 'protection' | 'whileDown' | 'gapWhileDown' | 'thief'>;
+type Claims = Pick<Subject, 'protection' | 'failure' | 'whileDown' | 'gapWhileDown' | 'thief'>;
 
 /** @throws KubeError */
 export async function readExplanation(scope: ClusterScope, lock: LockRef): Promise<Explanation> {
@@ -107,9 +108,10 @@ function claimsOf(
   const { by, gap } = protectionWhileDown(guard, target, settings);
   // `Unknown` is reported only if the answer depends on something that could not be read.
   const isDownKnown = standIn !== 'Unknown' || target.lock.kind !== 'Lease' || gap?.cause !== 'NoStandIn';
+  const failure = guard.failures?.find(limitsProtection);
   const isKnown = doubt === null && (hasFacts || protection.gaps[0]?.cause !== 'HolderUnknown');
   return {
-    ...(isKnown && { protection }),
+    ...(isKnown ? { protection } : failure && { failure: `a replica ${describeFailure(failure)}` }),
     ...(isDownKnown ? { whileDown: by, gapWhileDown: gap } : { whileDown: 'Unknown' }),
     ...(settings && { thief: thiefOf(target, settings) }),
   };

@@ -3,7 +3,7 @@
  * these checks a missing right or a full quota would first be noticed by a thief. They store nothing, and do not call the webhook.
  */
 import type { KubeClient } from '../../api-server/client.ts';
-import { isMissing, nullIf } from '../../api-server/errors.ts';
+import { isKind, isMissing, KubeError, nullIf, sentenceOfMissing } from '../../api-server/errors.ts';
 import { Loop } from '../../api-server/loop.ts';
 import { messageOf } from '../../errors.ts';
 import type { Task } from '../../judge/failures.ts';
@@ -63,10 +63,23 @@ export function podAccessCheck(context: Context): Loop {
     successes += 1;
     isLogged = false;
   };
-  return accessCheck(context, 'PodLookups', attempt, (error) => {
-    if (isLogged || !failures.current.some(({ task }) => task === 'PodLookups')) return;
-    logger.warn({ reason: messageOf(error) }, 'pods cannot be looked up');
-    isLogged = true;
+  return accessCheck(
+    context,
+    'PodLookups',
+    (signal) => attempt(signal).catch(rethrowForCluster),
+    (error) => {
+      if (isLogged || !failures.current.some(({ task }) => task === 'PodLookups')) return;
+      logger.warn({ reason: messageOf(error) }, 'pods cannot be looked up');
+      isLogged = true;
+    },
+  );
+}
+
+/** The API server names the made-up namespace, where a right would only silence the check. */
+function rethrowForCluster(error: unknown): never {
+  if (!isKind(error, 'forbidden') || error.missing === null) throw error;
+  throw new KubeError('forbidden', sentenceOfMissing({ ...error.missing, namespace: null }), {
+    cause: error,
   });
 }
 

@@ -2,6 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { textAt } from '../../../src/locks/json.ts';
 import { pathOf } from '../../../src/cel/admission-paths.ts';
+import { explain } from '../../../src/cli/explain/explain.ts';
+import { bindingPath } from '../../../src/inspect/cluster/own-namespace.ts';
 import { suspensionPlace } from '../../../src/judge/suspension.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { standInObjects } from '../../../src/stand-in/policies.ts';
@@ -89,6 +91,30 @@ describe('a task that fails at a replica', () => {
     expect(text).toContain('Remove the cause');
     expect((await data()).protected).toBe(code === 0);
   });
+
+  it.each(['PodLookups', 'PolicyWatch'])('is named by explain too: %s', async (task) => {
+    report(task);
+    objects.set('/api/v1/namespaces/team', {});
+    const options = { lock: 'lease/orders', kubeconfig, lockwardenNamespace: 'lockwarden-system' };
+    const { text } = await resultOf((io) => explain({ ...options, output: 'table' }, io));
+    expect(text.replaceAll(/\s+/g, ' ')).toMatch(/a replica cannot [^:]+: exceeded quota/);
+    expect(text).not.toContain('every theft is refused');
+  });
+
+  it.each([false, true])(
+    'follows from a ClusterRoleBinding for another namespace, unless pods may be read: %s',
+    async (allowed) => {
+      const clientConfig = { service: { namespace: 'lockwarden-system' } };
+      objects.set(configuration, {
+        webhooks: [{ name: 'leases', clientConfig, rules: [{ resources: ['leases'] }] }],
+      });
+      objects.set(bindingPath, {
+        subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: 'second' }],
+      });
+      cluster.onWrite = (asked) => asked.reply(201, { status: { allowed } });
+      expect((await data()).why).toEqual(allowed ? null : expect.stringContaining('second installation'));
+    },
+  );
 
   it('does not count once the replica is gone', async () => {
     report('PodLookups', 60_000);
