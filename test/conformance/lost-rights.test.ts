@@ -61,7 +61,9 @@ beforeAll(async () => {
   const applier = new Applier(client);
   for (const object of install) await applier.apply(object);
   const kubeconfig = await kubeconfigOfServiceAccount(controlPlane, client);
-  replicas = await ReplicaSet.create({ kubeconfig, client, withNamespace: false });
+  // The test closes connections, and calls that are lost that way can keep the stand-in awake for longer than the short form may take.
+  const args = wanted === undefined ? ['--stand-in=false'] : [];
+  replicas = await ReplicaSet.create({ kubeconfig, client, args, withNamespace: false });
   await replicas.start(2);
   await replicas.untilReady();
   await untilCalled(client);
