@@ -1,4 +1,5 @@
 /** The events of a run, for a person to read, and the first invariant that it broke. */
+import { checkedName, excusedName } from './budget.ts';
 import type { Excuse } from './excuses.ts';
 import type { Invariant } from './invariants.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -32,10 +33,15 @@ export class Trace {
 
   /** Counts that an invariant had something to check. `detail` describes its violation, unless there is an excuse for that. */
   check(invariant: Invariant, holds: boolean, detail: string, excuse: Excuse | null = null): void {
-    if (excuse === null) this.count(`checked: ${invariant}`);
+    if (excuse === null) this.count(checkedName(invariant));
     if (holds) return;
     if (excuse === null) this.fail(invariant, detail);
-    else this.count(`excused since ${excuse}: ${invariant}`);
+    else this.count(excusedName(invariant, excuse));
+  }
+
+  /** Counts a check that is not even made, so that its excuse has a budget too. */
+  skip(invariant: Invariant, excuse: Excuse): void {
+    this.count(excusedName(invariant, excuse));
   }
 
   fail(invariant: Invariant, detail: string): void {

@@ -1,7 +1,6 @@
 /** The conditions of policies and the count of protected locks are true, in both directions. */
 import { listAt, objectAt, textAt } from '../../../src/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
-import { excuseAmong } from '../excuses.ts';
 import { refuses, refusesEveryTheft, toleranceMsOf } from '../policies.ts';
 import type { Replica } from '../replica.ts';
 import type { Workload } from '../workload.ts';
@@ -23,8 +22,11 @@ export class Conditions implements Check {
   eachSecond(): void {
     const { replicas, protection, scheduler, workloads } = this.#cluster;
     const leader = replicas.find(({ leads }) => leads);
-    const excuse = excuseAmong({ 'the conditions lag': protection.wasHinderedAfter(scheduler.now - 40_000) });
-    if (leader === undefined || excuse !== null || Math.round(scheduler.now / 1000) % 3 !== 0) return;
+    if (leader === undefined || Math.round(scheduler.now / 1000) % 3 !== 0) return;
+    if (protection.wasHinderedAfter(scheduler.now - 40_000)) {
+      this.#cluster.trace.skip(overstated, 'the conditions lag');
+      return;
+    }
     for (const workload of workloads) {
       this.#checkStandIn(workload);
       this.#checkEarlyRelease(workload);
