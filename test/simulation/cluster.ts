@@ -134,8 +134,11 @@ export class Cluster {
 
   /** Creates the objects that lockwarden fills in, unless they exist. */
   applyManifests(): void {
-    const configuration = { kind: 'ValidatingWebhookConfiguration', metadata: { name: configurationName } };
-    for (const object of [configuration, ...inertObjects] as (typeof configuration)[])
+    const configuration = {
+      kind: 'ValidatingWebhookConfiguration',
+      metadata: { name: configurationName, labels: { 'app.kubernetes.io/name': 'lockwarden' } },
+    };
+    for (const object of [configuration, ...inertObjects] as { kind: string; metadata: { name: string } }[])
       if (this.api.etcd.get(object.kind, '', object.metadata.name) === null) this.api.store(object);
   }
 

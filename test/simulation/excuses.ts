@@ -45,7 +45,7 @@ export const exceptions = {
   'a step has moved the stamp': [outage, 'looks like a renewal'],
 
   'a fault is recent': [afterFaults, 'notices a fault'],
-  'the fault of one API server has returned': [afterFaults, 'twice in five minutes'],
+  'a fault has returned': [afterFaults, 'twice in five minutes'],
   'a list was lost': [afterFaults, 'list of many objects'],
   'a change is recent': [afterFaults, 'policy or fence'],
   'a replica is out of reach': [afterFaults, 'cannot reach'],
@@ -58,7 +58,6 @@ export const exceptions = {
   'the API servers look the same': [apiServers, 'only the watch of Leases'],
   'the cache of the API server lags': [fences, 'its own cache'],
   'the CA bundle was replaced': [certificates, 'the CA bundle is replaced'],
-  'a replica has started with a new CA': [certificates, 'it has no older leaf'],
   'no replica is known to serve': [certificates, 'If no replica was running'],
   'the replica could not tell it from an outage': [diagnosis, 'cut off'],
   'the exit looks like a crash': [diagnosis, 'looks like `Crashed`'],

@@ -1,6 +1,6 @@
 /** The way from the API servers to the replicas: a Service whose endpoints follow the readiness probes, and the TLS handshake. */
 import { X509Certificate } from 'node:crypto';
-import { listAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { textAt, type JsonObject } from '../../src/locks/json.ts';
 import type { ApiNode } from './api-node.ts';
 import type { CallResult, Verdict } from './api-server/admission.ts';
 import { pemsIn } from './checks/certificates.ts';
@@ -114,11 +114,6 @@ export class Service {
     }
   }
 
-  get #storedBundle(): string {
-    const stored = this.#cluster.api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden');
-    return atob(textAt(listAt(stored, 'webhooks')[0], 'clientConfig', 'caBundle'));
-  }
-
   /** Why the handshake fails, or null. */
   #shakeHands(node: ApiNode, replica: Replica, webhook: JsonObject): string | null {
     const { certPem } = replica;
@@ -131,8 +126,7 @@ export class Service {
     const isValid = validities.some(([fromMs, untilMs]) => fromMs <= nowMs && nowMs <= untilMs);
     const why =
       validities.length === 0 ? 'certificate signed by unknown authority' : 'certificate has expired';
-    const isTrustOnItsWay = validities.length === 0 && pathsOf(certPem, this.#storedBundle).length > 0;
-    this.#cluster.invariants.certificates.served(replica, isValid ? null : why, isTrustOnItsWay);
+    this.#cluster.invariants.certificates.served(replica, isValid ? null : why);
     return isValid ? null : `tls: failed to verify certificate: x509: ${why}`;
   }
 }

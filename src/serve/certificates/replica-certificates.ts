@@ -9,6 +9,7 @@ import type { LeafStatus } from '../../certificates/choose-leaf.ts';
 import type { Issuer } from '../../certificates/issuer.ts';
 import { externalLifetimes } from '../../certificates/lifetimes.ts';
 import { folderSource, secretSource } from '../../certificates/external-source.ts';
+import { FirstTrust } from '../../certificates/first-trust.ts';
 import { ClusterView } from '../../certificates/observed-bundle.ts';
 import type { Offer, Source } from '../../certificates/source.ts';
 import type { Plan } from '../../certificates/plan.ts';
@@ -43,6 +44,7 @@ export class ReplicaCertificates implements LeaderTask {
   readonly #rotator: LeaderTask | null;
   readonly #source: Source;
   readonly #repair: CaBundleRepair;
+  readonly #firstTrust: FirstTrust;
   /** The result of the last check of the serving certificate. */
   #state: ReplicaState | null = null;
   /** The rotation plan that this replica reports while it leads. */
@@ -54,6 +56,7 @@ export class ReplicaCertificates implements LeaderTask {
     this.#context = context;
     this.#dependencies = dependencies;
     this.#repair = new CaBundleRepair(context);
+    this.#firstTrust = new FirstTrust(clock);
     this.#view = new ClusterView({
       clock,
       hosts: webhookHosts(config),
@@ -107,6 +110,8 @@ export class ReplicaCertificates implements LeaderTask {
   /** Reads from the stored webhook configuration which CAs the API servers trust. */
   observe(configuration: JsonObject | null): void {
     this.#view.observe(configuration);
+    // A standalone process is called at its own address, whether it is ready or not.
+    if (!this.#context.isStandalone) this.#firstTrust.observe(configuration);
     this.#changed();
   }
 
@@ -139,8 +144,10 @@ export class ReplicaCertificates implements LeaderTask {
     const { config, readiness, metrics, serverTime } = this.#context;
     const { leadership, roster } = this.#dependencies;
     const { expiry } = metrics.certificates;
+    const isEarly = this.#firstTrust.isAwaited(served !== null, serverTime.atLeastMs ?? 0);
+    const why = problem ?? (isEarly ? 'API servers are given time to load its CA' : 'ok');
     // The replica is ready if any webhook entry trusts it. One entry with a wrong CA must not stop the calls of the others.
-    readiness.set('certificate', served !== null && works, problem ?? 'ok');
+    readiness.set('certificate', served !== null && works && !isEarly, why);
     if (served !== null) expiry.set({ certificate: 'leaf' }, served.notAfterMs / 1000);
     const authorityEndsMs = offer.issuer?.certificate.notAfterMs ?? null;
     if (authorityEndsMs !== null) expiry.set({ certificate: 'authority' }, authorityEndsMs / 1000);

@@ -46,7 +46,7 @@ export function objectToStore(body: JsonObject, old: JsonObject | null, write: W
     }),
   });
   const stamps =
-    lockKind === undefined && kind !== 'Secret'
+    lockKind === undefined && kind !== 'Secret' && kind !== 'ValidatingWebhookConfiguration'
       ? []
       : managedFieldsFor(old, object, { manager, apiVersion, nowMs });
   const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });

@@ -7,6 +7,7 @@ import { excuseAmong } from '../excuses.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
 import { isAnswered, type Check, type Write } from './check.ts';
 
+const withoutFault = 'nothing fails or is reported as failing without a fault';
 const noticesStaleViewMs = 15_000;
 const movedMessage = 'watches moved to new connections';
 const moveGapMaxMs = 80_000;
@@ -47,16 +48,18 @@ export class ApiServers implements Check {
     const { protection, scheduler, api } = this.#cluster;
     const isNoted = awakeUntilIn(api.etcd.get('Lease', ownNamespace, heartbeatLeaseName), api.nowMs()) > 0;
     const isHeld = (this.#hasReturned || isNoted) && scheduler.now - this.#missedAt < holdsMs;
-    const excuse = excuseAmong({ 'the fault of one API server has returned': isHeld });
-    if (excuse !== null && protection.soleNodeFault === null && this.#heartbeat.holder === '')
-      protection.disturb(1_000, { hitsOnlyCalls: true });
+    if (!isHeld || protection.soleNodeFault !== null || this.#heartbeat.holder !== '') return;
+    this.#cluster.trace.skip(withoutFault, 'a fault has returned');
+    protection.disturb(1_000, { hitsOnlyCalls: true });
   }
 
   /** For the other checks, the fault lasts until a replica gives up such a list. */
   #awaitLostLists(): void {
     const { network, protection } = this.#cluster;
     const isAwaited = [...network.lostLists].some(({ peer }) => peer.process.state !== 'ended');
-    if (excuseAmong({ 'a list was lost': isAwaited }) !== null) protection.disturb(1_000);
+    if (!isAwaited) return;
+    this.#cluster.trace.skip(withoutFault, 'a list was lost');
+    protection.disturb(1_000);
   }
 
   get #heartbeat(): Reading {

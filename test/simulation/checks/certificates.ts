@@ -6,27 +6,20 @@ import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
 import { ownNamespace, type Replica } from '../replica.ts';
 
-/** A slow API server loads a new CA bundle after three seconds. */
-const loadsTrustMs = 3_100;
-
 export class Certificates {
   /** When something last changed the CA bundle behind lockwarden's back. */
   trustEditedAt = -Infinity;
   readonly #cluster: Cluster;
-  readonly #firstChains = new WeakMap<Replica, { readonly certPem: string; readonly at: number }>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
-  /** Called for each handshake. `problem` is null if it succeeds. `isTrustOnItsWay`: the stored CA bundle would verify the certificate. */
-  served(replica: Replica, problem: string | null, isTrustOnItsWay: boolean): void {
-    const { protection, trace, scheduler } = this.#cluster;
-    const first = this.#firstChains.get(replica);
-    const isFirst = first?.certPem === replica.certPem && scheduler.now - first.at < loadsTrustMs;
+  /** Called for each handshake. `problem` is null if it succeeds. */
+  served(replica: Replica, problem: string | null): void {
+    const { protection, trace } = this.#cluster;
     const excuse = excuseAmong({
       'the CA bundle was replaced': protection.calmAt <= this.trustEditedAt,
-      'a replica has started with a new CA': isTrustOnItsWay && isFirst,
     });
     const { name } = replica;
     trace.check('every served certificate is trusted', problem === null, `${name}: ${problem ?? ''}`, excuse);
@@ -34,8 +27,6 @@ export class Certificates {
 
   loaded(replica: Replica, certPem: string, keyPem: string): void {
     const { name } = replica;
-    if (!this.#firstChains.has(replica))
-      this.#firstChains.set(replica, { certPem, at: this.#cluster.scheduler.now });
     const hasKey = new X509Certificate(certPem).checkPrivateKey(createPrivateKey(keyPem));
     this.#cluster.trace.check('a replica serves only a certificate that it has the key of', hasKey, name);
   }
