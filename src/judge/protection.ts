@@ -126,6 +126,12 @@ function withFailures(protection: Protection, { kind }: LockRef, failures: reado
   };
 }
 
+/** `protectionOf` takes the next holder of a free lock to promise a time. A Lease that fails closed is frozen whatever it promises. */
+export function withoutLease(lock: LockRef, protection: Protection): Protection {
+  if (lock.kind === 'Lease' && protection.state === 'FailingClosed') return protection;
+  return { state: 'Nothing', gaps: [{ cause: 'Untimed', ways: waysFor(lock), subjects: [] }] };
+}
+
 /** A result, with its inputs. `rest` is a short text of the small ones, because every lock has a trial. */
 interface Trial {
   readonly settings: Settings;

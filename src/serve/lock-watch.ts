@@ -11,7 +11,9 @@ import { Watch, type WatchSink } from '../api-server/watch.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef, type LockState } from '../core/lock.ts';
 import { isNeighbour, neighbourAdvice } from '../core/neighbours.ts';
 import { parseVersion } from '../core/resource-version.ts';
+import { recordOf } from '../core/stamps.ts';
 import type { Stored } from '../core/stored.ts';
+import { mayBeLeaseless } from '../locks/leaseless.ts';
 import { readLock } from '../locks/registry.ts';
 import { nodeNamespace } from '../policy/built-in.ts';
 import type { Context } from './context.ts';
@@ -101,6 +103,7 @@ export class LockWatches {
       const state = readLock(kind, object, before?.state);
       if (isEvent) this.#onEvent(lock, before, state, false);
       memories.stored(lock, state, clock.monotonicMs(), isEvent);
+      if (kind === 'Lease' && recordOf(state)?.holder === null) this.#noteProgram(lock, object);
       this.#warnOfNeighbour(lock);
       this.#warnOfLimit();
     };
@@ -140,6 +143,11 @@ export class LockWatches {
         this.#reportProblems();
       },
     };
+  }
+
+  #noteProgram(lock: LockRef, object: unknown): void {
+    const tracked = this.#context.memories.entryOf(lock)?.notes;
+    if (tracked != null) tracked.isLeaseless = mayBeLeaseless(lock.kind, object);
   }
 
   #warnOfNeighbour(lock: LockRef): void {

@@ -19,6 +19,8 @@ export class TrackedLock implements CoveredLock {
   declaration: DeathDeclaration | null = null;
   trouble: Trouble | null = null;
   suspect: LongGap | null = null;
+  /** Of a free Lease: whether it belongs to a program whose holders promise no time. */
+  isLeaseless = false;
   readonly #entry: LockEntry;
 
   constructor(entry: LockEntry) {

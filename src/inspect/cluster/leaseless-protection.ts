@@ -1,7 +1,6 @@
-/** The protection of locks that may promise no time. Replicas do not know the kinds of such locks, so only commands can tell. Pure. */
+/** The protection of locks that may promise no time. Pure. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import type { Protection } from '../../judge/protection.ts';
-import { waysFor } from '../../judge/thefts.ts';
+import { withoutLease, type Protection } from '../../judge/protection.ts';
 import type { LeaselessLock } from '../../locks/leaseless-holders.ts';
 import type { GuardReading } from './guard.ts';
 import { protectionIn, type LocksInView } from './protection.ts';
@@ -13,12 +12,6 @@ export interface AllLocksInView extends LocksInView {
 export function protectionOfListed(reading: GuardReading, view: AllLocksInView, lock: LockRef): Protection {
   const protection = protectionIn(reading, view, lock);
   return view.leaseless?.has(describeLock(lock)) === true ? withoutLease(lock, protection) : protection;
-}
-
-/** `protectionOf` takes the next holder of a free lock to promise a time. A Lease that fails closed is frozen whatever it promises. */
-export function withoutLease(lock: LockRef, protection: Protection): Protection {
-  if (lock.kind === 'Lease' && protection.state === 'FailingClosed') return protection;
-  return { state: 'Nothing', gaps: [{ cause: 'Untimed', ways: waysFor(lock), subjects: [] }] };
 }
 
 /** Whether a lock promises no time. It is counted apart, because nothing can protect it. Its gaps tell only while lockwarden is called. */

@@ -12,6 +12,7 @@ import {
   dependsOnHolder,
   protectionOf,
   protectionWhileDown,
+  withoutLease,
   type Guard,
   type Protection,
   type ProtectionCounts,
@@ -82,9 +83,17 @@ export class ProtectionReport implements LeaderTask {
   ): { readonly now: Protection; readonly whileDown: ProtectionWhileDown } {
     const [target, settings] = this.#targetOf(lock, guard);
     return {
-      now: protectionOf(guard, target, settings),
+      now: this.#protectionOf(guard, target, settings),
       whileDown: protectionWhileDown(guard, target, settings),
     };
+  }
+
+  #protectionOf(guard: Guard, target: Target, settings: Settings | null): Protection {
+    const { lock, memory } = target;
+    const protection = protectionOf(guard, target, settings);
+    const isLeaseless =
+      memory.stored?.holder === null && this.#context.memories.entryOf(lock)?.notes?.isLeaseless === true;
+    return isLeaseless && settings !== null ? withoutLease(lock, protection) : protection;
   }
 
   #targetOf(lock: LockRef, guard: Guard): [Target, Settings | null] {
@@ -158,7 +167,7 @@ export class ProtectionReport implements LeaderTask {
     let seen = 0;
     await new Pacer(this.#context, signal).forEach(memories.locks(), (lock) => {
       seen += 1;
-      counts[protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
+      counts[this.#protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
     });
     this.#counts = counts;
     const restMs = Math.floor(restMsPerLock * seen);
