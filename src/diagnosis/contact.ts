@@ -10,6 +10,8 @@ interface Period {
 const joinMs = 2_500;
 /** LIMIT: a write may be stamped up to this long before or after a failed request was noticed. */
 const edgeMs = 2_000;
+/** LIMIT: a slow control plane cannot store two writes of one lock this soon after each other. lockwarden's own are three seconds apart. */
+const promptMs = 3_500;
 
 export class Contact {
   readonly #served: Period[] = [];
@@ -17,6 +19,8 @@ export class Contact {
   readonly #isAudited: boolean;
   readonly #periodsMax: number;
   #isAway = false;
+  /** The last supposed outage in which writes were stored, and whether they were prompt. */
+  #refuted: (Period & { wasPrompt: boolean }) | null = null;
 
   constructor({ isAudited, periodsMax }: { readonly isAudited: boolean; readonly periodsMax: number }) {
     this.#isAudited = isAudited;
@@ -33,6 +37,11 @@ export class Contact {
     return this.#isAway;
   }
 
+  /** Whether the API server served others promptly at that time, while it did not answer this observer. */
+  wasCutOffAt(atMs: number): boolean {
+    return this.#refuted?.wasPrompt === true && atMs >= this.#refuted.fromMs && atMs <= this.#refuted.toMs;
+  }
+
   /** `previousMs` is the time of the write before, if this is a write to a known lock. */
   served(atMs: number, previousMs = 0): void {
     const outage = this.#outages.at(-1);
@@ -40,10 +49,15 @@ export class Contact {
       // A write that waited for etcd is stamped inside the outage. Two in a row show that only this observer was cut off.
       if (atMs >= outage.toMs - edgeMs)
         outage.toMs = this.#isAway ? Math.max(atMs, outage.toMs) : outage.toMs;
-      else if (previousMs > outage.fromMs + edgeMs) this.#outages.pop();
-      else return;
+      else if (previousMs > outage.fromMs + edgeMs) {
+        this.#outages.pop();
+        this.#refuted = { ...outage, wasPrompt: false };
+      } else return;
       this.#isAway = false;
     }
+    const refuted = this.#refuted;
+    if (refuted !== null && previousMs > refuted.fromMs + edgeMs && atMs < refuted.toMs - edgeMs)
+      refuted.wasPrompt ||= atMs - previousMs <= promptMs;
     const last = this.#served.at(-1);
     if (last !== undefined && atMs <= last.toMs + joinMs) last.toMs = Math.max(last.toMs, atMs);
     else this.#add(this.#served, { fromMs: atMs, toMs: atMs });

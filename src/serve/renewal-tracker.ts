@@ -105,7 +105,7 @@ export class RenewalTracker implements CoveredLocks {
     const renewed = tracked.renewed ?? after;
     const write = tenureWriteOf(before, after, this.#options.nowMs);
     if (write === null) return null;
-    if (after.stampedAt !== null) this.contact.served(write.atMs, known?.renewedMs);
+    if (after.stampedAt !== null) this.contact.served(write.atMs, known?.renewedMs ?? before?.stampedAt ?? 0);
     if (known === null && !mayElect(lock, this.#options.ownNamespace)) return null;
     const { tenure, loss } = afterWrite(describeLock(lock), known, withTrouble(write, tracked, before));
     // The pod is known soon after it has taken the lock, and no longer once another has.

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { incidentMessage } from '../../src/diagnosis/incident-record.ts';
 import type { Cluster } from './cluster.ts';
-import { inject, pause } from './faults.ts';
+import { cutOff, inject, pause } from './faults.ts';
 import type { Pod } from './pod.ts';
 import { play } from './scenario.ts';
 import { steal } from './thief.ts';
@@ -67,3 +67,24 @@ test('a theft without stamps is not called a handover, although the watches lag'
     },
     { replicas: 1 },
   ));
+
+test.for([20_000, 45_000])('a replica that was cut off with a leader for %i ms names no outage', (ms) =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const workload = await scenario.addWorkload();
+      await scenario.wait(11_000);
+      const { process } = cluster.replicas[0]!;
+      cluster.protection.disturb(ms + 8_000);
+      for (const each of [process, workload.leaders[0]!.candidate!.process]) cutOff(cluster, each, ms);
+      await scenario.wait(ms + 60_000);
+      expect(
+        scenario
+          .logged(incidentMessage)
+          .map(({ fields }) => fields['cause'])
+          .join(),
+      ).toBe('Unknown,Unknown');
+    },
+    { replicas: 2 },
+  ),
+);

@@ -141,6 +141,7 @@ export class Incidents {
     const verdict = cause === 'Unknown' ? 'unknown' : isRight ? 'right' : 'wrong';
     trace.count(`incidents whose cause is ${verdict}`);
     const what = `${replica.name} says that ${holder} lost ${lock} at ${Math.round(lostAt)} ms, by ${cause}: ${textAt(fields, 'detail')}`;
+    if (excuse !== null) trace.note('excused', `${what}, since ${excuse}`);
     if (verdict !== 'unknown') trace.check('no incident gets a wrong cause', isRight, what, excuse);
   }
 }

@@ -81,7 +81,7 @@ export class IncidentRecorder {
     this.#options = options;
     this.#contact = options.renewals.contact;
     this.#lookups = new IncidentLookups(options);
-    this.#surroundings = new Surroundings(this.#lookups, options);
+    this.#surroundings = new Surroundings(this.#lookups, this.#contact, options);
     this.#loop = new Loop({
       check: (signal) => this.#tick(signal).then(() => tickMs),
       onError: (error) => options.logger.error({ err: error }, 'search for lost locks failed'),

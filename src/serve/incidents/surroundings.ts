@@ -1,5 +1,6 @@
 /** Times a read and counts the other leaders while a renewal is late, so that a timeout can be explained afterwards. */
 import type { MonotonicClock } from '../../api-server/ports.ts';
+import type { Contact } from '../../diagnosis/contact.ts';
 import type { FactOf, Loss } from '../../diagnosis/evidence.ts';
 import { meanwhileOf, type Sample } from '../../diagnosis/meanwhile.ts';
 import { usualLeaseMs } from '../../diagnosis/timing.ts';
@@ -14,15 +15,18 @@ export const peersLookedUp = 3;
 
 export class Surroundings {
   readonly #lookups: IncidentLookups;
+  readonly #contact: Contact;
   readonly #clock: MonotonicClock;
   readonly #nowMs: () => number;
   readonly #samples: Sample[] = [];
 
   constructor(
     lookups: IncidentLookups,
+    contact: Contact,
     { clock, nowMs }: { readonly clock: MonotonicClock; readonly nowMs: () => number },
   ) {
     this.#lookups = lookups;
+    this.#contact = contact;
     this.#clock = clock;
     this.#nowMs = nowMs;
   }
@@ -45,7 +49,9 @@ export class Surroundings {
   ): Promise<FactOf<'meanwhile'> | null> {
     const { lock, atMs, leaseMs, next } = loss;
     const period = { fromMs: atMs, toMs: Math.min(atMs + (leaseMs ?? usualLeaseMs), next?.atMs ?? Infinity) };
-    const found = meanwhileOf(this.#samples, lock, period);
+    // The slow reads of a replica that was cut off say nothing about the control plane.
+    const samples = this.#samples.filter((each) => !this.#contact.wasCutOffAt(each.atMs));
+    const found = meanwhileOf(samples, lock, period);
     if (found === null || holder === null || !asksPeers || found.peers.late === 0) return found;
     const late = this.#samples.find((each) => each.atMs === found.toMs)?.latePods ?? [];
     const pods = late.filter((each) => each.lock !== lock).slice(0, peersLookedUp);
