@@ -16,7 +16,7 @@ import {
 } from './failed-requests.ts';
 import { isHeldUp, slowAnswerMs } from './meanwhile.ts';
 import { wasKilled } from './pod-facts.ts';
-import { toleranceMs } from './tenure.ts';
+import { isLiveAfter, toleranceMs } from './tenure.ts';
 import { roundingMs } from './timing.ts';
 
 /** The order matters: a leader that cannot renew exits, the pod of a lost node is deleted, and no node reports during an outage. */
@@ -84,7 +84,8 @@ function takeover(around: Circumstances): Cause | null {
   const { ending, gaveUpMs, next, releaser, releasedMs } = loss;
   const stoppedMs = Math.min(gaveUpMs ?? Infinity, (end?.atMs ?? Infinity) + roundingMs);
   if (releaser === 'deleter' && gaveUpMs !== null && gaveUpMs > (releasedMs ?? 0)) return 'LockDeleted';
-  if ((ending !== 'taken' && !wasEmptiedAndTaken(around)) || stoppedMs <= (next?.atMs ?? 0)) return null;
+  const isTaken = ending === 'taken' || (ending === 'replaced' && around.bypass?.change === 'takeover');
+  if ((!isTaken && !wasEmptiedAndTaken(around)) || stoppedMs <= (next?.atMs ?? 0)) return null;
   return releaser === 'deleter' ? 'LockDeleted' : 'TakenEarly';
 }
 
@@ -103,7 +104,7 @@ function wasEmptiedAndTaken({ loss, leaseMs, dueMs, deletion }: Circumstances): 
   return (
     (releaser !== null || isByNext) &&
     releasedMs <= (dueMs ?? Infinity) &&
-    next.atMs < atMs + leaseMs - toleranceMs
+    isLiveAfter(next.atMs - atMs, leaseMs)
   );
 }
 

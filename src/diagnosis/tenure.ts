@@ -12,6 +12,8 @@ export interface TenureWrite {
   /** False if other writes may have been missed since the last one. */
   readonly isNext: boolean;
   readonly isClockOff: boolean;
+  /** For a takeover that a watch shows: whether the lease before it was live. An audit log has exact times instead. */
+  readonly wasLive?: boolean;
   /** The pod that holds the lock, if that is known. */
   readonly pod: string | null;
   /** The writer of a release. `person`: kubectl. `stranger`: another program or pod than the holder's. `deleter`: one that deleted the lock. */
@@ -39,6 +41,10 @@ export interface TenureChange {
 export const toleranceMs = 1_500;
 /** LIMIT: some clients release a lock by shortening its lease to one second. */
 const releasedLeaseMs = 1_000;
+
+export function isLiveAfter(ageMs: number, leaseMs: number): boolean {
+  return ageMs < leaseMs - toleranceMs;
+}
 
 export function afterWrite(lock: string, tenure: WatchedTenure | null, write: TenureWrite): TenureChange {
   const { holder, leaseDurationMs: leaseMs } = write.record;
@@ -108,9 +114,11 @@ function endOfPause(tenure: WatchedTenure, { atMs, isNext }: TenureWrite): Loss[
   return isNext && gapMs > tenure.leaseMs + toleranceMs ? 'expired' : 'paused';
 }
 
-function endOfTenure(tenure: WatchedTenure, { atMs, isNext, record }: TenureWrite): Loss['ending'] | null {
+function endOfTenure(tenure: WatchedTenure, write: TenureWrite): Loss['ending'] | null {
+  const { atMs, isNext, record, wasLive } = write;
   if (tenure.release === null && !isNext) return 'replaced';
-  const isEarly = atMs - tenure.renewedMs < tenure.leaseMs - toleranceMs;
+  const isEarly =
+    (tenure.release === null ? wasLive : null) ?? isLiveAfter(atMs - tenure.renewedMs, tenure.leaseMs);
   const by = tenure.release?.by;
   // Emptying or deleting another's lock and then taking it is a takeover in two steps. A holder that takes it back has lost nothing.
   if (isEarly && ((isNext && by === 'stranger') || by === 'deleter'))

@@ -1,4 +1,4 @@
-/** A bypass: a write that ended a live lease and was stored, although no replica had allowed it. Replicas and commands share this. Pure. */
+/** A bypass: a write that ended a live lease and was stored, although no replica is known to have allowed it. Pure. */
 import { z } from 'zod';
 import { printable } from '../print/text.ts';
 import type { Period } from './coverage.ts';
@@ -29,8 +29,10 @@ export const bypassSchema = z.object({
   change: z.enum(Object.keys(changes) as BypassChange[]),
   holder: text,
   newHolder: text.nullable(),
-  /** When the replica saw it stored, in the API server's time. LIMIT: up to the year 9999, so that it can be printed. */
+  /** When the write was made, in the API server's time. LIMIT: up to the year 9999, so that it can be printed. */
   atMs: z.number().min(0).max(253_402_300_799_000),
+  /** The replicas that might have allowed it, and have not said whether they did. */
+  unconfirmedBy: text.optional(),
 });
 
 export type Bypass = Readonly<z.infer<typeof bypassSchema>>;
@@ -45,9 +47,13 @@ export function unseenBefore(atMs: number): Period {
   return { fromMs: Math.max(0, atMs - 10_000), toMs: atMs };
 }
 
-export function describeBypass({ change, holder, newHolder }: Bypass): string {
+export function describeBypass({ change, holder, newHolder, unconfirmedBy }: Bypass): string {
   const taker = newHolder === null || newHolder === holder ? '' : ` by \`${newHolder}\``;
-  return `it was ${changes[change]}${taker} while the lease of \`${holder}\` was live, and no replica of lockwarden had allowed that write`;
+  const verdict =
+    unconfirmedBy === undefined
+      ? 'no replica of lockwarden had allowed that write'
+      : `no replica of lockwarden is known to have allowed that write (${unconfirmedBy} did not answer, and might have)`;
+  return `it was ${changes[change]}${taker} while the lease of \`${holder}\` was live, and ${verdict}`;
 }
 
 export const bypassRemedy =

@@ -1,8 +1,11 @@
 /**
- * The ConfigMap in which replicas compare the stored writes that they have not allowed. Each replica writes only its own key. The keys of
+ * The ConfigMap in which replicas compare which writes they have allowed. Each replica writes only its own key. The keys of
  * an entry are stored, so they must keep their names.
  */
+import { hash } from 'node:crypto';
 import { z } from 'zod';
+import { describeLock, type LockRef, type LockState } from '../core/lock.ts';
+import { recordOf } from '../core/stamps.ts';
 import { objectAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
 import { bypassSchema, type Bypass } from '../records/bypass.ts';
 
@@ -18,9 +21,23 @@ const entrySchema = z.object({
   notAllowed: z.array(z.string()),
   /** The last writes that no replica had allowed. */
   found: z.array(bypassSchema),
+  /** The keys of the last writes that this replica has allowed. Older releases lack this and the following. */
+  allowed: z.array(z.string()).default([]),
+  /** When it allowed the last write that no longer fits into that list. */
+  droppedAtMs: z.number().default(0),
+  /** The writes that it reports, unless another replica had claimed them before. */
+  claimed: z.array(z.string()).default([]),
 });
 
 export type BypassEntry = z.infer<typeof entrySchema>;
+
+/** The same text for a write in a review and for its watch event. Many releases have the same result, so it includes the replaced version. */
+export function writeKeyOf(lock: LockRef, before: LockState | null, after: LockState | null): string {
+  const replaced = recordOf(before) && String(before?.version);
+  const { holder, renewTime, leaseDurationMs } = recordOf(after) ?? {};
+  const fields = [describeLock(lock), replaced, holder, renewTime?.raw, leaseDurationMs];
+  return hash('sha256', JSON.stringify(fields), 'base64').slice(0, 16);
+}
 
 /** By replica. A damaged entry is left out. */
 export function readBypassEntries(configMap: JsonObject): ReadonlyMap<string, BypassEntry> {

@@ -1,18 +1,21 @@
 /** Replicas report a stored write that none of them has allowed, and nothing else. */
 import { expect, test } from 'vitest';
 import { incidentMessage } from '../../src/diagnosis/incident-record.ts';
-import { bypassMessage, bypassReason } from '../../src/records/bypass.ts';
+import { bypassMessage, bypassReason, describeBypass } from '../../src/records/bypass.ts';
 import { recentBypasses, bypassesName } from '../../src/stored/bypasses.ts';
 import { parseSummary, summaryName } from '../../src/stored/summary.ts';
+import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, withRecord } from './dialects.ts';
-import { inject } from './faults.ts';
+import { crash, cutOff, inject, pause } from './faults.ts';
 import { Stage, type Writer } from './habits/stage.ts';
+import type { Replica } from './replica.ts';
 import { play, type Scenario } from './scenario.ts';
 import { steal } from './thief.ts';
 
-/** A lock with a live lease of two minutes, under replicas that have settled. */
-async function heldLock({ cluster }: Scenario): Promise<{ stage: Stage; holder: Writer }> {
+/** A lock with a live lease, under replicas that have settled. */
+async function heldLock({ cluster }: Scenario, leaseMs = 120_000): Promise<{ stage: Stage; holder: Writer }> {
   const stage = new Stage(cluster, 'team', 'a bypass');
+  stage.leaseMs = leaseMs;
   const holder = stage.pod('holder');
   await stage.wait(15_000);
   await stage.hold(holder, 'holder', 'passes');
@@ -64,7 +67,7 @@ test.for<[string, (stage: Stage, holder: Writer) => unknown]>([
   ['release', (stage) => bypass(stage, null)],
   ['shorten', (stage) => bypass(stage, 'holder', 1_000)],
   ['delete', (stage) => stage.cluster.api.etcd.delete(stage.stored!)],
-  ['create', (stage, holder) => stage.delete(holder, 'passes').then(() => bypass(stage, 'thief'))],
+  ['create', (stage) => stage.delete(stage.pod('thief'), 'passes').then(() => bypass(stage, 'thief'))],
 ])('a `%s` that no replica was asked about is reported', ([change, write]) =>
   play(async (scenario) => {
     const { stage, holder } = await heldLock(scenario);
@@ -180,4 +183,154 @@ test('a release is not reported if the replica that allowed it dies at once', ()
       expect(await reported(scenario)).toEqual([]);
     },
     { replicas: 2 },
+  ));
+
+const silences = {
+  hangs: (cluster, { process }) => pause(cluster, process, 25_000),
+  'has died': (_, { process }) => process.end(),
+  restarts: (cluster, replica) => crash(cluster, replica, 4_000),
+  'is cut off': (cluster, { process }) => cutOff(cluster, process, 25_000),
+} satisfies Record<string, (cluster: Cluster, replica: Replica) => void>;
+
+/** Sends the calls of `writes` to a replica that has just fallen silent. Resolves to its name. */
+async function whileSilent(
+  { cluster }: Scenario,
+  how: keyof typeof silences,
+  writes: () => Promise<void>,
+): Promise<string> {
+  const replica = cluster.replicas[0]!;
+  cluster.protection.disturb(90_000);
+  silences[how](cluster, replica);
+  cluster.service.pinned = replica;
+  await writes();
+  cluster.service.pinned = null;
+  await cluster.scheduler.wait(25_000);
+  return replica.name;
+}
+
+test.for(Object.keys(silences) as (keyof typeof silences)[])(
+  'a takeover is reported once, and names the replica that %s',
+  (how) =>
+    play(async (scenario) => {
+      const { stage } = await heldLock(scenario, 15_000);
+      const name = await whileSilent(scenario, how, () => stage.hold(stage.pod('thief'), 'thief', 'passes'));
+      expect(await reported(scenario)).toEqual(['takeover']);
+      const found = recentBypasses(scenario.own('ConfigMap', bypassesName)!, scenario.cluster.api.nowMs());
+      expect(found.map(describeBypass)).toEqual([
+        expect.stringContaining(`${name} did not answer, and might have`),
+      ]);
+    }),
+);
+
+test.for([
+  ['release', 'hangs', 'app', 1, ['release']],
+  ['release', 'hangs', 'app', 2, ['release']],
+  ['delete', 'hangs', 'app', 2, ['delete', 'create']],
+  ['release', 'has died', 'other', 2, ['release']],
+  ['delete', 'has died', 'other', 2, ['delete', 'create']],
+] as const)(
+  'a theft by %s is reported if its replica %s (field manager %s, %i replicas)',
+  ([step, how, manager, replicas, changes]) =>
+    play(
+      async (scenario) => {
+        const { stage } = await heldLock(scenario, 15_000);
+        const thief = { ...stage.pod('thief'), manager };
+        await whileSilent(scenario, how, async () => {
+          await stage[step](thief, 'passes');
+          await stage.hold(thief, 'thief', 'passes');
+        });
+        expect(await reported(scenario)).toEqual(changes);
+      },
+      { replicas },
+    ),
+);
+
+test.for([
+  ['release', 'hangs'],
+  ['delete', 'hangs'],
+  ['release', 'restarts'],
+  ['delete', 'has died'],
+] as const)('a handover by %s is not reported if its replica %s', ([step, how]) =>
+  play(
+    async (scenario) => {
+      const { stage, holder } = await heldLock(scenario, 15_000);
+      await whileSilent(scenario, how, async () => {
+        await stage[step](holder, 'passes');
+        await stage.hold(stage.pod('next'), 'next', 'passes');
+      });
+      expect(await reported(scenario)).toEqual([]);
+    },
+    { replicas: 2 },
+  ),
+);
+
+test('an allowed takeover is not reported if its replica dies a moment later', () =>
+  play(async (scenario) => {
+    const { cluster } = scenario;
+    const { stage } = await heldLock(scenario);
+    await stage.wait(3_000);
+    stage.betweenStepsMs = 10;
+    cluster.service.pinned = cluster.replicas[0]!;
+    await stage.hold(stage.person('system:apiserver'), 'next', 'warns of PrematureTakeover');
+    await whileSilent(scenario, 'has died', () => Promise.resolve());
+    expect(await reported(scenario)).toEqual([]);
+  }));
+
+test('a takeover is reported although the watch shows it only after the lease', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const { stage } = await heldLock(scenario, 4_000);
+      cluster.protection.disturb(30_000);
+      for (const watch of cluster.network.watches) watch.hold(4_500);
+      bypass(stage, 'thief');
+      expect(await reported(scenario)).toEqual(['takeover']);
+    },
+    { replicas: 1 },
+  ));
+
+test('a release without times is reported although an equal one was allowed before', () =>
+  play(async (scenario) => {
+    const { stage, holder } = await heldLock(scenario);
+    await stage.hold(holder, '', 'passes', {
+      acquireTime: undefined,
+      renewTime: undefined,
+      leaseDurationSeconds: 1,
+    });
+    const { spec } = stage.stored!;
+    await stage.hold(holder, 'holder', 'passes');
+    scenario.cluster.api.store({ ...stage.stored!, spec }, 'app');
+    expect(await reported(scenario)).toEqual(['release']);
+  }));
+
+test('the new policy of another tenant hides no bypass', () =>
+  play(async (scenario) => {
+    const { stage } = await heldLock(scenario);
+    await new Stage(scenario.cluster, 'neighbour', 'a policy').applyPolicy({ inspectRenewals: true });
+    bypass(stage, 'thief');
+    expect(await reported(scenario)).toEqual(['takeover']);
+  }));
+
+test('a creation is not reported after the holder has deleted its own lock', () =>
+  play(async (scenario) => {
+    const { stage, holder } = await heldLock(scenario);
+    await stage.delete(holder, 'passes');
+    bypass(stage, 'next');
+    await stage.wait(15_000);
+    expect(await reported(scenario)).toEqual([]);
+  }));
+
+test('the takeover of an untracked lock is not reported if it ran out while the replica hung', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const workload = await scenario.addWorkload({ isUntracked: true });
+      await scenario.wait(20_000);
+      const { latest } = workload.ledgerOf('Lease');
+      inject(cluster, 'a candidate is paused', 40_000, { workload });
+      await whileSilent(scenario, 'hangs', () => Promise.resolve());
+      expect(workload.ledgerOf('Lease').latest?.holder).not.toBe(latest?.holder);
+      expect(await reported(scenario)).toEqual([]);
+    },
+    { replicas: 1 },
   ));

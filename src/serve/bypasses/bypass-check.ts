@@ -1,190 +1,181 @@
 /**
- * Checks outcomes: reports a stored write that ended a live lease, if no replica had allowed it.
+ * Checks outcomes: reports a stored write that ended a live lease, unless a replica has allowed it.
  *
- * Only one replica is asked about a write. So each lists the writes that it was not asked about, and a write that is on every list has
- * bypassed lockwarden. The answer to a patch has all lists, so the last replica to list a write reports it. The others learn of it
- * from their next patch.
- *
- * INVARIANT: silence raises no alarm. A replica that has stopped, lags, or is of an older release lists nothing, and may have been asked.
+ * Only one replica is asked about a write, so each publishes what it has allowed and what it has not (`stored/bypasses.ts`). The answer to
+ * a patch has the lists of all. The first replica to claim a bypass there reports it.
  */
 import { Loop } from '../../api-server/loop.ts';
 import { patchConfigMap } from '../../api-server/patch-config-map.ts';
-import { repeat } from '../../api-server/ports.ts';
+import { abortAfter, repeat } from '../../api-server/ports.ts';
 import type { Decision } from '../../core/decision.ts';
+import { podOf } from '../../core/identity.ts';
 import { describeLock, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
+import { hasPodName } from '../../core/pod-names.ts';
 import { recordOf } from '../../core/stamps.ts';
 import type { Stored } from '../../core/stored.ts';
+import { earlyEndOf, shownEnding } from '../../diagnosis/early-end.ts';
+import { stampOf, type Arrival } from '../../diagnosis/watched-write.ts';
 import { messageOf } from '../../errors.ts';
+import type { PolicyStore } from '../../policy/store.ts';
 import { bypassSchema, type Bypass } from '../../records/bypass.ts';
-import { bypassesName, bypassShownMs, readBypassEntries, type BypassEntry } from '../../stored/bypasses.ts';
+import { BypassLists, compareMs } from '../../stored/bypass-lists.ts';
+import { bypassesName, bypassShownMs, readBypassEntries, writeKeyOf } from '../../stored/bypasses.ts';
 import type { Context } from '../context.ts';
-import { EarlyEnds } from './early-ends.ts';
 
 export interface BypassSources {
-  /** Whether the webhook configuration and the policies send the writes of this lock to lockwarden. */
-  readonly covers: (lock: LockRef) => boolean;
-  /** Changes whenever the set of covered locks may have. Null while nothing is expected to be judged. */
-  readonly coverage: () => string | null;
+  readonly store: Pick<PolicyStore, 'effectiveFor'>;
+  /** A test of whether the present webhook configuration sends the writes of a lock to lockwarden. */
+  readonly coverage: () => (lock: LockRef) => boolean;
   /** The names of all replicas that may take calls, including this one. */
   readonly replicas: () => readonly string[];
   readonly report: (bypass: Bypass, object: { readonly uid: string; readonly id: string }) => void;
 }
 
-/** A write that this replica has not allowed. It is a bypass if the others have not either. */
-interface Suspect {
-  /** The same in every replica. */
-  readonly id: string;
-  readonly uid: string;
-  readonly bypass: Bypass;
+/** The installation at one moment. A write is compared with the state at its own time, however late it is read. */
+interface Snapshot {
+  /** On the monotonic clock. */
+  readonly at: number;
+  readonly isReady: boolean;
+  readonly covers: (lock: LockRef) => boolean;
+  readonly replicas: readonly string[];
 }
 
-/** LIMIT: a replica writes at most this often, however many leaders step down. */
-const gatherMs = 2_000;
 /** LIMIT: replicas and API servers learn of a new configuration, a new policy or a resume within a few seconds. */
 const settleMs = 10_000;
-/** LIMIT: a replica that has left the roster may have answered a call for a write that is only seen now. */
-const leftMs = 20_000;
-/** LIMIT: longer than a replica needs to notice that its watch is stale. */
-const listedMs = 60_000;
-/** LIMIT: 5 KiB. In a burst of more handovers, some are not compared. */
-const listedMax = 200;
-/** LIMIT: as many as `status` prints. */
-const foundMax = 5;
+/** LIMIT: one a second. A watch that shows nothing for 150 s is replaced by a list. */
+const snapshotsMax = 180;
 /** LIMIT: a deleted or damaged ConfigMap hides a bypass from `status` for about this long. */
 const repairMs = 10_000;
-/** LIMIT: two comparisons, and as long again for a busy API server. */
-const decidedMs = 4 * gatherMs;
+/** LIMIT: the API server waits this long for an answer. */
+const callMs = 2_000;
+/** LIMIT: the whole shutdown has only a few seconds. */
+const lastWriteMs = 1_000;
 
 export class BypassCheck {
   readonly #context: Context;
   readonly #sources: BypassSources;
-  readonly #ends = new EarlyEnds();
+  readonly #lists: BypassLists;
   readonly #loop: Loop;
   readonly #stopping = new AbortController();
-  /** When each replica was last in the roster. */
-  readonly #replicas = new Map<string, number>();
-  #coverage: { readonly value: string | null; readonly since: number } = { value: null, since: 0 };
-  #listed: readonly Suspect[] = [];
-  /** The listed writes that have not been compared with the other lists yet. */
-  readonly #uncompared = new Set<Suspect>();
-  /** The writes that were compared once. Another replica may have listed them just after that. */
-  #comparedOnce: readonly Suspect[] = [];
-  /** The listed writes that are on every list. */
-  #confirmed: readonly Suspect[] = [];
-  /** The bypasses that this replica has reported. */
-  #found: readonly Bypass[] = [];
+  #snapshots: readonly Snapshot[] = [];
   /** The keys of replicas that have nothing recent to tell. */
   #outdated: readonly string[] = [];
 
   constructor(context: Context, sources: BypassSources) {
     this.#context = context;
     this.#sources = sources;
+    this.#lists = new BypassLists(context.config.replicaName);
     this.#loop = new Loop({
       check: (signal) => this.#compare(signal),
       onError: (error, retryInMs) =>
         context.logger.warn({ reason: messageOf(error), retryInMs }, 'stored writes not compared'),
+      backoff: { baseMs: compareMs, capMs: 2 * compareMs },
       sleep: context.sleep,
     });
   }
 
   start(): void {
     this.#loop.start();
-    void repeat(() => this.#look(), 1_000, this.#context.sleep, this.#stopping.signal);
+    void repeat(() => this.#takeSnapshot(), 1_000, this.#context.sleep, this.#stopping.signal);
   }
 
-  stop(): Promise<void> {
+  /** Publishes the last allowed writes, which the other replicas would otherwise doubt. */
+  async stop(): Promise<void> {
     this.#stopping.abort();
-    return this.#loop.stop();
+    await this.#loop.stop();
+    if (this.#lists.isBusy)
+      await this.#publish(abortAfter(lastWriteMs, this.#context.sleep)).catch(() => false);
   }
 
-  decided(write: LockWrite, { outcome }: Decision): void {
-    if (outcome !== 'Deny') this.#ends.allowed(write);
+  decided(write: LockWrite, decision: Decision): void {
+    const { lock, before, after, dryRun } = write;
+    const isRoutine = ['renew', 'unchanged', 'unheld'].includes(decision.transition);
+    if (dryRun || isRoutine || decision.outcome === 'Deny' || this.#isTooLate(write, decision)) return;
+    const { serverTime, isStandalone } = this.#context;
+    this.#lists.allowed(writeKeyOf(lock, before, after), serverTime.estimateMs, !isStandalone);
+    this.#loop.wake();
   }
 
   /** Takes a watch event before the memory does. `state` is the object's last one if it `isDeleted`. */
   event(lock: LockRef, before: Stored | null, state: LockState, isDeleted: boolean): void {
-    const { clock, serverTime } = this.#context;
-    const now = { monotonicMs: clock.monotonicMs(), serverMs: serverTime.estimateMs };
-    const after = isDeleted ? null : state;
-    const end = this.#ends.stored(lock, before, after, now);
-    if (end === null || !this.#isSettled() || !this.#sources.covers(lock)) return;
-    const [newHolder, atMs] = [recordOf(after)?.holder ?? null, Math.floor(now.serverMs)];
-    const bypass = bypassSchema.parse({ lock: describeLock(lock), ...end, newHolder, atMs });
-    const suspect = { id: `${state.uid.slice(0, 8)}@${state.version}`, uid: state.uid, bypass };
-    if (this.#uncompared.size < listedMax) this.#uncompared.add(suspect);
+    const [after, arrival] = [isDeleted ? null : state, this.#arrival()];
+    const ending =
+      before?.holder == null ? shownEnding(this.#context.memories.memoryOf(lock), arrival) : null;
+    const end = earlyEndOf({ before, after, ending }, arrival);
+    const settings = end && this.#sources.store.effectiveFor(lock)?.settings;
+    if (end === null || settings == null) return;
+    const isRefused = settings.enforcement.PrematureTakeover === 'Deny' && end.leftMs > settings.toleranceMs;
+    const writtenAt = arrival.at - (arrival.serverMs - end.atMs);
+    const newHolder = recordOf(after)?.holder ?? null;
+    this.#lists.stored({
+      id: `${state.uid.slice(0, 8)}@${state.version}`,
+      key: writeKeyOf(lock, before?.state ?? null, after),
+      uid: state.uid,
+      bypass: bypassSchema.parse({ lock: describeLock(lock), ...end, newHolder }),
+      seenAt: arrival.at,
+      isTheft: end.isForeign && isRefused,
+      judges: () => this.#judgesOf(lock, writtenAt, end.isForeign),
+    });
     this.#loop.wake();
   }
 
-  /** The bypasses of a lock in the last minute, whichever replica has reported them. Null while a write to it is being compared. */
+  /** The recent bypasses of a lock, whichever replica has reported them. Null while a write to it is being compared. */
   recentOf(lock: string): readonly Bypass[] | null {
-    const ofLock = (suspects: readonly Suspect[]): Bypass[] =>
-      suspects.map(({ bypass }) => bypass).filter((bypass) => bypass.lock === lock);
-    const open = ofLock([...this.#uncompared, ...this.#comparedOnce]);
-    if (open.some((bypass) => this.#ageMsOf(bypass) < decidedMs)) return null;
-    return ofLock(this.#confirmed).filter((bypass) => this.#ageMsOf(bypass) < listedMs);
+    return this.#lists.recentOf(lock, this.#context.clock.monotonicMs());
   }
 
-  #ageMsOf({ atMs }: Bypass): number {
-    return this.#context.serverTime.estimateMs - atMs;
+  #arrival(): Arrival {
+    const { clock, memories, serverTime } = this.#context;
+    const at = clock.monotonicMs();
+    return { at, waitedMs: at - memories.pauses.earliestArrival(at), serverMs: serverTime.estimateMs };
   }
 
-  #look(): void {
-    const at = this.#context.clock.monotonicMs();
-    const value = this.#sources.coverage();
-    if (value !== this.#coverage.value) this.#coverage = { value, since: at };
-    for (const name of this.#sources.replicas()) this.#replicas.set(name, at);
-    for (const [name, seenAt] of this.#replicas) if (at - seenAt > leftMs) this.#replicas.delete(name);
+  /** A replica that has stood still judges writes that were stored long before. Only the holder's own are certain to have been right. */
+  #isTooLate({ before, after, requester }: LockWrite, { expiry }: Decision): boolean {
+    const { waitedMs, serverMs } = this.#arrival();
+    const [stamp, pod] = [stampOf(before, after), podOf(requester)];
+    if (waitedMs === 0 || (pod !== null && hasPodName(recordOf(before)?.holder ?? '', pod.name)))
+      return false;
+    return expiry.verdict !== 'live' && serverMs - (stamp ?? recordOf(after)?.renewTime?.at ?? 0) > callMs;
   }
 
-  #isSettled(): boolean {
-    this.#look();
-    const { value, since } = this.#coverage;
-    return value !== null && this.#context.clock.monotonicMs() - since >= settleMs;
+  #takeSnapshot(): void {
+    const { clock, readiness, sync } = this.#context;
+    const { coverage, replicas } = this.#sources;
+    // A replica that starts does not know the configuration yet.
+    const covers = sync.isDone ? coverage() : () => true;
+    const snapshot = { at: clock.monotonicMs(), isReady: readiness.ready, covers, replicas: replicas() };
+    this.#snapshots = [...this.#snapshots.slice(1 - snapshotsMax), snapshot];
+  }
+
+  /** The replicas that may have been asked about a write. Null if none had to be. Handovers pass unjudged while lockwarden starts or stops. */
+  #judgesOf(lock: LockRef, writtenAt: number, isForeign: boolean): readonly string[] | null {
+    const first = this.#snapshots.findLastIndex(({ at }) => at <= writtenAt - settleMs);
+    const since = this.#snapshots.slice(Math.max(0, first));
+    const isExpected = since.every(({ covers, isReady }) => covers(lock) && (isReady || isForeign));
+    return isExpected ? [...new Set(since.flatMap(({ replicas }) => replicas))] : null;
   }
 
   /** @throws KubeError */
   async #compare(signal: AbortSignal): Promise<number> {
-    this.#found = this.#found.filter((bypass) => this.#ageMsOf(bypass) < bypassShownMs);
-    if (this.#uncompared.size + this.#comparedOnce.length + this.#found.length === 0) return Infinity;
-    const { config, sleep } = this.#context;
-    const earlier = [...this.#replicas.keys()];
-    await sleep(gatherMs, signal);
-    const isRecent = ({ bypass }: Suspect): boolean => this.#ageMsOf(bypass) < listedMs;
-    // An API server may have learnt of a suspension before this replica did.
-    const isSettled = this.#isSettled();
-    for (const each of this.#uncompared) if (!isSettled || !isRecent(each)) this.#uncompared.delete(each);
-    const suspects = [...this.#uncompared];
-    this.#listed = [...new Set([...this.#listed.filter(isRecent), ...suspects])].slice(-listedMax);
-
-    const entries = await this.#publish(signal);
-    for (const each of suspects) this.#uncompared.delete(each);
-    this.#comparedOnce = suspects;
-    const replicas = [...earlier, ...this.#replicas.keys()];
-    // A roster that lacks this replica may lack others.
-    if (!replicas.includes(config.replicaName)) return repairMs;
-    this.#confirmed = this.#listed.filter(({ id }) =>
-      replicas.every((name) => entries.get(name)?.notAllowed.includes(id)),
-    );
-    const bypassed = suspects.filter((each) => this.#confirmed.includes(each));
-    for (const { bypass, ...object } of bypassed) this.#sources.report(bypass, object);
-    this.#found = [...this.#found, ...bypassed.map(({ bypass }) => bypass)].slice(-foundMax);
-    return suspects.length > 0 ? 0 : repairMs;
+    if (!(await this.#publish(signal))) return this.#lists.isBusy ? compareMs : Infinity;
+    if (this.#lists.hasClaims) await this.#publish(signal);
+    await this.#context.sleep(compareMs, signal);
+    return this.#lists.isBusy ? 0 : repairMs;
   }
 
-  /** Resolves to the entries of all replicas. @throws KubeError */
-  async #publish(signal: AbortSignal): Promise<ReadonlyMap<string, BypassEntry>> {
-    const { client, config, serverTime } = this.#context;
+  /** Resolves to false if there was nothing to write. @throws KubeError */
+  async #publish(signal: AbortSignal): Promise<boolean> {
+    const { client, clock, config, serverTime } = this.#context;
     const atMs = Math.floor(serverTime.estimateMs);
-    const own = { atMs, notAllowed: this.#listed.map(({ id }) => id), found: this.#found };
-    const data = {
-      ...Object.fromEntries(this.#outdated.map((name) => [name, null])),
-      [config.replicaName]: JSON.stringify(own),
-    };
+    const own = this.#lists.entry(atMs, clock.monotonicMs());
+    if (own === null) return false;
+    const removed = Object.fromEntries(this.#outdated.map((name) => [name, null]));
+    const data = { ...removed, [config.replicaName]: JSON.stringify(own) };
     const place = { namespace: config.namespace, name: bypassesName };
     const entries = readBypassEntries(await patchConfigMap(client, place, data, signal));
-    this.#outdated = [...entries]
-      .filter(([name, entry]) => atMs - entry.atMs > bypassShownMs && !this.#replicas.has(name))
-      .map(([name]) => name);
-    return entries;
+    this.#outdated = [...entries].flatMap(([name, each]) => (atMs - each.atMs > bypassShownMs ? name : []));
+    for (const each of this.#lists.compare(entries)) this.#sources.report(each.bypass, each);
+    return true;
   }
 }

@@ -1,12 +1,10 @@
 /** Connects the check for bypasses to the other components of a replica. */
 import type { EventRecorder } from '../../api-server/event-recorder.ts';
-import { at } from '../../locks/json.ts';
 import type { ProtectionReport } from '../canary/protection-report.ts';
 import type { Roster } from '../certificates/roster.ts';
 import type { Context } from '../context.ts';
 import type { Policies } from '../policies/policies.ts';
 import type { SummaryWriter } from '../summary/writer.ts';
-import type { WebhookWriter } from '../webhook-writer.ts';
 import { BypassCheck } from './bypass-check.ts';
 import { bypassReporter } from './reporter.ts';
 
@@ -14,21 +12,17 @@ interface Components {
   readonly policies: Policies;
   readonly protection: ProtectionReport;
   readonly roster: Roster;
-  readonly webhookWriter: WebhookWriter;
   readonly lockEvents: EventRecorder;
   readonly summary: SummaryWriter;
 }
 
 export function createBypassCheck(context: Context, components: Components): BypassCheck {
-  const { policies, protection, roster, webhookWriter, lockEvents, summary } = components;
-  const { controls, readiness } = context;
+  const { policies, protection, roster, lockEvents, summary } = components;
   return new BypassCheck(context, {
-    covers: (lock) =>
-      policies.store.effectiveFor(lock) !== null && protection.guard.failurePolicyFor(lock) !== null,
+    store: policies.store,
     coverage: () => {
-      if (!readiness.ready || controls.suspension !== null) return null;
-      const { configuration } = webhookWriter;
-      return JSON.stringify(['uid', 'generation'].map((key) => at(configuration, 'metadata', key)));
+      const { isSuspended, failurePolicyFor } = protection.guard;
+      return (lock) => !isSuspended && failurePolicyFor(lock) !== null;
     },
     // A replica that cannot reach the API server may still be called by it.
     replicas: () => [...roster.living(), ...roster.unheard()].map(({ name }) => name),

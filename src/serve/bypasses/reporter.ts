@@ -21,11 +21,10 @@ export function bypassReporter(
 ): BypassSources['report'] {
   for (const kind of lockKinds) metrics.protection.bypasses.inc({ kind }, 0);
   return (bypass, { uid, id }) => {
-    const { lock: name, change, holder, newHolder, atMs } = bypass;
-    const lock = describedLock(name);
+    const lock = describedLock(bypass.lock);
     metrics.protection.bypasses.inc({ kind: lock.kind });
-    logger.warn({ lock: name, change, holder, newHolder, atMs, remedy: bypassRemedy }, bypassMessage);
-    summary.bypassed(atMs);
+    logger.warn({ ...bypass, remedy: bypassRemedy }, bypassMessage);
+    summary.bypassed(bypass.atMs);
     events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',

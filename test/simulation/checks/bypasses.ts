@@ -1,16 +1,20 @@
 /** lockwarden reports a theft that no replica has judged, and raises no other alarm (docs/review.md). */
-import { describeLock, lockKinds } from '../../../src/core/lock.ts';
+import { describeLock, lockKinds, type LockRef } from '../../../src/core/lock.ts';
+import { listAt, textAt } from '../../../src/locks/json.ts';
 import { bypassMessage } from '../../../src/records/bypass.ts';
+import { collectionPath } from '../api-server/resources.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';
-import { refuses } from '../policies.ts';
+import { refuses, toleranceMsOf } from '../policies.ts';
 import type { LogLine, Replica } from '../replica.ts';
 import { impreciseMs, isAnswered, type Check, type LockWrite, type Write } from './check.ts';
 
 const truthful = 'a bypass is reported only for a write that no replica has judged';
-const reportsMs = 30_000;
-/** Nothing is reported for ten seconds after a change of the webhook configuration, and a report takes some more. */
+/** A report may wait for ten seconds for a silent replica, so a watch must show the write in this time. */
+const showsMs = 12_000;
+export const reportsMs = 30_000;
+/** A lock counts as covered ten seconds after a suspension or a new configuration. */
 const settlesMs = 13_000;
 /** A replica that has stopped is waited for a little longer than it needs to end. */
 const leavesMs = 30_000;
@@ -20,22 +24,29 @@ const rosterMs = 300_000;
 /** A lock and its holder after a write. */
 const keyOf = (lock: unknown, holder: unknown): string => JSON.stringify([lock, holder ?? '']);
 
+function isStampedByThief({ attempt }: Write): boolean {
+  const stampIn = (object: unknown): string =>
+    textAt(
+      listAt(object, 'metadata', 'managedFields').find((each) => textAt(each, 'manager') === 'thief'),
+      'time',
+    );
+  return stampIn(attempt.object) > stampIn(attempt.oldObject);
+}
+
 export class Bypasses implements Check {
   readonly #cluster: Cluster;
   /** The stored writes that lockwarden should have been asked about, and was not. */
   readonly #unjudged = new Set<string>();
   /** When each was last reported. */
   readonly #reportedAt = new Map<string, number>();
-  readonly #configuredAt: number[] = [];
+  /** The replicas that have allowed the writes of thieves. If one falls silent, a report must say that it might have. */
+  readonly #judges = new Map<string, Replica | undefined>();
   #startedAt = Infinity;
   #diedAt = -Infinity;
   #replicas: readonly Replica[] = [];
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    cluster.api.etcd.listen(({ kind }) => {
-      if (kind === 'ValidatingWebhookConfiguration') this.#configuredAt.push(cluster.scheduler.now);
-    });
   }
 
   eachSecond(): void {
@@ -51,15 +62,38 @@ export class Bypasses implements Check {
     const { resource, namespace, name, object } = write.attempt;
     const kind = lockKinds.find((each) => each === resource.kind);
     if (kind === undefined || write.verdict.calls.length === 0) return;
-    if (isAnswered(write)) this.#cluster.trace.check(truthful, true, '');
-    else this.#unjudged.add(keyOf(describeLock({ kind, namespace, name }), readingOf(object).holder));
+    const key = keyOf(describeLock({ kind, namespace, name }), readingOf(object).holder);
+    if (!isAnswered(write)) return void this.#unjudged.add(key);
+    this.#cluster.trace.check(truthful, true, '');
+    if (write.actor.role === 'thief') this.#judges.set(key, this.#cluster.service.judgeOf(write.verdict));
   }
 
   logged({ name }: Replica, { message, fields, at }: LogLine): void {
     if (message !== bypassMessage) return;
     const key = keyOf(fields['lock'], fields['newHolder']);
     this.#reportedAt.set(key, at);
-    this.#cluster.trace.check(truthful, this.#unjudged.has(key), `${name} reports ${JSON.stringify(fields)}`);
+    const judge = this.#judges.get(key);
+    const namesJudge =
+      judge?.process.isInReachFor(reportsMs) === false &&
+      String(fields['unconfirmedBy']).includes(judge.name);
+    this.#cluster.trace.check(
+      truthful,
+      this.#unjudged.has(key) || namesJudge,
+      `${name} reports ${JSON.stringify(fields)}`,
+    );
+  }
+
+  /** Fills with the replicas whose watch shows a write in time. A list does not show single writes. */
+  #witnessesOf({ attempt }: Write, lock: LockRef): readonly Replica[] {
+    const { replicas, network, scheduler } = this.#cluster;
+    const watches = [...network.watches].filter(({ path }) => path === collectionPath(lock.kind, ''));
+    const replaced = Number(textAt(attempt.oldObject, 'metadata', 'resourceVersion'));
+    const hasSeen = ({ process, server }: Replica): boolean =>
+      watches.some((each) => each.process === process && network.watches.has(each)) &&
+      (server.shown(lock)?.state.version ?? Infinity) > replaced;
+    const witnesses: Replica[] = [];
+    scheduler.after(showsMs, () => witnesses.push(...replicas.filter(hasSeen)));
+    return witnesses;
   }
 
   lockStored(write: LockWrite): void {
@@ -73,15 +107,21 @@ export class Bypasses implements Check {
     const kind = workload.dialects.find((each) => each.kind === attempt.resource.kind)!.kind;
     const lock = describeLock({ ...workload.lock, kind });
     const isRefused = refuses(workload.policy, 'PrematureTakeover');
+    // Only its review can tell such a write from a holder that steps down.
+    const looksHonest = after.holder === '' && !isStampedByThief(write);
+    const watching = this.#witnessesOf(write, { ...workload.lock, kind });
+    const isEnding = now - latest.sentAt > before.leaseMs - toleranceMsOf(workload.policy) - impreciseMs;
     scheduler.after(reportsMs, () => {
       const since = startedAt - settlesMs;
+      const mayBeSilent =
+        protection.wasHinderedAfter(Math.max(this.#startedAt, since - leavesMs)) ||
+        this.#diedAt > now - rosterMs;
       const excuse = excuseAmong({
         'the policy lets it pass': !isRefused,
-        'not every replica can confirm a bypass':
-          protection.wasHinderedAfter(Math.max(this.#startedAt, since - leavesMs)) ||
-          this.#diedAt > now - rosterMs ||
-          protection.mayBeStopped(since) ||
-          this.#configuredAt.some((at) => at > since && at < now + settlesMs),
+        'the lease is about to end': isEnding,
+        'lockwarden may be suspended': protection.mayBeStopped(since),
+        'a replica is out of reach': !watching.some(({ process }) => process.isInReachFor(reportsMs)),
+        'the release was forged': looksHonest && mayBeSilent,
       });
       trace.check(
         'a theft that no replica has judged is reported',

@@ -1,0 +1,170 @@
+/**
+ * One replica's entry in the ConfigMap of bypasses, and what follows from the entries of all. Time is passed in.
+ *
+ * INVARIANT: a silent replica neither hides a theft nor turns a handover into an alarm. Without its word, a write is reported only if the
+ * stored versions show a theft, and the report names that replica.
+ */
+import type { Bypass } from '../records/bypass.ts';
+import { setNewest } from '../records/lru.ts';
+import { bypassShownMs, type BypassEntry } from './bypasses.ts';
+
+/** A stored write that ended a live lease. */
+export interface Suspect {
+  /** Names the stored version, in the same way in every replica. */
+  readonly id: string;
+  /** See `writeKeyOf`. */
+  readonly key: string;
+  readonly uid: string;
+  readonly bypass: Bypass;
+  /** On the monotonic clock. */
+  readonly seenAt: number;
+  /** Whether the stored versions alone show a theft that the policy refuses. */
+  readonly isTheft: boolean;
+  /** The replicas that may have been asked; null if none had to be. Called after a wait, because a suspension may not be known at once. */
+  readonly judges: () => readonly string[] | null;
+}
+
+interface Case extends Suspect {
+  bypass: Bypass;
+  isTheft: boolean;
+  state: 'new' | 'listed' | 'claimed';
+  replicas: readonly string[];
+  comparisons: number;
+}
+
+/** LIMIT: a replica compares this often, however many leaders step down. */
+export const compareMs = 2_000;
+/** LIMIT: ten seconds for a replica that is slow, or backs off after an outage of the API server. */
+const comparisonsMax = 6;
+/** LIMIT: 5 KiB for each list. In a burst of more handovers, some are not compared. */
+const listedMax = 200;
+/** LIMIT: about 100 bytes each. A watch shows a write long before this many others were allowed. */
+const rememberedMax = 10_000;
+/** LIMIT: as many as `status` prints. */
+const foundMax = 5;
+/** LIMIT: two comparisons, and as long again for a busy API server. */
+const decidedMs = 4 * compareMs;
+/** LIMIT: an incident is reported within this time. */
+const recentMs = 60_000;
+
+export class BypassLists {
+  readonly #name: string;
+  /** The keys of the writes that this replica has allowed, with the API server's time. */
+  readonly #allowed = new Map<string, number>();
+  readonly #open = new Set<Case>();
+  #notAllowed: readonly string[] = [];
+  /** The bypasses, whichever replica has reported them. */
+  #known: readonly Suspect[] = [];
+  /** The bypasses that this replica has reported. */
+  #found: readonly Bypass[] = [];
+  #claimed: readonly string[] = [];
+  /** Counts the changes that others must learn of, and how many of them were sent and stored. */
+  readonly #news = { made: 0, sent: 0, stored: 0 };
+
+  constructor(replica: string) {
+    this.#name = replica;
+  }
+
+  get isBusy(): boolean {
+    return this.#open.size > 0 || this.#news.made > this.#news.stored;
+  }
+
+  /** Whether a report waits only for the next write of the entry. */
+  get hasClaims(): boolean {
+    return [...this.#open].some(({ state }) => state === 'claimed');
+  }
+
+  allowed(key: string, atMs: number, hasPeers: boolean): void {
+    setNewest(this.#allowed, key, atMs, rememberedMax);
+    if (hasPeers) this.#news.made += 1;
+  }
+
+  stored(suspect: Suspect): void {
+    const { lock, holder, change } = suspect.bypass;
+    // A deletion has no stamp. Only the creation after it can show a stranger.
+    if (change === 'create' && suspect.isTheft)
+      for (const each of this.#open)
+        each.isTheft ||= each.bypass.lock === lock && each.bypass.holder === holder;
+    // Handovers must leave room for thefts.
+    if (!this.#allowed.has(suspect.key) && this.#open.size < (suspect.isTheft ? listedMax : listedMax - 20))
+      this.#open.add({ ...suspect, state: 'new', replicas: [], comparisons: 0 });
+  }
+
+  /** Null while a write to the lock is being compared. */
+  recentOf(lock: string, at: number): readonly Bypass[] | null {
+    const within = (ms: number) => (each: Suspect) => each.bypass.lock === lock && at - each.seenAt < ms;
+    if ([...this.#open].some(within(decidedMs))) return null;
+    return this.#known.filter(within(recentMs)).map(({ bypass }) => bypass);
+  }
+
+  /** The entry to write now. Null if there is no reason to. */
+  entry(atMs: number, at: number): BypassEntry | null {
+    for (const each of this.#open)
+      if (each.state === 'new' && at - each.seenAt >= compareMs / 2) this.#list(each);
+    this.#found = this.#found.filter((each) => atMs - each.atMs < bypassShownMs);
+    const isComparing = [...this.#open].some(({ state }) => state !== 'new');
+    if (!isComparing && this.#found.length === 0 && this.#news.made === this.#news.stored) return null;
+    this.#news.sent = this.#news.made;
+    const allowed = [...this.#allowed];
+    return {
+      atMs,
+      notAllowed: [...this.#notAllowed],
+      found: [...this.#found],
+      allowed: allowed.slice(-listedMax).map(([key]) => key),
+      droppedAtMs: Math.ceil(allowed.at(-listedMax - 1)?.[1] ?? 0),
+      claimed: [...this.#claimed],
+    };
+  }
+
+  /** Takes all entries as they were right after this replica's write. Returns the bypasses that it must report. */
+  compare(entries: ReadonlyMap<string, BypassEntry>): readonly Suspect[] {
+    const others = new Map([...entries].filter(([name]) => name !== this.#name));
+    const reported: Case[] = [];
+    for (const each of this.#open) {
+      const isClaimed = [...others.values()].some(({ claimed }) => claimed.includes(each.id));
+      if (each.state === 'claimed') {
+        this.#open.delete(each);
+        if (!isClaimed) reported.push(each);
+      } else if (each.state === 'listed') this.#decide(each, others, isClaimed);
+    }
+    this.#found = [...this.#found, ...reported.map(({ bypass }) => bypass)].slice(-foundMax);
+    this.#news.stored = this.#news.sent;
+    this.#news.made += reported.length;
+    return reported;
+  }
+
+  #list(open: Case): void {
+    const replicas = this.#allowed.has(open.key) ? null : open.judges();
+    if (replicas === null) return void this.#open.delete(open);
+    Object.assign(open, { state: 'listed', replicas });
+    this.#notAllowed = [...this.#notAllowed, open.id].slice(-listedMax);
+  }
+
+  #decide(open: Case, others: ReadonlyMap<string, BypassEntry>, isClaimed: boolean): void {
+    const silent = this.#silentAbout(open, others);
+    if (silent !== null && silent.length > 0 && ++open.comparisons < comparisonsMax) return;
+    const isBypass = silent !== null && (silent.length === 0 || open.isTheft);
+    if (isBypass && silent.length > 0) open.bypass = { ...open.bypass, unconfirmedBy: silent.join(', ') };
+    if (isBypass) this.#known = [...this.#known, open].slice(-listedMax);
+    if (!isBypass || isClaimed) return void this.#open.delete(open);
+    open.state = 'claimed';
+    this.#claimed = [...this.#claimed, open.id].slice(-listedMax);
+  }
+
+  /** The replicas that have said nothing about a write. Null if one has allowed it, or has allowed more since than its list holds. */
+  #silentAbout(open: Case, others: ReadonlyMap<string, BypassEntry>): readonly string[] | null {
+    const { id, key, bypass, replicas } = open;
+    const undenied = [...others.values()].filter(({ notAllowed }) => !notAllowed.includes(id));
+    if (
+      undenied.some(
+        ({ allowed, droppedAtMs }) => allowed.includes(key) || droppedAtMs > bypass.atMs - compareMs,
+      )
+    )
+      return null;
+    // A roster that lacks this replica may lack others.
+    if (!replicas.includes(this.#name)) return ['another replica'];
+    return replicas.filter(
+      (name) => name !== this.#name && others.get(name)?.notAllowed.includes(id) !== true,
+    );
+  }
+}
