@@ -10,7 +10,6 @@ const afterFaults = 'guarantees.md#after-a-fault';
 const limits = 'semantics.md#what-lockwarden-cannot-do';
 const identity = 'semantics.md#identity';
 const outage = 'semantics.md#while-lockwarden-is-down';
-const bypasses = 'review.md#writes-that-bypass-lockwarden';
 const apiServers = 'troubleshooting.md#several-api-servers';
 const fences = 'fences.md#limits';
 const diagnosis = 'diagnose.md#limits';
@@ -52,7 +51,6 @@ export const exceptions = {
   'the clock of an API server has jumped': [afterFaults, '90 seconds'],
   'etcd was restored': [afterFaults, 'restore of etcd'],
 
-  'not every replica can confirm a bypass': [bypasses, 'Every replica must confirm'],
   'the watches have just moved': [apiServers, 'moves again'],
   'some calls fail': [apiServers, 'does not answer them'],
   'the API servers look the same': [apiServers, 'only the watch of Leases'],

@@ -2,6 +2,7 @@
 import { describeLock } from '../../src/core/lock.ts';
 import { exposures } from './api-node.ts';
 import { BroughtCertificates, broughtSecretName } from './brought-certificates.ts';
+import { reportsMs } from './checks/bypasses.ts';
 import { promisingTricks, stealAfterAsking } from './checks/claims.ts';
 import { Cluster } from './cluster.ts';
 import { disturbances, incidents, inject, isStandInEmptied, type FaultName } from './faults.ts';
@@ -108,6 +109,19 @@ export async function randomFaults(cluster: Cluster): Promise<void> {
   await Promise.all([...streams, thefts, probes, ...habits]);
   cluster.aims.list = [];
   await converge(cluster, endsAt + 2 * faultMaxMs);
+  if (theme.ending !== undefined) await stealPastReplica(cluster, theme.ending);
+}
+
+/** Random thieves seldom meet a failing call before the stand-in wakes. These all do. */
+async function stealPastReplica(cluster: Cluster, fault: FaultName): Promise<void> {
+  const { random, replicas, workloads, service, scheduler } = cluster;
+  const replica = random.pick(replicas);
+  inject(cluster, fault, random.between(5_000, faultMaxMs), { replica });
+  service.pinned = replica;
+  const ways = ['takes the lock', 'takes the lock', 'releases it for the holder'] as const;
+  await Promise.all(workloads.map((workload) => steal(cluster, workload, random.pick(ways))));
+  service.pinned = null;
+  await scheduler.wait(reportsMs);
 }
 
 /** Starts the workloads and lockwarden. Some leaders are there first. */

@@ -1,11 +1,7 @@
 /** A fixed set of seeds. `npm run simulate` tries more. */
 import { expect, test } from 'vitest';
-import { inject } from './faults.ts';
 import { floors } from './invariants.ts';
 import { describeFailure, fixedSeeds, randomFaults, simulate } from './run.ts';
-import { play } from './scenario.ts';
-import { steal } from './thief.ts';
-import { slowTiming } from './workload.ts';
 
 const totals = new Map<string, number>();
 
@@ -21,24 +17,6 @@ test('these seeds give each invariant enough to check', () => {
     .filter(({ floor, count }) => count < floor);
   expect(seldom).toEqual([]);
 });
-
-test('a script supplies the case that the seeds seldom have: a theft that no replica has judged', () =>
-  play(
-    async (scenario) => {
-      const { cluster } = scenario;
-      const node = cluster.nodes[1]!;
-      const workload = await scenario.addWorkload({ timing: slowTiming });
-      await scenario.wait(50_000);
-      inject(cluster, 'one API server cannot reach the webhook', 60_000, { node });
-      await workload.ledgerOf('Lease').nextRenewal();
-      await steal(cluster, workload, 'releases it for the holder', workload.spec.dialect, { node });
-      await scenario.wait(31_000);
-      expect(
-        cluster.trace.counts.get('checked: a theft that no replica has judged is reported'),
-      ).toBeGreaterThan(0);
-    },
-    { replicas: 2, nodes: 2 },
-  ));
 
 test('a seed gives the same run each time', { timeout: 180_000 }, async () => {
   const run = () =>

@@ -24,6 +24,8 @@ export interface Theme {
     readonly action?: string;
     readonly victims?: number;
   };
+  /** After the run has converged, one replica has this fault, and the last thieves get past it. */
+  readonly ending?: FaultName;
   /** Two programs use `lockwarden/election`. */
   readonly hasPrograms?: boolean;
   /** Programs with unusual habits use locks of their own. They expect that lockwarden answers. */
@@ -128,6 +130,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'thefts while all is well',
+    ending: 'a replica is paused',
     workloads: 5,
     policy: (random) => ({
       ...(random.chance(0.3) && { rules: [{ reason: random.pick(theftReasons), enforcement: 'Warn' }] }),
@@ -163,6 +166,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'dead leaders',
+    ending: 'a replica crashes',
     opening: { faults: ['a candidate crashes'], ms: 0, action: 'Release' },
     workloads: 5,
     traits: usualClient,
@@ -269,6 +273,7 @@ export const themes: readonly Theme[] = [
   },
   {
     name: 'lagging watches and another webhook',
+    ending: 'a replica is cut off',
     opening: { faults: ['etcd will be restored'], ms: 3_000 },
     workloads: 5,
     streams: [
