@@ -88,8 +88,9 @@ function lacksEvent(memory: LockMemory, { write, expiry, facts }: Context, at: M
   if (before === null || before.reading.kind === 'none')
     return stored !== null || hasUnshownHolder(memory, at);
   if (before.version === null || before.version === stored?.version) return false;
+  if (expiry.verdict === 'doubt' || facts.tombstone !== null) return true;
   // Most handovers need no event, because the request shows a lease that was released or has run out.
-  return before.uid !== stored?.state.uid || expiry.verdict === 'doubt' || facts.tombstone !== null;
+  return before.uid !== stored?.state.uid && expiry.verdict !== 'expired';
 }
 
 /** Whether a fact or a review has just told of a holder, while the watch shows no object. */

@@ -135,8 +135,12 @@ describe.for(['leases', 'configmaps', 'endpoints'] as const)('%s', (plural) => {
         thefts.map(async ([name, steal]) => {
           const [leader, thief] = writersOf(plural, `${name}-${round}`);
           await leader.create();
+          const startMs = performance.now();
           const answer = (await failureOf(steal(thief)))?.message ?? 'won';
-          if (!/\[lockwarden (C3|U3|U11|U15) /.test(answer)) unrefused.push(`${name}-${round}: ${answer}`);
+          if (!/\[lockwarden (C3|U3|U11|U15) /.test(answer))
+            unrefused.push(
+              `${name}-${round}, after ${Math.round(performance.now() - startMs)} ms: ${answer}`,
+            );
         }),
       );
     expect(unrefused).toEqual([]);
