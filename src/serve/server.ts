@@ -74,7 +74,7 @@ function createComponents(config: ServeConfig, options: ServerOptions) {
     platform.sleep,
   );
   const state = createState(context);
-  const incidents = createIncidentRecorder(context, state, (lock) => bypasses.recentOf(lock));
+  const incidents = createIncidentRecorder(context, state, () => bypasses);
   const listeners = createListeners(context, platform, state, (write, decision) => {
     incidents.judged(write, decision);
     bypasses.decided(write, decision);
@@ -380,14 +380,15 @@ function createFenceKeeper(context: Context, store: PolicyStore, checks: PolicyC
 function createIncidentRecorder(
   context: Context,
   { recent, lockEvents, summary, renewals }: State,
-  bypassesOf: BypassCheck['recentOf'],
+  bypasses: () => BypassCheck,
 ): IncidentRecorder {
   const recorder = new IncidentRecorder({
     ...context,
     ownNamespace: context.config.namespace,
     renewals,
     nowMs: () => context.serverTime.estimateMs,
-    bypassesOf,
+    bypassesOf: (lock) => bypasses().recentOf(lock),
+    wasReleasedByStranger: (...release) => bypasses().wasReleasedByStranger(...release),
     reporter: new IncidentReporter(context, lockEvents, (observed) => summary.observed(observed)),
   });
   recent.subscribe(({ record }) => recorder.refused(record));

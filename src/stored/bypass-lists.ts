@@ -51,6 +51,10 @@ export class BypassLists {
   readonly #name: string;
   /** The keys of the writes that this replica has allowed, with the API server's time. */
   readonly #allowed = new Map<string, number>();
+  /** The keys of those that were foreign releases. */
+  #foreign: readonly string[] = [];
+  /** The foreign releases that other replicas have allowed. */
+  #foreignElsewhere: readonly Bypass[] = [];
   readonly #open = new Set<Case>();
   #notAllowed: readonly string[] = [];
   /** The bypasses, whichever replica has reported them. */
@@ -77,6 +81,17 @@ export class BypassLists {
   allowed(key: string, atMs: number, hasPeers: boolean): void {
     setNewest(this.#allowed, key, atMs, rememberedMax);
     if (hasPeers) this.#news.made += 1;
+  }
+
+  markForeign(key: string): void {
+    this.#foreign = [...this.#foreign, key].slice(-listedMax);
+  }
+
+  /** Whether another replica has let a stranger release this holder's lock at about `atMs`. */
+  wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
+    return this.#foreignElsewhere.some(
+      (each) => each.lock === lock && each.holder === holder && Math.abs(each.atMs - atMs) <= compareMs,
+    );
   }
 
   stored(suspect: Suspect): void {
@@ -111,6 +126,7 @@ export class BypassLists {
       notAllowed: [...this.#notAllowed],
       found: [...this.#found],
       allowed: allowed.slice(-listedMax).map(([key]) => key),
+      ...(this.#foreign.length > 0 && { foreign: [...this.#foreign] }),
       droppedAtMs: Math.ceil(allowed.at(-listedMax - 1)?.[1] ?? 0),
       claimed: [...this.#claimed],
     };
@@ -141,6 +157,8 @@ export class BypassLists {
   }
 
   #decide(open: Case, others: ReadonlyMap<string, BypassEntry>, isClaimed: boolean): void {
+    if ([...others.values()].some(({ foreign }) => foreign?.includes(open.key)))
+      this.#foreignElsewhere = [...this.#foreignElsewhere, open.bypass].slice(-listedMax);
     const silent = this.#silentAbout(open, others);
     if (silent !== null && silent.length > 0 && ++open.comparisons < comparisonsMax) return;
     const isBypass = silent !== null && (silent.length === 0 || open.isTheft);

@@ -23,6 +23,8 @@ const entrySchema = z.object({
   found: z.array(bypassSchema),
   /** The keys of the last writes that this replica has allowed. Older releases lack this and the following. */
   allowed: z.array(z.string()).default([]),
+  /** Those of them that released the lock of another pod. A watch cannot tell that from a handover. */
+  foreign: z.array(z.string()).optional(),
   /** When it allowed the last write that no longer fits into that list. */
   droppedAtMs: z.number().default(0),
   /** The writes that it reports, unless another replica had claimed them before. */

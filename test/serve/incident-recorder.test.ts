@@ -53,6 +53,7 @@ class World {
     const renewals = trackerOf(this.context.memories, { nowMs });
     this.recorder = new IncidentRecorder({
       bypassesOf: () => [],
+      wasReleasedByStranger: () => false,
       ...this.context,
       ownNamespace: 'own',
       renewals,

@@ -68,6 +68,29 @@ test('a theft without stamps is not called a handover, although the watches lag'
     { replicas: 1 },
   ));
 
+test.for(['releases it for the holder', 'cuts the lease to one second', 'removes the record'] as const)(
+  'no replica names a handover if another pod of the program %s',
+  (trick) =>
+    play(async (scenario) => {
+      const workload = await scenario.addWorkload({ policy: { enforcement: 'Warn' } });
+      await scenario.wait(11_000);
+      const ledger = workload.ledgerOf('Lease');
+      await ledger.nextRenewal();
+      await scenario.wait(100);
+      const { holder, actor } = ledger.latest!;
+      expect(await steal(scenario.cluster, workload, trick, undefined, { manager: actor.manager })).toBe(
+        true,
+      );
+      await scenario.wait(30_000);
+      const incidents = scenario.logged(incidentMessage).filter(({ fields }) => fields['holder'] === holder);
+      expect(incidents.map(({ fields }) => fields['cause'])).toEqual([
+        'TakenEarly',
+        'TakenEarly',
+        'TakenEarly',
+      ]);
+    }),
+);
+
 test.for([20_000, 45_000])('a replica that was cut off with a leader for %i ms names no outage', (ms) =>
   play(
     async (scenario) => {

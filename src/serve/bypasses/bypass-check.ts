@@ -92,7 +92,9 @@ export class BypassCheck {
     const isRoutine = ['renew', 'unchanged', 'unheld'].includes(decision.transition);
     if (dryRun || isRoutine || decision.outcome === 'Deny' || this.#isTooLate(write, decision)) return;
     const { serverTime, isStandalone } = this.#context;
-    this.#lists.allowed(writeKeyOf(lock, before, after), serverTime.estimateMs, !isStandalone);
+    const key = writeKeyOf(lock, before, after);
+    if (decision.violations[0]?.reason === 'ForeignRelease') this.#lists.markForeign(key);
+    this.#lists.allowed(key, serverTime.estimateMs, !isStandalone);
     this.#loop.wake();
   }
 
@@ -122,6 +124,10 @@ export class BypassCheck {
   /** The recent bypasses of a lock, whichever replica has reported them. Null while a write to it is being compared. */
   recentOf(lock: string): readonly Bypass[] | null {
     return this.#lists.recentOf(lock, this.#context.clock.monotonicMs());
+  }
+
+  wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
+    return this.#lists.wasReleasedByStranger(lock, holder, atMs);
   }
 
   #arrival(): Arrival {

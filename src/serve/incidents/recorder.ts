@@ -37,6 +37,8 @@ export interface IncidentRecorderOptions extends LookupOptions {
   readonly reporter: Pick<IncidentReporter, 'lost' | 'recovered' | 'dropped'>;
   /** The recent writes to a lock that no replica had allowed. Null: that is not known yet. */
   readonly bypassesOf: (lock: string) => readonly Bypass[] | null;
+  /** By the word of the replica that has judged the release. It is known when the bypasses are. */
+  readonly wasReleasedByStranger: (lock: string, holder: string, atMs: number) => boolean;
 }
 
 /** Whether a renewal is late that has not been explained, and whether its holder may still be trying. */
@@ -162,6 +164,7 @@ export class IncidentRecorder {
     const at = this.#options.clock.monotonicMs();
     const looksNow = at < this.#pausedUntil ? 0 : looksAtOnce;
     for (const each of due.slice(0, casesPerTick)) {
+      each.loss = this.#withReleaser(each.loss);
       const { loss } = each;
       const areBypassesKnown = this.#addBypasses(each);
       const causes = causesOf(this.#circumstancesOf(each));
@@ -175,6 +178,14 @@ export class IncidentRecorder {
     }
     await Promise.all(looks);
     if (looks.length > 0 && this.#pausedUntil <= at) this.#backoff.reset();
+  }
+
+  /** In a watch, a release by another pod of the holder's program looks like the holder's own. */
+  #withReleaser(loss: Loss): Loss {
+    const { lock, ending, holder, releasedMs } = loss;
+    if (ending !== 'released' || holder === null || releasedMs === null) return loss;
+    const isForeign = this.#options.wasReleasedByStranger(lock, holder, releasedMs);
+    return isForeign ? { ...loss, ending: 'freed', releaser: 'stranger' } : loss;
   }
 
   /** False if they are not known yet. */
@@ -289,7 +300,7 @@ export class IncidentRecorder {
     if (recordOf(state) === null || !samePair(pairOf(state), latest)) return false;
     const loss = vacancyOf(open.loss.lock, tenure, askedMs);
     if (loss === null || open.tracked.trouble?.vacancy !== open) return false;
-    open.loss = withPod(loss);
+    open.loss = this.#withReleaser(withPod(loss));
     open.isConfirmed = true;
     return true;
   }
