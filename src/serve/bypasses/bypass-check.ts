@@ -142,7 +142,10 @@ export class BypassCheck {
     const [stamp, pod] = [stampOf(before, after), podOf(requester)];
     if (waitedMs === 0 || (pod !== null && hasPodName(recordOf(before)?.holder ?? '', pod.name)))
       return false;
-    return expiry.verdict !== 'live' && serverMs - (stamp ?? recordOf(after)?.renewTime?.at ?? 0) > callMs;
+    const writtenMs = stamp ?? recordOf(after)?.renewTime?.at;
+    // A deletion has no time, so its review may also have come just now.
+    if (writtenMs == null) return expiry.verdict === 'expired';
+    return expiry.verdict !== 'live' && serverMs - writtenMs > callMs;
   }
 
   #takeSnapshot(): void {
