@@ -28,20 +28,25 @@ import { areReplicas, hasPodName } from './pod-names.ts';
 import { tenancyOf } from './process.ts';
 import { milder, severity } from './reasons.ts';
 import { findings } from './rules.ts';
-import type { Settings } from './settings.ts';
+import { policyFor, type FloorCheck, type Settings } from './settings.ts';
 import { endsWithRenewal, isSetBack } from './stamps.ts';
 import { mayHaveSucceededKeeper, passesOnceEnded } from './succession.ts';
 
 /** Judges a write to a lock. */
 export function decide(write: LockWrite, facts: Facts, settings: Settings): Decision {
   const context = contextOf(write, facts, settings);
-  const violations = findings(context)
-    .map((finding) => violationOf(finding, context))
-    .sort((a, b) => severity[b.enforcement] - severity[a.enforcement]);
+  let found = violationsIn(context);
+  const contexts = [context];
+  for (const { values, atMost } of settings.floors ?? []) {
+    const ofFloor = contextOf(write, facts, { ...settings, ...values });
+    found = withViolationsOfFloor(found, violationsIn(ofFloor, atMost));
+    contexts.push(ofFloor);
+  }
+  const violations = found.map(({ violation }) => violation);
   const outcome = violations.some((violation) => violation.enforcement === 'Deny') ? 'Deny' : 'Allow';
   return {
     outcome,
-    policy: settings.policy,
+    policy: found[0]?.policy ?? settings.policy,
     transition: context.transition,
     violations,
     expiry:
@@ -49,8 +54,40 @@ export function decide(write: LockWrite, facts: Facts, settings: Settings): Deci
         ? context.expiry
         : context.predecessor,
     effect: outcome === 'Deny' || write.dryRun ? null : effectOf(context),
-    question: outcome === 'Deny' ? null : questionOf(context),
+    question: outcome === 'Deny' ? null : (contexts.map(questionOf).find((each) => each !== null) ?? null),
   };
+}
+
+interface Found {
+  readonly violation: Violation;
+  readonly policy: string;
+}
+
+function strictestFirst(a: Found, b: Found): number {
+  return severity[b.violation.enforcement] - severity[a.violation.enforcement];
+}
+
+function violationsIn(context: Context, caps?: FloorCheck['atMost']): readonly Found[] {
+  const found = findings(context).map((finding) => {
+    const { reason, atMost = 'Deny', policy = policyFor(context.settings, reason) } = finding;
+    const cap = caps?.[reason] ?? 'Deny';
+    const capped = cap !== 'Deny' && { atMost: milder(atMost, cap) };
+    return { violation: violationOf({ ...finding, ...capped, policy }, context), policy };
+  });
+  return found.sort(strictestFirst);
+}
+
+/** Each reason is reported once. If both checks would refuse, the floor's policy is named, because no change of the team's would help. */
+function withViolationsOfFloor(own: readonly Found[], ofFloor: readonly Found[]): readonly Found[] {
+  const all = [...own];
+  for (const found of ofFloor) {
+    const twin = all.find(({ violation }) => violation.reason === found.violation.reason);
+    const order = strictestFirst(found, twin ?? own[0] ?? found);
+    if (order > 0) continue;
+    if (twin === undefined) all.push(found);
+    else if (order < 0 || found.violation.isCapped !== true) all[all.indexOf(twin)] = found;
+  }
+  return all.sort(strictestFirst);
 }
 
 function violationOf(finding: Finding, context: Context): Violation {

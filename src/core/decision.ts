@@ -63,7 +63,7 @@ export type Effect =
 
 export interface Decision {
   readonly outcome: 'Allow' | 'Deny';
-  /** The name of the policy that applied, or `built-in defaults`. */
+  /** The policy that is responsible for the first violation. Without one, the most specific policy, or `built-in defaults`. */
   readonly policy: string;
   readonly transition: Transition;
   /** Sorted by enforcement: Deny, Warn, Audit. Empty for nearly every write. */

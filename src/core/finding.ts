@@ -14,6 +14,8 @@ export interface Finding {
   /** Details to add to the reason, as a lower-case phrase. May be empty. */
   readonly detail: string;
   readonly atMost?: Enforcement;
+  /** The responsible policy, if the reason alone does not determine it. */
+  readonly policy?: string | undefined;
 }
 
 export type Rule = (context: Context) => Finding | null;

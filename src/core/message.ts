@@ -21,7 +21,7 @@ export function messageFor(finding: Finding, context: Context): string {
   const { summary = reasons[finding.reason], detail } = finding;
   const what = detail === '' ? summary : `${summary} (${detail})`;
   const promise = promiseOf(finding, context);
-  const rule = `[lockwarden ${finding.clause} ${finding.reason}, ${context.settings.policy}]`;
+  const rule = `[lockwarden ${finding.clause} ${finding.reason}, ${finding.policy ?? context.settings.policy}]`;
   const note = context.settings.note === '' ? [] : [context.settings.note];
   const parts = [`${describeLock(context.write.lock)}: ${what}`, ...promise, ...note];
   const advised = [

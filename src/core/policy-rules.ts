@@ -65,11 +65,12 @@ function unmet(
 ): ReturnType<Rule> {
   const holds = condition.holds(view);
   if (holds === true) return null;
-  if (holds === false) return { ...as, detail: condition.message };
+  if (holds === false) return { ...as, detail: condition.message, policy: condition.policy };
   return {
     clause: as.clause,
     reason: 'CouldNotJudge',
     detail: `the expression of ${quote(condition.name)} failed`,
+    policy: condition.policy,
   };
 }
 

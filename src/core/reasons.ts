@@ -45,6 +45,8 @@ export const reasons = {
   CouldNotJudge: 'lockwarden could not judge the write',
 } as const;
 
+export const allReasons = Object.keys(reasons) as readonly Reason[];
+
 /** The `Compatible` profile, which is the default. Rules that a policy must configure first are set to `Deny`. */
 export const compatible: Readonly<Record<Reason, Enforcement>> = {
   PrematureTakeover: 'Deny',

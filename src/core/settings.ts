@@ -2,12 +2,14 @@
  * How strictly a lock is guarded: the effective policy, as far as a decision needs it. A policy resolver fills it in;
  * without any policy `builtInDefaults` holds.
  */
-import { compatible, type Enforcement, type Reason } from './reasons.ts';
+import { allReasons, compatible, milder, type Enforcement, type Reason } from './reasons.ts';
 import type { DecisionView } from './view.ts';
 
 /** A policy expression that a write must satisfy, compiled to a pure function. `holds` returns null if the evaluation fails. */
 export interface Condition {
   readonly name: string;
+  /** The policy that has the expression. */
+  readonly policy?: string;
   /** The text for a denial, as a lower-case phrase. */
   readonly message: string;
   readonly holds: (view: DecisionView) => boolean | null;
@@ -22,10 +24,23 @@ export interface Candidates {
   readonly holderCondition: Condition | null;
 }
 
+/** The values of the ClusterLockPolicies that a LockPolicy has replaced under a floor. A write is checked against them too. */
+export interface FloorCheck {
+  readonly values: Pick<
+    Settings,
+    'toleranceMs' | 'deletion' | 'leaseDurationMs' | 'candidates' | 'conditions' | 'origins'
+  >;
+  /** Caps the enforcement of what this check finds. */
+  readonly atMost: Settings['enforcement'];
+}
+
 /** The settings of one decision. */
 export interface Settings {
-  /** The policy's name or `built-in defaults`, for messages and records. */
+  /** The name of the most specific policy, or `built-in defaults`. */
   readonly policy: string;
+  /** The policy that is responsible for a rule, if that is not `policy`. */
+  readonly origins?: Readonly<Partial<Record<Reason, string>>>;
+  readonly floors?: readonly FloorCheck[];
   /** How much before its end a lease may be taken without being refused, in milliseconds, at least 0. */
   readonly toleranceMs: number;
   readonly enforcement: Readonly<Record<Reason, Enforcement>>;
@@ -40,6 +55,29 @@ export interface Settings {
   readonly conditions: readonly Condition[];
   /** Text added to each violation message. May be empty. */
   readonly note: string;
+}
+
+/** The policy that somebody must change to let a violation of a rule pass. */
+export function policyFor({ origins, policy }: Settings, reason: Reason): string {
+  return origins?.[reason] ?? policy;
+}
+
+/** Replaces some values, also in the checks of floors. */
+export function overridden(settings: Settings, values: Partial<FloorCheck['values']>): Settings {
+  const floors = settings.floors?.map((floor) => ({ ...floor, values: { ...floor.values, ...values } }));
+  return { ...settings, ...values, ...(floors && { floors }) };
+}
+
+/** The settings of a floor's check, with the enforcement that results for it. */
+function settingsOfFloor(settings: Settings, { values, atMost }: FloorCheck): Settings {
+  const enforcement = { ...settings.enforcement };
+  for (const reason of allReasons) enforcement[reason] = milder(enforcement[reason], atMost[reason]);
+  return { ...settings, ...values, enforcement, floors: [] };
+}
+
+/** The settings themselves, preceded by those of the floors. A write must satisfy each of them. */
+export function withFloors(settings: Settings): readonly Settings[] {
+  return [...(settings.floors ?? []).map((floor) => settingsOfFloor(settings, floor)), settings];
 }
 
 /**

@@ -10,7 +10,7 @@ import type { Decision } from '../core/decision.ts';
 import type { Facts } from '../core/facts.ts';
 import type { LockRef, LockWrite } from '../core/lock.ts';
 import { strict } from '../core/reasons.ts';
-import type { Settings } from '../core/settings.ts';
+import { overridden, type Settings } from '../core/settings.ts';
 import { recordOf, writtenEntry } from '../core/stamps.ts';
 import { transitionOf } from '../core/transition.ts';
 import { mayBeLock } from '../locks/registry.ts';
@@ -146,7 +146,7 @@ export class History {
     const after = stateAfter(seen, known);
     if (before !== 'unknown' && this.#takeRoutine(seen, { before, after })) return 'judged';
     if (settings !== null && before !== 'unknown')
-      this.#judge(seen, { before, after }, request === null ? { ...settings, ...anyRequester } : settings);
+      this.#judge(seen, { before, after }, request === null ? overridden(settings, anyRequester) : settings);
     if (isStored) this.locks.wrote(seen, after);
     if (settings === null) return 'unguarded';
     if (before !== 'unknown') return 'judged';

@@ -3,7 +3,7 @@ import { flappingChanges, flappingWindowMs } from '../core/flapping.ts';
 import type { LockRecord, LockRef } from '../core/lock.ts';
 import { seconds } from '../core/message.ts';
 import { isNeighbour, isOwnLock, neighbourAdvice } from '../core/neighbours.ts';
-import type { Settings } from '../core/settings.ts';
+import { policyFor, withFloors, type Settings } from '../core/settings.ts';
 import { span } from '../core/span.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
 import { mayElect } from '../diagnosis/elections.ts';
@@ -201,11 +201,14 @@ function flapping({ view, history, at, serverNow }: FindingInputs): string | nul
 function durations(held: LockRecord, settings: Settings, { cadence }: LockHistory): string | null {
   const leaseMs = held.leaseDurationMs;
   if (leaseMs === null) return null;
-  const { min, max } = settings.leaseDurationMs;
-  if (min !== null && leaseMs < min)
-    return `its lease of ${seconds(leaseMs)} is shorter than the ${seconds(min)} that ${settings.policy} asks for`;
-  if (max !== null && leaseMs > max)
-    return `its lease of ${seconds(leaseMs)} is longer than the ${seconds(max)} that ${settings.policy} allows`;
+  for (const each of withFloors(settings)) {
+    const { min, max } = each.leaseDurationMs;
+    const policy = policyFor(each, 'LeaseDurationOutOfBounds');
+    if (min !== null && leaseMs < min)
+      return `its lease of ${seconds(leaseMs)} is shorter than the ${seconds(min)} that ${policy} asks for`;
+    if (max !== null && leaseMs > max)
+      return `its lease of ${seconds(leaseMs)} is longer than the ${seconds(max)} that ${policy} allows`;
+  }
   return durationRemark(held, settings.toleranceMs) ?? cadenceRemark(cadence, leaseMs);
 }
 

@@ -7,12 +7,11 @@ import { lockFence } from '../fence/api.ts';
 import { faultRemark, gapRemarks } from '../fence/lint.ts';
 import { namesIn, namesMax, tooManyNames } from '../fence/limits.ts';
 import { parseFence } from '../fence/parse.ts';
+import { combinationsInStore } from '../lint/combinations.ts';
 import { conflictsBetween } from '../lint/conflicts.ts';
-import type { LintRule } from '../lint/finding.ts';
-import { floorRemarks } from '../lint/floors.ts';
 import { reelectionOf, mayLockOut, missingAccounts, type Holding } from '../lint/lock-out.ts';
 import { needRemarks } from '../lint/needs.ts';
-import { describeRemark, isError, policyRemarks } from '../lint/policy-remarks.ts';
+import { describeRemark, isError, isSurprising, policyRemarks } from '../lint/policy-remarks.ts';
 import { at } from '../locks/json.ts';
 import { apiVersion } from '../policy/api.ts';
 import { parsePolicy, type Policy } from '../policy/policy.ts';
@@ -40,9 +39,6 @@ const restFactor = 20;
 const debtMsMax = 1_000 * restFactor;
 /** LIMIT: the first few locks show the mistake. */
 const locksShownMax = 3;
-
-/** The warnings of `lint` that say that a value does not do what it seems to. */
-const surprising: readonly LintRule[] = ['ExemptsEverybody', 'NoEffect', 'NeverReleased', 'FailBeyondNames'];
 
 const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
 
@@ -77,7 +73,7 @@ export class PolicyReviewer {
     const warnings = [
       ...(limit === null ? [] : [`this policy or a newer one will have no effect: ${limit}`]),
       ...missingAccounts(policy, hasAccount).slice(0, locksShownMax),
-      ...remarks.filter((remark) => isError(remark) || surprising.includes(remark.rule)).map(describeRemark),
+      ...remarks.filter((remark) => isError(remark) || isSurprising(remark)).map(describeRemark),
     ];
     // Only so many warnings reach the writer, so the worst come first.
     const lockOuts: string[] = [];
@@ -85,7 +81,8 @@ export class PolicyReviewer {
     const isFinished =
       collect(this.#lockOuts(policy), lockOuts, () => monotonicMs() > deadline) &&
       collect(this.#idleValues(policy), warnings, () => monotonicMs() > deadline) &&
-      collect(this.#conflicts(policy), warnings, () => monotonicMs() > deadline);
+      collect(this.#conflicts(policy), warnings, () => monotonicMs() > deadline) &&
+      collect(this.#affected(policy), warnings, () => monotonicMs() > deadline);
     return [...lockOuts, ...warnings, ...(isFinished ? [] : [unfinished])];
   }
 
@@ -109,7 +106,7 @@ export class PolicyReviewer {
       ];
   }
 
-  /** The values that have no effect: they need a setting that no policy supplies, or a floor overrules them. */
+  /** The values that need a setting that no policy supplies, that a floor overrules, or that drop inherited ones. */
   *#idleValues(policy: Policy): Generator<readonly string[]> {
     const { store, ownNamespace } = this.#facts;
     const { namespace } = policy.ref;
@@ -117,9 +114,33 @@ export class PolicyReviewer {
       ({ ref }) => describePolicy(ref) !== describePolicy(policy.ref),
     );
     yield [...needRemarks(policy, others)].map(describeRemark);
-    const context = { ownNamespace, namespaces: new Map([[namespace, store.labelsOf(namespace)]]) };
-    for (const floor of others.filter(({ spec }) => namespace !== '' && spec.floor !== undefined))
-      yield [...floorRemarks(policy, [floor], context)].map(describeRemark);
+    for (const remarks of combinationsInStore(policy, store, ownNamespace)) yield remarks.map(describeRemark);
+  }
+
+  /** The first LockPolicies that a ClusterLockPolicy would overrule, or that would drop its values. */
+  *#affected(policy: Policy): Generator<readonly string[]> {
+    const { store, ownNamespace } = this.#facts;
+    if (policy.ref.kind === 'LockPolicy') return;
+    let shown = 0;
+    for (const { ref, inForce } of store.policies) {
+      if (inForce === null || ref.kind !== 'LockPolicy') continue;
+      if (policy.scope.namespaceRank(ref.namespace, store.labelsOf(ref.namespace)) === null) continue;
+      const known = new Set<string>();
+      for (const remarks of combinationsInStore(inForce, store, ownNamespace)) {
+        for (const { message } of remarks) known.add(message);
+        yield [];
+      }
+      for (const remarks of combinationsInStore(inForce, store, ownNamespace, policy)) {
+        const added = remarks.filter(({ message }) => !known.has(message));
+        yield added.map((remark) => `${describePolicy(ref)}: ${describeRemark(remark)}`);
+        shown += added.length;
+      }
+      if (shown >= locksShownMax) {
+        yield ['more LockPolicies may be affected; their condition HasWarnings will say so'];
+        return;
+      }
+      yield [];
+    }
   }
 
   *#conflicts(policy: Policy): Generator<readonly string[]> {

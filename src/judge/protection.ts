@@ -196,7 +196,7 @@ function tryAll(target: Target, settings: Settings): Protection {
  */
 function attemptAsCandidate(way: Way, target: Target, settings: Settings, thief: Requester): Attempt {
   const { candidates, leaseDurationMs } = builtInDefaults;
-  const plain = { ...settings, candidates, leaseDurationMs, conditions: [] };
+  const plain = { ...settings, candidates, leaseDurationMs, conditions: [], floors: [] };
   const result = attempt(way, target, plain, thief);
   if (result.isRefused || settings.conditions.length === 0) return result;
   const conditions = settings.conditions.filter(

@@ -11,12 +11,13 @@ import {
   type LabelSelector,
   type Requirement,
 } from '../policy/selector.ts';
-import { haveSamePrefix, intersectPatterns, nameFor, type NameKind } from './names.ts';
+import { intersectPatterns } from '../policy/pattern.ts';
+import { haveSamePrefix, nameFor, type NameKind } from './names.ts';
 
 export interface LintContext {
   readonly ownNamespace: string;
   /** Labels of namespaces, by name. */
-  readonly namespaces: ReadonlyMap<string, Labels>;
+  readonly namespaces: Pick<ReadonlyMap<string, Labels>, 'get'>;
 }
 
 type Example = Effective & { readonly lock: LockRef };
@@ -26,18 +27,32 @@ const examplesMax = 256;
 
 /** Resolves one lock for each pair of overlapping patterns, and yields those that both policies cover. */
 export function* resolveSharedLocks(a: Policy, b: Policy, context: LintContext): Generator<Example> {
-  const kind = a.scope.kinds.find((each) => b.scope.kinds.includes(each));
-  if (kind === undefined || !mayShareLocks(a, b)) return;
-  const { ownNamespace } = context;
-  const names = sharedNames('lock', a.spec.match?.names, b.spec.match?.names);
+  if (!mayShareLocks(a, b)) return;
+  for (const example of sharedLocks([a, b], context)) {
+    const effective = resolve({ ...example, policies: [a, b], ownNamespace: context.ownNamespace });
+    if (effective?.policies.length === 2) yield { ...effective, lock: example.lock };
+  }
+}
+
+/** One lock for each combination of overlapping patterns. A policy may still exclude it. */
+export function* sharedLocks(
+  policies: readonly Policy[],
+  context: LintContext,
+): Generator<{ readonly lock: LockRef; readonly namespaceLabels: Labels }> {
+  const kind = policies[0]?.scope.kinds.find((each) =>
+    policies.every(({ scope }) => scope.kinds.includes(each)),
+  );
+  if (kind === undefined) return;
+  const names = sharedNames(
+    'lock',
+    policies.map(({ spec }) => spec.match?.names),
+  );
   let count = 0;
-  for (const namespace of sharedNames('namespace', namespacesOf(a), namespacesOf(b))) {
-    const namespaceLabels = labelsOf(namespace, [a, b], context);
+  for (const namespace of sharedNames('namespace', policies.map(namespacesOf))) {
+    const namespaceLabels = labelsOf(namespace, policies, context);
     if (namespaceLabels === null) continue;
     for (const name of names) {
-      const lock = { kind, namespace, name };
-      const effective = resolve({ lock, namespaceLabels, policies: [a, b], ownNamespace });
-      if (effective?.policies.length === 2) yield { ...effective, lock };
+      yield { lock: { kind, namespace, name }, namespaceLabels };
       count += 1;
       if (count === examplesMax) return;
     }
@@ -63,11 +78,13 @@ export function disagree(a: Labels = {}, b: Labels = {}): boolean {
   return false;
 }
 
-function sharedNames(kind: NameKind, a = ['*'], b = ['*']): ReadonlySet<string> {
-  const patterns = a.flatMap((one) => b.flatMap((other) => intersectPatterns(one, other) ?? []));
-  return new Set(
-    [...new Set(patterns)].slice(0, examplesMax).flatMap((pattern) => nameFor(pattern, kind) ?? []),
-  );
+function sharedNames(kind: NameKind, lists: readonly (readonly string[] | undefined)[]): ReadonlySet<string> {
+  let shared = ['*'];
+  for (const list of lists.filter((each) => each !== undefined)) {
+    const patterns = shared.flatMap((one) => list.flatMap((other) => intersectPatterns(one, other) ?? []));
+    shared = [...new Set(patterns)].slice(0, examplesMax);
+  }
+  return new Set(shared.flatMap((pattern) => nameFor(pattern, kind) ?? []));
 }
 
 /** The namespace patterns of a policy. Names that its selector asks for take precedence. */

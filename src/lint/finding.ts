@@ -54,6 +54,10 @@ export const lintRules = {
   NoPolicy: 'warning',
   /** A value that a floor overrules. */
   BelowFloor: 'warning',
+  /** A field that replaces an inherited exemption or bound without repeating it. */
+  DropsInherited: 'warning',
+  /** An exempt user or group whose name is a pattern, or has the wrong form. */
+  MatchesNobody: 'warning',
   /** An exclusion pattern that overlaps none of the included names. */
   ExcludesNothing: 'warning',
   /** A pattern that does not cover all that it matches. */

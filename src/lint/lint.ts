@@ -6,9 +6,9 @@ import { readManifests, valueAt, type Manifest, type SourceFile } from '../input
 import { describePolicy, type PolicyRef } from '../policy/policy-ref.ts';
 import { nameLabel, type Labels } from '../policy/selector.ts';
 import { PolicyStore } from '../policy/store.ts';
+import { combinationRemarks } from './combinations.ts';
 import { conflictFindings } from './conflicts.ts';
 import { findingAt, findingsOf, type Finding, type Remark } from './finding.ts';
-import { floorRemarks } from './floors.ts';
 import { needRemarks } from './needs.ts';
 import { policyRemarks } from './policy-remarks.ts';
 import { isPolicy, readPolicy, type FilePolicy } from './read-policy.ts';
@@ -43,14 +43,16 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   const context = { ownNamespace, namespaces };
   const byNamespace = Map.groupBy(policies.values(), ({ ref }) => ref.namespace);
   const conflicts = [...byNamespace.values()].flatMap((group) => [...conflictFindings(group, context)]);
-  const floors = [...policies.values()].filter(({ spec }) => spec.floor !== undefined);
-  const belowFloors = [...policies.values()]
-    .filter(({ ref }) => ref.kind === 'LockPolicy')
-    .flatMap((policy) => findingsOf(policy.manifest, floorRemarks(policy, floors, context)));
+  const combined = [...byNamespace].flatMap(([namespace, group]) => {
+    const around = namespace === '' ? group : [...(byNamespace.get('') ?? []), ...group];
+    return group.flatMap((policy) =>
+      findingsOf(policy.manifest, [...combinationRemarks(policy, around, context)].flat()),
+    );
+  });
   const all = [...policies.values()];
   const unmet = all.flatMap((policy) => findingsOf(policy.manifest, needRemarks(policy, all)));
   return {
-    findings: sortByPlace([...findings, ...conflicts, ...belowFloors, ...unmet], files),
+    findings: sortByPlace([...findings, ...conflicts, ...combined, ...unmet], files),
     policies: count,
   };
 }

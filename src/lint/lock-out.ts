@@ -14,11 +14,10 @@ import {
 import { quote } from '../core/message.ts';
 import { conditionsNotMet, forbiddenCandidate, holderMismatch, outOfBounds } from '../core/policy-rules.ts';
 import { reasons, type Reason } from '../core/reasons.ts';
-import type { Condition, Settings } from '../core/settings.ts';
+import { policyFor, withFloors, type Settings } from '../core/settings.ts';
 import { serverMs } from '../core/time.ts';
-import { viewOf } from '../core/view.ts';
 import type { Effective } from '../policy/effective.ts';
-import { policyOf, readsRequester, type Policy } from '../policy/policy.ts';
+import { readsRequester, type Policy } from '../policy/policy.ts';
 
 export interface Holding {
   readonly record: LockRecord;
@@ -35,9 +34,6 @@ export type Reelection =
       readonly why: string;
     };
 
-/** `unmet` is the first condition that is false, if that is the reason. */
-type Refusal = Finding & { readonly unmet: Condition | undefined };
-
 /** The reasons that do not pass with time. */
 const lasting: readonly Reason[] = [
   'CandidateNotAllowed',
@@ -53,6 +49,10 @@ export function restricts({ spec }: Policy): boolean {
 
 /** Whether some writer could be refused a lock that has run out. */
 export function mayLockOut(settings: Settings): boolean {
+  return withFloors(settings).some(hasLastingRule);
+}
+
+function hasLastingRule(settings: Settings): boolean {
   const { leaseDurationMs, conditions, enforcement } = settings;
   const isRestricted =
     asksWho(settings) ||
@@ -65,29 +65,28 @@ export function mayLockOut(settings: Settings): boolean {
 /** LIMIT: a condition may ask candidates to wait for a while. Nobody means an hour. */
 const patienceMs = 3_600_000;
 
-export function reelectionOf(
-  lock: LockRef,
-  { record, requester }: Holding,
-  effective: Effective,
-): Reelection {
-  const { settings } = effective;
+export function reelectionOf(lock: LockRef, holding: Holding, { settings }: Effective): Reelection {
+  const results = withFloors(settings)
+    .filter((each) => each === settings || hasLastingRule(each))
+    .map((each) => reelectionUnder(lock, holding, each));
+  return (
+    results.find(({ kind }) => kind === 'refused') ??
+    results.find(({ kind }) => kind === 'unknown') ?? { kind: 'allowed' }
+  );
+}
+
+function reelectionUnder(lock: LockRef, { record, requester }: Holding, settings: Settings): Reelection {
   const { usernames, groups } = settings.exempt;
   if (requester === null && usernames.length + groups.length > 0) return { kind: 'unknown' };
   if (requester !== null && isExempt(requester, settings.exempt)) return { kind: 'allowed' };
   const known = requester === null ? withoutRequester(settings) : settings;
   const writer = requester ?? { username: '', groups: [], pod: null };
-  const refusalAfter = (waitedMs: number): Refusal | undefined =>
+  const refusalAfter = (waitedMs: number): Finding | undefined =>
     refusalOf(lock, record, writer, known, waitedMs);
   const refusal = refusalAfter(1_000) && refusalAfter(patienceMs);
   if (refusal === undefined) return { kind: requester === null && asksWho(settings) ? 'unknown' : 'allowed' };
   const why = `${describeLock(lock)} may have no leader after a failover, because its holder ${quote(record.holder ?? '')} could not take it again: ${reasons[refusal.reason]} (${refusal.detail}) [${refusal.reason}]`;
-  return { kind: 'refused', policy: sourceOf(refusal, effective), why };
-}
-
-function sourceOf({ reason, unmet }: Refusal, { sources }: Effective): string {
-  if (reason !== 'ConditionNotMet')
-    return sources.get(reason === 'LeaseDurationOutOfBounds' ? 'leaseDuration' : 'candidates') ?? '';
-  return unmet === undefined ? '' : policyOf(unmet);
+  return { kind: 'refused', policy: refusal.policy ?? policyFor(settings, refusal.reason), why };
 }
 
 function asksWho({ candidates: { usernames, holder, holderCondition }, conditions }: Settings): boolean {
@@ -119,7 +118,7 @@ function refusalOf(
   requester: Requester,
   settings: Settings,
   waitedMs: number,
-): Refusal | undefined {
+): Finding | undefined {
   const ageMs = Math.ceil(record.leaseDurationMs ?? 0) + waitedMs;
   const transitions = record.transitions ?? 0;
   const before = stateOf({ ...record, holder: `${record.holder ?? ''}-before`, transitions }, renewedAtMs);
@@ -134,11 +133,9 @@ function refusalOf(
     facts,
     settings,
   );
-  const finding = [outOfBounds, forbiddenCandidate, holderMismatch, conditionsNotMet]
+  return [outOfBounds, forbiddenCandidate, holderMismatch, conditionsNotMet]
     .flatMap((rule) => rule(context) ?? [])
     .find(({ reason }) => lasting.includes(reason) && settings.enforcement[reason] === 'Deny');
-  const conditions = finding?.reason === 'ConditionNotMet' ? settings.conditions : [];
-  return finding && { ...finding, unmet: conditions.find(({ holds }) => holds(viewOf(context)) === false) };
 }
 
 function stateOf(record: LockRecord, atMs: number): LockState {

@@ -40,22 +40,6 @@ export function haveSamePrefix(a: string, b: string): boolean {
   return true;
 }
 
-/** A pattern whose names match both `a` and `b`; null if there are no such names. It may cover only part of the intersection. */
-export function intersectPatterns(a: string, b: string): string | null {
-  if (!a.includes('*')) return matchesPattern(b, a) ? a : null;
-  if (!b.includes('*')) return matchesPattern(a, b) ? b : null;
-  const [headA = '', ...restA] = a.split('*');
-  const [headB = '', ...restB] = b.split('*');
-  const head = longer(headA, headB, (long, short) => long.startsWith(short));
-  const tail = longer(restA.pop() ?? '', restB.pop() ?? '', (long, short) => long.endsWith(short));
-  return head === null || tail === null ? null : [head, ...restA, ...restB, tail].join('*');
-}
-
-function longer(a: string, b: string, agree: (long: string, short: string) => boolean): string | null {
-  const [long, short] = a.length >= b.length ? [a, b] : [b, a];
-  return agree(long, short) ? long : null;
-}
-
 /**
  * Whether every name that `pattern` matches is matched by `other` too. A star of `pattern` stands for anything, so only a star of
  * `other` can match it.

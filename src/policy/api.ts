@@ -226,11 +226,17 @@ const settings = {
     ),
   exempt: z
     .object({
-      users: z.array(z.string().min(1).max(256)).max(listMaxItems).optional().describe('User names.'),
-      groups: z.array(z.string().min(1).max(256)).max(listMaxItems).optional().describe('Groups.'),
+      users: z
+        .array(z.string().min(1).max(256))
+        .max(listMaxItems)
+        .optional()
+        .describe('Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.'),
+      groups: z.array(z.string().min(1).max(256)).max(listMaxItems).optional().describe('Exact group names.'),
     })
     .optional()
-    .describe('Users and groups that get a warning instead of a refusal, for emergency access.'),
+    .describe(
+      'Users and groups that get a warning instead of a refusal, for emergency access. Replaces both inherited lists.',
+    ),
   conditions: z
     .array(condition)
     .max(16)
@@ -265,9 +271,13 @@ const floor = z
     enforcement: enforcement
       .optional()
       .meta({ default: 'Audit' })
-      .describe('The weakest enforcement that a LockPolicy may set.'),
+      .describe(
+        'The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies refuse gets at least this enforcement, whichever fields a LockPolicy sets. Default: Audit.',
+      ),
     rules: ruleEnforcements.describe('The weakest enforcement that a LockPolicy may set, per rule.'),
-    toleranceMax: duration('The longest tolerance that a LockPolicy may set.'),
+    toleranceMax: duration(
+      'The longest tolerance that a LockPolicy may set. If unset, the floor keeps the tolerance of the ClusterLockPolicies.',
+    ),
     exemptions: z
       .enum(['Allowed', 'Forbidden'])
       .optional()
@@ -304,7 +314,7 @@ const status = z
   .object({
     observedGeneration: count('The generation that this status describes.'),
     locksMatched: count('The number of locks that the policy applies to.'),
-    rejections: count('The number of writes refused under this policy.'),
+    rejections: count('The number of writes refused because of this policy.'),
     releaseDeniedIn: z
       .array(z.string().max(63))
       .optional()
@@ -324,7 +334,9 @@ const status = z
           type: z
             .string()
             .max(316)
-            .describe('Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.'),
+            .describe(
+              'Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.',
+            ),
           status: z.enum(['True', 'False', 'Unknown']).describe('The status of the condition.'),
           observedGeneration: count('The generation that this condition describes.'),
           lastTransitionTime: z

@@ -5,7 +5,7 @@
 import { lockKinds, type LockKind } from '../core/lock.ts';
 import { isSystemNamespace, isUnguardedNamespace, notLocks, unguardedNamespaces } from './built-in.ts';
 import type { Effective } from './effective.ts';
-import { typicalName } from './pattern.ts';
+import { intersectPatterns, typicalName } from './pattern.ts';
 import type { Policy } from './policy.ts';
 import type { PolicyStore } from './store.ts';
 
@@ -75,7 +75,15 @@ function classOf(store: PolicyStore, namespace: string, kinds: readonly LockKind
     if (setters.length === 0) return false;
     const named = setters.flatMap(({ spec }) => spec.match?.names ?? ['*']);
     const excluded = policies.flatMap(({ spec }) => spec.match?.excludeNames ?? []);
-    const names = [...new Set([...named, ...excluded])].map(typicalName);
+    // A floor may keep the option on for only some of these names.
+    const floored = policies
+      .flatMap(({ spec }) => (spec.floor && spec.match?.names) ?? [])
+      .flatMap((pattern) =>
+        [...ofCluster(setters), ...ofCluster(policies, 'excludeNames')].flatMap(
+          (other) => intersectPatterns(pattern, other) ?? [],
+        ),
+      );
+    const names = [...new Set([...named, ...excluded, ...floored])].map(typicalName);
     return names.some((name) => kinds.some((kind) => hasOption(store.resolve({ kind, namespace, name }))));
   };
   const inspecting = policies.filter(({ spec }) => spec.inspectRenewals === true);
@@ -83,6 +91,10 @@ function classOf(store: PolicyStore, namespace: string, kinds: readonly LockKind
   const inspects = isOn(inspecting, (effective) => effective?.renewals === 'inspect');
   const fails = isOn(failing, (effective) => effective?.failurePolicy === 'Fail');
   return `${inspects ? 'inspect' : 'skip'} ${fails ? 'Fail' : 'Ignore'}`;
+}
+
+function ofCluster(policies: readonly Policy[], list: 'names' | 'excludeNames' = 'names'): readonly string[] {
+  return policies.flatMap(({ ref, spec }) => (ref.kind === 'LockPolicy' ? [] : (spec.match?.[list] ?? '*')));
 }
 
 /** Whether a ClusterLockPolicy for Leases gives the exact name of this namespace, which is unguarded by default. */

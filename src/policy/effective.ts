@@ -1,10 +1,26 @@
 /** Merges the policies that cover a lock into its effective settings, and records the source of each value. */
-import { compatible, milder, severity, strict, type Enforcement, type Reason } from '../core/reasons.ts';
-import type { Settings } from '../core/settings.ts';
+import {
+  allReasons,
+  compatible,
+  milder,
+  severity,
+  strict,
+  type Enforcement,
+  type Reason,
+} from '../core/reasons.ts';
+import type { FloorCheck, Settings } from '../core/settings.ts';
 import { isObject } from '../locks/json.ts';
 import { deadHolderActions } from './api.ts';
 import { enforcementLabel } from './built-in.ts';
-import { durationMs } from './duration.ts';
+import {
+  floorCheckOf,
+  keptEnforcement,
+  limits,
+  ownMinimum,
+  type LimitedField,
+  type Merged,
+  type UnderFloor,
+} from './floor.ts';
 import {
   waiting,
   type DeadHolder,
@@ -13,7 +29,7 @@ import {
   type SingleField,
   type Values,
 } from './policy.ts';
-import { describePolicy, type PolicyRef } from './policy-ref.ts';
+import { describePolicy, isPolicyKey, type PolicyRef } from './policy-ref.ts';
 
 export type Field = keyof Values | 'conditions';
 
@@ -22,6 +38,25 @@ export interface Conflict {
   readonly field: Field;
   readonly between: readonly PolicyRef[];
   readonly winner: PolicyRef;
+}
+
+/** The fields that have several parts, and are replaced as a whole. */
+export const compoundFields = ['exempt', 'leaseDuration', 'candidates'] as const;
+export type CompoundField = (typeof compoundFields)[number];
+
+export interface Replaced {
+  readonly field: CompoundField;
+  readonly from: Policy;
+  readonly by: Policy;
+}
+
+/** A value of a LockPolicy that a floor cancels or restricts. */
+export interface Overruled {
+  readonly field: LimitedField | RuleField;
+  readonly policy: Policy;
+  /** `floor of clusterlockpolicy/NAME` */
+  readonly floor: string;
+  readonly cluster: Merged;
 }
 
 export interface Effective {
@@ -36,9 +71,11 @@ export interface Effective {
   /** For rules that `sources` lacks: the source of the last `enforcement` or `profile` that changed them. Absent if none did. */
   readonly changedBy?: ReadonlyMap<Reason, string>;
   readonly conflicts: readonly Conflict[];
+  readonly replaced?: readonly Replaced[];
+  readonly overruled?: readonly Overruled[];
 }
 
-const rules = (Object.keys(compatible) as Reason[]).map((reason) => [reason, `rules[${reason}]`] as const);
+const rules = allReasons.map((reason) => [reason, `rules[${reason}]`] as const);
 
 const strictness = (enforcement: Enforcement): number => severity[enforcement];
 
@@ -72,6 +109,24 @@ const otherFields = (Object.keys(priorities) as (keyof Values)[]).filter(
   (field) => !generalFields.some((each) => each === field),
 );
 
+const limitedFields = Object.keys(limits) as LimitedField[];
+
+/** These rules refuse only what a field asks for, so the policy with that field is responsible for them. */
+const configuredBy: Partial<Record<Reason, LimitedField>> = {
+  LeaseDurationOutOfBounds: 'leaseDuration',
+  CandidateNotAllowed: 'candidates',
+  HolderMismatch: 'candidates',
+  LiveLockDeleted: 'deletion',
+};
+const aboutTolerance: readonly Reason[] = ['PrematureTakeover', 'PrematureRecreation'];
+
+type Origins = Partial<Record<Reason, string>>;
+
+interface Snapshot {
+  readonly values: Merged;
+  readonly origins: Origins;
+}
+
 /** Apply the groups of equally specific policies from the least to the most specific, then call `build` once. */
 export class SettingsBuilder {
   readonly #base: Settings;
@@ -79,18 +134,20 @@ export class SettingsBuilder {
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<Field, string>();
   readonly #changedBy = new Map<Reason, string>();
-  /** The fields whose values come from a LockPolicy, or from a floor that has raised one. */
-  readonly #limited = new Set<Field>();
+  /** The policy that has set each field, whatever a floor makes of it. */
+  readonly #setters = new Map<Field, Policy>();
   readonly #conflicts: Conflict[] = [];
-  /** The exemptions from ClusterLockPolicies alone. They are restored if a floor forbids those of a LockPolicy. */
-  #clusterExempt: Layer['exempt'];
+  readonly #replaced: Replaced[] = [];
+  readonly #overruled: Overruled[] = [];
+  /** The state before the first LockPolicy, if there is a floor. */
+  #cluster: Snapshot | undefined;
 
   /** @param ceiling the strictest enforcement, unless a policy sets another */
   constructor(base: Settings, ceiling: Enforcement) {
     this.#base = base;
     if (ceiling !== 'Deny') {
       const source = `the label ${enforcementLabel} or --enforcement`;
-      this.#set('enforcement', ceiling, source, false);
+      this.#set('enforcement', ceiling, source);
       for (const [reason] of rules)
         if (severity[base.enforcement[reason]] > severity[ceiling]) this.#changedBy.set(reason, source);
     }
@@ -101,27 +158,31 @@ export class SettingsBuilder {
   }
 
   applyGroup(group: readonly Policy[]): void {
+    if (group[0]?.ref.kind === 'LockPolicy' && this.#policies.some(({ spec }) => spec.floor !== undefined))
+      this.#cluster ??= this.#snapshot();
     this.#policies.push(...group);
     for (const field of generalFields) this.#pickForAllRules(group, field);
     for (const field of otherFields)
       this.#pick(group, field, priorities[field] as (value: unknown) => number);
-    if (group[0]?.ref.kind === 'ClusterLockPolicy') this.#clusterExempt = this.#values.exempt;
   }
 
   build(): Effective {
-    for (const policy of this.#policies) this.#applyFloor(policy);
+    const { origins, floors } = this.#applyFloors();
+    const values = this.#merged();
     const withConditions = this.#policies.filter(({ conditions }) => conditions.length > 0);
     if (withConditions.length > 0)
       this.#sources.set('conditions', withConditions.map(({ ref }) => describePolicy(ref)).join(', '));
     return {
-      settings: this.#settings(),
-      renewals: this.#values.inspectRenewals === true ? 'inspect' : 'skip',
-      failurePolicy: this.#values.failurePolicy ?? 'Ignore',
-      deadHolder: this.#values.deadHolder ?? waiting,
+      settings: this.#settings(values, origins, floors),
+      renewals: values.inspectRenewals ? 'inspect' : 'skip',
+      failurePolicy: values.failurePolicy,
+      deadHolder: values.deadHolder,
       policies: this.#policies.map(({ ref }) => ref),
       sources: this.#sources,
       ...(this.#changedBy.size > 0 && { changedBy: this.#changedBy }),
       conflicts: this.#conflicts,
+      ...(this.#replaced.length > 0 && { replaced: this.#replaced }),
+      ...(this.#overruled.length > 0 && { overruled: this.#overruled }),
     };
   }
 
@@ -134,7 +195,7 @@ export class SettingsBuilder {
     const after = this.#enforcement();
     for (const [reason, field] of rules) {
       const hadOwnSource = this.#sources.delete(field);
-      this.#limited.delete(field);
+      this.#setters.delete(field);
       if (hadOwnSource || after[reason] !== before[reason])
         this.#changedBy.set(reason, this.#sources.get(general) ?? '');
     }
@@ -150,38 +211,108 @@ export class SettingsBuilder {
     if (setters.length === 0) return;
     const valueOf = ({ layer }: Policy): Values[F] => layer[field] as Values[F];
     const winner = setters.reduce((a, b) => (priority(valueOf(b)) > priority(valueOf(a)) ? b : a));
-    this.#set(field, winner.layer[field], describePolicy(winner.ref), winner.ref.kind === 'LockPolicy');
+    this.#set(field, winner.layer[field], describePolicy(winner.ref));
+    const [from, compound] = [this.#setters.get(field), compoundFields.find((each) => each === field)];
+    if (from !== undefined && compound !== undefined)
+      this.#replaced.push({ field: compound, from, by: winner });
+    this.#setters.set(field, winner);
     if (setters.some((policy) => !isSame(valueOf(policy), valueOf(winner))))
       this.#conflicts.push({ field, between: setters.map(({ ref }) => ref), winner: winner.ref });
   }
 
   /** Floors limit the values of LockPolicies, also those that a lower floor has raised. Values of ClusterLockPolicies stay. */
-  #applyFloor({ ref, spec: { floor } }: Policy): void {
-    if (floor === undefined) return;
-    const source = `floor of ${describePolicy(ref)}`;
-    const enforcement = this.#enforcement();
-    const limitsAllRules = this.#limited.has('enforcement') || this.#limited.has('profile');
-    for (const [reason, field] of rules) {
-      const least =
-        floor.rules?.findLast((rule) => rule.reason === reason)?.enforcement ??
-        milder(compatible[reason], floor.enforcement ?? 'Audit');
-      const isLimited = this.#sources.has(field) ? this.#limited.has(field) : limitsAllRules;
-      if (isLimited && severity[least] > severity[enforcement[reason]]) this.#set(field, least, source);
-    }
+  #applyFloors(): { readonly origins: Origins; readonly floors: readonly FloorCheck[] } {
+    const wanted = this.#snapshot();
+    const { values: cluster, origins: inherited } = this.#cluster ?? wanted;
+    const floors = this.#policies.flatMap(({ ref, spec: { floor } }) =>
+      floor === undefined ? [] : { floor, name: describePolicy(ref) },
+    );
+    for (const { floor, name } of floors) this.#raiseRules({ floor, cluster, team: this.#merged() }, name);
+    const team = this.#merged();
+    for (const { floor, name } of floors) this.#limitValues({ floor, cluster, team: this.#merged() }, name);
 
-    const toleranceMax = durationMs(floor.toleranceMax ?? '') ?? Infinity;
-    if (this.#limited.has('tolerance') && (this.#values.tolerance ?? 0) > toleranceMax)
-      this.#set('tolerance', toleranceMax, source);
-
-    if (floor.exemptions !== 'Allowed' && this.#values.exempt !== this.#clusterExempt)
-      this.#set('exempt', this.#clusterExempt, source);
+    const { tolerance } = this.#merged();
+    const origins = { ...wanted.origins };
+    const checks = floors.flatMap(({ floor, name }) => {
+      const under = { floor, cluster, team };
+      const ofFloor: Origins = {};
+      for (const reason of allReasons) {
+        const isConfigured = configuredBy[reason] !== undefined;
+        const isImposed =
+          !isConfigured &&
+          this.#localSetterOf(reason) !== undefined &&
+          ownMinimum(floor, reason) === team.rules[reason];
+        ofFloor[reason] = isImposed ? name : (inherited[reason] ?? name);
+        const isHeld = isImposed || keptEnforcement(under, reason) === team.rules[reason];
+        if (isHeld && !isConfigured && team.rules[reason] !== 'Audit') origins[reason] = ofFloor[reason];
+      }
+      return floorCheckOf(under, tolerance, ofFloor) ?? [];
+    });
+    // A floor's check names the cluster for the takeovers that it refuses too. The others are due to the team's shorter tolerance.
+    const setter = team.tolerance < cluster.tolerance ? this.#setters.get('tolerance') : undefined;
+    if (setter !== undefined)
+      for (const reason of aboutTolerance) origins[reason] = describePolicy(setter.ref);
+    return { origins, floors: checks };
   }
 
-  #set<F extends keyof Values>(field: F, value: Layer[F], source: string, isLimited = true): void {
+  #raiseRules(under: UnderFloor, name: string): void {
+    const floor = `floor of ${name}`;
+    for (const [reason, field] of rules) {
+      const policy = this.#localSetterOf(reason);
+      const [own, kept] = [ownMinimum(under.floor, reason), keptEnforcement(under, reason)];
+      const least = severity[own] > severity[kept] ? own : kept;
+      if (policy === undefined || severity[least] <= severity[under.team.rules[reason]]) continue;
+      this.#set(field, least, floor);
+      this.#overruled.push({ field, policy, floor, cluster: under.cluster });
+    }
+  }
+
+  #limitValues(under: UnderFloor, name: string): void {
+    const floor = `floor of ${name}`;
+    for (const field of limitedFields) {
+      const policy = this.#setters.get(field);
+      if (policy?.ref.kind !== 'LockPolicy') continue;
+      const value = limits[field](under);
+      if (value === undefined) continue;
+      if (value !== under.team[field]) this.#set(field, value, floor);
+      this.#overruled.push({ field, policy, floor, cluster: under.cluster });
+    }
+  }
+
+  /** The LockPolicy that determines the enforcement of a rule, if there is one. */
+  #localSetterOf(reason: Reason): Policy | undefined {
+    const own = this.#setters.get(`rules[${reason}]`);
+    const general =
+      (this.#values.enforcement ?? 'Deny') === 'Deny' ? generalFields : generalFields.toReversed();
+    const setters = own === undefined ? general.map((field) => this.#setters.get(field)) : [own];
+    return setters.find((policy) => policy?.ref.kind === 'LockPolicy');
+  }
+
+  #set<F extends keyof Values>(field: F, value: Layer[F], source: string): void {
     this.#values[field] = value;
     this.#sources.set(field, source);
-    if (isLimited) this.#limited.add(field);
-    else this.#limited.delete(field);
+  }
+
+  #snapshot(): Snapshot {
+    const values = this.#merged();
+    const isShortened = values.tolerance < this.#base.toleranceMs;
+    const origins: Origins = {};
+    for (const [reason, field] of rules) {
+      const origin = [
+        this.#sources.get(configuredBy[reason] ?? field),
+        this.#sources.get(field),
+        this.#values.profile === 'Strict' &&
+        (this.#values.enforcement ?? 'Deny') === 'Deny' &&
+        strict[reason] !== compatible[reason]
+          ? this.#sources.get('profile')
+          : undefined,
+        this.#sources.get('enforcement'),
+        this.#changedBy.get(reason),
+        isShortened && aboutTolerance.includes(reason) ? this.#sources.get('tolerance') : undefined,
+      ].find((source) => source !== undefined && isPolicyKey(source));
+      if (origin !== undefined) origins[reason] = origin;
+    }
+    return { values, origins };
   }
 
   #enforcement(): Settings['enforcement'] {
@@ -192,19 +323,38 @@ export class SettingsBuilder {
     return result;
   }
 
-  #settings(): Settings {
-    const { tolerance, deletion, exempt, leaseDuration, candidates, message } = this.#values;
-    const mostSpecific = this.#policies.at(-1);
+  #merged(): Merged {
+    const [values, base] = [this.#values, this.#base];
     return {
-      policy: mostSpecific === undefined ? this.#base.policy : describePolicy(mostSpecific.ref),
-      toleranceMs: tolerance ?? this.#base.toleranceMs,
-      enforcement: this.#enforcement(),
-      deletion: deletion ?? this.#base.deletion,
-      exempt: exempt ?? this.#base.exempt,
-      leaseDurationMs: leaseDuration ?? this.#base.leaseDurationMs,
-      candidates: candidates ?? this.#base.candidates,
+      rules: this.#enforcement(),
+      tolerance: values.tolerance ?? base.toleranceMs,
+      deletion: values.deletion ?? base.deletion,
+      exempt: values.exempt ?? base.exempt,
+      leaseDuration: values.leaseDuration ?? base.leaseDurationMs,
+      candidates: values.candidates ?? base.candidates,
       conditions: this.#policies.flatMap(({ conditions }) => conditions),
-      note: message ?? this.#base.note,
+      inspectRenewals: values.inspectRenewals ?? false,
+      failurePolicy: values.failurePolicy ?? 'Ignore',
+      deadHolder: values.deadHolder ?? waiting,
+    };
+  }
+
+  #settings(values: Merged, origins: Origins, floors: readonly FloorCheck[]): Settings {
+    const { deletion, exempt, candidates, conditions } = values;
+    const mostSpecific = this.#policies.at(-1);
+    const policy = mostSpecific === undefined ? this.#base.policy : describePolicy(mostSpecific.ref);
+    return {
+      policy,
+      ...(Object.values(origins).some((origin) => origin !== policy) && { origins }),
+      ...(floors.length > 0 && { floors }),
+      toleranceMs: values.tolerance,
+      enforcement: values.rules,
+      deletion,
+      exempt,
+      leaseDurationMs: values.leaseDuration,
+      candidates,
+      conditions,
+      note: this.#values.message ?? this.#base.note,
     };
   }
 }

@@ -41,3 +41,19 @@ export function narrownessOf(pattern: string): number {
 
 /** LIMIT: above the longest pattern, of 253 characters. */
 const nameNarrowness = 1_000;
+
+/** A pattern whose names match both `a` and `b`; null if there are no such names. It may cover only part of the intersection. */
+export function intersectPatterns(a: string, b: string): string | null {
+  if (!a.includes('*')) return matchesPattern(b, a) ? a : null;
+  if (!b.includes('*')) return matchesPattern(a, b) ? b : null;
+  const [headA = '', ...restA] = a.split('*');
+  const [headB = '', ...restB] = b.split('*');
+  const head = longer(headA, headB, (long, short) => long.startsWith(short));
+  const tail = longer(restA.pop() ?? '', restB.pop() ?? '', (long, short) => long.endsWith(short));
+  return head === null || tail === null ? null : [head, ...restA, ...restB, tail].join('*');
+}
+
+function longer(a: string, b: string, agree: (long: string, short: string) => boolean): string | null {
+  const [long, short] = a.length >= b.length ? [a, b] : [b, a];
+  return agree(long, short) ? long : null;
+}

@@ -58,12 +58,6 @@ export interface Policy extends PolicyObject {
 
 interface PolicyCondition extends Condition {
   readonly readsRequester: boolean;
-  readonly policy: string;
-}
-
-/** The name of the policy that has a condition. */
-export function policyOf(condition: Condition): string {
-  return (condition as Partial<PolicyCondition>).policy ?? '';
 }
 
 /** Whether the result of a condition may depend on who writes. */

@@ -3,7 +3,7 @@
  *
  * Policies are applied from the least to the most specific (scope.ts): built-in defaults, ClusterLockPolicies, LockPolicies. If equally
  * specific policies disagree, one value wins, usually the stricter one, and both report the conflict. Finally, the floors of
- * ClusterLockPolicies limit the values from LockPolicies (effective.ts).
+ * ClusterLockPolicies limit the values from LockPolicies (floor.ts).
  */
 import type { LockRef } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';

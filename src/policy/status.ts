@@ -29,6 +29,8 @@ export interface StatusFacts {
   readonly reelections?: Reelections | undefined;
   /** Its `lint` errors. */
   readonly mistakes?: readonly string[] | undefined;
+  /** Its values that a floor cancels, that drop inherited ones, or that have no effect. */
+  readonly warnings?: readonly string[] | undefined;
 }
 
 /** The number of locks that would get the same action for the same reason, if their holders died now. */
@@ -57,7 +59,7 @@ const shownMax = 5;
  * @param now RFC 3339, in whole seconds
  */
 export function statusOf(facts: StatusFacts, before: PolicyStatus, now: string): PolicyStatus {
-  const { policy, locksMatched, rejections, reelections, mistakes = [] } = facts;
+  const { policy, locksMatched, rejections, reelections, mistakes = [], warnings = [] } = facts;
   const observedGeneration = policy.generation;
   const byType = {
     Ready: ready(policy),
@@ -68,6 +70,9 @@ export function statusOf(facts: StatusFacts, before: PolicyStatus, now: string):
     ...(facts.protection !== undefined && { Enforcing: enforcing(facts.protection) }),
     ...(reelections !== undefined && { LocksOut: locksOut(reelections) }),
     ...(mistakes.length > 0 && { Mistaken: ['True', 'LintErrors', firstOf(mistakes)] as const }),
+    ...(warnings.length > 0 && {
+      HasWarnings: ['True', 'LintWarnings', firstOf(warnings, warningsMax)] as const,
+    }),
   };
   const conditions = Object.entries(byType).map(([type, [status, reason, message]]) => {
     const known = before.conditions?.find((condition) => condition.type === type);
@@ -159,12 +164,14 @@ function locksOut({ refused, unknown, missingAccounts }: Reelections): Condition
   return ['False', 'HoldersAllowed', 'no present holder would be refused its lock after a failover'];
 }
 
-/** LIMIT: with `shownMax`, far below the 32 KiB that a message may have. */
+/** LIMIT: a floor may cancel every field of a policy, and its author may see nothing but the status. */
+const warningsMax = 16;
+/** LIMIT: with `warningsMax`, half of the 32 KiB that a message may have. */
 const clauseMax = 1_024;
 
-function firstOf(clauses: readonly string[]): string {
-  const more = clauses.length > shownMax ? [`and ${clauses.length - shownMax} more`] : [];
-  return [...clauses.slice(0, shownMax).map((clause) => clause.slice(0, clauseMax)), ...more].join('; ');
+function firstOf(clauses: readonly string[], max = shownMax): string {
+  const more = clauses.length > max ? [`and ${clauses.length - max} more`] : [];
+  return [...clauses.slice(0, max).map((clause) => clause.slice(0, clauseMax)), ...more].join('; ');
 }
 
 function commonReason([first = '', ...others]: readonly string[]): string {

@@ -147,7 +147,7 @@ export class PolicyStore {
     const cache = this.#cacheOf(lock.namespace);
     if (cache.ownWeight > ownWeightMax) this.#forgetResults([cache]);
     const size = cache.own?.size;
-    const effective = this.#resolve(lock, cache.policies, cache.own ?? this.#shared);
+    const effective = this.resolveAmong(lock, cache.policies, cache.own ?? this.#shared);
     if (cache.own?.size !== size) cache.ownWeight += 8 + (effective?.policies.length ?? 0);
     return effective;
   }
@@ -161,12 +161,17 @@ export class PolicyStore {
       const others = this.policiesFor(lock.namespace).filter(
         ({ ref }) => ref.name !== name || ref.namespace !== namespace,
       );
-      const effective = this.#resolve(lock, [...others, policy], shared);
+      const effective = this.resolveAmong(lock, [...others, policy], shared);
       return effective?.policies.includes(policy.ref) === true ? effective : null;
     };
   }
 
-  #resolve(lock: LockRef, policies: readonly Policy[], shared: Map<string, Effective>): Effective | null {
+  /** Resolves a lock as if only `policies` were in force. */
+  resolveAmong(
+    lock: LockRef,
+    policies: readonly Policy[],
+    shared?: Map<string, Effective>,
+  ): Effective | null {
     const namespaceLabels = this.labelsOf(lock.namespace);
     return resolve(
       { lock, namespaceLabels, policies, ownNamespace: this.#ownNamespace, enforcement: this.enforcement },

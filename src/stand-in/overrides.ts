@@ -1,8 +1,8 @@
 /** Works out which of the stand-in's settings apply to which lock names of one namespace. Pure. */
 import type { Reason } from '../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../core/settings.ts';
-import { intersectPatterns, isWithin } from '../lint/names.ts';
-import { narrownessOf } from '../policy/pattern.ts';
+import { isWithin } from '../lint/names.ts';
+import { intersectPatterns, narrownessOf } from '../policy/pattern.ts';
 import { mildestOf, type Override, type StandInSettings } from './scope.ts';
 
 /** The settings that the policies give to the names of one pattern. */

@@ -66,8 +66,11 @@ export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInS
   const own = byNamespace.get(lock.namespace);
   const unlisted = lock.namespace.startsWith(openShiftPrefix) ? null : scope.others;
   const coverage = own === undefined ? unlisted : own;
-  if (coverage === null) return null;
-  const matches = (pattern: string): boolean => matchesPattern(pattern, lock.name);
+  return coverage && settingsForName(coverage, lock.name);
+}
+
+export function settingsForName(coverage: NamespaceSettings, name: string): StandInSettings | null {
+  const matches = (pattern: string): boolean => matchesPattern(pattern, name);
   if (knownLockNames.some(matches) || coverage.excludeNames.some(matches)) return null;
   if (coverage.names?.some(matches) === false) return null;
   const { toleranceMs, exempt, shortening, stamps } =

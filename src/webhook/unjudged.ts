@@ -4,7 +4,7 @@
  */
 import { systemDeleters } from '../core/identity.ts';
 import { describeLock, type LockRef } from '../core/lock.ts';
-import type { Settings } from '../core/settings.ts';
+import { policyFor, type Settings } from '../core/settings.ts';
 import { lockKindOf } from '../locks/registry.ts';
 import { nameOf } from '../locks/write.ts';
 import { allowed, couldNotJudge, denied, type AdmissionReviewResponse } from '../judge/response.ts';
@@ -24,7 +24,7 @@ export function answerUnjudged(
   switch (settings?.enforcement.CouldNotJudge) {
     case 'Deny': {
       const note = settings.note === '' ? '' : `; ${settings.note}`;
-      const message = `${describeLock(lock)}: lockwarden could not judge the write (${why})${note}; [lockwarden CouldNotJudge, ${settings.policy}]`;
+      const message = `${describeLock(lock)}: lockwarden could not judge the write (${why})${note}; [lockwarden CouldNotJudge, ${policyFor(settings, 'CouldNotJudge')}]`;
       return denied(request.uid, { message, auditAnnotations: { reason: 'CouldNotJudge' } });
     }
     case 'Audit':

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { haveSamePrefix, isName, isWithin, intersectPatterns, nameFor } from '../../src/lint/names.ts';
+import { haveSamePrefix, isName, isWithin, nameFor } from '../../src/lint/names.ts';
 import { labelsFor } from '../../src/lint/example-locks.ts';
-import { matchesPattern } from '../../src/policy/pattern.ts';
+import { intersectPatterns, matchesPattern } from '../../src/policy/pattern.ts';
 import { selects, type LabelSelector, type Requirement } from '../../src/policy/selector.ts';
 
 const long = 'a'.repeat(63);

@@ -164,6 +164,38 @@ describe('what lint finds', () => {
     expect(await conditionOf(spec, 'Mistaken')).toMatch(new RegExp(`^True LintErrors .*\\[${rule}\\]`));
   });
 
+  it.each<[string, object, object]>([
+    ['DropsInherited', { exempt: { groups: ['sre'] } }, { exempt: { users: ['dana'] } }],
+    ['BelowFloor', { deletion: 'Deny', floor: { enforcement: 'Deny' } }, { deletion: 'Tombstone' }],
+  ])(
+    '%s is said at the apply of either policy, and in a condition while it is true',
+    async (rule, inherited, own) => {
+      const spec = { ...own, match: { names: ['not-created-yet'] } };
+      const inForce = policies.store.put(team(spec)).inForce!;
+      expect(checks.warningsAbout(inForce)).toEqual([]);
+      expect(apply(inherited, 'ClusterLockPolicy', '')).toMatch(new RegExp(`^lockpolicy/team/p: .*${rule}`));
+      const { ref } = policies.store.put(cluster('platform', inherited));
+      expect(checks.warningsAbout(inForce)).toHaveLength(1);
+      expect(apply(spec)).toContain(`[${rule}]`);
+      expect(await conditionOf(spec, 'HasWarnings')).toMatch(new RegExp(`^True LintWarnings .*${rule}`));
+      policies.store.delete(ref);
+      expect((await conditionOf(spec, 'HasWarnings')).trim()).toBe('');
+    },
+  );
+
+  it('a name that matches nobody is said at apply, and in a condition', async () => {
+    const spec = { exempt: { users: ['team/ci'] } };
+    for (const text of [apply(spec), await conditionOf(spec, 'HasWarnings')])
+      expect(text).toContain('`team/ci` exempts nobody');
+  });
+
+  it('a team learns that a floor locks its holder out', async () => {
+    policies.store.put(
+      cluster('platform', { leaseDuration: { max: '10s' }, floor: { enforcement: 'Deny' } }),
+    );
+    expect(await conditionOf({ leaseDuration: { max: '1h' } })).toMatch(/^True HolderRefused/);
+  });
+
   it('a conflict with a policy in the cluster is said at apply, but not one with its own earlier version', () => {
     policies.store.put(team({ enforcement: 'Audit' }, 'p'));
     expect(apply({ enforcement: 'Warn' })).toBe('');

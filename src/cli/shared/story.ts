@@ -191,6 +191,8 @@ function* advice(rejection: Rejection): Iterable<string> {
   const setting = `rules: [{ reason: ${/^\w+$/.test(reason) ? reason : 'REASON'}, enforcement: Warn }]`;
   const target = isPolicyKey(policy) ? `\`${policy}\`` : 'a LockPolicy for this lock';
   yield `To let such writes through while you look, say \`${setting}\` in ${target}.`;
+  if (isPolicyKey(policy))
+    yield 'A more specific policy or a floor can override that, which `lockwarden explain` shows.';
   if (thefts.includes(reason))
     yield 'A taker that may cut in (a failover tool, an operator’s script) belongs in `exempt` instead.';
   if (releasable.includes(reason)) yield '`lockwarden release` frees the lock of a holder that is dead.';

@@ -12,9 +12,13 @@ import { installedFences } from '../../fence/installed.ts';
 import { policyPrefix } from '../../fence/objects.ts';
 import { readServed } from '../../fence/served.ts';
 import { unwrittenReasons } from '../../fence/status.ts';
+import { remarksForLock } from '../../lint/combinations.ts';
 import { reelectionOf, mayLockOut, type Holding } from '../../lint/lock-out.ts';
+import { describeRemark } from '../../lint/policy-remarks.ts';
+import { subjectRemarks } from '../../lint/subjects.ts';
 import { listAt, textAt } from '../../locks/json.ts';
 import { apiVersion } from '../../policy/api.ts';
+import type { Effective } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import { whyNotInForce } from '../../policy/status.ts';
 import type { PolicyStore } from '../../policy/store.ts';
@@ -41,6 +45,7 @@ export async function faultsOf(
   return [
     ...(reelection?.kind === 'refused' ? [reelection.why] : []),
     ...policyFaults(store, lock),
+    ...(effective === null ? [] : policyWarnings(store, effective)),
     ...(hasFences && isSuspended
       ? ['while lockwarden is suspended, only fences that were applied by hand refuse anything']
       : []),
@@ -76,6 +81,17 @@ function policyFaults(store: PolicyStore, lock: LockRef): readonly string[] {
   const more =
     faults.length > policiesMax ? [`${faults.length - policiesMax} more policies are not in force`] : [];
   return [...faults.slice(0, policiesMax), ...more];
+}
+
+/** Values that a floor cancels, inherited values that a policy drops, and names that match nobody. */
+function policyWarnings(store: PolicyStore, effective: Effective): readonly string[] {
+  return effective.policies
+    .flatMap((ref) => store.get(ref)?.inForce ?? [])
+    .flatMap((policy) =>
+      [...remarksForLock(policy, effective), ...subjectRemarks(policy)].map(
+        (remark) => `${describePolicy(policy.ref)}: ${describeRemark(remark)}`,
+      ),
+    );
 }
 
 /** LockFences that have no admission policy, so that `fenceFaults` does not see them. */

@@ -5,7 +5,7 @@ import { describeLock, type LockRef, type LockKind, type Requester } from '../..
 import { releaseCommand } from '../../core/message.ts';
 import { hasLeftLockHeld, tenancyOf, type ProcessState } from '../../core/process.ts';
 import { compatible, type Enforcement, type Reason } from '../../core/reasons.ts';
-import type { Settings } from '../../core/settings.ts';
+import { overridden, withFloors, type Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
 import { isCamel } from '../../history/client-form.ts';
 import { neededPolicy } from '../../history/exception.ts';
@@ -19,6 +19,7 @@ import type { Protection, ProtectionState, ProtectionWhileDown } from '../../jud
 import { suspendedSettings } from '../../judge/suspension.ts';
 import { requesterNamed, takeoverNow } from '../../judge/thefts.ts';
 import { describeNeed, effectOfRule } from '../../lint/needs.ts';
+import { accountsOf, boundsOf, candidatesOf, deadHolderOf, listOf, seconds } from '../../lint/values.ts';
 import { isUnguardedNamespace } from '../../policy/built-in.ts';
 import { waiting, type SingleField } from '../../policy/policy.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -207,7 +208,6 @@ const unjudged: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', '
 
 function valuesOf({ settings, renewals, failurePolicy, deadHolder, sources }: Effective): ExplainedValue[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
-  const container = deadHolder.container === null ? '' : `, container ${deadHolder.container}`;
   // `profile` and `enforcement` are shown with the rules.
   const values: Record<Exclude<SingleField, 'profile' | 'enforcement'> | 'conditions', string> = {
     tolerance: seconds(settings.toleranceMs),
@@ -218,7 +218,7 @@ function valuesOf({ settings, renewals, failurePolicy, deadHolder, sources }: Ef
     conditions: listOf(conditions.map(({ name }) => name)),
     inspectRenewals: renewals,
     failurePolicy,
-    deadHolder: `${deadHolder.action}${container}`,
+    deadHolder: deadHolderOf(deadHolder),
     message: note === '' ? 'none' : note,
   };
   return Object.entries(values).map(([field, value]) => ({
@@ -285,13 +285,13 @@ function takeoverOf(subject: Subject, configured: Settings): ExplainedTakeover {
   const write = takeoverNow({ lock, memory, now }, thief);
   const bindings = { ...nothingKnown.bindings, holderPod, takenBy: holderPod, holderProcess };
   const facts = { ...nothingKnown, serverNow: now, tombstone, bindings };
-  const { outcome, violations } = decide(write, facts, { ...settings, ...noRequirements });
+  const { outcome, violations } = decide(write, facts, overridden(settings, noRequirements));
   const warns = violations[0]?.enforcement === 'Warn';
   const isFree = recordOf(write.before)?.holder == null;
   return {
     outcome: outcome === 'Deny' ? outcome : warns ? 'Warn' : isFree ? 'Free' : outcome,
     messages: violations.filter(({ enforcement }) => enforcement !== 'Audit').map(({ message }) => message),
-    onlyIf: requirementsOf(settings),
+    onlyIf: [...new Set(withFloors(settings).flatMap(requirementsOf))],
   };
 }
 
@@ -321,28 +321,4 @@ function requirementsOf({ candidates, conditions, leaseDurationMs, enforcement }
     ...conditions.map(({ name }) => ['ConditionNotMet', `the condition \`${name}\` is met`] as const),
   ];
   return requirements.flatMap(([reason, text]) => (text && enforcement[reason] === 'Deny' ? text : []));
-}
-
-function accountsOf(usernames: readonly string[]): string {
-  return listOf(usernames.map((name) => name.replace('system:serviceaccount:', '')));
-}
-
-function candidatesOf({ usernames, holder, holderCondition }: Settings['candidates']): string {
-  const who = usernames === null ? 'anybody' : accountsOf(usernames);
-  const rules = [holder === 'Any' ? null : `holder ${holder}`, holderCondition?.message ?? null];
-  return [who, ...rules.filter((rule) => rule !== null)].join('; ');
-}
-
-function boundsOf({ min, max }: Settings['leaseDurationMs']): string {
-  if (min === null && max === null) return 'any';
-  if (max === null) return `at least ${seconds(min ?? 0)}`;
-  return min === null ? `at most ${seconds(max)}` : `${seconds(min)} to ${seconds(max)}`;
-}
-
-function listOf(items: readonly string[]): string {
-  return items.length === 0 ? 'none' : items.join(', ');
-}
-
-function seconds(ms: number): string {
-  return `${ms / 1_000}s`;
 }

@@ -1,10 +1,11 @@
-/** Checks policies against the cluster: for the warnings of `kubectl apply`, and for the conditions `LocksOut` and `Mistaken`. */
+/** Checks policies against the cluster: for the warnings of `kubectl apply`, and for the conditions `LocksOut`, `Mistaken` and `HasWarnings`. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { LockFence } from '../../fence/api.ts';
 import { fenceHolderOf, type FenceHolder } from '../../fence/gaps.ts';
 import { PolicyReviewer } from '../../judge/policy-review.ts';
+import { combinationsInStore } from '../../lint/combinations.ts';
 import { reelectionOf, mayLockOut, missingAccounts, type Reelection } from '../../lint/lock-out.ts';
-import { describeRemark, isError, policyRemarks } from '../../lint/policy-remarks.ts';
+import { describeRemark, isError, isSurprising, policyRemarks } from '../../lint/policy-remarks.ts';
 import type { Effective } from '../../policy/effective.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
@@ -31,12 +32,19 @@ export class PolicyChecks {
   readonly #context: Context;
   readonly #accounts: ServiceAccounts;
   readonly #mistakes = new WeakMap<Policy, readonly string[]>();
+  readonly #store: PolicyStore;
+  /** `among` is the store's list for the policy's namespace, which is replaced by any change that matters. */
+  readonly #warnings = new WeakMap<
+    Policy,
+    { readonly among: readonly Policy[]; readonly warnings: readonly string[] }
+  >();
   #sorted: { readonly at: number; readonly locks: ReadonlyMap<string, readonly LockRef[]> } | null = null;
   /** By lock, those of the latest pass. */
   #evaluations = new Map<string, Evaluation>();
 
   constructor(context: Context, store: PolicyStore) {
     this.#context = context;
+    this.#store = store;
     this.holders = new Holders(context);
     this.#accounts = new ServiceAccounts(context);
     this.reviewer = new PolicyReviewer({
@@ -65,6 +73,18 @@ export class PolicyChecks {
       policyRemarks(policy, this.#context.config.namespace).flat().filter(isError).map(describeRemark);
     this.#mistakes.set(policy, mistakes);
     return mistakes;
+  }
+
+  /** The `lint` warnings about values that do not do what they seem to. They do not depend on which locks exist. */
+  warningsAbout(policy: Policy): readonly string[] {
+    const among = this.#store.policiesFor(policy.ref.namespace);
+    const known = this.#warnings.get(policy);
+    if (known?.among === among) return known.warnings;
+    const { namespace } = this.#context.config;
+    const own = policyRemarks(policy, namespace).flat().filter(isSurprising);
+    const warnings = [...combinationsInStore(policy, this.#store, namespace), own].flat().map(describeRemark);
+    this.#warnings.set(policy, { among, warnings });
+    return warnings;
   }
 
   missingAccountsOf(policy: Policy): readonly string[] {

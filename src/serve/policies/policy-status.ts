@@ -19,7 +19,7 @@ import type { Failover } from '../../failover/failover.ts';
 import { restricts, type Reelection } from '../../lint/lock-out.ts';
 import { clusterLockPolicy, type PolicyStatus } from '../../policy/api.ts';
 import type { Conflict, Effective } from '../../policy/effective.ts';
-import { describePolicy } from '../../policy/policy-ref.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import { statusOf, statusPath, type HolderOutlooks, type StatusFacts } from '../../policy/status.ts';
 import type { StoredPolicy } from '../../policy/store.ts';
 import { generationAt } from '../../policy/stored-object.ts';
@@ -37,7 +37,7 @@ interface Sources {
   readonly failover: Pick<Failover, 'outlook' | 'lacksRight'>;
   readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
   readonly protection: Pick<ProtectionReport, 'guard' | 'of'>;
-  readonly checks?: Pick<PolicyChecks, 'beginPass' | 'mistakesIn' | 'missingAccountsOf'>;
+  readonly checks?: Pick<PolicyChecks, 'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'>;
 }
 
 /** Totals over the locks that a policy covers. */
@@ -159,7 +159,7 @@ export class PolicyStatusWriter {
         });
       }
       if (reelection?.kind === 'unknown') coverage.unknownHolders += 1;
-      if (reelection?.kind === 'refused' && reelection.policy === describePolicy(ref))
+      if (reelection?.kind === 'refused' && isConcerned(ref, reelection.policy, effective))
         coverage.refusedHolders.push(reelection.why);
       for (const conflict of effective.conflicts)
         if (conflict.between.includes(ref)) coverage.conflicts.set(conflict.field, conflict);
@@ -244,7 +244,10 @@ export class PolicyStatusWriter {
     );
   }
 
-  #checked({ inForce }: StoredPolicy, coverage: LockTally): Pick<StatusFacts, 'reelections' | 'mistakes'> {
+  #checked(
+    { inForce }: StoredPolicy,
+    coverage: LockTally,
+  ): Pick<StatusFacts, 'reelections' | 'mistakes' | 'warnings'> {
     const { checks } = this.#sources;
     if (inForce === null || checks === undefined) return {};
     const { refusedHolders: refused, unknownHolders: unknown } = coverage;
@@ -252,8 +255,14 @@ export class PolicyStatusWriter {
     return {
       reelections: restricts(inForce) ? reelections : undefined,
       mistakes: checks.mistakesIn(inForce),
+      warnings: checks.warningsAbout(inForce),
     };
   }
+}
+
+/** A team may see only its own policy, so that one also reports a holder whom a floor locks out against its will. */
+function isConcerned(ref: PolicyRef, responsible: string, { overruled = [] }: Effective): boolean {
+  return responsible === describePolicy(ref) || overruled.some(({ policy }) => policy.ref === ref);
 }
 
 /** The CRD of an earlier release drops `releaseDeniedIn`, so its absence alone causes no write. */

@@ -52,6 +52,20 @@ it('warns of nothing if the fence and the policy work', async () => {
   expect(text).not.toContain('Warning:');
 });
 
+it('names a value that a floor cancels, a dropped exemption, and a name that matches nobody', async () => {
+  const spec = {
+    deletion: 'Deny',
+    exempt: { groups: ['sre'] },
+    floor: { enforcement: 'Deny', exemptions: 'Allowed' },
+  };
+  cluster.lists.set('/apis/lockwarden.dev/v1alpha1/clusterlockpolicies', [
+    { metadata: { ...metadata, namespace: '', generation: 1 }, spec },
+  ]);
+  apply({ deletion: 'Tombstone', exempt: { users: ['team/ci'] } });
+  const text = await explained();
+  for (const rule of ['BelowFloor', 'DropsInherited', 'MatchesNobody']) expect(text).toContain(`[${rule}]`);
+});
+
 it.each<[string, Partial<LockFence>]>([
   ['`configmap`, which does not exist', { writes: [{ resources: ['configmap'] }] }],
   ['pods/eviction', { writes: [{ resources: ['pods'], objects: { app: 'a' } }] }],

@@ -1,0 +1,153 @@
+/**
+ * Under a floor of `Deny`, no LockPolicy lets a write pass that the ClusterLockPolicies refuse, except as the floor allows by its tolerance,
+ * rules and exemptions. Under a milder floor, such a write at least gets a warning or a record.
+ *
+ * A floor replaces the values that a LockPolicy must not have. That is not always enough: under `Warn`, a team's bounds refuse while the
+ * cluster's bounds warn. So a decision also checks the write against the cluster's values (`FloorCheck`).
+ */
+import { allReasons, compatible, milder, severity, type Enforcement, type Reason } from '../core/reasons.ts';
+import type { FloorCheck, Settings } from '../core/settings.ts';
+import { deadHolderActions, type ClusterLockPolicySpec } from './api.ts';
+import { durationMs } from './duration.ts';
+import type { DeadHolder, SingleField, Values } from './policy.ts';
+import {
+  bothBounds,
+  bothCandidates,
+  hasBounds,
+  limitsCandidates,
+  relaxedBounds,
+  relaxedCandidates,
+} from './requirements.ts';
+
+export type FloorSpec = NonNullable<ClusterLockPolicySpec['floor']>;
+
+/** `profile` and `enforcement` are limited through the rules that they set. */
+export type LimitedField = Exclude<SingleField, 'profile' | 'enforcement' | 'message'>;
+
+/** The values of some policies, completed by the defaults. */
+export interface Merged extends Pick<Values, LimitedField> {
+  readonly rules: Settings['enforcement'];
+  readonly conditions: Settings['conditions'];
+}
+
+/** A floor, the values of the ClusterLockPolicies alone, and the values with the LockPolicies. */
+export interface UnderFloor {
+  readonly floor: FloorSpec;
+  readonly cluster: Merged;
+  readonly team: Merged;
+}
+
+function ruleOf({ rules }: FloorSpec, reason: Reason): Enforcement | undefined {
+  return rules?.findLast((rule) => rule.reason === reason)?.enforcement;
+}
+
+export function levelOf(floor: FloorSpec, reason: Reason): Enforcement {
+  return ruleOf(floor, reason) ?? floor.enforcement ?? 'Audit';
+}
+
+/** The mildest enforcement that a LockPolicy may set, whatever the ClusterLockPolicies set. */
+export function ownMinimum(floor: FloorSpec, reason: Reason): Enforcement {
+  return ruleOf(floor, reason) ?? milder(compatible[reason], levelOf(floor, reason));
+}
+
+/** The part of the cluster's enforcement that the floor keeps. */
+export function keptEnforcement({ floor, cluster }: UnderFloor, reason: Reason): Enforcement {
+  return milder(cluster.rules[reason], levelOf(floor, reason));
+}
+
+/** Caps the enforcement of the cluster's values. A team that enforces its own values more strictly has not asked for that of the cluster's. */
+function capOf(under: UnderFloor, reason: Reason): Enforcement {
+  const isStricter = severity[under.team.rules[reason]] > severity[under.cluster.rules[reason]];
+  return isStricter ? keptEnforcement(under, reason) : levelOf(under.floor, reason);
+}
+
+function holdsFully(under: UnderFloor, ...reasons: readonly Reason[]): boolean {
+  return reasons.every((reason) => capOf(under, reason) === 'Deny');
+}
+
+/**
+ * For each field, the value that the floor leaves; undefined if the team's value stands without restriction. A result that equals the team's
+ * value means that the `FloorCheck` applies the cluster's value beside it. A new field does not compile until it is listed here.
+ */
+export const limits: { readonly [F in LimitedField]: (under: UnderFloor) => Values[F] | undefined } = {
+  tolerance(under) {
+    const { floor, cluster, team } = under;
+    const max = durationMs(floor.toleranceMax ?? '');
+    if (team.tolerance <= (max ?? cluster.tolerance)) return undefined;
+    return max ?? (holdsFully(under, 'PrematureTakeover') ? cluster : team).tolerance;
+  },
+  leaseDuration(under) {
+    const [inherited, own] = [under.cluster.leaseDuration, under.team.leaseDuration];
+    if (!hasBounds(relaxedBounds(inherited, own))) return undefined;
+    return holdsFully(under, 'LeaseDurationOutOfBounds') ? bothBounds(inherited, own) : own;
+  },
+  candidates(under) {
+    const [inherited, own] = [under.cluster.candidates, under.team.candidates];
+    if (!limitsCandidates(relaxedCandidates(inherited, own))) return undefined;
+    return holdsFully(under, 'CandidateNotAllowed', 'HolderMismatch') ? bothCandidates(inherited, own) : own;
+  },
+  deletion(under) {
+    const { cluster, team } = under;
+    // `Tombstone` records a deletion anyway.
+    if (
+      cluster.deletion !== 'Deny' ||
+      team.deletion === 'Deny' ||
+      capOf(under, 'LiveLockDeleted') === 'Audit'
+    )
+      return undefined;
+    return holdsFully(under, 'LiveLockDeleted') ? 'Deny' : team.deletion;
+  },
+  exempt: ({ floor, cluster }) => (floor.exemptions === 'Allowed' ? undefined : cluster.exempt),
+  // A renewal that is not inspected cannot even be recorded.
+  inspectRenewals: ({ cluster, team }) => (cluster.inspectRenewals && !team.inspectRenewals) || undefined,
+  // `Fail` can only refuse, so a floor that asks for no refusal does not impose it.
+  failurePolicy({ floor, cluster, team }) {
+    const isRelaxed = cluster.failurePolicy === 'Fail' && team.failurePolicy !== 'Fail';
+    return isRelaxed && allReasons.some((reason) => levelOf(floor, reason) === 'Deny') ? 'Fail' : undefined;
+  },
+  deadHolder: limitDeadHolder,
+};
+
+const rankOf = (action: DeadHolder['action']): number => deadHolderActions.indexOf(action);
+
+/** An early release lets the next candidate in before the lease has run out. So does the name of a container that ends before the elector. */
+function limitDeadHolder(under: UnderFloor): DeadHolder | undefined {
+  const [inherited, own] = [under.cluster.deadHolder, under.team.deadHolder];
+  if (rankOf(own.action) < rankOf('Release') || keptEnforcement(under, 'PrematureTakeover') !== 'Deny')
+    return undefined;
+  const mayRelease = levelOf(under.floor, 'DeadHolderTakeover') !== 'Deny';
+  const most = mayRelease && inherited.action !== 'ReleaseSilent' ? 'Release' : inherited.action;
+  const action = rankOf(own.action) > rankOf(most) ? most : own.action;
+  const container = mayRelease || own.container === null ? own.container : inherited.container;
+  return action === own.action && container === own.container ? undefined : { action, container };
+}
+
+const checkedFields = ['tolerance', 'leaseDuration', 'candidates', 'deletion'] as const;
+
+/** Null if the team has replaced none of the values that rules read. `toleranceMs` is the one that all floors have left. */
+export function floorCheckOf(
+  under: UnderFloor,
+  toleranceMs: number,
+  origins: NonNullable<Settings['origins']>,
+): FloorCheck | null {
+  const { floor, cluster, team } = under;
+  if (toleranceMs === cluster.tolerance && checkedFields.every((field) => team[field] === cluster[field]))
+    return null;
+  const { candidates, deletion, conditions } = cluster;
+  return {
+    atMost: Object.fromEntries(
+      allReasons.map((reason) => [reason, capOf(under, reason)]),
+    ) as FloorCheck['atMost'],
+    values: {
+      toleranceMs: Math.max(cluster.tolerance, floor.toleranceMax === undefined ? 0 : toleranceMs),
+      leaseDurationMs: relaxedBounds(cluster.leaseDuration, team.leaseDuration),
+      candidates: {
+        ...relaxedCandidates(candidates, team.candidates),
+        holderCondition: candidates.holderCondition,
+      },
+      deletion,
+      conditions,
+      origins,
+    },
+  };
+}

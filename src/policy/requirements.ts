@@ -1,0 +1,49 @@
+/** Compares and combines the bounds and the candidates of two policies. */
+import type { Candidates, Settings } from '../core/settings.ts';
+
+type Bounds = Settings['leaseDurationMs'];
+
+/** The bounds of `inherited` that `own` widens or leaves out. */
+export function relaxedBounds({ min, max }: Bounds, own: Bounds): Bounds {
+  return {
+    min: min !== null && (own.min ?? 0) < min ? min : null,
+    max: max !== null && (own.max ?? Infinity) > max ? max : null,
+  };
+}
+
+export function bothBounds(inherited: Bounds, own: Bounds): Bounds {
+  const { min, max } = relaxedBounds(inherited, own);
+  return { min: min ?? own.min, max: max ?? own.max };
+}
+
+export function hasBounds({ min, max }: Bounds): boolean {
+  return (min ?? max) !== null;
+}
+
+const strictness = { Any: 0, PodNamePrefix: 1, PodName: 2 } as const;
+
+/** The requirements of `inherited` that `own` widens or leaves out. Expressions can be compared only by their text. */
+export function relaxedCandidates(
+  { usernames, holder, holderCondition }: Candidates,
+  own: Candidates,
+): Candidates {
+  return {
+    usernames: own.usernames?.every((name) => usernames?.includes(name)) === true ? null : usernames,
+    holder: strictness[own.holder] < strictness[holder] ? holder : 'Any',
+    holderCondition: holderCondition?.message === own.holderCondition?.message ? null : holderCondition,
+  };
+}
+
+/** There is room for one expression, so the caller must check the inherited one separately. */
+export function bothCandidates(inherited: Candidates, own: Candidates): Candidates {
+  return {
+    usernames:
+      own.usernames?.filter((name) => inherited.usernames?.includes(name) ?? true) ?? inherited.usernames,
+    holder: strictness[own.holder] < strictness[inherited.holder] ? inherited.holder : own.holder,
+    holderCondition: own.holderCondition ?? inherited.holderCondition,
+  };
+}
+
+export function limitsCandidates({ usernames, holder, holderCondition }: Candidates): boolean {
+  return usernames !== null || holder !== 'Any' || holderCondition !== null;
+}
