@@ -13,6 +13,7 @@ import { Applier } from '../conformance/support/manifests.ts';
 import { runLockwarden, untilCalled } from '../conformance/support/serve-process.ts';
 import { KindCluster, ownNamespace, replicaSelector } from './support/cluster.ts';
 import { EarlyLeaders } from './support/early-leaders.ts';
+import { exerciseFloor } from './support/floor-example.ts';
 import { KeptThefts } from './support/kept-thefts.ts';
 import { exerciseRelease, uninstall } from './support/lifecycle.ts';
 import { candidates, holderOf, impatient, rogue } from './support/electors.ts';
@@ -218,6 +219,10 @@ describe('an installation', () => {
     expect(ran, ran.stdout + ran.stderr).toMatchObject({ code: 0 });
     console.log(`kind: ${ran.stdout.trim().split('\n').at(-1) ?? ''}`);
   });
+
+  test('keeps a floor as it does offline, and names the policy of each refusal', { timeout: 300_000 }, () =>
+    exerciseFloor(cluster.state.kubeconfig),
+  );
 
   test('passes a suite with leaders that crash and freeze', async ({ onTestFinished }) => {
     const binding = ['clusterrolebinding', 'early-releases'];

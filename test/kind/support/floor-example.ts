@@ -1,0 +1,39 @@
+/** The bundled example of a floor, from its suite to the review of its refusals. */
+import { join } from 'node:path';
+import { expect, vi } from 'vitest';
+
+import { listAt, textAt } from '../../../src/locks/json.ts';
+import { root } from '../../../tools/kind/engine.ts';
+import { runLockwarden } from '../../conformance/support/serve-process.ts';
+
+async function jsonOf(...args: readonly string[]): Promise<unknown> {
+  const ran = await runLockwarden([...args, '-o', 'json']);
+  expect(ran, ran.stdout + ran.stderr).toMatchObject({ code: 0 });
+  return JSON.parse(ran.stdout);
+}
+
+async function outcomesOf(...flags: readonly string[]): Promise<readonly string[]> {
+  const report = await jsonOf('test', join(root, 'policies/production-floor'), ...flags);
+  const tests = listAt(report, 'suites').flatMap((suite) => listAt(suite, 'tests'));
+  return tests.flatMap((each) => listAt(each, 'steps')).map((step) => textAt(step, 'got'));
+}
+
+export async function exerciseFloor(kubeconfig: string): Promise<void> {
+  const inCluster = ['--cluster', `--kubeconfig=${kubeconfig}`];
+  expect(await outcomesOf(...inCluster)).toEqual(await outcomesOf());
+  await vi.waitFor(
+    async () => {
+      const records = listAt(await jsonOf('review', '-n', 'prod-payments', ...inCluster), 'rejections');
+      const refusals = records
+        .filter((record) => textAt(record, 'enforcement') === 'Deny' && textAt(record, 'name') === 'ledger')
+        .map((record) => `${textAt(record, 'reason')} ${textAt(record, 'policy')}`);
+      expect([...new Set(refusals)].sort()).toEqual([
+        'CandidateNotAllowed lockpolicy/prod-payments/payments',
+        'LeaseDurationOutOfBounds clusterlockpolicy/production-floor',
+        'LiveLockDeleted clusterlockpolicy/production-floor',
+        'PrematureTakeover clusterlockpolicy/production-floor',
+      ]);
+    },
+    { timeout: 90_000, interval: 1_000 },
+  );
+}
