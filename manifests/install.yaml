@@ -191,10 +191,10 @@ spec:
                 type: string
               exempt:
                 description: Users and groups that get a warning instead of a refusal,
-                  for emergency access.
+                  for emergency access. Replaces both inherited lists.
                 properties:
                   groups:
-                    description: Groups.
+                    description: Exact group names.
                     items:
                       maxLength: 256
                       minLength: 1
@@ -202,7 +202,7 @@ spec:
                     maxItems: 64
                     type: array
                   users:
-                    description: User names.
+                    description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
                     items:
                       maxLength: 256
                       minLength: 1
@@ -223,7 +223,9 @@ spec:
                 properties:
                   enforcement:
                     default: Audit
-                    description: The weakest enforcement that a LockPolicy may set.
+                    description: 'The weakest enforcement that a LockPolicy may set.
+                      A write that the ClusterLockPolicies refuse gets at least this
+                      enforcement, whichever fields a LockPolicy sets. Default: Audit.'
                     enum:
                     - Deny
                     - Warn
@@ -290,6 +292,7 @@ spec:
                     x-kubernetes-list-type: map
                   toleranceMax:
                     description: 'The longest tolerance that a LockPolicy may set.
+                      If unset, the floor keeps the tolerance of the ClusterLockPolicies.
                       Numbers with units: `500ms`, `15s`, `1m30s`.'
                     maxLength: 16
                     pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
@@ -547,7 +550,7 @@ spec:
                       type: string
                     type:
                       description: Ready, Conflicted, Invalid, StandIn, EarlyRelease,
-                        Enforcing, LocksOut or Mistaken.
+                        Enforcing, LocksOut, Mistaken or HasWarnings.
                       maxLength: 316
                       type: string
                   required:
@@ -589,7 +592,7 @@ spec:
                 minimum: 0
                 type: integer
               rejections:
-                description: The number of writes refused under this policy.
+                description: The number of writes refused because of this policy.
                 format: int64
                 minimum: 0
                 type: integer
@@ -785,10 +788,10 @@ spec:
                 type: string
               exempt:
                 description: Users and groups that get a warning instead of a refusal,
-                  for emergency access.
+                  for emergency access. Replaces both inherited lists.
                 properties:
                   groups:
-                    description: Groups.
+                    description: Exact group names.
                     items:
                       maxLength: 256
                       minLength: 1
@@ -796,7 +799,7 @@ spec:
                     maxItems: 64
                     type: array
                   users:
-                    description: User names.
+                    description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
                     items:
                       maxLength: 256
                       minLength: 1
@@ -985,7 +988,7 @@ spec:
                       type: string
                     type:
                       description: Ready, Conflicted, Invalid, StandIn, EarlyRelease,
-                        Enforcing, LocksOut or Mistaken.
+                        Enforcing, LocksOut, Mistaken or HasWarnings.
                       maxLength: 316
                       type: string
                   required:
@@ -1027,7 +1030,7 @@ spec:
                 minimum: 0
                 type: integer
               rejections:
-                description: The number of writes refused under this policy.
+                description: The number of writes refused because of this policy.
                 format: int64
                 minimum: 0
                 type: integer

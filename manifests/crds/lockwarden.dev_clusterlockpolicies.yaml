@@ -169,10 +169,12 @@ spec:
                     - Audit
                   type: string
                 exempt:
-                  description: Users and groups that get a warning instead of a refusal, for emergency access.
+                  description:
+                    Users and groups that get a warning instead of a refusal, for emergency access. Replaces both
+                    inherited lists.
                   properties:
                     groups:
-                      description: Groups.
+                      description: Exact group names.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -180,7 +182,7 @@ spec:
                       maxItems: 64
                       type: array
                     users:
-                      description: User names.
+                      description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -201,7 +203,9 @@ spec:
                   properties:
                     enforcement:
                       default: Audit
-                      description: The weakest enforcement that a LockPolicy may set.
+                      description:
+                        'The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies refuse
+                        gets at least this enforcement, whichever fields a LockPolicy sets. Default: Audit.'
                       enum:
                         - Deny
                         - Warn
@@ -265,7 +269,9 @@ spec:
                         - reason
                       x-kubernetes-list-type: map
                     toleranceMax:
-                      description: 'The longest tolerance that a LockPolicy may set. Numbers with units: `500ms`, `15s`, `1m30s`.'
+                      description:
+                        'The longest tolerance that a LockPolicy may set. If unset, the floor keeps the tolerance of the
+                        ClusterLockPolicies. Numbers with units: `500ms`, `15s`, `1m30s`.'
                       maxLength: 16
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
@@ -515,7 +521,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
                         maxLength: 316
                         type: string
                     required:
@@ -556,7 +562,7 @@ spec:
                   minimum: 0
                   type: integer
                 rejections:
-                  description: The number of writes refused under this policy.
+                  description: The number of writes refused because of this policy.
                   format: int64
                   minimum: 0
                   type: integer

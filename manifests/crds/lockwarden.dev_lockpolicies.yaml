@@ -167,10 +167,12 @@ spec:
                     - Audit
                   type: string
                 exempt:
-                  description: Users and groups that get a warning instead of a refusal, for emergency access.
+                  description:
+                    Users and groups that get a warning instead of a refusal, for emergency access. Replaces both
+                    inherited lists.
                   properties:
                     groups:
-                      description: Groups.
+                      description: Exact group names.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -178,7 +180,7 @@ spec:
                       maxItems: 64
                       type: array
                     users:
-                      description: User names.
+                      description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -362,7 +364,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
                         maxLength: 316
                         type: string
                     required:
@@ -403,7 +405,7 @@ spec:
                   minimum: 0
                   type: integer
                 rejections:
-                  description: The number of writes refused under this policy.
+                  description: The number of writes refused because of this policy.
                   format: int64
                   minimum: 0
                   type: integer

@@ -149,10 +149,10 @@ spec:
                     - Audit
                   type: string
                 exempt:
-                  description: Users and groups that get a warning instead of a refusal, for emergency access.
+                  description: Users and groups that get a warning instead of a refusal, for emergency access. Replaces both inherited lists.
                   properties:
                     groups:
-                      description: Groups.
+                      description: Exact group names.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -160,7 +160,7 @@ spec:
                       maxItems: 64
                       type: array
                     users:
-                      description: User names.
+                      description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -179,7 +179,7 @@ spec:
                   properties:
                     enforcement:
                       default: Audit
-                      description: The weakest enforcement that a LockPolicy may set.
+                      description: "The weakest enforcement that a LockPolicy may set. A write that the ClusterLockPolicies refuse gets at least this enforcement, whichever fields a LockPolicy sets. Default: Audit."
                       enum:
                         - Deny
                         - Warn
@@ -243,7 +243,7 @@ spec:
                         - reason
                       x-kubernetes-list-type: map
                     toleranceMax:
-                      description: "The longest tolerance that a LockPolicy may set. Numbers with units: `500ms`, `15s`, `1m30s`."
+                      description: "The longest tolerance that a LockPolicy may set. If unset, the floor keeps the tolerance of the ClusterLockPolicies. Numbers with units: `500ms`, `15s`, `1m30s`."
                       maxLength: 16
                       pattern: ^(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+$
                       type: string
@@ -479,7 +479,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
                         maxLength: 316
                         type: string
                     required:
@@ -520,7 +520,7 @@ spec:
                   minimum: 0
                   type: integer
                 rejections:
-                  description: The number of writes refused under this policy.
+                  description: The number of writes refused because of this policy.
                   format: int64
                   minimum: 0
                   type: integer
@@ -688,10 +688,10 @@ spec:
                     - Audit
                   type: string
                 exempt:
-                  description: Users and groups that get a warning instead of a refusal, for emergency access.
+                  description: Users and groups that get a warning instead of a refusal, for emergency access. Replaces both inherited lists.
                   properties:
                     groups:
-                      description: Groups.
+                      description: Exact group names.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -699,7 +699,7 @@ spec:
                       maxItems: 64
                       type: array
                     users:
-                      description: User names.
+                      description: Exact user names. That of a ServiceAccount is `system:serviceaccount:NAMESPACE:NAME`.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -874,7 +874,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
                         maxLength: 316
                         type: string
                     required:
@@ -915,7 +915,7 @@ spec:
                   minimum: 0
                   type: integer
                 rejections:
-                  description: The number of writes refused under this policy.
+                  description: The number of writes refused because of this policy.
                   format: int64
                   minimum: 0
                   type: integer
@@ -1097,7 +1097,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut or Mistaken.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
                         maxLength: 316
                         type: string
                     required:
