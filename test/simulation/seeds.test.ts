@@ -1,21 +1,25 @@
 /** A fixed set of seeds. `npm run simulate` tries more. */
 import { expect, test } from 'vitest';
+import { describeCases, overruns, readBudget, shortfalls, type Counts } from './budget.ts';
 import { floors } from './invariants.ts';
 import { describeFailure, fixedSeeds, randomFaults, simulate } from './run.ts';
 
-const totals = new Map<string, number>();
+const runs: Counts[] = [];
 
 test.for(fixedSeeds)('seed %i keeps all invariants', { timeout: 180_000 }, async (seed) => {
   const result = await simulate(seed, randomFaults);
-  for (const [what, count] of result.counts) totals.set(what, (totals.get(what) ?? 0) + count);
+  runs.push(result.counts);
   expect(result.violation, describeFailure(result)).toBeNull();
 });
 
 test('these seeds give each invariant enough to check', () => {
-  const seldom = Object.entries(floors)
-    .map(([invariant, floor]) => ({ invariant, floor, count: totals.get(`checked: ${invariant}`) ?? 0 }))
-    .filter(({ floor, count }) => count < floor);
-  expect(seldom).toEqual([]);
+  console.log(describeCases(runs, Object.keys(floors), readBudget()));
+  expect(shortfalls(runs, floors)).toEqual([]);
+});
+
+test('no excuse lets off more than its recorded share', () => {
+  expect(runs).toHaveLength(fixedSeeds.length);
+  expect(overruns(runs, readBudget()), 'see "The budget of excuses" in CONTRIBUTING.md').toEqual([]);
 });
 
 test('a seed gives the same run each time', { timeout: 180_000 }, async () => {
