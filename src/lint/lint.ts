@@ -46,7 +46,10 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   const combined = [...byNamespace].flatMap(([namespace, group]) => {
     const around = namespace === '' ? group : [...(byNamespace.get('') ?? []), ...group];
     return group.flatMap((policy) =>
-      findingsOf(policy.manifest, [...combinationRemarks(policy, around, context)].flat()),
+      findingsOf(
+        policy.manifest,
+        [...combinationRemarks(policy, around, context)].flat().map((remark) => named(policy, remark)),
+      ),
     );
   });
   const all = [...policies.values()];
@@ -66,6 +69,11 @@ export function policiesOf(files: readonly SourceFile[], ownNamespace: string): 
   const withSelector = [...policies.values()].filter(({ spec }) => spec.match?.namespaceSelector);
   const errors = sortByPlace(findings, files).filter(({ severity }) => severity === 'error');
   return { store, byLabels: withSelector.map(({ ref }) => ref), errors };
+}
+
+/** These remarks are often read for the export of a whole cluster, in which a line number says little. */
+function named({ ref }: FilePolicy, remark: Remark): Remark {
+  return { ...remark, message: `${describePolicy(ref)}: ${remark.message}` };
 }
 
 function sortByPlace(findings: readonly Finding[], files: readonly SourceFile[]): readonly Finding[] {

@@ -23,7 +23,7 @@ apiVersion: lockwarden.dev/v1alpha1
 kind: LockPolicy
 metadata: { name: relaxing, namespace: prod }
 spec:
-  profile: Compatible # ! BelowFloor `Compatible` does not hold for DeadHolderTakeover and 4 more
+  profile: Compatible # ! BelowFloor lockpolicy/prod/relaxing: `Compatible` does not hold for DeadHolderTakeover and 4 more
   tolerance: 5s # ! BelowFloor makes it `1s`
   deletion: Tombstone # ! BelowFloor makes it `Deny`
   leaseDuration: { min: 2m } # ! BelowFloor (at most 60s), and no candidate can meet both
