@@ -1,4 +1,5 @@
 /** Kubernetes objects in files, as kubectl reads them. */
+import { oddSpaceIn } from './odd-spaces.ts';
 import { readYaml, type Fault, type Path, type Place, type YamlDocument } from './yaml.ts';
 import { isObject, textAt } from '../locks/json.ts';
 
@@ -59,8 +60,10 @@ export function valueAt(value: unknown, path: Path): unknown {
 /** LIMIT: enough to recognize a value. */
 const quotedLength = 64;
 
-/** Quotes and truncates a value for a message. */
+/** Quotes and truncates a value for a message. Names a space that the reader could not tell from an ordinary one. */
 export function quoted(value: unknown): string {
   const text = typeof value === 'string' ? value : JSON.stringify(value ?? null);
-  return `\`${text.length > quotedLength ? `${text.slice(0, quotedLength)}…` : text}\``;
+  const space = oddSpaceIn(text);
+  const shown = `\`${text.length > quotedLength ? `${text.slice(0, quotedLength)}…` : text}\``;
+  return space === null ? shown : `${shown} with ${space}`;
 }

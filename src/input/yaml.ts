@@ -2,6 +2,7 @@
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
 import type { Document } from 'yaml';
 import { messageOf } from '../errors.ts';
+import { spaceFaults } from './odd-spaces.ts';
 import { YamlValues, type Dialect } from './yaml-values.ts';
 
 /** A position in a file. Lines and columns start at 1. */
@@ -50,7 +51,12 @@ export function readYaml(
   try {
     for (const { start, part } of partsOf(text)) {
       const place = (offset: number): Place => placeAt(lines, start + offset);
-      for (const document of parseAllDocuments(part, options) as readonly Document[]) {
+      const parsed: readonly Document[] = parseAllDocuments(part, options);
+      const spaces = spaceFaults(part, parsed);
+      for (const [offset, message] of spaces) faults.push({ ...place(offset), message });
+      // The parser's own errors would only be consequences of these.
+      if (spaces.length > 0) continue;
+      for (const document of parsed) {
         for (const { pos, message } of document.errors)
           faults.push({ ...place(pos[0]), message: asClause(message) });
         const { value, errors } = values.convert(document.contents);

@@ -88,3 +88,27 @@ describe('aliases', () => {
     ['`<<` takes a map', '<<: 1'],
   ])('are refused with "%s"', (message, text) => expect(faults(text)[0]?.message).toContain(message));
 });
+
+describe('a character that looks like a space', () => {
+  const noBreak = 'this is a no-break space (U+00A0); replace it with an ordinary space';
+  const tab = 'this line is indented with a tab; YAML needs spaces';
+
+  it.each([
+    ['a:\n~~b: 1', 2, 1, noBreak],
+    ['a:\n  b:~1', 2, 5, noBreak],
+    ['a:~1\nb: 2', 1, 3, noBreak],
+    ['a:\n  -~b', 2, 4, noBreak],
+    ['a: { b: 1,~c: 2 }', 1, 11, noBreak],
+    ['a: { b:~1 }', 1, 8, noBreak],
+    ['a: [b,~c]', 1, 7, noBreak],
+    ['a:\n\tb: 1', 2, 1, tab],
+    ['a:\n  b: 1\n  \tc: 2', 3, 3, tab],
+  ])('is named as the only cause in %j', (text, line, column, message) => {
+    expect(faults(text.replaceAll('~', '\u00a0'))).toEqual([{ line, column, message }]);
+  });
+
+  it.each(['a: call~us', 'a: "~b"', 'a: |\n  ~b:~c\n  \td', 'a: 1 #~b', '#~a:~b', '{\n\t"a": 1\n}'])(
+    'may stand in %j',
+    (text) => expect(faults(text.replaceAll('~', '\u00a0'))).toEqual([]),
+  );
+});
