@@ -14,9 +14,13 @@ export interface LogRecord {
 /** `torn`: the text has truncated JSON. `none`: it has no matching record. */
 export type FoundRecords = readonly LogRecord[] | 'torn' | 'none';
 
-/** Finds the objects that `isRecord` accepts. */
-export function recordsIn(text: string, isRecord: (value: JsonObject) => boolean): FoundRecords {
-  return searchText(text, { isRecord, writtenAt: '', depth: depthMax });
+/** Finds the objects that `isRecord` accepts. `onSkipped` gets the text around embedded objects, which may be the rest of another record. */
+export function recordsIn(
+  text: string,
+  isRecord: (value: JsonObject) => boolean,
+  onSkipped?: (text: string) => void,
+): FoundRecords {
+  return searchText(text, { isRecord, onSkipped, writtenAt: '', depth: depthMax });
 }
 
 /** LIMIT: a record in a container log line, in a message, in a list of search results is ten levels deep. */
@@ -26,6 +30,7 @@ const failuresMax = 4;
 
 interface Search {
   readonly isRecord: (value: JsonObject) => boolean;
+  readonly onSkipped: ((text: string) => void) | undefined;
   readonly writtenAt: string;
   readonly depth: number;
 }
@@ -51,10 +56,12 @@ function searchText(coloured: string, search: Search): FoundRecords {
       continue;
     }
     const writtenAt = time.exec(text.slice(restAt, index))?.[0] ?? search.writtenAt;
+    search.onSkipped?.(text.slice(restAt, index));
     starts.lastIndex = restAt = end;
     const found = searchValue(value, { ...search, writtenAt, depth: search.depth - 1 });
     if (typeof found !== 'string') records.push(...found);
   }
+  search.onSkipped?.(text.slice(restAt));
   if (records.length > 0) return records;
   return isTorn ? 'torn' : 'none';
 }

@@ -19,6 +19,7 @@ export interface TableOptions {
 
 /** How to fit lines into `width`, by the titles of columns. Columns with names that a user must copy belong in neither list. */
 interface Fit {
+  /** With Infinity, no cell is shortened or cut. */
   readonly width: number;
   readonly shorten: readonly string[];
   /** Left out in this order, if shortening is not enough for the first rows. */
@@ -50,9 +51,10 @@ export class Table<Row> {
     { colour = false, textMax = widthMax, fit }: TableOptions = {},
   ) {
     this.#columns = columns;
-    this.#textMax = textMax;
+    const isUnlimited = fit?.width === Infinity;
+    this.#textMax = isUnlimited ? Infinity : textMax;
     this.#paint = painter(colour);
-    this.#fit = fit;
+    this.#fit = isUnlimited ? undefined : fit;
   }
 
   /** Prints rows, each with a final newline. The first rows come with the titles; later ones stay in the same columns. */

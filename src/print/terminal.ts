@@ -24,6 +24,11 @@ export function widthOf({ columns = 0 }: Pick<Printed, 'columns'>): number {
   return columns > 0 ? columns : usualWidth;
 }
 
+/** Like `widthOf`, for tables that people search with grep: a pipe or a file has no limit. */
+export function windowWidthOf(stream: Pick<Printed, 'columns'>): number {
+  return stream.columns === undefined ? Infinity : widthOf(stream);
+}
+
 export type Style = 'green' | 'yellow' | 'red' | 'gray' | 'bold' | 'dim';
 
 export type Paint = (style: Style, text: string) => string;

@@ -14,6 +14,7 @@ const causes = {
   NotSaved: 'a replica has not saved it, and its log was not read',
   Overflow: 'there were too many records to keep',
   Bypassed: 'an API server stored writes that lockwarden had not judged',
+  Unreadable: 'a line of the log may be a refusal, and cannot be read',
 } as const;
 
 export interface CoverageGap extends Period {
@@ -34,8 +35,9 @@ export function coverageOf(
 ): Coverage {
   const unseen: CoverageGap[] = without([asked], seen).map((period) => ({ ...period, cause: 'NoRecord' }));
   const gaps: CoverageGap[] = [];
-  // A gate tolerates a short time without records, so a bypass must not be hidden in one.
-  const inOrder = [...lost.filter(({ cause }) => cause === 'Bypassed'), ...unseen, ...lost];
+  // A gate tolerates a short time without records, so these two must not be hidden in one.
+  const lostBy = (cause: CoverageGap['cause']) => lost.filter((gap) => gap.cause === cause);
+  const inOrder = [...lostBy('Unreadable'), ...lostBy('Bypassed'), ...unseen, ...lost];
   for (const [cause, periods] of Map.groupBy(inOrder, (gap) => gap.cause))
     for (const period of without(within(asked, periods), gaps)) gaps.push({ ...period, cause });
   gaps.sort((a, b) => a.fromMs - b.fromMs);

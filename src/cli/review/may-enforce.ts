@@ -47,7 +47,7 @@ export function answerText(answer: EnforcementAnswer, { colour, width, ownNamesp
   ];
   const table =
     width === null
-      ? new Table(wideColumns)
+      ? new Table(wideColumns, { textMax: Infinity })
       : new Table([...columns, age], { fit: { width, shorten: ['LOCK', 'WHO', 'REASON'] } });
   return paragraphs([
     [

@@ -12,7 +12,7 @@ import { Collector } from '../../inspect/logs/sources/collector.ts';
 import { startTimeOf, type LogSources } from '../../inspect/logs/sources/options.ts';
 import { followEntries } from '../../inspect/logs/sources/read-entries.ts';
 import { printData } from '../../print/data.ts';
-import { takesColour, widthOf } from '../../print/terminal.ts';
+import { takesColour, windowWidthOf } from '../../print/terminal.ts';
 import { coverageData, isComplete } from '../../records/coverage.ts';
 import { setNewest } from '../../records/lru.ts';
 import { choicesOf } from '../choice.ts';
@@ -94,8 +94,11 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   if (failOn.some((enforcement) => found.has(enforcement))) return exitFound;
   const { coverage } = reading;
   const isSeen = options.since === undefined ? coverage.seen.length > 0 : isComplete(coverage);
-  if (failOn.length === 0 || isSeen) return 0;
-  const advice = 'ask again later, or give a shorter --since';
+  const isDamaged = coverage.gaps.some(({ cause }) => cause === 'Unreadable');
+  if (failOn.length === 0 || (isSeen && !isDamaged)) return 0;
+  const advice = isDamaged
+    ? 'a line that may be a refusal cannot be read; save the log again, or give a --since that begins after the gap'
+    : 'ask again later, or give a shorter --since';
   throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
 }
 
@@ -117,7 +120,7 @@ function printList(list: RejectionList, output: ReviewFormat, io: ReviewIo): voi
 }
 
 function layoutOf(output: 'table' | 'wide', { stdout, env }: ReviewIo): TableLayout {
-  return { colour: takesColour(stdout, env), width: output === 'wide' ? null : widthOf(stdout) };
+  return { colour: takesColour(stdout, env), width: output === 'wide' ? null : windowWidthOf(stdout) };
 }
 
 async function answer(options: ReviewOptions, io: ReviewIo): Promise<number> {

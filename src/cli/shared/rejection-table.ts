@@ -2,7 +2,7 @@
 import { lockOfRecord } from '../../diagnosis/judged-writes.ts';
 import { printItem } from '../../print/data.ts';
 import { instant } from '../../print/words.ts';
-import { cellMax, durationCell, nothing } from '../../print/cells.ts';
+import { durationCell, nothing } from '../../print/cells.ts';
 import { Table, type Column, type TableOptions } from '../../print/table.ts';
 import type { Rejection } from '../../inspect/logs/entry.ts';
 import { outcomeOf, outcomeStyles, writerOf } from '../../inspect/logs/rejections.ts';
@@ -58,7 +58,7 @@ export function rejectionTable(rows: readonly Rejection[], { colour, width }: Ta
     );
     return new Table(styled, options).print(rows).trimEnd();
   };
-  if (width === null) return print(wide, { colour });
+  if (width === null) return print(wide, { colour, textMax: Infinity });
   const fits = (columns: readonly SizedColumn[]): boolean =>
     print(columns, {})
       .split('\n')
@@ -89,7 +89,7 @@ export function streamPrinter(
   const titles = columns.map(([title, , width]) => title.padEnd(width));
   const row = (rejection: Rejection): string => {
     const cells = columns.map(([, cell, width]) => {
-      const text = printable(cell(rejection), cellMax).padEnd(width);
+      const text = printable(cell(rejection)).padEnd(width);
       return cell === outcomeOf ? paint(outcomeStyle(rejection), text) : text;
     });
     return `${cells.join('  ').trimEnd()}\n`;

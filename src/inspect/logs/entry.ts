@@ -16,6 +16,7 @@ import { printable } from '../../print/text.ts';
 import { bypassMessage, parseBypass, type Bypass } from '../../records/bypass.ts';
 import { logLevels } from '../../records/log-level.ts';
 import { changeMessage, recordMessages, startMessage } from '../../records/record.ts';
+import { hasViolationMarks, isFragment } from './unreadable.ts';
 
 interface EntryOf<Kind, Fields> {
   readonly kind: Kind;
@@ -66,15 +67,25 @@ export interface OwnLine {
 
 /** Parses the records in a line, ignoring any wrapping around them. Returns at least one result. */
 export function parseLine(line: string, onOwnLine?: (line: OwnLine) => void): readonly ParsedRecord[] {
-  const found = recordsIn(line, ({ msg }) => typeof msg === 'string' && !msg.includes('{"'));
-  if (typeof found === 'string') return [found === 'torn' ? 'incomplete' : 'foreign'];
-  return found.map(({ value, writtenAt }) => {
+  const skipped: string[] = [];
+  const found = recordsIn(
+    line,
+    ({ msg }) => typeof msg === 'string' && !msg.includes('{"'),
+    (text) => skipped.push(text),
+  );
+  if (typeof found === 'string')
+    return [
+      found === 'torn' || hasViolationMarks(line) || skipped.some(isFragment) ? 'incomplete' : 'foreign',
+    ];
+  const records = found.map(({ value, writtenAt }) => {
     const loggedMs = parseTime(value['time']) ?? parseTime(writtenAt);
     const record = parseRecord(value, loggedMs);
     if (record !== 'foreign' && loggedMs !== null)
       onOwnLine?.({ atMs: loggedMs, isStart: value['msg'] === startMessage });
     return record;
   });
+  // A line that has lost its end runs into the next one.
+  return skipped.some(isFragment) ? [...records, 'incomplete'] : records;
 }
 
 function parseRecord(value: JsonObject, loggedMs: number | null): ParsedRecord {
@@ -89,6 +100,8 @@ function parseRecord(value: JsonObject, loggedMs: number | null): ParsedRecord {
     const bypass = parseBypass({ newHolder: null, ...value, atMs: numberOf(value['atMs']) });
     return bypass === null ? 'incomplete' : { kind: 'bypass', bypass };
   }
+  // This is a violation whose message was damaged.
+  if ('recordVersion' in value && 'enforcement' in value) return 'incomplete';
   return loggedMs !== null && logLevels.some((level) => level === textAt(value, 'level').toLowerCase())
     ? 'other'
     : 'foreign';

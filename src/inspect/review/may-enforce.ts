@@ -52,12 +52,12 @@ export interface HeldBack {
 /** LIMIT: ten minutes of a week. A restart of the control plane must not cost another week of waiting. */
 const unseenShareMax = 0.001;
 
-/** Dropped records were violations, and bypasses may have been, however short their period is. */
+/** Dropped records were violations, and bypasses and unreadable lines may have been, however short their period is. */
 export function isSeenEnough(coverage: Coverage): boolean {
   const { gaps } = coverage;
   return (
     lengthOf(gaps) <= unseenShareMax * lengthOf([coverage]) &&
-    gaps.every(({ cause }) => cause !== 'Overflow' && cause !== 'Bypassed')
+    gaps.every(({ cause }) => !['Overflow', 'Bypassed', 'Unreadable'].includes(cause))
   );
 }
 

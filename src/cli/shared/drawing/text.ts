@@ -3,7 +3,7 @@ import { enforcements } from '../../../core/reasons.ts';
 import { lockOfRecord } from '../../../diagnosis/judged-writes.ts';
 import { holderCell } from '../../../print/cells.ts';
 import { Table, withoutMiddle } from '../../../print/table.ts';
-import { painter, takesColour, widthOf, type Paint } from '../../../print/terminal.ts';
+import { painter, takesColour, windowWidthOf, type Paint } from '../../../print/terminal.ts';
 import { printable } from '../../../print/text.ts';
 import { instant } from '../../../print/words.ts';
 import { coverageLines, type Coverage } from '../../../records/coverage.ts';
@@ -43,22 +43,29 @@ export function drawText(timeline: Timeline, coverage: Coverage, { stdout, env }
     paint('bold', `${lockTitle(timeline.lock)}: ${summaryOf(timeline)}`),
     ...coverageLines(coverage),
     `\nDrawn: ${instant(timeline.fromMs)} to ${instant(timeline.toMs)} (UTC)`,
-    ...chart(timeline, width, isUtf8, paint),
-    `\n${[tables(timeline, widthOf(stdout)), ...incidentParagraphs(timeline.incidents, takesColour(stdout, env))].join('\n\n')}\n`,
+    ...chart(timeline, { width, isUtf8, isPiped: windowWidthOf(stdout) === Infinity }, paint),
+    `\n${[tables(timeline, windowWidthOf(stdout)), ...incidentParagraphs(timeline.incidents, takesColour(stdout, env))].join('\n\n')}\n`,
     `This is drawn from logs alone. For what the cluster has kept besides: lockwarden diagnose ${printable(lockOfRecord(timeline.lock))}\n`,
   ].join('\n');
   return isUtf8 ? text : text.replaceAll('…', '...').replaceAll('’', "'");
 }
 
+interface Canvas {
+  readonly width: number;
+  readonly isUtf8: boolean;
+  /** In a pipe, long names make the drawing wider. */
+  readonly isPiped: boolean;
+}
+
 /** Yields a line for each lane, one for each outcome of rejections, and two for the time axis. */
-function* chart(timeline: Timeline, width: number, isUtf8: boolean, paint: Paint): Iterable<string> {
+function* chart(timeline: Timeline, { width, isUtf8, isPiped }: Canvas, paint: Paint): Iterable<string> {
   const glyphs = isUtf8 ? unicode : ascii;
   const lanes = lanesOf(timeline).map((lane) => ({
     ...lane,
-    label: withoutMiddle(printable(holderCell(lane.label)), labelMax),
+    label: withoutMiddle(printable(holderCell(lane.label)), isPiped ? Infinity : labelMax),
   }));
   const labelWidth = Math.max(labelMin, ...lanes.map(({ label }) => label.length)) + 2;
-  const cells = width - labelWidth - 1;
+  const cells = width - Math.min(labelWidth, labelMax + 2) - 1;
   const cellAt = (ms: number): number => Math.min(cells - 1, Math.floor(positionOf(timeline, ms) * cells));
   const line = (label: string, content: string): string => (label.padEnd(labelWidth) + content).trimEnd();
 
@@ -91,12 +98,13 @@ function* chart(timeline: Timeline, width: number, isUtf8: boolean, paint: Paint
 
 function tables(timeline: Timeline, width: number): string {
   const { spans, rejections } = timeline;
+  const nameOf = width === Infinity ? String : holderCell;
   const holders = new Table<Span>(
     [
       ['FROM', (span) => timesOf(span, timeline).from],
       ['TO', (span) => timesOf(span, timeline).to],
       ['FOR', (span) => timesOf(span, timeline).length],
-      ['HOLDER', (span) => (span.cause === undefined ? holderCell(holderOf(span)) : `(lost: ${span.cause})`)],
+      ['HOLDER', (span) => (span.cause === undefined ? nameOf(holderOf(span)) : `(lost: ${span.cause})`)],
       ['WRITTEN BY', (span) => span.pod ?? shortUsername(span.requester ?? '-')],
     ],
     { fit: { width, shorten: ['HOLDER', 'WRITTEN BY'] } },

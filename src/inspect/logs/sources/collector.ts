@@ -7,6 +7,14 @@ import type { Summary } from '../../../stored/summary.ts';
 import { FilePeriods, type ReplicaLog } from '../log-periods.ts';
 import { periodSeen, type PeriodQuestion } from '../period-seen.ts';
 import { parseLine, type LockLogEntry, type LoggedIncident } from '../entry.ts';
+import { mayBeViolation, UnreadableLines } from '../unreadable.ts';
+
+/** What is known about the log that is being read. */
+interface OpenLog {
+  readonly detector: FormatDetector;
+  readonly periods: FilePeriods;
+  readonly unreadable: UnreadableLines;
+}
 
 /** Receives the entries of all sources, and counts what was read. */
 export class Collector {
@@ -18,6 +26,7 @@ export class Collector {
   #incomplete = 0;
   readonly #filePeriods: FilePeriods[] = [];
   readonly #bypassed: CoverageGap[] = [];
+  readonly #unreadable = new Set<UnreadableLines>();
   readonly #onEntry: (entry: LockLogEntry) => void;
   readonly #onIncident: (incident: LoggedIncident) => void;
 
@@ -53,15 +62,13 @@ export class Collector {
   /** The part of a period that the summary and the logs read so far cover. */
   coverage(summary: Summary, question: Omit<PeriodQuestion, 'of'>): Coverage {
     const { fromMs, nowMs } = question;
+    const lost = [...this.#bypassed, ...[...this.#unreadable].flatMap(({ gaps }) => gaps)];
     if (this.#filePeriods.length === 0)
-      return periodSeen(
-        { summary, logs: this.replicaLogs },
-        { ...question, of: 'violations' },
-        this.#bypassed,
-      );
+      return periodSeen({ summary, logs: this.replicaLogs }, { ...question, of: 'violations' }, lost);
     const periods = this.#filePeriods.flatMap((file) => file.periods);
-    const asked = fromMs === null ? extentOf(periods) : { fromMs, toMs: nowMs };
-    return coverageOf(asked ?? { fromMs: nowMs, toMs: nowMs }, periods, this.#bypassed);
+    const asked =
+      fromMs === null ? extentOf([...periods, ...lost.filter(datedUnreadable)]) : { fromMs, toMs: nowMs };
+    return coverageOf(asked ?? { fromMs: nowMs, toMs: nowMs }, periods, lost);
   }
 
   add(entry: LockLogEntry): void {
@@ -73,29 +80,47 @@ export class Collector {
   async addLog(chunks: AsyncIterable<Buffer>): Promise<string | null> {
     const detector = new FormatDetector('a log of lockwarden');
     const periods = new FilePeriods();
+    const log = { detector, periods, unreadable: new UnreadableLines() };
     if (this.#replicaLogs.size === 0) this.#filePeriods.push(periods);
     for await (const pieces of piecesByChunk(chunks))
       for (const piece of pieces) {
         if ('tooLong' in piece) {
           this.lines += 1;
-          this.#incomplete += 1;
+          this.#addIncomplete('', log);
           detector.skippedLongLine();
-        } else this.#addLine(piece.bytes.toString('utf8'), detector, periods);
+        } else this.#addLine(piece.bytes.toString('utf8'), log);
       }
     return detector.whyNothing;
   }
 
-  #addLine(line: string, detector: FormatDetector, periods: FilePeriods): void {
+  #addLine(line: string, log: OpenLog): void {
     if (line.trim() === '') return;
     this.lines += 1;
-    for (const record of parseLine(line, (own) => periods.add(own))) {
+    const { detector, periods, unreadable } = log;
+    const records = parseLine(line, (own) => {
+      periods.add(own);
+      unreadable.addReadable(own.atMs);
+    });
+    for (const record of records) {
       if (typeof record === 'object' && record.kind === 'incident') this.#onIncident(record);
       else if (typeof record === 'object' && record.kind === 'bypass')
         this.#bypassed.push({ ...unseenBefore(record.bypass.atMs), cause: 'Bypassed' });
       else if (typeof record === 'object') this.add(record);
-      if (record === 'incomplete') this.#incomplete += 1;
+      if (record === 'incomplete') this.#addIncomplete(line, log);
       if (record === 'incomplete' || record === 'foreign') detector.foundNothingIn(line);
       else detector.found();
     }
   }
+
+  #addIncomplete(line: string, { unreadable }: OpenLog): void {
+    this.#incomplete += 1;
+    if (!mayBeViolation(line)) return;
+    unreadable.addDamaged(line);
+    this.#unreadable.add(unreadable);
+  }
+}
+
+/** A report about whole files includes their unreadable lines, also those of a file that has no others. */
+function datedUnreadable({ cause, fromMs, toMs }: CoverageGap): boolean {
+  return cause === 'Unreadable' && Number.isFinite(toMs - fromMs);
 }
