@@ -19,6 +19,7 @@ import { inertObjects } from '../src/stand-in/policies.ts';
 import { dashboard } from './monitoring/dashboard.ts';
 import { prometheusRule } from './monitoring/prometheus-rule.ts';
 import { commandReference, fieldReference } from './reference.ts';
+import { suiteReference } from './suite-reference.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const header = '# Generated from src/policy/api.ts or src/fence/api.ts by `npm run generate`. Do not edit.\n';
@@ -71,6 +72,7 @@ export async function generated(): Promise<ReadonlyMap<string, string>> {
   files.set('manifests/schemas/locktest.json', await formatJson(suiteJsonSchema));
   files.set('docs/review-record.schema.json', await formatJson(recordJsonSchema));
   files.set('docs/fields.md', fieldReference());
+  files.set('docs/test-format.md', suiteReference());
   files.set('docs/commands.md', commandReference());
   return files;
 }

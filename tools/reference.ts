@@ -6,16 +6,16 @@ import type { JsonSchema } from '../src/input/json-schema.ts';
 import { clusterLockPolicy, lockPolicy, type ApiKind } from '../src/policy/api.ts';
 import { objectSchemaOf } from '../src/policy/json-schema.ts';
 
-const generatedBy = (source: string): string =>
+export const generatedBy = (source: string): string =>
   `<!-- Generated from ${source} by \`npm run generate\`. Do not edit. -->`;
 
-function table(titles: readonly string[], rows: readonly (readonly string[])[]): string {
+export function table(titles: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string =>
     `| ${cells.map((cell) => cell.replaceAll('|', '\\|').replaceAll('\n', ' ')).join(' | ')} |`;
   return [line(titles), `|${'---|'.repeat(titles.length)}`, ...rows.map(line)].join('\n');
 }
 
-const code = (text: string): string => `\`${text}\``;
+export const code = (text: string): string => `\`${text}\``;
 
 type FieldRow = readonly [path: string, type: string, description: string];
 
@@ -32,7 +32,7 @@ function* fieldRows(schema: JsonSchema, path: string): Generator<FieldRow> {
 /** LIMIT: longer lists of values, such as the reasons, are in semantics.md. */
 const valuesMax = 8;
 
-function typeOf(schema: JsonSchema): string {
+export function typeOf(schema: JsonSchema): string {
   const { type = 'any', enum: values, items, maxItems } = schema;
   if (items !== undefined)
     return `list of ${typeOf(items)}${typeof maxItems === 'number' ? ` (at most ${maxItems})` : ''}`;

@@ -8,7 +8,7 @@ import { apiVersion, clusterLockPolicy, lockPolicy } from '../policy/api.ts';
 import { durationForm, durationMs } from '../policy/duration.ts';
 import type { JsonSchema } from '../input/json-schema.ts';
 import { editorSchemaOf } from '../policy/json-schema.ts';
-import { reportedReasons, type Verdict } from './outcome.ts';
+import { reportedReasons, type Expectation } from './outcome.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ */
 const label = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
@@ -80,37 +80,61 @@ const actor = z.strictObject({
 
 const actors = z.record(z.string(), actor.nullable()).optional();
 
-const reason = z.enum(reportedReasons);
+const reason = z.enum([...reportedReasons, 'any']);
+const message = text
+  .optional()
+  .describe('With deny or warn: text that the message must contain, such as the name of a policy.');
+
+function expected(kind: Expectation['kind'], given: z.infer<typeof reason>, says?: string): Expectation {
+  return { kind, reasons: given === 'any' ? [] : [given], says };
+}
+
 const expectation = z
   .union(
     [
-      z.enum(['allow', 'audit']),
-      z.strictObject({ deny: reason.describe('Refused, for this reason.') }),
-      z.strictObject({ warn: reason.describe('Allowed, with a warning for this reason among others.') }),
-      z.strictObject({ audit: reason.describe('Allowed and recorded, for this reason.') }),
+      z.enum(['allow', 'deny', 'warn', 'audit']),
+      z.strictObject({ deny: reason.describe('Refused, for this reason or for `any`.'), message }),
+      z.strictObject({
+        warn: reason.describe(
+          'Allowed, with a warning for this reason or for `any`. There may be more warnings.',
+        ),
+        message,
+      }),
+      z.strictObject({ audit: reason.describe('Allowed and recorded, for this reason or for `any`.') }),
     ],
-    'give `allow`, `audit`, `{ deny: REASON }`, `{ warn: REASON }` or `{ audit: REASON }`',
+    'give `allow`, `deny`, `warn`, `audit`, `{ deny: REASON }`, `{ warn: REASON }` or `{ audit: REASON }`',
   )
   .describe(
-    'The expected result; required for all actions except crash and freeze. allow: without a warning or a record. On a cluster, a client cannot see records, so a write that is only recorded counts as allowed.',
+    'The expected result; required for all actions except crash and freeze. allow: without a warning or a record. deny, warn, audit: for any reason of lockwarden. On a cluster, a client cannot see records, so a write that is only recorded counts as allowed.',
   )
-  .transform((given): Verdict => {
-    if (typeof given === 'string') return { kind: given, reasons: [] };
-    if ('deny' in given) return { kind: 'deny', reasons: [given.deny] };
-    if ('warn' in given) return { kind: 'warn', reasons: [given.warn] };
-    return { kind: 'audit', reasons: [given.audit] };
+  .transform((given) => {
+    if (typeof given === 'string') return expected(given, 'any');
+    if ('deny' in given) return expected('deny', given.deny, given.message);
+    if ('warn' in given) return expected('warn', given.warn, given.message);
+    return expected('audit', given.audit);
   });
 
-const lockWrites = ['acquire', 'renew', 'takeOver', 'release', 'delete', 'recreate', 'patch'] as const;
+export const actions = {
+  acquire: 'Takes a free lock, or creates it.',
+  renew: 'Renews its own lock.',
+  takeOver: 'Takes the lock from its holder, whether the lease has run out or not.',
+  release: 'Clears the holder, whoever that is.',
+  delete: 'Deletes the object.',
+  recreate: 'Creates the lock again after a deletion, as its holder.',
+  patch: 'Sends the merge patch in `patch`.',
+  crash: 'Its container ends, which the kubelet reports within a second.',
+  freeze: 'Stops writing, and nobody notices.',
+  write: 'Changes an object that a fence of the suite protects. Runs only offline.',
+} as const;
+
+const actionHelp = Object.entries(actions).map(([name, meaning]) => `${name}: ${meaning}`);
 
 const step = z.strictObject({
   at: duration.optional().describe('The time since time 0. Default and minimum: that of the previous step.'),
   actor: text.describe('The name of the actor.'),
   action: z
-    .enum([...lockWrites, 'crash', 'freeze', 'write'])
-    .describe(
-      'What the actor does, as client-go would. acquire: take a free lock, or create it. renew: renew its own lock. takeOver: take the lock from its holder. release: clear the holder. delete: delete the object. recreate: create it again after a deletion. patch: send `patch`. crash: its container ends, which the kubelet reports within a second. freeze: it stops unnoticed. write: change an object that a fence of the suite protects.',
-    ),
+    .enum(Object.keys(actions) as (keyof typeof actions)[])
+    .describe(['What the actor does. It writes as client-go would.', ...actionHelp].join('\n')),
   holder: text.optional().describe('The holder identity to write. Default: the actor’s identity.'),
   leaseDuration: leaseDuration.optional().describe('The lease duration to write in this step.'),
   patch: anyObject
@@ -148,14 +172,14 @@ export const suiteSchema = z.strictObject({
   apiVersion: z.literal(apiVersion).describe('The version of the format.'),
   kind: z.literal('LockTest').describe('LockTest.'),
   metadata: z
-    .strictObject({ name: text.max(253) })
+    .strictObject({ name: text.max(253).describe('The name in reports and for `--run`.') })
     .optional()
     .describe('The name of the suite. Default: the name of its folder or file.'),
   policies: z
     .array(z.union([text, inlinePolicy]))
     .optional()
     .describe(
-      'The policies under test: inline, or as paths relative to this file. Files may also contain LockFences. A LockPolicy without a namespace covers the locks without a namespace. Default: only the built-in defaults.',
+      'The policies under test: inline, or as paths of files or folders, relative to this file. Files may also contain LockFences. A LockPolicy without a namespace covers the locks without a namespace. Default: only the built-in defaults.',
     ),
   namespaces: z.array(namespace).optional().describe('Namespaces with labels. Others need not be listed.'),
   lock: lock.optional().describe('The default lock of all tests.'),

@@ -1,5 +1,6 @@
 /** Derives the outcome of a step from the writer's response, so that it works on any cluster. */
 import { reasons, type Reason } from '../core/reasons.ts';
+import { printable } from '../print/text.ts';
 
 /** The reasons that lockwarden or a fence can give for a violation. */
 export const reportedReasons = [...(Object.keys(reasons) as Reason[]), 'NotTheHolder'] as const;
@@ -11,7 +12,14 @@ export interface Verdict {
   readonly reasons: readonly (typeof reportedReasons)[number][];
 }
 
+export interface Expectation extends Verdict {
+  /** Text that the message must contain. */
+  readonly says?: string | undefined;
+}
+
 export interface Outcome extends Verdict {
+  /** For `warn`: the warning of each reason. */
+  readonly warnings?: readonly string[];
   /** lockwarden's message, or the error for `failed`. */
   readonly message?: string;
   readonly skippedWebhook?: boolean;
@@ -44,8 +52,9 @@ export function outcomeOf(answer: Answer): Outcome {
   if (status === 403 && reasonsIn(message).length > 0)
     return { kind: 'deny', reasons: reasonsIn(message), message: message.replace(prefix, '') };
   if (status >= 300) return failed(`the API server refused it (${status}): ${message}`);
-  const warning = warnings.find((each) => reasonsIn(each).length > 0);
-  if (warning !== undefined) return { kind: 'warn', reasons: warnings.flatMap(reasonsIn), message: warning };
+  const own = warnings.filter((each) => reasonsIn(each).length > 0);
+  if (own[0] !== undefined)
+    return { kind: 'warn', reasons: own.flatMap(reasonsIn), message: own[0], warnings: own };
   const recorded = reportedReasons.find((reason) => audited.includes(reason));
   return recorded === undefined ? { ...allowed, skippedWebhook } : { kind: 'audit', reasons: [recorded] };
 }
@@ -56,12 +65,21 @@ function reasonsIn(message: string): Verdict['reasons'] {
 }
 
 /** @param seesAudit whether audit records are observable; if not, `allow` meets an `audit` expectation */
-export function meets(actual: Verdict, expected: Verdict, seesAudit: boolean): boolean {
+export function meets(actual: Outcome, expected: Expectation, seesAudit: boolean): boolean {
   if (actual.kind === 'allow' && expected.kind === 'audit') return !seesAudit;
-  return actual.kind === expected.kind && expected.reasons.every((reason) => actual.reasons.includes(reason));
+  const hasReasons = (given: Verdict['reasons']): boolean =>
+    expected.reasons.every((each) => given.includes(each));
+  if (actual.kind !== expected.kind || !hasReasons(actual.reasons)) return false;
+  const { says } = expected;
+  const messages = actual.warnings?.filter((each) => hasReasons(reasonsIn(each))) ?? [actual.message ?? ''];
+  return says === undefined || messages.some((each) => each.replaceAll(generatedSuffix, '').includes(says));
 }
 
-/** `allow`, `deny PrematureTakeover`. */
-export function describeVerdict(verdict: Verdict): string {
-  return `${verdict.kind} ${verdict.reasons.join(', ')}`.trimEnd();
+/** On a cluster, the namespace `locktest` gets this suffix, which no expectation can know. */
+const generatedSuffix = /(?<=\blocktest)-[0-9a-f]{6}-\d+/g;
+
+/** `allow`, `deny PrematureTakeover`, `deny with "ask us"`. */
+export function describeVerdict({ kind, reasons: given, says }: Expectation): string {
+  const verdict = `${kind} ${given.join(', ')}`.trimEnd();
+  return says === undefined ? verdict : `${verdict} with "${printable(says)}"`;
 }

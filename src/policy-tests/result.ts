@@ -3,7 +3,7 @@ import { describeLock } from '../core/lock.ts';
 import { describePolicy } from '../policy/policy-ref.ts';
 import { hasPassed, type Play } from './play.ts';
 import type { Suite } from './suite.ts';
-import type { Test } from './test-case.ts';
+import { defaultNamespace, type Test } from './test-case.ts';
 
 export interface TestRun extends Play {
   readonly test: Test;
@@ -26,6 +26,17 @@ export interface SuiteResult extends Pick<Suite, 'name' | 'path'> {
 export function resultOf(run: TestRun, suite: Suite): TestResult {
   const checked = { ...run, why: coverageError(run.test, suite) ?? run.why };
   return { ...checked, passed: hasPassed(checked), coveredBy: coverageOf(run.test, suite) };
+}
+
+/** One failed test stands for a suite that cannot be read, so that a report does not look green without it. */
+export function invalidSuite(path: string, why: string): SuiteResult {
+  const lock = { kind: 'Lease', namespace: defaultNamespace, name: 'lock' } as const;
+  const test = { name: 'the suite is valid', line: 1, lock, start: null, steps: [] };
+  return {
+    name: path,
+    path,
+    tests: [{ test, steps: [], why, scale: 1, tookMs: 0, passed: false, coveredBy: [] }],
+  };
 }
 
 export function coverageError(test: Test, suite: Suite): string | null {

@@ -1,10 +1,11 @@
 /** Parses a `*.locktest.yaml` file into a runnable suite, or into errors with line numbers. */
-import { readFileSync } from 'node:fs';
-import { basename, dirname, resolve } from 'node:path';
+import { readFileSync, statSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import type { LockFence } from '../fence/api.ts';
 import { readFences } from '../fence/parse.ts';
 import { textOf } from '../input/decode.ts';
 import { whyUnreadable } from '../input/files.ts';
+import { filesBelow, hasManifestName } from '../input/folders.ts';
 import { readManifests, type Manifest, type SourceFile } from '../input/manifests.ts';
 import { unknownFieldFaults } from '../input/unknown-fields.ts';
 import { faultsMax, readYaml, type Fault, type Path, type YamlDocument } from '../input/yaml.ts';
@@ -14,6 +15,7 @@ import { describePolicy, type PolicyRef } from '../policy/policy-ref.ts';
 import type { Labels } from '../policy/selector.ts';
 import { PolicyStore } from '../policy/store.ts';
 import { faultsOf } from './faults.ts';
+import { hasSuiteName } from './find.ts';
 import { suiteJsonSchema, suiteSchema, type SuiteFile } from './format.ts';
 import { webhooksFor } from './model/webhooks.ts';
 import { defaultNamespace, resolveTest, type Test } from './test-case.ts';
@@ -67,6 +69,10 @@ export function readSuite(path: string, text: string): ReadSuite {
     ...unknownFieldFaults(value, suiteJsonSchema),
     ...faultsOf(parsed.error?.issues ?? [], value),
   ];
+  // Each field of an expectation may be known, although they do not go together.
+  if (!parsed.success && faults.length === 0)
+    for (const { path } of parsed.error.issues)
+      faults.push({ path, message: 'these fields cannot be used together' });
   if (parsed.success && faults.length === 0) return new SuiteReader(path, document).read(parsed.data);
   return invalid(faults.map((fault) => ({ ...placeOf(fault.path), message: fault.message })));
 }
@@ -124,7 +130,7 @@ class SuiteReader {
       this.#report(['tests', index, 'name'], `the name \`${name}\` appears twice`);
   }
 
-  /** Adds an item of `policies`: an inline policy, or the path of a file. */
+  /** Adds an item of `policies`: an inline policy, or the path of a file or a folder. */
   #addEntry(entry: JsonObject | string, path: Path): void {
     if (typeof entry !== 'string') {
       const { placeOf } = this.#document;
@@ -132,12 +138,38 @@ class SuiteReader {
       return;
     }
     const name = resolve(dirname(this.#path), entry);
+    this.#reading(name, path, () => {
+      if (statSync(name).isDirectory()) this.#addFolder(name, path);
+      else this.#addFile({ name, text: textOf(readFileSync(name)) });
+    });
+  }
+
+  #addFolder(folder: string, path: Path): void {
+    // A watch follows the folder of each file, and this one may be empty.
+    this.#files.push(join(folder, '*'));
+    const count = (): number => this.#policies.length + this.#fences.length + this.#faults.length;
+    const before = count();
+    for (const name of [...filesBelow(folder)].filter((each) => hasManifestName(each) && !hasSuiteName(each)))
+      this.#reading(name, path, () => {
+        const file = { name, text: textOf(readFileSync(name)) };
+        if (mayHavePolicies(file)) this.#addFile(file);
+      });
+    if (count() === before)
+      this.#report(path, `there is no policy in the folder \`${this.#relative(folder)}\``);
+  }
+
+  /** Reports an error of `read` at the item of `policies` that has led to the file. */
+  #reading(name: string, path: Path, read: () => void): void {
     this.#files.push(name);
     try {
-      this.#addFile({ name, text: textOf(readFileSync(name)) });
+      read();
     } catch (error) {
-      this.#report(path, `\`${entry}\` cannot be read: ${whyUnreadable(error)}`);
+      this.#report(path, `\`${this.#relative(name)}\` cannot be read: ${whyUnreadable(error)}`);
     }
+  }
+
+  #relative(name: string): string {
+    return relative(dirname(this.#path), name) || '.';
   }
 
   #addFile(file: SourceFile): void {
@@ -174,6 +206,13 @@ class SuiteReader {
     if (!this.#faults.some((known) => known.line === place.line && known.message === message))
       this.#faults.push({ ...place, file: this.#path, message });
   }
+}
+
+/** A folder may hold any other files, so their errors count only if they seem to be meant for lockwarden. */
+function mayHavePolicies(file: SourceFile): boolean {
+  const read = readManifests(file);
+  if ('faults' in read) return /lockwarden\.dev\/v|Lock(?:Policy|Fence)\b/.test(file.text);
+  return read.manifests.some((manifest) => isPolicy(manifest) || manifest.value['kind'] === 'LockFence');
 }
 
 /** `policies/audit-only/suite.locktest.yaml` is called `audit-only`, and `x/orders.locktest.yaml` is called `orders`. */

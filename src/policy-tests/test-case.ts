@@ -3,7 +3,7 @@ import type { LockRef } from '../core/lock.ts';
 import { suggestion } from '../input/nearest.ts';
 import type { Path } from '../input/yaml.ts';
 import { subdomain, type ActorEntry, type StepEntry, type SuiteFile, type TestEntry } from './format.ts';
-import { allowed, type Verdict } from './outcome.ts';
+import { allowed, type Expectation } from './outcome.ts';
 
 /** On a cluster, each test gets its own namespace with this prefix instead. */
 export const defaultNamespace = 'locktest';
@@ -28,7 +28,7 @@ export interface TestStep extends Omit<StepEntry, 'actor'> {
   readonly line: number;
   readonly at: number;
   readonly actor: Actor;
-  readonly expect: Verdict;
+  readonly expect: Expectation;
 }
 
 /** The state of the lock at time 0. */

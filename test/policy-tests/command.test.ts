@@ -1,12 +1,12 @@
 /** `lockwarden test` as a function: paths in, text and exit codes out. */
-import { rm } from 'node:fs/promises';
+import { rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Readable } from 'node:stream';
 import { describe, expect, it, vi } from 'vitest';
 import { test, type TestOptions } from '../../src/cli/policies/test.ts';
 import { root } from '../style/tree.ts';
-import { clock, folder, policy, put } from './suites.ts';
+import { clock, folder, header, policy, put, timeline } from './suites.ts';
 
 const good = `apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
@@ -147,6 +147,70 @@ describe('lockwarden test', () => {
       message: expect.stringMatching(message) as string,
     });
   });
+});
+
+describe('a LockTest in a file with another name', () => {
+  it.each([
+    ['sa-locktest.yaml', 1, 'and is run'],
+    ['deep/tests.YML', 1, 'and is run'],
+    ['sa.locktest.yaml.orig', 0, 'but is NOT run'],
+    ['sa.locktest', 0, 'but is NOT run'],
+  ])('is reported: %s', async (name, code, fate) => {
+    put('a.locktest.yaml', good);
+    put('README.md', good);
+    put('notes.yaml', '# kind: LockTest');
+    const stderr = `lockwarden: \`${put(name, failing)}\` has a LockTest, ${fate}; name it \`*.locktest.yaml\`\n`;
+    expect(await run({})).toMatchObject({ code, stderr });
+  });
+
+  it('is reported although it is broken', async () => {
+    put('a.locktest.yaml', good);
+    put('b.yaml', `${good}[`);
+    expect(await run({})).toMatchObject({ code: 2 });
+  });
+
+  it('is found once through links', async () => {
+    await symlink(put('.data/suite', failing), join(folder, 'a.locktest.yaml'));
+    await symlink(folder, join(folder, 'loop'));
+    expect((await run({})).stdout).toMatch(/^1 failed, 1 passed/);
+  });
+});
+
+describe('a folder under `policies`', () => {
+  const suite = `${good.replace('{ deny: PrematureTakeover }', 'warn')}policies: [.]`;
+
+  it('gives the policies below it, and no other files', async () => {
+    put('a.locktest.yaml', suite);
+    put('deep/p.yml', policy('{ enforcement: Warn }'));
+    put('kustomization.yaml', 'resources: [deep/p.yml]');
+    put('template.yaml', 'a: {{ b');
+    expect(await run({})).toMatchObject({ code: 0, stderr: '' });
+    put('broken.yaml', 'kind: LockPolicy\nspec: [');
+    expect((await run({})).stderr).toContain('broken.yaml:2:');
+  });
+
+  it('must have a policy', async () => {
+    put('a.locktest.yaml', suite);
+    expect((await run({})).stderr).toContain('there is no policy in the folder `.`');
+  });
+});
+
+it.each([
+  ['Deny', 'deny', 0],
+  ['Warn', 'deny', 1],
+  ['Deny', '{ deny: PrematureTakeover, message: ask us }', 0],
+  ['Deny', '{ deny: ForeignRelease, message: ask us }', 1],
+  ['Deny', '{ deny: any, message: ask us }', 0],
+  ['Deny', '{ deny: any, message: ask them }', 1],
+  ['Warn', '{ warn: any, message: lease/locktest/lock }', 0],
+  ['Warn', '{ warn: any, message: ask them }', 1],
+  ['Audit', '{ audit: any, message: ask us }', 2],
+  ['Deny', '{ deny: any, warn: any }', 2],
+])('a theft under %s with `expect: %s` ends with %i', async (enforcement, expected, code) => {
+  const spec = `{ enforcement: ${enforcement}, message: ask us }`;
+  const stdin = header + timeline([`2s b takeOver ${expected}`], { spec });
+  expect(await run({ paths: ['-'] }, { stdin })).toMatchObject({ code });
+  expect(output.stderr !== '').toBe(code === 2);
 });
 
 describe('lockwarden test --watch', () => {

@@ -31,3 +31,10 @@ it.each<Verdict>([
   expect(meets({ ...expected, kind: 'warn' }, expected, false)).toBe(false);
   expect(meets({ ...expected, kind: 'deny' }, expected, false)).toBe(false);
 });
+
+it('looks for the expected text in the warning of the expected reason, and ignores the suffix of a generated namespace', () => {
+  const warnings = [ours, 'lease/locktest-0a1b2c-12/x: it is odd [lockwarden W1 RenewTimeSkewed]'];
+  const has = (says: string): boolean =>
+    meets(outcomeOf({ status: 200, warnings }), { kind: 'warn', reasons: ['RenewTimeSkewed'], says }, false);
+  expect([has('lease/locktest/x: it is odd'), has('it is early')]).toEqual([true, false]);
+});

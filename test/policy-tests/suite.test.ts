@@ -80,7 +80,7 @@ describe('an error in a suite is reported with its line', () => {
     ],
     [
       'takeOver, expect: denied',
-      '`expect` does not take `denied`: give `allow`, `audit`, `{ deny: REASON }`, `{ warn: REASON }` or `{ audit: REASON }`',
+      '`expect` does not take `denied`: give `allow`, `deny`, `warn`, `audit`, `{ deny: REASON }`, `{ warn: REASON }` or `{ audit: REASON }`',
     ],
     ['takeOver, expect: { dney: PrematureTakeover }', 'the field `dney` is not known; did you mean `deny`?'],
     ['takeover', '`action` does not take `takeover`; did you mean `takeOver`?'],

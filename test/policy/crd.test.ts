@@ -33,7 +33,7 @@ describe('the generated output', () => {
   it('is up to date', async () => {
     const texts = await generated();
     const theirs = [
-      ...files('docs/{commands.md,fields.md,*.schema.json}'),
+      ...files('docs/{commands.md,fields.md,test-format.md,*.schema.json}'),
       ...files('manifests/{base,components/*}/{switch,anchor,crd}.yaml'),
       ...files('manifests/{crds,schemas}/*'),
     ].filter((path) => !path.endsWith('/kustomization.yaml'));

@@ -11,8 +11,8 @@ import { runOffline } from '../../policy-tests/offline/run.ts';
 import { jsonOf } from '../../policy-tests/report/json.ts';
 import { junitOf } from '../../policy-tests/report/junit.ts';
 import { treeOf } from '../../policy-tests/report/tree.ts';
-import { countOf, type SuiteResult } from '../../policy-tests/result.ts';
-import { readSuite, type ReadSuite, type Suite } from '../../policy-tests/suite.ts';
+import { countOf, invalidSuite, type SuiteResult } from '../../policy-tests/result.ts';
+import { readSuite, type Suite } from '../../policy-tests/suite.ts';
 import { FileWatch } from '../../policy-tests/watch-files.ts';
 import { painter, takesColour, type Printed } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
@@ -102,27 +102,42 @@ async function runOnChanges(settings: Settings, io: TestIo): Promise<number> {
 }
 
 async function runOnce(settings: Settings, io: TestIo, watch?: FileWatch): Promise<number> {
-  const read: ReadSuite[] = [];
-  for (const path of new Set(settings.paths.flatMap(findSuites)))
-    read.push(readSuite(path, await readText(path, () => io.stdin)));
-  watch?.followFiles(read.flatMap(({ files }) => files));
-  const faults = read.flatMap((each) => each.faults);
-  for (const { file, line, column, message } of faults)
-    io.stderr.write(`${printable(`${file}:${line}:${column}: ${message}`)}\n`);
-  if (faults.length > 0) return 2;
-
-  const suites = read
-    .flatMap(({ suite }) => (suite === null ? [] : selectTests(suite, settings.pattern)))
+  const { valid, invalid } = await readSuites(settings, io, watch);
+  const suites = valid
+    .map((suite) => selectTests(suite, settings.pattern))
     .filter(({ tests }) => tests.length > 0);
+  // An offline run is repeated in a moment. A cluster may have been made for this run alone, so there the valid suites still run.
+  if (invalid.length > 0 && (!settings.cluster || suites.length === 0)) return 2;
   if (suites.length === 0) throw misusedFlag('--run', `\`${settings.run ?? ''}\` matches no test name`);
 
   const startedMs = io.clock.monotonicMs();
-  const results: SuiteResult[] = [];
+  const results: SuiteResult[] = [...invalid];
   if (settings.cluster) results.push(...(await runOnCluster(suites, settings, io)));
   else for (const suite of suites) results.push(await runOffline(suite, io.clock));
   const paint = painter(takesColour(io.stdout, io.env));
   io.stdout.write(reports[settings.output](results, io.clock.monotonicMs() - startedMs, paint));
+  if (invalid.length > 0) return 2;
   return countOf(results).failed === 0 ? 0 : 1;
+}
+
+/** Also prints the faults of the invalid ones. */
+async function readSuites(
+  { paths }: Settings,
+  io: TestIo,
+  watch?: FileWatch,
+): Promise<{ valid: Suite[]; invalid: SuiteResult[] }> {
+  const warn = (message: string): unknown => io.stderr.write(`lockwarden: ${printable(message)}\n`);
+  const valid: Suite[] = [];
+  const invalid: SuiteResult[] = [];
+  for (const path of new Set(paths.flatMap((each) => findSuites(each, warn)))) {
+    const { suite, faults, files } = readSuite(path, await readText(path, () => io.stdin));
+    watch?.followFiles(files);
+    const lines = faults.map(({ file, line, column, message }) => `${file}:${line}:${column}: ${message}`);
+    for (const line of lines) io.stderr.write(`${printable(line)}\n`);
+    if (suite === null) invalid.push(invalidSuite(path, lines.join('; ')));
+    else valid.push(suite);
+  }
+  return { valid, invalid };
 }
 
 function selectTests(suite: Suite, pattern: RegExp): Suite {

@@ -1,0 +1,32 @@
+import { readdirSync, realpathSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** The files below a folder, sorted by name, except in hidden folders and node_modules. Links are followed; a broken one counts as a file. */
+export function* filesBelow(folder: string, visited = new Set<string>()): Generator<string> {
+  const real = realpathSync(folder);
+  if (visited.has(real)) return;
+  visited.add(real);
+  const entries = readdirSync(folder, { withFileTypes: true });
+  for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
+    const path = join(folder, entry.name);
+    const isLink = entry.isSymbolicLink();
+    const isHidden = entry.name.startsWith('.');
+    if (isLink ? leadsToFolder(path) : entry.isDirectory()) {
+      if (!isHidden && entry.name !== 'node_modules') yield* filesBelow(path, visited);
+      // Editors mark an open file with a hidden link that leads nowhere.
+    } else if (entry.isFile() || (isLink && !isHidden)) yield path;
+  }
+}
+
+function leadsToFolder(link: string): boolean {
+  try {
+    return statSync(link).isDirectory();
+  } catch {
+    return false;
+  }
+}
+
+/** Whether kubectl would read this file of a folder. */
+export function hasManifestName(path: string): boolean {
+  return /\.(?:ya?ml|json)$/i.test(path);
+}

@@ -1,0 +1,63 @@
+/** The reference page of policy tests, from their schema. `npm run generate` writes it. */
+import type { JsonSchema } from '../src/input/json-schema.ts';
+import { actions, suiteJsonSchema } from '../src/policy-tests/format.ts';
+import { code, generatedBy, table, typeOf } from './reference.ts';
+
+/** The fields whose values have a section of their own, with its title and the words before the link. */
+const sections: Readonly<Partial<Record<string, readonly [title: string, prefix: string]>>> = {
+  lock: ['Lock', ''],
+  actors: ['Actor', 'map from name to '],
+  tests: ['Test', 'list of '],
+  steps: ['Step', 'list of '],
+  expect: ['Expectation', '`allow`, `deny`, `warn`, `audit` or '],
+};
+
+/** The fields that are explained elsewhere. */
+const linkedTypes: Readonly<Partial<Record<string, string>>> = {
+  policies: 'list of path or [policy](fields.md)',
+  action: '[action](#actions)',
+};
+
+/** The alternatives of a value, or of the items of a list or a map. */
+function formsOf(schema: JsonSchema): readonly JsonSchema[] {
+  const inner = schema.items ?? schema.additionalProperties;
+  if (typeof inner === 'object') return formsOf(inner);
+  return (schema['anyOf'] as JsonSchema[] | undefined)?.filter(({ type }) => type !== 'null') ?? [schema];
+}
+
+function typeText(name: string, field: JsonSchema): string {
+  const [title, prefix = ''] = sections[name] ?? [];
+  if (title !== undefined) return `${prefix}[${title.toLowerCase()}](#${title.toLowerCase()})`;
+  if (field.const !== undefined) return code(field.const);
+  if (field.pattern?.includes('ms') === true) return 'duration';
+  return (
+    linkedTypes[name] ?? ((field['anyOf'] as JsonSchema[] | undefined) ?? [field]).map(typeOf).join(' or ')
+  );
+}
+
+/** Adds the sections that the rows link to. */
+function* rowsOf(schema: JsonSchema, prefix: string, linked: Map<string, JsonSchema>): Generator<string[]> {
+  const forms = formsOf(schema);
+  for (const [name, field] of new Map(forms.flatMap(({ properties = {} }) => Object.entries(properties)))) {
+    const isRequired = forms.every(({ required = [] }) => required.includes(name));
+    const [meaning = ''] = (field.description ?? formsOf(field)[0]?.description ?? '').split('\n');
+    yield [code(prefix + name), `${typeText(name, field)}${isRequired ? ', required' : ''}`, meaning];
+    const [title] = sections[name] ?? [];
+    if (title !== undefined) linked.set(title, field);
+    else if (!(name in linkedTypes))
+      yield* rowsOf(field, `${prefix}${name}${field.items ? '[]' : ''}.`, linked);
+  }
+}
+
+export function suiteReference(): string {
+  const parts = [
+    '# Format of policy tests',
+    generatedBy('src/policy-tests/format.ts'),
+    '[Policy tests](policy-tests.md) explains how to write and run a suite. A duration is a number with a unit: `500ms`, `15s`, `1m30s`.',
+  ];
+  const linked = new Map([['Suite', suiteJsonSchema]]);
+  for (const [title, schema] of linked)
+    parts.push(`## ${title}`, table(['field', 'type', 'meaning'], [...rowsOf(schema, '', linked)]));
+  const rows = Object.entries(actions).map(([name, meaning]) => [code(name), meaning]);
+  return `${[...parts, '## Actions', table(['action', 'what the actor does'], rows)].join('\n\n')}\n`;
+}
