@@ -215,6 +215,58 @@ describe('a suite on a cluster', () => {
     expect(objectAt(body, 'spec')).toMatchObject(spec);
   });
 
+  it('keeps other locks protected while its policy only audits', async () => {
+    const now = () => new Date().toISOString().replace('Z', '000Z');
+    const spec = (holderIdentity: string) => ({
+      holderIdentity,
+      leaseDurationSeconds: 600,
+      renewTime: now(),
+    });
+    await admin.request({
+      method: 'POST',
+      path: leases,
+      body: { metadata: { name: 'real' }, spec: spec('leader') },
+    });
+    const steal = () =>
+      admin
+        .request({
+          method: 'PATCH',
+          path: `${leases}/real`,
+          contentType: 'application/merge-patch+json',
+          body: { spec: spec('thief') },
+        })
+        .then(() => 'stolen', String);
+    const paths = await suite(
+      'beside',
+      `${policyText('{ enforcement: Audit }')}lock: { namespace: default, start: { holder: a } }
+tests: [{ name: t, steps: [{ at: 2s, actor: b, action: takeOver, expect: audit }] }]`,
+    );
+    const thefts: Promise<string>[] = [];
+    const ran = await run({ paths, cluster: true, kubeconfig: plane.kubeconfig }, undefined, (line) => {
+      if (line.includes('(0 of 1 tests')) thefts.push(steal());
+    });
+    expect(ran.code, JSON.stringify(ran)).toBe(0);
+    expect(await thefts[0]).toContain('PrematureTakeover');
+  });
+
+  it(
+    'runs twice in a row, also after a test has deleted a live lock, and beside an invalid suite',
+    { timeout: 120_000 },
+    async () => {
+      const deleting = (holder: string): string => `lock: { leaseDuration: 10m, start: { holder: ${holder} } }
+tests:
+  - { name: existing, lock: { namespace: default }, steps: &steps [{ actor: c, action: delete, expect: audit }] }
+  - { name: created, lock: { namespace: twice }, steps: *steps }`;
+      const first = await onCluster([
+        ...(await suite('invalid', '')),
+        ...(await suite('first', deleting('a'))),
+      ]);
+      expect(first, JSON.stringify(first)).toMatchObject({ code: 2, report: { passed: 2, failed: 1 } });
+      const second = await onCluster(await suite('second', deleting('b')));
+      expect(second.code, JSON.stringify(second)).toBe(0);
+    },
+  );
+
   it('neither overwrites nor deletes an existing policy', async () => {
     // The API server adds `holder: Any`, which the suite below does not say.
     const spec = { enforcement: 'Warn', candidates: {} };
@@ -226,7 +278,7 @@ describe('a suite on a cluster', () => {
     await admin.request({ method: 'POST', path: policies, body: { ...body, spec } });
     try {
       const paths = await suite('mine', policyText('{ enforcement: Audit }') + early);
-      await expect(onCluster(paths)).rejects.toThrow(
+      expect((await onCluster(paths)).report.suites[0]?.tests[0]?.why).toContain(
         'clusterlockpolicy/mine already exists with another spec',
       );
       const same = await suite(

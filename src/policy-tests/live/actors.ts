@@ -16,7 +16,7 @@ import type { Session } from './session.ts';
 
 /** LIMIT: longer than any test. */
 const tokenSeconds = 3_600;
-const verbs = ['get', 'create', 'update', 'patch', 'delete'];
+const verbs = ['get', 'update', 'patch', 'delete'];
 
 export class LiveActors {
   readonly #session: Session;
@@ -32,7 +32,7 @@ export class LiveActors {
   /** Creates the actors of the test, and waits until the API server authenticates and authorizes them. */
   async create(test: Test, roleName: string): Promise<void> {
     const { admin, signal } = this.#session;
-    const { namespace, kind } = test.lock;
+    const { namespace, kind, name } = test.lock;
     const { group, resource } = kinds[kind];
     const principals = principalsOf(test);
     for (const account of principals.filter((as) => as.kind === 'account')) {
@@ -41,7 +41,13 @@ export class LiveActors {
     }
 
     const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}`;
-    const rules = [{ apiGroups: [group], resources: [resource], verbs }];
+    const locks = { apiGroups: [group], resources: [resource] };
+    // An actor may be a real user or ServiceAccount, which must gain no rights to other locks. RBAC cannot limit `create` to a name.
+    const rules = [
+      { ...locks, verbs, resourceNames: [name] },
+      { ...locks, verbs: ['create'] },
+    ];
+    const access = { namespace, group, resource, name, verb: 'delete' };
     this.#created.track(`${rbac}/roles/${roleName}`, `${rbac}/rolebindings/${roleName}`);
     await grant(admin, { namespace, name: roleName }, { rules, subjects: principals.map(subjectOf) });
 
@@ -49,7 +55,7 @@ export class LiveActors {
       principals.map(async (as) => {
         const client = await this.#connect(as);
         this.#clients.set(JSON.stringify(as), client);
-        await untilAllowed(client, { namespace, group, resource, verb: 'delete' }, describe(as), signal);
+        await untilAllowed(client, access, describe(as), signal);
       }),
     );
   }

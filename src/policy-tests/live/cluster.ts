@@ -3,15 +3,21 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
 import { collectionOfLocks, pathOfLock } from '../../api-server/lock-resources.ts';
-import type { LockRef } from '../../core/lock.ts';
-import type { JsonObject } from '../../locks/json.ts';
-import { releasedLock, storedRecordOf } from '../../locks/lock-object.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { isObject, textAt, type JsonObject } from '../../locks/json.ts';
+import {
+  changedLock,
+  newLock,
+  releasedLock,
+  storedRecordOf,
+  type ClientRecord,
+} from '../../locks/lock-object.ts';
 import type { LockRequest } from '../model/api-server.ts';
 import type { Answer } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';
 import type { Actor } from '../test-case.ts';
 import type { LiveActors } from './actors.ts';
-import type { Session } from './session.ts';
+import { setupError, type Session } from './session.ts';
 
 const mergePatchType = 'application/merge-patch+json';
 
@@ -26,6 +32,8 @@ export class LiveCluster implements TestCluster {
   readonly #collection: string;
   readonly #path: string;
   #dueMs = Infinity;
+  /** The actor that took the lock last, unless it has released it. */
+  #holder: { readonly actor: Actor; readonly record: ClientRecord } | null = null;
 
   /** @param container the container that runs the elector */
   constructor(lock: LockRef, session: Session, actors: Pick<LiveActors, 'clientOf'>, container = 'main') {
@@ -46,18 +54,16 @@ export class LiveCluster implements TestCluster {
     return this.#session.sleep(ms - this.nowMs());
   }
 
-  read(): Promise<JsonObject | null> {
-    return this.#session.get(this.#path);
+  /** @throws LockwardenError if somebody else has created the lock, so that no step writes to it */
+  async read(): Promise<JsonObject | null> {
+    const object = await this.#session.get(this.#path);
+    if (object === null || this.#isOwn(object)) return object;
+    throw setupError(`${describeLock(this.#lock)} is in the cluster already, and may be in use`);
   }
 
   async write(actor: Actor, request: LockRequest): Promise<Answer> {
-    const answer = await send(this.#actors.clientOf(actor), {
-      ...request,
-      path: request.method === 'POST' ? this.#collection : this.#path,
-      query: request.method === 'DELETE' ? {} : { fieldManager: actor.fieldManager },
-      contentType: request.method === 'PATCH' ? mergePatchType : 'application/json',
-      signal: this.#session.signal,
-    });
+    this.#session.signal.throwIfAborted();
+    const answer = await this.#send(actor, request);
     this.delayMs = Math.max(this.delayMs, this.nowMs() - this.#dueMs);
     return answer;
   }
@@ -82,8 +88,9 @@ export class LiveCluster implements TestCluster {
   async removeLock(): Promise<void> {
     const { admin } = this.#session;
     const path = this.#path;
+    await this.#releaseAsHolder();
     const object = await this.#session.get(path, new AbortController().signal);
-    if (object === null) return;
+    if (object === null || !this.#isOwn(object)) return;
     const record = storedRecordOf(this.#lock.kind, object);
     if (record !== null && record.holder !== '') {
       const body = releasedLock(this.#lock.kind, object, this.nowMs());
@@ -91,12 +98,57 @@ export class LiveCluster implements TestCluster {
       const { status } = await send(admin, { method: 'PUT', path, query, body });
       if (status >= 300) await sleep(record.leaseDurationMs);
     }
-    await send(admin, { method: 'DELETE', path });
+    const preconditions = { uid: textAt(object, 'metadata', 'uid') };
+    await send(admin, {
+      method: 'DELETE',
+      path,
+      body: { apiVersion: 'v1', kind: 'DeleteOptions', preconditions },
+    });
+  }
+
+  /** Only the holder can end its lease early. If another actor has deleted or released the lock, the holder first takes it back. */
+  async #releaseAsHolder(): Promise<void> {
+    if (this.#holder === null) return;
+    const { actor, record } = this.#holder;
+    const { kind } = this.#lock;
+    const nowMs = this.nowMs();
+    let object: unknown = await this.#session.get(this.#path, new AbortController().signal);
+    if (!isObject(object))
+      object = (await this.#send(actor, { method: 'POST', body: newLock(this.#lock, record, nowMs) })).body;
+    else if (!this.#isOwn(object)) return;
+    else if (storedRecordOf(kind, object)?.holder !== record.holder)
+      object = (await this.#send(actor, { method: 'PUT', body: changedLock(kind, object, record, nowMs) }))
+        .body;
+    if (isObject(object)) await this.#send(actor, { method: 'PUT', body: releasedLock(kind, object, nowMs) });
+  }
+
+  /** An interruption does not abort a write, because the cleanup needs its answer. */
+  async #send(actor: Actor, request: LockRequest): Promise<Reply> {
+    const reply = await send(this.#actors.clientOf(actor), {
+      ...request,
+      path: request.method === 'POST' ? this.#collection : this.#path,
+      query: request.method === 'DELETE' ? {} : { fieldManager: actor.fieldManager },
+      contentType: request.method === 'PATCH' ? mergePatchType : 'application/json',
+    });
+    if (!isObject(reply.body) || request.method === 'DELETE') return reply;
+    if (request.method === 'POST') this.#session.ownLocks.add(textAt(reply.body, 'metadata', 'uid'));
+    const record = storedRecordOf(this.#lock.kind, reply.body);
+    if (record === null || record.holder === this.#holder?.record.holder) return reply;
+    if (record.holder !== '') this.#holder = { actor, record };
+    else if (actor.name === this.#holder?.actor.name) this.#holder = null;
+    return reply;
+  }
+
+  #isOwn(object: JsonObject): boolean {
+    return this.#session.ownLocks.has(textAt(object, 'metadata', 'uid'));
   }
 }
 
+/** Only a successful write has a body. */
+type Reply = Answer & { readonly body?: unknown };
+
 /** Rejects only if there is no response. */
-async function send(client: KubeClient, request: KubeRequest): Promise<Answer> {
+async function send(client: KubeClient, request: KubeRequest): Promise<Reply> {
   try {
     return await client.request(request);
   } catch (error) {

@@ -15,6 +15,11 @@ export class CreatedObjects {
     this.#paths.push(...paths);
   }
 
+  /** Takes back the last registration of a path. */
+  untrack(path: string): void {
+    this.#paths.splice(this.#paths.lastIndexOf(path), 1);
+  }
+
   /** Creates an object and registers its path for deletion, unless the API server rejects the creation. */
   async create<T>(path: string, send: () => Promise<T>): Promise<T> {
     // Register the path first: the object may be created even if the response is lost.
@@ -22,8 +27,7 @@ export class CreatedObjects {
     try {
       return await send();
     } catch (error) {
-      if (error instanceof KubeError && error.status !== null)
-        this.#paths.splice(this.#paths.lastIndexOf(path), 1);
+      if (error instanceof KubeError && error.status !== null) this.untrack(path);
       throw error;
     }
   }

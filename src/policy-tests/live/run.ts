@@ -1,24 +1,24 @@
 /** Runs suites on a cluster that lockwarden guards, with real policies, identities and waiting. Cleans up afterwards. */
 import { randomBytes } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { KubeError } from '../../api-server/errors.ts';
 import { configurationName, configurationPath } from '../../cel/webhook-configuration.ts';
 import { describeLock } from '../../core/lock.ts';
 import { LockwardenError } from '../../errors.ts';
 import { apiVersion } from '../../policy/api.ts';
-import type { Labels } from '../../policy/selector.ts';
 import type { ShownProgress } from '../../print/progress.ts';
 import { fittingScale } from '../offline/run.ts';
 import { Player, type Play } from '../play.ts';
-import { coverageError, resultOf, type SuiteResult } from '../result.ts';
+import { coverageError, resultOf, type SuiteResult, type TestResult } from '../result.ts';
 import type { Suite } from '../suite.ts';
 import { defaultNamespace, type Actor, type Test } from '../test-case.ts';
 import { LiveActors, principalsOf } from './actors.ts';
 import { LiveCluster } from './cluster.ts';
 import { CreatedObjects } from './created.ts';
+import { TestNamespaces } from './namespaces.ts';
+import { planPolicies, type Needs } from './plan.ts';
 import { runWithRetries, type Attempt, type LiveResult } from './retry.ts';
 import { setupError, type Session } from './session.ts';
-import { applyNamespace, applyPolicy, untilInForce } from './setup.ts';
+import { createPolicy, untilInForce } from './setup.ts';
 
 type Output = Pick<ShownProgress, 'progress' | 'intervalMs'>;
 
@@ -36,9 +36,7 @@ export class LiveRunner {
   readonly #session: Session;
   readonly #output: Output;
   readonly #runId = randomBytes(3).toString('hex');
-  /** Namespaces stay until the end of the run. */
-  readonly #namespaces: CreatedObjects;
-  readonly #namespaceLabels = new Map<string, Labels>();
+  readonly #namespaces: TestNamespaces;
   /** The paths that could not be deleted. */
   readonly #leftovers: string[] = [];
   #policiesChangedMs = -Infinity;
@@ -47,7 +45,7 @@ export class LiveRunner {
   constructor(session: Session, output: Output) {
     this.#session = session;
     this.#output = output;
-    this.#namespaces = new CreatedObjects(session.admin);
+    this.#namespaces = new TestNamespaces(session);
   }
 
   /**
@@ -55,23 +53,34 @@ export class LiveRunner {
    * @throws LockwardenError or KubeError if the cluster cannot be used; the reason of the session's signal if that aborts
    */
   async run(suites: readonly Suite[], scale: number): Promise<readonly SuiteResult[]> {
-    const { admin, config, signal } = this.#session;
+    const { admin, config } = this.#session;
     const { progress } = this.#output;
     progress(`lockwarden: acting on ${admin.server}, context ${config.currentContext}`);
     await this.#checkInstallation(suites);
     await this.#session.measureTime();
     try {
       const results: SuiteResult[] = [];
-      for (const suite of suites) {
-        progress(`lockwarden: playing ${suite.name}`);
-        const attempts = suite.tests.map((test) => ({ test, scale }));
-        const tests = await runWithRetries(attempts, (due) => this.#runOnce(suite, due), signal);
-        results.push({ ...suite, tests });
-      }
+      for (const suite of suites) results.push({ ...suite, tests: await this.#runSuite(suite, scale) });
       return results;
     } finally {
       this.#leftovers.push(...(await this.#namespaces.removeAll()));
       for (const path of this.#leftovers) progress(`lockwarden: could not be removed: ${path}`);
+    }
+  }
+
+  /** An error of the suite or the cluster fails the tests of this suite, and of no other. */
+  async #runSuite(suite: Suite, scale: number): Promise<readonly TestResult[]> {
+    const { signal } = this.#session;
+    this.#output.progress(`lockwarden: playing ${suite.name}`);
+    const attempts = suite.tests.map((test) => ({ test, scale }));
+    try {
+      return await runWithRetries(attempts, (due) => this.#runOnce(suite, due), signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
+      this.#output.progress(`lockwarden: ${suite.name} cannot run: ${error.message}`);
+      const why = `the suite cannot run: ${error.message}`;
+      return suite.tests.map((test) => resultOf({ test, steps: [], why, scale: 1, tookMs: 0 }, suite));
     }
   }
 
@@ -96,8 +105,7 @@ export class LiveRunner {
     }
     const policies = new CreatedObjects(this.#session.admin);
     try {
-      await this.#createNamespaces(suite, jobs);
-      await this.#createPolicies(suite, jobs, policies);
+      await this.#setUp(needsOf(suite, jobs), policies);
       return await this.#runJobs(suite, jobs);
     } finally {
       this.#leftovers.push(...(await policies.removeAll()));
@@ -105,36 +113,17 @@ export class LiveRunner {
     }
   }
 
-  async #createNamespaces(suite: Suite, jobs: readonly Job[]): Promise<void> {
-    const locks = jobs.map(({ moved }) => moved.lock);
-    const accounts = jobs.flatMap(({ moved }) => principalsOf(moved)).filter((as) => as.kind === 'account');
-    const policies = suite.policies.filter(({ hasNamespace }) => hasNamespace).map(({ ref }) => ref);
-    for (const { namespace } of [...locks, ...accounts, ...policies]) {
-      const isGenerated = jobs.some(({ id }) => id === namespace);
-      const labels = suite.namespaces.get(isGenerated ? defaultNamespace : namespace) ?? {};
-      const earlier = this.#namespaceLabels.get(namespace);
-      if (earlier === undefined) await applyNamespace(namespace, labels, this.#session, this.#namespaces);
-      else if (!isDeepStrictEqual(earlier, labels))
-        throw setupError(
-          `two suites give the namespace \`${namespace}\` different labels; run them separately`,
-        );
-      this.#namespaceLabels.set(namespace, labels);
-    }
-  }
-
-  /** Also waits until they are in force everywhere, and those of the previous suite are not. */
-  async #createPolicies(suite: Suite, jobs: readonly Job[], created: CreatedObjects): Promise<void> {
+  /** Also waits until the policies are in force everywhere, and those of the previous suite are not. */
+  async #setUp(needs: Needs, created: CreatedObjects): Promise<void> {
     const session = this.#session;
-    const generated = jobs.filter(({ test }) => test.lock.namespace === defaultNamespace);
-    const policies = suite.policies.flatMap((policy) => {
-      if (policy.ref.kind === 'ClusterLockPolicy' || policy.hasNamespace) return policy;
-      return generated.map(({ id }) => ({ ...policy, ref: { ...policy.ref, namespace: id } }));
-    });
+    const policies = await planPolicies(needs, session, this.#namespaces);
+    for (const [name, labels] of needs.namespaces)
+      if (await this.#namespaces.provide(name, labels)) this.#policiesChangedMs = session.clock.monotonicMs();
     for (const policy of policies) {
       this.#policiesChangedMs = session.clock.monotonicMs();
-      await applyPolicy(policy, session, created);
+      await createPolicy(policy, session, created);
     }
-    await Promise.all(policies.map(({ ref }) => untilInForce(ref, session)));
+    await Promise.all(needs.policies.map(({ ref }) => untilInForce(ref, session)));
     await session.sleep(this.#policiesChangedMs + settleMs - session.clock.monotonicMs());
   }
 
@@ -158,7 +147,11 @@ export class LiveRunner {
     };
     showProgress();
     const timer = setInterval(showProgress, intervalMs);
-    await Promise.all(queues.map(runQueue)).finally(() => clearInterval(timer));
+    const runs = queues.map(runQueue);
+    // After an error, the other tests must still clean up before the next suite starts.
+    await Promise.allSettled(runs);
+    clearInterval(timer);
+    await Promise.all(runs);
     return results;
   }
 
@@ -169,12 +162,10 @@ export class LiveRunner {
     const actors = new LiveActors(this.#session);
     const container = suite.store.effectiveFor(test.lock)?.deadHolder.container ?? undefined;
     const cluster = new LiveCluster(moved.lock, this.#session, actors, container);
-    let ownsLock = false;
     let played: Play;
     try {
-      ownsLock = (await cluster.read()) === null;
-      if (!ownsLock)
-        throw setupError(`${describeLock(moved.lock)} is in the cluster already, and may be in use`);
+      if ((await cluster.read()) !== null)
+        throw setupError(`${describeLock(moved.lock)} could not be removed after an earlier test`);
       await actors.create(moved, id);
       played = await new Player(moved, cluster, scale).play();
     } catch (error) {
@@ -183,14 +174,33 @@ export class LiveRunner {
       if (!isRefusal && !(error instanceof LockwardenError)) throw error;
       played = { steps: [], why: error.message };
     } finally {
-      this.#leftovers.push(...(await actors.remove()));
-      // A generated namespace is deleted with its contents, so its lock needs no cleanup.
-      if (ownsLock && moved.lock.namespace !== id) await cluster.removeLock();
+      try {
+        // A generated namespace is deleted with its contents, so its lock needs no cleanup.
+        if (moved.lock.namespace !== id) await cluster.removeLock();
+      } finally {
+        this.#leftovers.push(...(await actors.remove()));
+      }
     }
     const result = resultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
     // A test with wrong policy coverage fails at any speed, so do not retry it as late.
     return { ...result, delayMs: coverageError(test, suite) === null ? cluster.delayMs : 0 };
   }
+}
+
+function needsOf(suite: Suite, jobs: readonly Job[]): Needs {
+  const locks = jobs.map(({ moved }) => moved.lock);
+  const accounts = jobs.flatMap(({ moved }) => principalsOf(moved)).filter((as) => as.kind === 'account');
+  const generated = jobs.filter(({ test }) => test.lock.namespace === defaultNamespace);
+  const policies = suite.policies.flatMap((policy) => {
+    if (policy.ref.kind === 'ClusterLockPolicy' || policy.hasNamespace) return policy;
+    return generated.map(({ id }) => ({ ...policy, ref: { ...policy.ref, namespace: id } }));
+  });
+  const local = policies.map(({ ref }) => ref).filter(({ kind }) => kind === 'LockPolicy');
+  const namespaces = [...locks, ...accounts, ...local].map(({ namespace }) => {
+    const isGenerated = jobs.some(({ id }) => id === namespace);
+    return [namespace, suite.namespaces.get(isGenerated ? defaultNamespace : namespace) ?? {}] as const;
+  });
+  return { namespaces: new Map(namespaces), policies, locks };
 }
 
 /** A copy of the test in which `namespace` replaces the default namespace. */

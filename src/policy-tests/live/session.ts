@@ -3,8 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
 import { nullIf } from '../../api-server/errors.ts';
+import { listPages } from '../../api-server/list.ts';
+import { lockResources } from '../../api-server/lock-resources.ts';
+import { scopedToNamespace, type WatchedObject, type WatchedResource } from '../../api-server/resource.ts';
 import { sampleServerTime } from '../../api-server/server-time.ts';
 import type { Clock } from '../../clock.ts';
+import { lockKinds, type LockRef } from '../../core/lock.ts';
 import { sampleDate, serverTimeAt, unknownClock } from '../../core/server-clock.ts';
 import { serverMs } from '../../core/time.ts';
 import { LockwardenError } from '../../errors.ts';
@@ -21,6 +25,8 @@ export class Session {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** Aborts the run. Created objects are still deleted. */
   readonly signal: AbortSignal;
+  /** The uids of the locks that tests have created. */
+  readonly ownLocks = new Set<string>();
   #serverClock = unknownClock;
 
   constructor(config: KubeConfig, clock: Session['clock'], signal: AbortSignal) {
@@ -58,6 +64,25 @@ export class Session {
   async get(path: string, signal = this.signal): Promise<JsonObject | null> {
     const response = await this.admin.request({ method: 'GET', path, signal }).catch(nullIf('not-found'));
     return isObject(response?.body) ? response.body : null;
+  }
+
+  async list(resource: WatchedResource, signal = this.signal): Promise<readonly WatchedObject[]> {
+    const objects: WatchedObject[] = [];
+    const passes = ({ object }: WatchedObject): boolean => resource.passes?.(object) ?? true;
+    await listPages(this.admin, resource, (page) => objects.push(...page.filter(passes)), signal);
+    return objects;
+  }
+
+  /** The locks of a namespace that no test has created. Also works after the run was aborted. */
+  async otherLocksIn(namespace: string): Promise<readonly LockRef[]> {
+    const { signal } = new AbortController();
+    const lists = lockKinds.map(async (kind) => {
+      const objects = await this.list(scopedToNamespace(lockResources[kind], namespace), signal);
+      return objects
+        .filter(({ uid }) => !this.ownLocks.has(uid))
+        .map(({ name }) => ({ kind, namespace, name }));
+    });
+    return (await Promise.all(lists)).flat();
   }
 }
 
