@@ -1,5 +1,6 @@
 /** Finds characters that look like a space, where YAML needs a real one. They come with text from web pages and chats. */
-import { visit, type Document } from 'yaml';
+import { visit } from 'yaml';
+import type { Document } from 'yaml';
 
 const oddSpace = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/;
 /** The indentation of a line with the dashes of lists, and its key with the character after the colon. */
