@@ -1,0 +1,40 @@
+/** Tells the locks of add-ons in `kube-system` from those of the control plane. The defaults leave out both, so this only shapes advice. */
+import { isAmong } from '../core/known-programs.ts';
+import type { LockRef } from '../core/lock.ts';
+import { knownLockNames } from './built-in.ts';
+
+export const addOnNamespace = 'kube-system';
+
+/** The elections and heartbeats of Kubernetes itself, and those that distributions and providers name after themselves. */
+const controlPlaneNames: readonly string[] = [
+  'kube-scheduler',
+  'kube-controller-manager',
+  'apiserver-*',
+  'kube-apiserver-*',
+  'cloud-provider-extraction-migration*',
+  'k3s*',
+  'rke2*',
+  'k0s-*',
+  'eks-*',
+  'gke-*',
+];
+
+type Named = Pick<LockRef, 'namespace' | 'name'>;
+
+export function isControlPlaneLock({ namespace, name }: Named): boolean {
+  return (
+    namespace === addOnNamespace &&
+    (isAmong(controlPlaneNames, name) || name.includes('cloud-controller-manager'))
+  );
+}
+
+/** Locks that are taken early by design do not count, because a policy with their names would refuse their programs. */
+export function isAddOnLock(lock: Named): boolean {
+  return (
+    lock.namespace === addOnNamespace && !isControlPlaneLock(lock) && !isAmong(knownLockNames, lock.name)
+  );
+}
+
+/** The webhook selects namespaces and not names, so this holds for a policy about a single lock too. */
+export const providersCaveat =
+  'A policy for any lock in kube-system adds that whole namespace to the webhook’s selector. Some providers, such as Google for GKE, call that unsafe, so check the rules of yours. Renewals are not sent, and other writes to its locks wait at most 2 s for lockwarden.';
