@@ -66,7 +66,11 @@ function endingsOf(parts: readonly string[]): readonly string[] {
   return parts.slice(1).map((_, cut) => parts.slice(cut + 1).join('-'));
 }
 
-function staticPodName({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>, holder: string) {
+/** The name that kubeadm gives to the pod of a holder in the control plane; null for other locks. */
+export function staticPodName(
+  { namespace, name }: Pick<LockRef, 'namespace' | 'name'>,
+  holder: string,
+): string | null {
   if (namespace !== 'kube-system' || !controlPlaneLocks.includes(name)) return null;
   const [host = ''] = holder.slice(0, holderLengthMax).split('_');
   if (!/^[-.a-z0-9]+$/.test(host)) return null;

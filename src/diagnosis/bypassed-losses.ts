@@ -2,7 +2,6 @@
 import type { Circumstances } from './circumstances.ts';
 import { causesOf } from './classify.ts';
 import { lossOf, type Fact, type FactOf, type Loss } from './evidence.ts';
-import { podOfHolder } from './pod-facts.ts';
 
 type Bypass = FactOf<'bypass'>;
 
@@ -43,5 +42,5 @@ function lossIn(steps: readonly Bypass[]): readonly Loss[] {
   const { lock, holder, atMs } = first;
   const next = taking === undefined ? null : { holder: taking.newHolder, atMs: taking.atMs };
   const ending = first.change === 'takeover' ? 'taken' : 'replaced';
-  return [lossOf({ lock, holder, pod: podOfHolder(lock, holder), ending, atMs, next })];
+  return [lossOf({ lock, holder, ending, atMs, next })];
 }

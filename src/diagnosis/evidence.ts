@@ -52,6 +52,8 @@ export const lossSchema = z.object({
     .pipe(text),
   holder: text.nullable(),
   pod: text.nullable(),
+  /** The pod is known from a token or a lookup, and not guessed from the identity. */
+  isPodKnown: z.boolean().optional(),
   process,
   /** The client that stands for the holder, where an audit log has no identities. */
   writer: text.optional(),
@@ -241,11 +243,25 @@ export interface Acquisition {
   readonly isLogged: boolean;
 }
 
+/** Finds in a cluster the pod that held `lock` as `holder` at `heldMs`. history/pods.ts explains the answer. */
+export type PodFinder = (
+  lock: string,
+  holder: string,
+  heldMs: number,
+) => {
+  readonly namespace: string;
+  readonly name: string;
+  readonly told: 'judged' | 'identity';
+  readonly state: 'runs' | 'gone' | 'unknown';
+} | null;
+
 /** The findings of all sources, in any order and with duplicates. */
 export interface Evidence {
   readonly losses: Loss[];
   readonly facts: Fact[];
   readonly acquisitions: Acquisition[];
+  /** Absent unless a cluster was read. */
+  findPod?: PodFinder;
 }
 
 export function noEvidence(): Evidence {

@@ -6,6 +6,7 @@ import { FactIndex, type Circumstances } from './circumstances.ts';
 import { causesOf } from './classify.ts';
 import type { Cause, Evidence, Fact, FactOf, Loss } from './evidence.ts';
 import { causeOfFailure, isTimeout, laterFailure, tellingFailure } from './failed-requests.ts';
+import { KnownPods, withPodsCorrected } from './known-pods.ts';
 import { withLocksNamed } from './lock-names.ts';
 import { mergedLosses } from './merge.ts';
 import { remedyOf, type Remedy, type Site } from './remedy/remedy.ts';
@@ -58,13 +59,14 @@ export function incidentsIn(evidence: Evidence): readonly Incident[] {
 
 /** Failures before `sinceMs` are left out. */
 export function diagnosisOf(found: Evidence, sinceMs = 0, site = unknownSite): Diagnosis {
-  const evidence = withLocksNamed(found);
+  const evidence = withPodsCorrected(withLocksNamed(found));
+  const pods = new KnownPods(evidence);
   const losses = mergedLosses(evidence);
   const relevant = withoutLastTimeouts(evidence.facts, losses);
   const facts = new FactIndex(relevant);
   const others = new Set(relevant.filter((fact) => fact.kind === 'failed'));
   const seen = losses.map((loss) => facts.circumstancesOf(loss));
-  const bypassed = bypassedLosses(relevant, seen).map((loss) => facts.circumstancesOf(loss));
+  const bypassed = bypassedLosses(relevant, seen).map((loss) => facts.circumstancesOf(pods.completed(loss)));
   const incidents = [...seen, ...bypassed].flatMap((around) => {
     const ofLoss = incidentsOf(around, site);
     if (ofLoss.length > 0) for (const failure of explainedBy(around)) others.delete(failure);

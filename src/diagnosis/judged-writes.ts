@@ -1,5 +1,6 @@
 /** Reads evidence from the records of writes that lockwarden has judged. All versions log these, also those that log no incidents. */
 import { resolvePod } from '../core/holder-pod.ts';
+import { accountOf } from '../core/identity.ts';
 import { hasPodName, workloadOf } from '../core/pod-names.ts';
 import { printable } from '../print/text.ts';
 import { lossOf, textMax, type Evidence, type FactOf, type Loss } from './evidence.ts';
@@ -118,7 +119,16 @@ export function addChange(evidence: Evidence, change: Change, changedMs: number)
     newHolder === null
       ? { releasedMs: changedMs, releaser: releaserOf(change), releaserPod: change.pod }
       : { isElection: true, next: { holder: newHolder, atMs: changedMs } };
-  evidence.losses.push(lossOf({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end }));
+  evidence.losses.push(
+    lossOf({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
+  );
+}
+
+/** The requester's pod, if the holder's identity names it. Its namespace is that of its ServiceAccount, which need not be the lock's. */
+function ownPodOf({ holder, pod, requester }: Change): Partial<Loss> {
+  const account = accountOf({ username: requester, groups: [], pod: null });
+  if (account === null || pod === null || !hasPodName(holder ?? '', pod)) return {};
+  return { pod: `${account.namespace}/${pod}`, isPodKnown: true };
 }
 
 /** A replica need not have seen the holder's pod write. A sibling of the pod that the identity names is another one all the same. */

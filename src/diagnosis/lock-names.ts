@@ -69,6 +69,7 @@ export function withLocksNamed(evidence: Evidence): Evidence {
     return { ...item, ...mention };
   };
   return {
+    ...evidence,
     losses: losses.map(renamed),
     facts: facts.map((fact) => (fact.kind === 'failed' ? renamed(fact) : fact)),
     acquisitions: acquisitions.map(renamed),

@@ -1,8 +1,8 @@
 /** Joins what several sources say about the same loss, and finds the losses that only a new holder reveals. Pure. */
 import { extentOf } from '../records/coverage.ts';
 import { lossOf, type Acquisition, type Evidence, type Loss } from './evidence.ts';
+import { KnownPods } from './known-pods.ts';
 import { isPartial } from './lock-names.ts';
-import { podOfHolder } from './pod-facts.ts';
 import { Timeline, usualLeaseMs } from './timing.ts';
 
 /** LIMIT: sources date the same write by a stamp of whole seconds, by its arrival, or by the holder's clock. */
@@ -30,13 +30,18 @@ const lastingEndings: readonly Loss['ending'][] = ['blocked', 'waiting', 'shared
 /** LIMIT: no more other losses of a lock lie between two reports of the same one. */
 const neighbours = 8;
 
-export function mergedLosses({ losses, acquisitions }: Evidence): readonly Loss[] {
+/** The pods in `evidence` must have passed `withPodsCorrected`, or one loss may count as two. */
+export function mergedLosses(evidence: Evidence): readonly Loss[] {
+  const { losses, acquisitions } = evidence;
+  const pods = new KnownPods(evidence);
   // Locks without a name are not known to be the same.
   const keyOf = ({ lock, process }: Loss | Acquisition): string =>
     isPartial(lock) ? `${lock} ${process ?? ''}` : lock;
   const [lossesByLock, takenByLock] = [Map.groupBy(losses, keyOf), Map.groupBy(acquisitions, keyOf)];
   return [...new Set([...lossesByLock.keys(), ...takenByLock.keys()])].flatMap((lock) =>
-    lossesOfLock(lossesByLock.get(lock) ?? [], timelineOf(distinct(takenByLock.get(lock) ?? []))),
+    lossesOfLock(lossesByLock.get(lock) ?? [], timelineOf(distinct(takenByLock.get(lock) ?? []))).map(
+      (loss) => pods.completed(loss),
+    ),
   );
 }
 
@@ -63,7 +68,7 @@ function lossesOfLock(losses: readonly Loss[], taken: Timeline<Acquisition>): re
   const unled = lasting.flatMap((loss) =>
     loss.ending === 'shared' ? loss : isLed(loss, ended, taken) ? [] : withSuccessor(loss, taken),
   );
-  return [...ended.all, ...withAll(timelineOf<Loss>([]), unled).all].map(withPod);
+  return [...ended.all, ...withAll(timelineOf<Loss>([]), unled).all];
 }
 
 /** Adds each loss, or joins it with the one that it repeats. */
@@ -238,10 +243,4 @@ function isLed({ atMs, process }: Loss, losses: Timeline<Loss>, taken: Timeline<
   if ((last.next?.atMs ?? Infinity) > atMs)
     return atMs - (last.gaveUpMs ?? last.atMs) < 4 * (last.leaseMs ?? usualLeaseMs);
   return isOther(lastTaken ?? last);
-}
-
-function withPod(loss: Loss): Loss {
-  return loss.pod !== null || loss.holder === null
-    ? loss
-    : { ...loss, pod: podOfHolder(loss.lock, loss.holder) };
 }

@@ -89,7 +89,7 @@ export function timeAt(value: unknown, ...path: readonly string[]): number | nul
   return ms > 0 ? ms : null;
 }
 
-/** The likely pod of a holder, as evidence names it. The pod need not exist, so this alone is no evidence. */
+/** The likely pod of a holder, as evidence names it. The pod need not exist, so `KnownPods` checks it before it is shown. */
 export function podOfHolder(lock: string, holder: string): string | null {
   const [, namespace = '', name = ''] = lock.split('/');
   const pod = resolvePod({ namespace, name }, holder);

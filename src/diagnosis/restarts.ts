@@ -2,16 +2,17 @@
 import { listAt, textAt, type JsonObject } from '../locks/json.ts';
 import { lossOf, type Evidence, type FactOf } from './evidence.ts';
 import type { Incident } from './incident.ts';
-import { podFacts, podOfHolder, timeAt } from './pod-facts.ts';
+import { podFacts, timeAt } from './pod-facts.ts';
 
 /** LIMIT: the kubelet waits at most five minutes before it restarts a container, and the new process waits for a lease. */
 const returnMaxMs = 420_000;
 
-/** `holders` has the present holder of each lock, and `pods` all pods of their namespaces. Their facts must be in `evidence`. */
+/** `holders` has the present holder of each lock, and `pods` all pods of those holders' namespaces. Their facts must be in `evidence`. */
 export function addRestarts(
   evidence: Evidence,
   holders: ReadonlyMap<string, string | null>,
   pods: ReadonlyMap<string, JsonObject>,
+  podOfLock: (lock: string) => string | null,
 ): void {
   const ends = evidence.facts.filter((fact): fact is FactOf<'ended'> => fact.kind === 'ended' && fact.isOnly);
   const lastEnds = new Map(ends.toSorted((a, b) => a.atMs - b.atMs).map((end) => [end.pod, end.atMs]));
@@ -20,7 +21,7 @@ export function addRestarts(
     ({ lock }) => lock,
   );
   for (const [lock, holder] of holders) {
-    const key = podOfHolder(lock, holder ?? '') ?? '';
+    const key = podOfLock(lock) ?? '';
     const [pod, endedMs, acquiredMs] = [pods.get(key), lastEnds.get(key), taken.get(lock)?.at(-1)?.atMs];
     if (pod === undefined || endedMs === undefined || acquiredMs === undefined) continue;
     const startedMs = timeAt(listAt(pod, 'status', 'containerStatuses')[0], 'state', 'running', 'startedAt');

@@ -98,6 +98,7 @@ export function endedAs(lock: string, tenure: WatchedTenure, ending: Loss['endin
   const known = { lock, ending, holder, pod, leaseMs, isClockOff, isLastRenewal };
   return lossOf({
     ...known,
+    ...(pod !== null && { isPodKnown: true }),
     atMs: renewedMs,
     heldMs: renewedMs,
     everyMs: usualGapMs(tenure),

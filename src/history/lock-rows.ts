@@ -10,6 +10,7 @@ import { whyUnguarded } from '../policy/built-in.ts';
 import { waiting } from '../policy/policy.ts';
 import type { PolicyStore } from '../policy/store.ts';
 import { neededPolicy } from './exception.ts';
+import { holderOf } from './holder.ts';
 import {
   findingsAbout,
   leaselessFindings,
@@ -116,7 +117,8 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
   // A watch may have shown another holder since it was read.
   const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
   const knownPod = history.holderPod();
-  const pod = leaseless?.holders[0]?.pod ?? podOf(history, pods);
+  const holder = holderOf(history, serverNow);
+  const pod = leaseless?.holders[0]?.pod ?? (holder && pods.resolve(holder));
   const diagnosed = sources.diagnosed?.get(key);
   const unguardedWhy = whyNotJudged(view, sources);
   const olderKind = olderKindOf(lock, (each) => locks.get(each)?.last?.state ?? null);
@@ -161,14 +163,6 @@ function ofHolder(found: LeaselessLock, { record }: LockHistory): LeaselessLock 
     ...found,
     holders: identity === null ? [] : [{ identity, role: null, podName: null, pod: null, end: null }],
   };
-}
-
-function podOf(history: LockHistory, pods: PodIndex): HolderPod | null {
-  const { lock, last, memory, record } = history;
-  if (last === null || record?.holder == null) return null;
-  const knownPod = history.holderPod();
-  if (knownPod === null) return pods.byIdentity(record.holder, lock.namespace);
-  return pods.byToken(knownPod, last.state, memory.known.asserted.at(-1)?.version !== last.state.version);
 }
 
 function whyNotJudged(view: LockView, { registered, ownNamespace }: RowSources): string | null {

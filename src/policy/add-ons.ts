@@ -4,6 +4,8 @@ import type { LockRef } from '../core/lock.ts';
 import { knownLockNames } from './built-in.ts';
 
 export const addOnNamespace = 'kube-system';
+/** It prints the policy for the locks of add-ons. */
+export const addOnCommand = `lockwarden locks -n ${addOnNamespace}`;
 
 /** The elections and heartbeats of Kubernetes itself, and those that distributions and providers name after themselves. */
 const controlPlaneNames: readonly string[] = [

@@ -251,6 +251,14 @@ describe('the incident recorder', () => {
     expect(world.causes).toEqual(['Crashed']);
   });
 
+  it('does not take the name of a node for that of a pod', async () => {
+    const world = await new World().lead('worker-1', 'kube-system/address');
+    world.renewing.clear();
+    await world.pass(90);
+    expect(world.lines).toHaveLength(1);
+    expect(JSON.stringify([world.lines, world.events])).not.toContain('kube-system/worker-1');
+  });
+
   it('counts a lock that nobody takes, until somebody does', async () => {
     const world = await new World().lead();
     await world.pass(600);

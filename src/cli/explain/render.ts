@@ -5,6 +5,7 @@ import { quote } from '../../core/message.ts';
 import { describeOutlook } from '../../failover/outlook.ts';
 import { camelHabit } from '../../history/exception.ts';
 import { leaderAnnotation } from '../../locks/annotation.ts';
+import { addOnCommand, isAddOnLock } from '../../policy/add-ons.ts';
 import { isUnguardedNamespace } from '../../policy/built-in.ts';
 import { printData, type DataFormat } from '../../print/data.ts';
 import { Table, type Column } from '../../print/table.ts';
@@ -39,9 +40,15 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
   if (brief !== null) return [...brief, ...warnings, ''].join('\n');
   if (!guarded) {
     const verdict = `${lock} is not guarded: neither the built-in defaults nor a policy covers it.`;
-    return [verdict, ...warnings, 'To see which locks a policy can cover, read docs/policies.md.', ''].join(
-      '\n',
-    );
+    const lines =
+      isAddOnLock(describedLock(lock)) && explanation.pod !== null
+        ? [
+            holderSentence(explanation),
+            ...warnings,
+            `To see a policy that covers only add-ons: ${addOnCommand}`,
+          ]
+        : [...warnings, 'To see which locks a policy can cover, read docs/policies.md.'];
+    return [verdict, ...lines, ''].join('\n');
   }
   if (!isInstalled && policies.length === 0) {
     const verdict = `${lock} is not protected: lockwarden is not installed, or is turned off.`;
@@ -185,11 +192,15 @@ function fenceSentences({ fences }: Explanation): readonly string[] {
   return fences.length === 0 ? [] : [`Fences: ${fences.join(', ')}.`];
 }
 
-function holderSentence({ exists, holder, unreadable }: Explanation): string {
+function holderSentence({ lock, exists, holder, pod, unreadable }: Explanation): string {
   if (!exists) return 'It does not exist. This report holds once it does.';
   if (unreadable !== null)
     return `Its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
-  return holder === null ? 'Nobody holds it.' : `It is held by ${quote(holder)}.`;
+  if (holder === null) return 'Nobody holds it.';
+  const isNews =
+    pod?.state === 'runs' &&
+    (pod.namespace !== describedLock(lock).namespace || !holder.startsWith(pod.name));
+  return `It is held by ${quote(holder)}${isNews ? `, in the pod ${pod.namespace}/${pod.name}` : ''}.`;
 }
 
 function takeoverSentence(explanation: Explanation): string {

@@ -1,5 +1,6 @@
 /** Follows one process through the lines of its log, and finds its terms and the times in which it could not stand. Pure. */
 import { hostOf } from '../../core/pod-names.ts';
+import { isPodName } from '../known-pods.ts';
 import { printable } from '../../print/text.ts';
 import type { Period } from '../../records/coverage.ts';
 import { isHeartbeat } from '../elections.ts';
@@ -30,9 +31,13 @@ type KnownProcess = Process & { readonly client: string | undefined };
 /** `remarks` must be in the order of time. */
 export function addProcess(evidence: Evidence, remarks: readonly DatedRemark[], process: Process): void {
   const identity = remarks.find((each) => each.identity !== null)?.identity ?? '';
-  const pod = process.pod ?? hostOf(identity);
   const runs = new Map<string, Candidacy>();
   const locks = locksOf(remarks);
+  // On the host's network, the host is a node.
+  const host = hostOf(identity) ?? '';
+  const pod =
+    process.pod ??
+    ([unnamed, ...new Set(locks)].some((lock) => isPodName(host, lockText(lock))) ? host : null);
   const byLock = Map.groupBy(remarks, (_, index) => lockText(locks[index] ?? unnamed));
   const elections = new Set(locks.filter((_, index) => remarks[index]?.isVague === false));
   let stoppingMs = -Infinity;

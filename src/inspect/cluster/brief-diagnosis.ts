@@ -10,11 +10,14 @@ import { addStored, mayElect } from '../../diagnosis/elections.ts';
 import { addEvent } from '../../diagnosis/event-facts.ts';
 import { noEvidence, type Evidence } from '../../diagnosis/evidence.ts';
 import { incidentsIn, type Incident } from '../../diagnosis/incident.ts';
+import { withPodsCorrected } from '../../diagnosis/known-pods.ts';
 import { mergedLosses } from '../../diagnosis/merge.ts';
 import { nodeFacts, podFacts, podOfHolder } from '../../diagnosis/pod-facts.ts';
 import { restartsOf } from '../../diagnosis/restarts.ts';
+import { holderOf } from '../../history/holder.ts';
 import type { LockStore } from '../../history/lock-store.ts';
 import type { JsonObject } from '../../locks/json.ts';
+import type { HolderPods } from './holder-pods.ts';
 import { listEach, readNodeLease, type ClusterScope } from './read.ts';
 
 export interface Brief {
@@ -29,28 +32,38 @@ const recentMs = 3_600_000;
 /** LIMIT: two small requests each, all at once. `lockwarden diagnose` reads more. */
 const podsMax = 30;
 
-export async function briefOf(scope: ClusterScope, locks: LockStore, agoMs = recentMs): Promise<Brief> {
+export async function briefOf(
+  scope: ClusterScope,
+  locks: LockStore,
+  holderPods: HolderPods,
+  agoMs = recentMs,
+): Promise<Brief> {
   const { client, clock, namespace, ownNamespace } = scope;
-  const nowMs = locks.serverTimeAt(clock.monotonicMs())?.min ?? clock.wallMs();
-  const evidence = noEvidence();
+  const now = locks.serverTimeAt(clock.monotonicMs());
+  const nowMs = now?.min ?? clock.wallMs();
+  const evidence = { ...noEvidence(), findPod: holderPods.finder(locks, now) };
   const holders = new Map<string, string | null>();
   for (const history of locks.all()) {
     const { lock, last, record } = history;
     if (last === null || !mayElect(lock, ownNamespace)) continue;
     addStored(evidence, lock, last.state, nowMs);
-    const [key, pod] = [describeLock(lock), history.holderPod()];
+    const [key, holder] = [describeLock(lock), holderOf(history, now)];
+    const pod = holder && holderPods.index.resolve(holder);
+    // The list lacks finished pods, so a guess is worth a request. No incident names it unless it exists.
     holders.set(key, pod === null ? podOfHolder(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`);
   }
   const events = { path: '/api/v1/events', fieldSelector: 'involvedObject.kind=Lease' };
   const add = ({ object }: { object: JsonObject }): void => addEvent(evidence, object);
   await listEach(client, scopedToNamespace(events, namespace), add).catch(ignore);
 
-  const losses = mergedLosses(evidence).filter(
+  const losses = mergedLosses(withPodsCorrected(evidence)).filter(
     ({ lock, next }) => holders.has(lock) && (next?.atMs ?? nowMs) > nowMs - agoMs,
   );
   const newestFirst = losses.toSorted((a, b) => b.atMs - a.atMs);
   const wanted = new Set(
-    newestFirst.flatMap(({ lock, pod }) => [pod, holders.get(lock) ?? null]).filter((each) => each !== null),
+    newestFirst
+      .flatMap(({ lock, pod, holder }) => [pod ?? podOfHolder(lock, holder ?? ''), holders.get(lock) ?? null])
+      .filter((each) => each !== null),
   );
   const read = async (key: string) =>
     [key, await readPod(scope, key, evidence, nowMs).catch(ignore)] as const;

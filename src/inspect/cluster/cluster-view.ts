@@ -1,18 +1,18 @@
 /** The locks of a cluster with their policies and pods, for `locks`, `status` and `ui`. Denied reads become caveats, and the rest is shown. */
 import { nullIf } from '../../api-server/errors.ts';
 import { requesterOf } from '../../api-server/holder-requester.ts';
-import type { WatchedResource } from '../../api-server/resource.ts';
 import { configurationPath } from '../../cel/webhook-configuration.ts';
 import { resolvePod } from '../../core/holder-pod.ts';
 import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import { isCamel } from '../../history/client-form.ts';
+import { holdersIn, type Holder } from '../../history/holder.ts';
 import type { Diagnosed, Hazards } from '../../history/lock-findings.ts';
 import { briefOf } from './brief-diagnosis.ts';
 import { rowsAt, type LockRow, type RowSources } from '../../history/lock-rows.ts';
 import { LockStore } from '../../history/lock-store.ts';
 import type { Workloads } from '../../history/lock-workloads.ts';
-import { PodIndex } from '../../history/pods.ts';
+import type { PodIndex } from '../../history/pods.ts';
 import type { LeaselessLock } from '../../locks/leaseless-holders.ts';
 import { PolicyStore } from '../../policy/store.ts';
 import { readFences, readObject } from './installation.ts';
@@ -21,7 +21,7 @@ import { listLocks, readFacts } from './locks.ts';
 import { readPolicies, type RiskyPolicy } from './policies.ts';
 import { caveatIfDenied, type ClusterScope } from './read.ts';
 import { readHazards } from './hazards.ts';
-import { caveatIfUnlisted, listRunningPods } from './running-pods.ts';
+import { HolderPods } from './holder-pods.ts';
 
 /** LIMIT: it lists Events, which is too much for every redraw. */
 const diagnoseEveryMs = 30_000;
@@ -35,10 +35,7 @@ export class ClusterView implements RowSources {
   readonly leaselessLocks = new LeaselessLocks();
   accounts: ReadonlyMap<string, Requester> = new Map();
   store: PolicyStore;
-  pods = new PodIndex([]);
-  /** The collection that `pods` was listed from; null if RBAC denied that. */
-  podResource: WatchedResource | null = null;
-  workloads: Workloads | null = null;
+  readonly holderPods: HolderPods;
   registered: boolean | null = null;
   /** Why `store` may lack policies or labels; null if all could be read. */
   policyDoubt: string | null = null;
@@ -60,6 +57,15 @@ export class ClusterView implements RowSources {
     this.scope = scope;
     this.ownNamespace = scope.ownNamespace;
     this.store = new PolicyStore(scope.ownNamespace);
+    this.holderPods = new HolderPods(scope);
+  }
+
+  get pods(): PodIndex {
+    return this.holderPods.index;
+  }
+
+  get workloads(): Workloads | null {
+    return this.holderPods.workloads;
   }
 
   get caveats(): readonly string[] {
@@ -68,6 +74,10 @@ export class ClusterView implements RowSources {
 
   get leaseless(): ReadonlyMap<string, LeaselessLock> {
     return this.leaselessLocks.found;
+  }
+
+  holders(): readonly Holder[] {
+    return holdersIn(this.locks, this.locks.serverTimeAt(this.listedAt ?? this.scope.clock.monotonicMs()));
   }
 
   rows(): readonly LockRow[] {
@@ -83,8 +93,8 @@ export class ClusterView implements RowSources {
     if (this.locks.evictions > 0)
       this.#lastingCaveats.push('there are more locks than are looked at: give -n');
     // Pods come after locks, so that the pod of a new holder is already in the list.
-    const pods = this.#listPods(this.scope.namespace);
-    this.#lastingCaveats.push(...(await caveatIfUnlisted(pods)));
+    await this.holderPods.find(this.holders());
+    this.#lastingCaveats.push(...this.holderPods.caveats);
   }
 
   /** Reloads the policies, shared facts, fences, webhook registration, and the holders that only their pods tell about. */
@@ -112,7 +122,7 @@ export class ClusterView implements RowSources {
     const at = this.scope.clock.monotonicMs();
     if (at - this.#diagnosedAt < diagnoseEveryMs) return;
     this.#diagnosedAt = at;
-    const { incidents, restarts } = await briefOf(this.scope, this.locks);
+    const { incidents, restarts } = await briefOf(this.scope, this.locks, this.holderPods);
     const entries = [...Map.groupBy(incidents, ({ lock }) => lock)].map(
       ([lock, all]): [string, Diagnosed] => [
         lock,
@@ -150,15 +160,5 @@ export class ClusterView implements RowSources {
   async #loadFacts(): Promise<void> {
     const at = this.scope.clock.monotonicMs();
     for (const { lock, facts } of await readFacts(this.scope)) this.locks.applyFacts(lock, facts, at);
-  }
-
-  async #listPods(namespace: string | null): Promise<void> {
-    const { pods, workloads, resource } = await listRunningPods(this.scope.client, namespace);
-    this.pods = pods;
-    this.workloads = workloads;
-    this.podResource = resource;
-    // A holder's pod may run in a different namespace from its lock.
-    if (namespace !== null && this.rows().some(({ pod }) => pod?.state === 'unknown'))
-      await this.#listPods(null);
   }
 }

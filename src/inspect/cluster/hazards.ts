@@ -5,8 +5,10 @@ import { apiVersion } from '../../cel/admission-objects.ts';
 import { configurationName } from '../../cel/webhook-configuration.ts';
 import { describeLock } from '../../core/lock.ts';
 import { promisedAt } from '../../core/stamps.ts';
+import type { Interval } from '../../core/time.ts';
 import { graceMs } from '../../diagnosis/classify.ts';
 import { mayElect } from '../../diagnosis/elections.ts';
+import { holderAt, holderOf } from '../../history/holder.ts';
 import type { Hazards } from '../../history/lock-findings.ts';
 import type { LockHistory } from '../../history/lock-history.ts';
 import type { LockStore } from '../../history/lock-store.ts';
@@ -33,7 +35,7 @@ export interface HazardSources {
   /** Not null if `store` may lack the labels of namespaces. */
   readonly policyDoubt: string | null;
   readonly pods: PodIndex;
-  /** Null if pods could not be listed. `caveatIfUnlisted` reports that. */
+  /** Null if pods could not be listed. `HolderPods` reports that. */
   readonly workloads: Workloads | null;
 }
 
@@ -61,6 +63,7 @@ export function readHazards(sources: HazardSources): Promise<FoundHazards> {
 
 class HazardReader {
   readonly #sources: HazardSources;
+  readonly #now: Interval | null;
   readonly #nowMs: number;
   readonly #caveats = new Set<string>();
   #podReads = 0;
@@ -69,7 +72,8 @@ class HazardReader {
   constructor(sources: HazardSources) {
     const { clock } = sources.scope;
     this.#sources = sources;
-    this.#nowMs = sources.locks.serverTimeAt(clock.monotonicMs())?.min ?? clock.wallMs();
+    this.#now = sources.locks.serverTimeAt(clock.monotonicMs());
+    this.#nowMs = this.#now?.min ?? clock.wallMs();
   }
 
   async read(): Promise<FoundHazards> {
@@ -155,8 +159,8 @@ class HazardReader {
   }
 
   async #stuckRollout(history: LockHistory, workloads: Workloads): Promise<string | null> {
-    const { lock, record } = history;
-    const pod = history.holderPod() ?? this.#sources.pods.byIdentity(record?.holder ?? '', lock.namespace);
+    const holder = holderOf(history, this.#now);
+    const pod = holder && this.#sources.pods.resolve(holder);
     if (pod === null) return null;
     const replicas = workloads.around(pod.namespace, pod.name);
     const [first] = replicas;
@@ -178,7 +182,8 @@ class HazardReader {
     const judged = memory.known.asserted.findLast(({ uid }) => uid === last?.state.uid);
     const holder = lastHeld?.record.holder ?? events?.lastLeaders.get(describeLock(lock)) ?? null;
     const pod =
-      judged?.pod ?? (holder === null ? null : this.#sources.pods.byIdentity(holder, lock.namespace));
+      judged?.pod ??
+      (holder === null ? null : this.#sources.pods.resolve(holderAt(history, holder, releasedMs, this.#now)));
     if (pod === null) {
       this.#unknownHolders += 1;
       return null;

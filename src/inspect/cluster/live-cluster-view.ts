@@ -24,7 +24,8 @@ export class LiveClusterView {
 
   /** `view` must already be loaded. `wrote` must store each write. `report` is called as soon as a kind cannot be watched. */
   constructor(view: ClusterView, wrote: (seen: SeenWrite) => void, report?: (caveat: string) => void) {
-    const { locks, podResource } = view;
+    const { locks } = view;
+    const podResource = view.holderPods.listed?.resource ?? null;
     const { client, clock } = view.scope;
     this.#view = view;
     view.listedAt = null;
@@ -61,6 +62,7 @@ export class LiveClusterView {
     this.#reloadedAt = Infinity;
     try {
       await Promise.all([this.#view.reloadContext(), readClockSpread(this.#view.scope, this.#view.locks)]);
+      await this.#view.holderPods.readNodes(this.#view.holders());
       await this.#view.diagnose();
       this.#reloadCaveats = [];
     } catch (error) {

@@ -60,7 +60,14 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
   const cluster =
     question.cluster &&
     new ClusterEvidence(
-      { ...question.cluster, clock, ownNamespace, isWanted, sinceAgoMs: sinceAgoMs ?? 0 },
+      {
+        ...question.cluster,
+        clock,
+        ownNamespace,
+        isWanted,
+        isNamed: !isPartial(scope.name),
+        sinceAgoMs: sinceAgoMs ?? 0,
+      },
       evidence,
     );
   await cluster?.read();
@@ -88,10 +95,11 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     );
   const hasLock = cluster && hasLockIn(cluster, scope);
   const absent = hasLock === 'no' ? [isPartial(scope.name) ? noLock : noSuchLock] : [];
+  const isShown = ({ lock }: { readonly lock: string }): boolean => cluster?.covers(lock) ?? isWanted(lock);
   return {
     sinceMs,
-    incidents: incidents.filter(({ lock }) => isWanted(lock)),
-    otherFailures: otherFailures.filter(({ lock }) => isWanted(lock)),
+    incidents: incidents.filter(isShown),
+    otherFailures: otherFailures.filter(isShown),
     sources: [...files.sources, ...(cluster?.sources ?? [])],
     writers: files.writers.filter(({ toMs }) => toMs >= (sinceMs ?? 0)),
     coverage: asked && coverageOf(asked, [...seen, ...unseen], unseen),

@@ -13,6 +13,7 @@ import { policyPrefix } from '../../fence/objects.ts';
 import { readServed } from '../../fence/served.ts';
 import { unwrittenReasons } from '../../fence/status.ts';
 import { remarksForLock } from '../../lint/combinations.ts';
+import type { HolderPod } from '../../history/pods.ts';
 import { reelectionOf, mayLockOut, type Holding } from '../../lint/lock-out.ts';
 import { describeRemark } from '../../lint/policy-remarks.ts';
 import { subjectRemarks } from '../../lint/subjects.ts';
@@ -26,7 +27,7 @@ import { readObject } from '../cluster/installation.ts';
 import type { FoundLock } from '../cluster/one-lock.ts';
 
 interface Known {
-  readonly found: FoundLock;
+  readonly holding: Holding | null;
   readonly store: PolicyStore;
   readonly hasFences: boolean;
   readonly isSuspended: boolean;
@@ -36,11 +37,10 @@ interface Known {
 export async function faultsOf(
   client: KubeClient,
   lock: LockRef,
-  { found, store, hasFences, isSuspended }: Known,
+  { holding, store, hasFences, isSuspended }: Known,
 ): Promise<readonly string[]> {
   const effective = store.effectiveFor(lock);
   const isRestricted = effective !== null && mayLockOut(effective.settings);
-  const holding = isRestricted || hasFences ? await holdingOf(client, lock, found) : null;
   const reelection = isRestricted && holding !== null ? reelectionOf(lock, holding, effective) : null;
   return [
     ...(reelection?.kind === 'refused' ? [reelection.why] : []),
@@ -59,10 +59,12 @@ export async function holdingOf(
   client: KubeClient,
   lock: LockRef,
   { state, holderPod }: FoundLock,
+  resolved: HolderPod | null,
 ): Promise<Holding | null> {
   const record = recordOf(state);
   if (record?.holder == null) return null;
-  const pod = resolvePod(lock, record.holder, holderPod);
+  // A user who may not list pods may still get the one that the identity suggests.
+  const pod = resolvePod(lock, record.holder, holderPod ?? (resolved && { ...resolved, uid: '' }));
   return { record, requester: pod && (await requesterOf(client, pod).catch(nullIf('forbidden'))) };
 }
 

@@ -10,6 +10,7 @@ import { recordOf } from '../../core/stamps.ts';
 import { isCamel } from '../../history/client-form.ts';
 import { neededPolicy } from '../../history/exception.ts';
 import { leaselessViewOf, type LeaselessView } from '../../history/lock-rows.ts';
+import type { HolderPod } from '../../history/pods.ts';
 import { leaderAnnotation } from '../../locks/annotation.ts';
 import { abandonmentsOf, type LeaselessLock } from '../../locks/leaseless-holders.ts';
 import { outlookOf, type Outlook } from '../../failover/outlook.ts';
@@ -67,6 +68,8 @@ export interface Explanation {
   /** Its program and holders, if it is one of the kinds of lock without lease semantics. */
   readonly leaseless: ExplainedLeaseless | null;
   readonly holder: string | null;
+  /** The holder's pod, as `locks` shows it. */
+  readonly pod: HolderPod | null;
   /** Whether its program takes live locks by design. */
   readonly isTakenByDesign: boolean;
   /** The policy without which that program is refused, as YAML; null: it needs none. */
@@ -110,6 +113,7 @@ export interface Explanation {
 export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'whileDown' | 'fences'> {
   readonly lock: LockRef;
   readonly object?: unknown;
+  readonly pod?: HolderPod | null;
   readonly leaseless?: LeaselessLock | null;
   /** The user that the holder writes as, if it is known. */
   readonly account?: Requester | null;
@@ -156,6 +160,7 @@ export function explanationOf(subject: Subject): Explanation {
       abandoned: abandonmentsOf(leaseless).map(({ evidence, remedy }) => ({ evidence, remedy })),
     },
     holder,
+    pod: subject.pod ?? null,
     isTakenByDesign: lock.kind === 'Lease' && isCamel(object),
     neededPolicy: neededPolicy(lock, object, effective, account),
     unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,

@@ -3,11 +3,15 @@ import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { ProcessState } from '../../core/process.ts';
 import type { Settings } from '../../core/settings.ts';
 import { describeFailure, limitsProtection } from '../../judge/failures.ts';
+import { isHeartbeat } from '../../diagnosis/elections.ts';
+import { holderOf } from '../../history/holder.ts';
+import type { HolderPod } from '../../history/pods.ts';
 import type { Cause } from '../../judge/gaps.ts';
 import { protectionOf, protectionWhileDown, thiefOf, withoutLease } from '../../judge/protection.ts';
 import { waysFor, type Target } from '../../judge/thefts.ts';
 import type { LeaselessLock } from '../../locks/leaseless-holders.ts';
 import { readGuard, type GuardReading } from '../cluster/guard.ts';
+import { HolderPods } from '../cluster/holder-pods.ts';
 import { readFences, readObject } from '../cluster/installation.ts';
 import { LeaselessLocks } from '../cluster/leaseless-locks.ts';
 import { findLock, type FoundLock } from '../cluster/one-lock.ts';
@@ -27,9 +31,10 @@ export async function readExplanation(scope: ClusterScope, lock: LockRef): Promi
     findLock(scope, lock),
     readFences(client),
   ]);
+  const pod = await podOf(scope, lock, found);
   const [reading, holding, holderProcess, [leaseless, unread]] = await Promise.all([
     readGuard(client, ownNamespace, store),
-    holdingOf(client, lock, found),
+    holdingOf(client, lock, found, pod),
     processForReplicas(scope, found),
     readLeaseless(scope, lock, found),
   ]);
@@ -51,17 +56,30 @@ export async function readExplanation(scope: ClusterScope, lock: LockRef): Promi
     ...found,
     caveat: unread ?? found.caveat,
     leaseless,
+    pod,
     account: holding?.requester ?? null,
     lock,
     effective,
     fences,
     isInstalled: reading.obstacle?.kind !== 'NotInstalled' && reading.obstacle?.kind !== 'TurnedOff',
-    faults: await faultsOf(client, lock, { ...known, store, hasFences: (fences?.length ?? 0) > 0 }),
+    faults: await faultsOf(client, lock, { ...known, store, holding, hasFences: (fences?.length ?? 0) > 0 }),
     ...(await hindrancesOf(lock, known)),
     ...claims,
     ...(lacksRecord && unprotected(lock, leaseless === null ? 'NoRecord' : 'Untimed')),
     ...(!lacksRecord && leaseless !== null && leaselessClaims(lock, claims)),
   });
+}
+
+async function podOf(
+  { client }: ClusterScope,
+  lock: LockRef,
+  { memory, now }: FoundLock,
+): Promise<HolderPod | null> {
+  const holder = holderOf({ lock, memory }, now);
+  if (holder === null || isHeartbeat(lock)) return null;
+  const pods = new HolderPods({ client, namespace: lock.namespace });
+  await pods.find([holder]);
+  return pods.index.resolve(holder);
 }
 
 /** Also resolves to a caveat, or null. */

@@ -7,7 +7,7 @@ import { caveatsOf } from '../../history/caveats.ts';
 import { History } from '../../history/history.ts';
 import { foreseenFindings } from '../../history/lock-findings.ts';
 import { windowSize } from '../../history/lock-renewals.ts';
-import { PodIndex } from '../../history/pods.ts';
+import { holdersIn } from '../../history/holder.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
 import { counted } from '../../print/words.ts';
 import { readObject } from '../cluster/installation.ts';
@@ -15,8 +15,8 @@ import { readFacts, watchLocks } from '../cluster/locks.ts';
 import { readPolicies } from '../cluster/policies.ts';
 import type { ClusterScope } from '../cluster/read.ts';
 import { briefOf } from '../cluster/brief-diagnosis.ts';
-import { readHazards, type FoundHazards } from '../cluster/hazards.ts';
-import { caveatIfUnlisted, listRunningPods, type RunningPods } from '../cluster/running-pods.ts';
+import { readHazards } from '../cluster/hazards.ts';
+import { HolderPods } from '../cluster/holder-pods.ts';
 
 const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was refused, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';
@@ -41,8 +41,16 @@ export async function watchCluster(
   const history = new History({ namespace, ownNamespace, store: policies.store });
   const { kinds, caveats } = await watchLocks(scope, history, watching(history));
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
-  const { incidents } = await briefOf(scope, history.locks, watchedMs);
-  const hazards = await hazardsAfter(scope, history, policies.caveats[0] ?? null);
+  const pods = await podsAfter(scope, history);
+  const { incidents } = await briefOf(scope, history.locks, pods, watchedMs);
+  const hazards = await readHazards({
+    scope,
+    locks: history.locks,
+    store: policies.store,
+    policyDoubt: policies.caveats[0] ?? null,
+    pods: pods.index,
+    workloads: pods.workloads,
+  });
   const report = preflightReport(
     history,
     { kind: 'watch', server: client.server, namespace, watchedMs, kinds },
@@ -51,6 +59,7 @@ export async function watchCluster(
       ...policies.caveats,
       ...caveats,
       ...caveatsOf(history),
+      ...pods.caveats,
       ...hazards.caveats,
       ...tooShort(history),
     ],
@@ -76,18 +85,11 @@ function tooShort({ locks, options }: History): readonly string[] {
   ];
 }
 
-async function hazardsAfter(
-  scope: ClusterScope,
-  { locks, options: { store } }: History,
-  policyDoubt: string | null,
-): Promise<Omit<FoundHazards, 'blindSpots'>> {
+async function podsAfter(scope: ClusterScope, { locks }: History): Promise<HolderPods> {
   // Without these facts, the identities of holders still name most pods.
   for (const { lock, facts } of (await readFacts(scope).catch(nullIf('forbidden'))) ?? [])
     locks.applyFacts(lock, facts, scope.clock.monotonicMs());
-  let running: Pick<RunningPods, 'pods'> & Partial<RunningPods> = { pods: new PodIndex([]) };
-  const listing = listRunningPods(scope.client, scope.namespace).then((listed) => (running = listed));
-  const unlisted = await caveatIfUnlisted(listing);
-  const { pods, workloads = null } = running;
-  const { byLock, caveats } = await readHazards({ scope, locks, store, policyDoubt, pods, workloads });
-  return { byLock, caveats: [...unlisted, ...caveats] };
+  const pods = new HolderPods(scope);
+  await pods.find(holdersIn(locks, locks.serverTimeAt(scope.clock.monotonicMs())));
+  return pods;
 }

@@ -13,6 +13,7 @@ import {
 } from '../../diagnosis/incident-record.ts';
 import { incidentsOf } from '../../diagnosis/incident.ts';
 import { FactIndex } from '../../diagnosis/circumstances.ts';
+import { KnownPods } from '../../diagnosis/known-pods.ts';
 import { setNewest } from '../../records/lru.ts';
 import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
 import type { Context } from '../context.ts';
@@ -47,8 +48,9 @@ export class IncidentReporter {
   }
 
   /** `version` is that of the last renewal, which all replicas agree on. */
-  lost(observed: Observed, lock: LockRef & { readonly uid: string }, version: string): void {
+  lost(found: Observed, lock: LockRef & { readonly uid: string }, version: string): void {
     const { clock, logger, metrics } = this.#context;
+    const observed = withoutGuess(found);
     const incidents = incidentsOf(new FactIndex(observed.facts).circumstancesOf(observed.loss));
     if (incidents.length > 0) this.#keep(observed);
     for (const [index, incident] of incidents.entries()) {
@@ -62,7 +64,8 @@ export class IncidentReporter {
     }
   }
 
-  recovered(loss: Loss): void {
+  recovered(found: Loss): void {
+    const { loss } = withoutGuess({ loss: found, facts: [] });
     this.#keep({ loss, facts: [] });
     if (this.#mayLog(loss.lock)) this.#context.logger.info(recoveryFields(loss), recoveryMessage);
   }
@@ -79,4 +82,10 @@ export class IncidentReporter {
     if (!mayLog) this.dropped();
     return mayLog;
   }
+}
+
+/** The recorder looks for the pod that an identity suggests. If it has found none, the identity may name a node. */
+function withoutGuess({ loss, facts }: Observed): Observed {
+  const pods = new KnownPods({ losses: [], facts: [...facts], acquisitions: [] });
+  return { loss: pods.corrected(loss), facts };
 }
