@@ -54,6 +54,7 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
       namespace,
       ownNamespace,
       needWatch,
+      addOnPolicy: listing.addOnPolicy(rows),
       blindSpots: view.blindSpots,
       caveats: [...missing, ...view.caveats, ...listing.caveats],
     });

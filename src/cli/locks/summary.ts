@@ -1,9 +1,14 @@
 /** The sentences around the table of `lockwarden locks`: the verdict, the causes of missing protection, and the next step. Pure. */
 import { describeLock } from '../../core/lock.ts';
 import { problemsOf } from '../../history/lock-rows.ts';
-import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
+import {
+  isUncoveredAddOn,
+  type InstallationState,
+  type ListedLock,
+} from '../../inspect/locks/lock-listing.ts';
 import { describeGap, keyOfGap } from '../../judge/gaps.ts';
 import { describeCounts, noLocks, type ProtectionState } from '../../judge/protection.ts';
+import { addOnCommand, addOnNamespace, providersCaveat } from '../../policy/add-ons.ts';
 import { counted } from '../../print/words.ts';
 
 /** For each state but `Running`, a sentence about it, and the next step. */
@@ -18,8 +23,21 @@ const states: Readonly<Record<Exclude<InstallationState, 'Running'>, readonly [s
 };
 
 /** Such as the Leases of nodes, of the control plane and of lockwarden itself. */
-export function isUnguardedOnPurpose({ enforcement, hasLease }: ListedLock): boolean {
-  return enforcement === null && hasLease;
+export function isUnguardedOnPurpose(row: ListedLock): boolean {
+  return row.enforcement === null && row.hasLease && !isUncoveredAddOn(row);
+}
+
+/** The policy is long, so only a list of `kube-system` has it. It is not indented, so that it can be copied. */
+export function addOnLines(
+  rows: readonly ListedLock[],
+  policy: string | null,
+  namespace: string | null,
+): readonly string[] {
+  if (policy === null) return [];
+  const locks = counted(rows.filter(isUncoveredAddOn).length, 'lock of an add-on is', 'locks of add-ons are');
+  const fact = `${locks} not protected, because the defaults leave out all of ${addOnNamespace}.`;
+  if (namespace === null) return [`${fact} \`${addOnCommand}\` prints a policy.`];
+  return [fact, providersCaveat, 'This policy covers no other lock:', '', policy.trimEnd()];
 }
 
 export function verdictOf(
@@ -108,8 +126,12 @@ export function nextStep(
   if (installation !== 'Running') return states[installation][1];
   if (rows.some(({ protection }) => protection === null)) return states.Unknown[1];
   const exposed = rows.find(
-    (row) => row.protection !== 'Enforcing' && row.hasLease && !isUnguardedOnPurpose(row),
+    (row) => row.protection !== 'Enforcing' && row.hasLease && row.enforcement !== null,
   );
+  if (exposed === undefined && rows.some(isUncoveredAddOn))
+    return scopeFlag === '-A'
+      ? `\`${addOnCommand}\` shows how to protect the add-ons.`
+      : 'to protect the add-ons, give the policy above to `kubectl apply -f -`.';
   if (exposed === undefined) return 'nothing needs to be done.';
   return exposed.policies.length === 0 && mildRulesOf(exposed) !== undefined
     ? '`lockwarden review --may-enforce` says whether you can enforce the rules, and how.'

@@ -5,6 +5,7 @@ import { followsFromOutage } from '../../history/lock-findings.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
 import { problemsOf, type LockRow } from '../../history/lock-rows.ts';
 import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
+import { addOnNamespace, providersCaveat } from '../../policy/add-ons.ts';
 import { printData, printItem } from '../../print/data.ts';
 import { Table } from '../../print/table.ts';
 import { painter, takesColour, widthOf, type Paint } from '../../print/terminal.ts';
@@ -13,7 +14,7 @@ import type { Io } from '../io.ts';
 import { findingLines, policyLines, remedyLines, styleOf, unguardedLine } from '../shared/finding-text.ts';
 import { paragraphs } from '../shared/report-text.ts';
 import { columnsOf, shortName, type RowChange } from './columns.ts';
-import { gapLines, isUnguardedOnPurpose, leaselessLine, nextStep, verdictOf } from './summary.ts';
+import { addOnLines, gapLines, isUnguardedOnPurpose, leaselessLine, nextStep, verdictOf } from './summary.ts';
 
 export interface PrintOptions {
   /** `wide` has more columns, `name` prints `lease/NAME`. */
@@ -34,6 +35,8 @@ export interface Listing {
   readonly needWatch: readonly FindingCode[];
   /** Clauses about what no request can show. */
   readonly blindSpots: readonly string[];
+  /** The policy that would protect the add-ons of `kube-system`, as YAML. */
+  readonly addOnPolicy?: string | null;
 }
 
 /** The lowest rank comes first. Rows with the same rank stay in the order of their names. */
@@ -69,10 +72,13 @@ export class LocksPrinter {
   printAll(listing: Listing): void {
     const { output, watch } = this.#options;
     const { stdout, stderr } = this.#io;
-    const { namespace, caveats, needWatch, blindSpots } = listing;
+    const { namespace, caveats, needWatch, blindSpots, addOnPolicy: policy = null } = listing;
     const locks = this.#sorted(listing.rows);
     if (!watch && (output === 'json' || output === 'yaml')) {
-      stdout.write(printData({ locks, limits: caveats, notChecked: needWatch, blindSpots }, output));
+      const addOns = policy !== null && { addOns: { policy, caveat: providersCaveat } };
+      stdout.write(
+        printData({ locks, limits: caveats, notChecked: needWatch, blindSpots, ...addOns }, output),
+      );
       return;
     }
     const isText = (output === 'table' || output === 'wide') && locks.length > 0;
@@ -127,12 +133,13 @@ export class LocksPrinter {
   }
 
   #report(rows: readonly ListedLock[], listing: Listing): string {
-    const { installation, needWatch, blindSpots } = listing;
+    const { installation, namespace, needWatch, blindSpots, addOnPolicy = null } = listing;
     const { output, allNamespaces, watch } = this.#options;
     const nameOf = allNamespaces ? describeLock : shortName;
     const isQuiet = (row: ListedLock): boolean => isUnguardedOnPurpose(row) && problemsOf(row).length === 0;
     // Somebody who asks for kube-system wants to see its locks.
-    const isFolded = output !== 'wide' && (allNamespaces || !rows.every(isQuiet));
+    const isFolded =
+      output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
     const named = rows.map((row) => ({ name: nameOf(row), findings: problemsOf(row) }));
     // A candidate has to wait until the lease has expired. A person can free the lock at once.
     const releasable = rows
@@ -149,6 +156,7 @@ export class LocksPrinter {
       verdictOf(rows, listing),
       this.#table.print(isFolded ? rows.filter((row) => !isQuiet(row)) : rows),
       [...findingLines(named, this.#paint), ...releasable, ...gaps].join('\n'),
+      installation === 'Running' ? addOnLines(rows, addOnPolicy, namespace).join('\n') : '',
       notes.filter((note) => note !== '').join('\n'),
     ]);
   }

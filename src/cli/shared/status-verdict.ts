@@ -4,6 +4,7 @@ import { followsFromOutage } from '../../history/lock-findings.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
 import { limitsProtection, traitsOf } from '../../judge/failures.ts';
 import { protectionStates } from '../../judge/protection.ts';
+import { addOnCommand } from '../../policy/add-ons.ts';
 import type { Style } from '../../print/terminal.ts';
 import { counted } from '../../print/words.ts';
 import { bypassRemedy } from '../../records/bypass.ts';
@@ -161,7 +162,8 @@ function nextWhileProtected(status: ClusterStatus): string {
     return 'To restore the stand-in, repeat the command that installed lockwarden.';
   if (certificates.isKnown && !certificates.ok)
     return 'To see more about the certificates: lockwarden certs status';
-  return problemsOf(status).length > 0
-    ? 'To see the problems of the locks: lockwarden locks -A'
+  if (problemsOf(status).length > 0) return 'To see the problems of the locks: lockwarden locks -A';
+  return status.protection.addOns.length > 0
+    ? `To protect the add-ons too, see: ${addOnCommand}`
     : 'Nothing needs to be done.';
 }

@@ -1,9 +1,11 @@
 /** Prints the status of a cluster: the verdict, one topic after another, and the next step. Pure. */
+import { describedLock } from '../../core/lock.ts';
 import { span } from '../../core/span.ts';
 import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
 import { describeFailure } from '../../judge/failures.ts';
 import { describeCounts, noLocks, protectionOrder } from '../../judge/protection.ts';
+import { addOnCommand } from '../../policy/add-ons.ts';
 import { painter, type Style } from '../../print/terminal.ts';
 import { printable } from '../../print/text.ts';
 import { counted } from '../../print/words.ts';
@@ -124,20 +126,29 @@ function webhookLines({
 }
 
 function lockLines({
-  protection: { locks, leftOut, leaseless, isCertain },
+  protection: { locks, leftOut, addOns, leaseless, isCertain },
   locks: { count, isComplete },
 }: ClusterStatus): readonly string[] {
   if (count === 0) return [isComplete ? 'none yet' : 'not known'];
   if (!isCertain) return [`${count}, whose protection is not known`];
   const rest = noLocks();
   for (const state of protectionOrder) rest[state] = locks[state] - leftOut[state] - leaseless[state];
-  const meant = Object.values(leftOut).reduce((sum, each) => sum + each);
+  const meant = Object.values(leftOut).reduce((sum, each) => sum + each) - addOns.length;
   const onPurpose = `${meant} left out on purpose, such as those of nodes and of the control plane`;
   const untimed = Object.values(leaseless).reduce((sum, each) => sum + each);
   const withoutLease = `${untimed} without a lease, which no setting can protect: see \`lockwarden locks -A\``;
-  return [describeCounts(rest), untimed === 0 ? '' : withoutLease, meant === 0 ? '' : onPurpose].filter(
-    (line) => line !== '',
-  );
+  return [
+    describeCounts(rest),
+    addOnLine(addOns),
+    untimed === 0 ? '' : withoutLease,
+    meant === 0 ? '' : onPurpose,
+  ].filter((line) => line !== '');
+}
+
+function addOnLine(locks: readonly string[]): string {
+  if (locks.length === 0) return '';
+  const names = firstOf(locks.map((lock) => describedLock(lock).name)).join(', ');
+  return `${counted(locks.length, 'of an add-on', 'of add-ons')} not protected (see \`${addOnCommand}\`): ${names}`;
 }
 
 function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {

@@ -15,6 +15,7 @@ import {
 } from '../../judge/protection.ts';
 import { describeSuspension } from '../../judge/suspension.ts';
 import { mayBeLock } from '../../locks/registry.ts';
+import { isAddOnLock } from '../../policy/add-ons.ts';
 import { builtInSettings, enforcementLabel } from '../../policy/built-in.ts';
 import { counted } from '../../print/words.ts';
 import { gapOf, letsTheftsPass } from './api-servers.ts';
@@ -43,6 +44,8 @@ export interface Verdict {
   readonly locks: ProtectionCounts;
   /** Of `locks`, those that the built-in defaults leave out on purpose. */
   readonly leftOut: ProtectionCounts;
+  /** Of `leftOut`, the locks of add-ons in `kube-system`, which a policy could protect. */
+  readonly addOns: readonly string[];
   /** Of `locks`, those that promise no time, so that there is nothing to enforce. */
   readonly leaseless: ProtectionCounts;
   /** Empty while lockwarden is suspended or not called, because that is then the one cause. */
@@ -50,7 +53,7 @@ export interface Verdict {
 }
 
 type View = Pick<ClusterView, 'ownNamespace' | 'policyDoubt'> & AllLocksInView;
-type Survey = Pick<Verdict, 'byDefault' | 'locks' | 'leftOut' | 'leaseless' | 'exposed'>;
+type Survey = Pick<Verdict, 'byDefault' | 'locks' | 'leftOut' | 'addOns' | 'leaseless' | 'exposed'>;
 
 export function verdictOf(reading: GuardReading, view: View): Verdict {
   const survey = surveyOf(reading, view);
@@ -77,6 +80,7 @@ const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
 function surveyOf(reading: GuardReading, view: View): Survey {
   const { guard } = reading;
   const [locks, leftOut, leaseless] = [noLocks(), noLocks(), noLocks()];
+  const addOns: string[] = [];
   const exposed = new Map<string, Exposure & { readonly locks: string[] }>();
   const existing = [...view.locks.all()].filter(
     ({ lock, last }) => last !== null && mayBeLock(lock.kind, last.object),
@@ -89,8 +93,10 @@ function surveyOf(reading: GuardReading, view: View): Survey {
     const isMeant =
       isException && view.store.effectiveFor(lock)?.settings.enforcement.PrematureTakeover !== 'Deny';
     if (lacksLease(view, lock, gaps)) leaseless[state] += 1;
-    else if (isMeant) leftOut[state] += 1;
-    else if (guard.webhook === 'called' && !guard.isSuspended)
+    else if (isMeant) {
+      leftOut[state] += 1;
+      if (isAddOnLock(lock)) addOns.push(describeLock(lock));
+    } else if (guard.webhook === 'called' && !guard.isSuspended)
       for (const gap of gaps) {
         const exposure = exposed.get(keyOfGap(gap)) ?? { cause: gap.cause, ...describeGap(gap), locks: [] };
         exposed.set(keyOfGap(gap), exposure);
@@ -109,7 +115,7 @@ function surveyOf(reading: GuardReading, view: View): Survey {
     target,
     view.store.resolve(anyLock)?.settings ?? null,
   );
-  return { byDefault, locks, leftOut, leaseless, exposed: [...exposed.values()] };
+  return { byDefault, locks, leftOut, addOns, leaseless, exposed: [...exposed.values()] };
 }
 
 function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['answer'], string] {

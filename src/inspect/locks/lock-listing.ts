@@ -4,10 +4,12 @@ import type { FindingCode } from '../../history/finding-codes.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
 import type { ProtectionGap } from '../../judge/gaps.ts';
 import type { ProtectionState } from '../../judge/protection.ts';
+import { isAddOnLock } from '../../policy/add-ons.ts';
 import type { GuardReading } from '../cluster/guard.ts';
 import { lacksLease, protectionOfListed } from '../cluster/leaseless-protection.ts';
 import { readProtection } from '../cluster/protection.ts';
 import type { ClusterView } from '../cluster/cluster-view.ts';
+import { addOnPolicy } from './add-on-policy.ts';
 
 export interface ListedLock extends LockRow {
   /** Null if the user may not read something that it depends on. */
@@ -16,6 +18,11 @@ export interface ListedLock extends LockRow {
   readonly gaps: readonly ProtectionGap[] | null;
   /** False if it promises no time, so that there is nothing to enforce. */
   readonly hasLease: boolean;
+}
+
+/** Whether it is the lock of an add-on in `kube-system` that a policy could protect, and none covers. */
+export function isUncoveredAddOn(row: ListedLock): boolean {
+  return row.enforcement === null && row.hasLease && isAddOnLock(row);
 }
 
 /** The state of lockwarden itself. In every state but `Running`, it is the one cause of all missing protection. */
@@ -69,6 +76,12 @@ export class LockListing {
     return ['Running', 'Suspended'].includes(this.installation)
       ? ['shared-identity']
       : ['shared-identity', 'near-miss'];
+  }
+
+  /** The policy for the uncovered add-ons among `rows`. Null if there are none, or if the policies that exist are not known. */
+  addOnPolicy(rows: readonly ListedLock[]): string | null {
+    const { store, policyDoubt } = this.#view;
+    return policyDoubt === null ? addOnPolicy(rows.filter(isUncoveredAddOn), store) : null;
   }
 
   rows(): readonly ListedLock[] {
