@@ -15,9 +15,9 @@ import {
 } from '../../judge/protection.ts';
 import { describeSuspension } from '../../judge/suspension.ts';
 import { mayBeLock } from '../../locks/registry.ts';
-import { isAddOnLock } from '../../policy/add-ons.ts';
 import { builtInSettings, enforcementLabel } from '../../policy/built-in.ts';
 import { counted } from '../../print/words.ts';
+import { isProtectableAddOn } from './add-ons.ts';
 import { gapOf, letsTheftsPass } from './api-servers.ts';
 import type { ClusterView } from './cluster-view.ts';
 import type { GuardReading } from './guard.ts';
@@ -95,7 +95,7 @@ function surveyOf(reading: GuardReading, view: View): Survey {
     if (lacksLease(view, lock, gaps)) leaseless[state] += 1;
     else if (isMeant) {
       leftOut[state] += 1;
-      if (isAddOnLock(lock)) addOns.push(describeLock(lock));
+      if (isProtectableAddOn(lock, view)) addOns.push(describeLock(lock));
     } else if (guard.webhook === 'called' && !guard.isSuspended)
       for (const gap of gaps) {
         const exposure = exposed.get(keyOfGap(gap)) ?? { cause: gap.cause, ...describeGap(gap), locks: [] };

@@ -4,7 +4,7 @@ import type { FindingCode } from '../../history/finding-codes.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
 import type { ProtectionGap } from '../../judge/gaps.ts';
 import type { ProtectionState } from '../../judge/protection.ts';
-import { isAddOnLock } from '../../policy/add-ons.ts';
+import { isProtectableAddOn } from '../cluster/add-ons.ts';
 import type { GuardReading } from '../cluster/guard.ts';
 import { lacksLease, protectionOfListed } from '../cluster/leaseless-protection.ts';
 import { readProtection } from '../cluster/protection.ts';
@@ -18,11 +18,13 @@ export interface ListedLock extends LockRow {
   readonly gaps: readonly ProtectionGap[] | null;
   /** False if it promises no time, so that there is nothing to enforce. */
   readonly hasLease: boolean;
+  /** Present for the lock of an add-on in `kube-system`. */
+  readonly isAddOn?: true;
 }
 
 /** Whether it is the lock of an add-on in `kube-system` that a policy could protect, and none covers. */
 export function isUncoveredAddOn(row: ListedLock): boolean {
-  return row.enforcement === null && row.hasLease && isAddOnLock(row);
+  return row.enforcement === null && row.hasLease && row.isAddOn === true;
 }
 
 /** The state of lockwarden itself. In every state but `Running`, it is the one cause of all missing protection. */
@@ -94,7 +96,13 @@ export class LockListing {
     const reading = isKnown ? this.#reading : null;
     return view.rows().map((row) => {
       const { state = null, gaps = null } = reading === null ? {} : protectionOfListed(reading, view, row);
-      return { ...row, protection: state, gaps, hasLease: !lacksLease(view, row, gaps ?? []) };
+      return {
+        ...row,
+        protection: state,
+        gaps,
+        hasLease: !lacksLease(view, row, gaps ?? []),
+        ...(isProtectableAddOn(row, view) && { isAddOn: true }),
+      };
     });
   }
 }

@@ -100,3 +100,8 @@ it('advises a policy that covers only them, once, and keeps it when more add-ons
   store(all);
   expect(await applyAdvice()).toEqual(all);
 });
+
+it('advises no policy if lockwarden itself is in kube-system, where none would work', async () => {
+  const { text } = await listed({ lockwardenNamespace: 'kube-system', output: 'json' });
+  expect(JSON.parse(text)).not.toHaveProperty('addOns');
+});
