@@ -9,12 +9,6 @@ import { admitterIn, noConnection } from './failure.ts';
 import { isPartial, lockInWords } from './lock-names.ts';
 import { slowAnswerMs } from './meanwhile.ts';
 
-function waitLess({ loss }: Circumstances): string {
-  return loss.releasedMs === null
-    ? ' A policy with `deadHolder: {action: Release}` shortens the wait for the next leader.'
-    : '';
-}
-
 /** Evidence has no labels, so only the name that Camel gives its Leases by default can tell. */
 function ifCamel({ lock }: Loss): string {
   return /^lease\/[^/]+\/leaders-/.test(lock)
@@ -28,10 +22,10 @@ export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> 
     (loss.ending === 'replaced' ? 'Nothing, if the pod released its lock; that was not seen. ' : '') +
     'Release the lock at shutdown (client-go: ReleaseOnCancel; controller-runtime: LeaderElectionReleaseOnCancel), so that the next leader need not wait.',
   OutOfMemory: (around) =>
-    `Raise the memory limit${around.end?.memoryLimit == null ? '' : ` of ${around.end.memoryLimit}`}, or find what uses the memory.${waitLess(around)}`,
+    `Raise the memory limit${around.end?.memoryLimit == null ? '' : ` of ${around.end.memoryLimit}`}, or find what uses the memory.`,
   Crashed: (around) => {
     const isKilled = around.end?.exitCode === 137;
-    return `${isKilled ? 'Find what killed the process; a liveness probe leaves an Event on the pod' : `Read why it ended${previousLog(around)}`}.${waitLess(around)}`;
+    return `${isKilled ? 'Find what killed the process; a liveness probe leaves an Event on the pod' : `Read why it ended${previousLog(around)}`}.`;
   },
   HolderStalled: ({ failures, meanwhile }) => {
     if (meanwhile?.peers.areLateOnNode === true)
@@ -60,8 +54,8 @@ export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> 
     `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}.${ifCamel(loss)} lockwarden refuses such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
   NoCandidate: () =>
     'Restart the pods. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is refused.',
-  ProbeFailed: (around) =>
-    `The probe killed the leader. Find out why it failed (\`kubectl describe pod\`), and give it a longer timeout or more attempts if the program was only busy.${waitLess(around)}`,
+  ProbeFailed: () =>
+    'The probe killed the leader. Find out why it failed (`kubectl describe pod`), and give it a longer timeout or more attempts if the program was only busy. A probe that depends on the API server fails in every outage.',
   BadCertificate: (around) =>
     /expired|not yet valid/.test(tellingFailure(around)?.message ?? '')
       ? 'A certificate has expired, or the clock of this node is wrong. Check the clock, and renew the certificates of the control plane.'

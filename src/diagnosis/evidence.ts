@@ -61,6 +61,8 @@ export const lossSchema = z.object({
   client: text.optional(),
   container: text.optional(),
   isCandidate: z.boolean().optional(),
+  /** Its log shows that the process went on as a candidate. */
+  hasStoodAgain: z.boolean().optional(),
   /** The pod that owns a lock for life. */
   owner: text.optional(),
   /**

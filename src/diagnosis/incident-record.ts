@@ -25,7 +25,7 @@ export function incidentFields(incident: Incident, observed: Observed): object {
 }
 
 function adviceOf({ advice, remedy }: Incident): string {
-  return remedy?.summary == null ? advice : `${advice} ${priceOfDurations}`;
+  return remedy?.durations == null ? advice : `${advice} ${priceOfDurations}`;
 }
 
 export function recoveryFields(loss: Loss): object {

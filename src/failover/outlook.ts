@@ -59,6 +59,15 @@ export function outlookOf(held: HeldLock): Outlook | null {
   return { action, why: `after two missed renewals if a fence refuses its late writes, ${otherwise}` };
 }
 
+/** The end of the holder's `container` frees its lock, or only that of its whole `pod`. */
+export type ReleasingEnd = 'container' | 'pod';
+
+/** For a lock whose outlook is a release. Null if a wrong clock may prevent the proof. */
+export function releasingEndOf(pod: PodReport, state: LockState): ReleasingEnd | null {
+  if (clockRemark(state) !== '') return null;
+  return isOfOneProcess(pod, tenancyOf(state)?.holder ?? '') ? 'container' : 'pod';
+}
+
 /** An end counts only if it lies after the last renewal by both the holder's clock and the API server's. The node may have either. */
 function clockRemark(state: LockState): string {
   const behindMs = clockBehindMs(state) ?? 0;

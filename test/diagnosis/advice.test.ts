@@ -85,7 +85,10 @@ it('keeps the programs of one file apart', () => {
     `${time(0)} leader_election.go:182] stopped leading`,
   ];
   const { incidents } = diagnosed([[...sidecar, klog(400, gaveUp)]]);
-  expect(incidents.map(({ remedy }) => remedy?.steps[0]?.text.includes('CSI'))).toEqual([true, false]);
+  expect(incidents.map(({ remedy }) => remedy?.steps.some(({ text }) => text.includes('CSI')))).toEqual([
+    true,
+    false,
+  ]);
 });
 
 describe('client-go with recovery', () => {

@@ -76,8 +76,10 @@ it.each([
 it('shows the leaders that one outage has cost together, with a renew deadline that outlasts it', async () => {
   const { incidents } = await diagnosisOf('etcd', [own]);
   expect(new Set(incidents.map(({ group }) => group)).size).toBe(1);
+  const adviceFor = (name: string) => incidents.find(({ lock }) => lock.endsWith(`/${name}`))?.advice ?? '';
+  expect(adviceFor('retries.client-go')).toContain('Leave the durations as they are');
   const [, away, deadline] =
-    /away for ([\d.]+) s; a renew deadline of (\d+) s/.exec(incidents[0]?.advice ?? '') ?? [];
+    /away for ([\d.]+) s; a renew deadline of (\d+) s/.exec(adviceFor('exits.client-go')) ?? [];
   expect(Number(away)).toBeGreaterThan(20);
   expect(Number(deadline)).toBeGreaterThan(Number(away) + 4);
 });

@@ -118,6 +118,7 @@ test.runIf(isAsked)(
     const { text, commands } = await vi.waitFor(async () => {
       const found = await diagnosis();
       expect(found.text).toMatch(/^ControlPlaneUnavailable: [^]*To survive it: The API server was away for/m);
+      expect(found.commands).toMatch(/deadHolder[^]*patch deployment/);
       return found;
     }, polling);
     await shell(commands);

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import ts from 'typescript';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
+import { isObject } from '../../src/locks/json.ts';
 import { bundle } from '../../tools/image/bundle.ts';
 import { eventOf, linesOf, withTheft } from '../history/support/audit-events.ts';
 import { root } from '../style/tree.ts';
@@ -29,7 +30,11 @@ const changing = new Set([
 ]);
 
 function valuesIn(json: string): object {
-  return JSON.parse(json, (key, value: unknown) => (changing.has(key) ? undefined : value)) as object;
+  return JSON.parse(json, (key, value: unknown) => {
+    // The steps of a remedy are sentences too, but those of a test are not.
+    if (key === 'remedy' && isObject(value)) return { durations: value['durations'] };
+    return changing.has(key) ? undefined : value;
+  }) as object;
 }
 
 /** Reads an output as data. */

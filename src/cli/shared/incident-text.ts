@@ -45,18 +45,21 @@ function adviceLine({ cause, advice, remedy }: Incident): string {
   return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
 }
 
+function summaryLines(remedy: Incident['remedy'], price = ''): readonly string[] {
+  if (remedy?.summary == null) return [];
+  return [
+    remedy.durations === null ? `Remedy: ${remedy.summary}` : `To survive it: ${remedy.summary}${price}`,
+  ];
+}
+
 /** The whole remedy of each of `stepped`, or else the durations for the last incident. */
 function remedyLines(group: readonly Incident[], stepped: ReadonlySet<Incident>): readonly string[] {
   const shown = group.filter((each) => stepped.has(each));
-  const summary = group.at(-1)?.remedy?.summary;
-  if (shown.length === 0)
-    return summary == null
-      ? []
-      : [`To survive it: ${summary}${stepped.size === 0 ? ` ${priceOfDurations}` : ''}`];
+  if (shown.length === 0) return summaryLines(group.at(-1)?.remedy ?? null, ` ${priceOfDurations}`);
   const hasOneLock = group.every(({ lock }) => lock === group[0]?.lock);
   return shown.flatMap(({ lock, remedy }) => [
     ...(hasOneLock ? [] : [`For ${lockInWords(lock)}:`]),
-    ...(remedy?.summary == null ? [] : [`To survive it: ${remedy.summary}`]),
+    ...summaryLines(remedy),
     // A command stands on lines of its own, so that it can be copied.
     ...(remedy?.steps ?? []).flatMap(({ text, command }, index) => [
       `${index + 1}. ${text}`,

@@ -129,6 +129,8 @@ const blockedMinMs = 60_000;
 const exitMs = 60_000;
 /** LIMIT: old versions of client-go log the request that hung after they have given up. */
 const lateErrorMs = 1_000;
+/** LIMIT: a loop stands again within milliseconds, and no container restarts this fast. */
+const sameProcessMs = 250;
 
 /** One process's part in the election for one lock. */
 class Candidacy {
@@ -153,6 +155,8 @@ class Candidacy {
   #next: Loss['next'] = null;
   /** The index in the evidence of the term that it gave up last. */
   #lossIndex = -1;
+  /** The program has added its own words to that loss, as those do that exit. */
+  #hasLastWords = false;
   #owner: string | null = null;
   /** Since when it waits for a lock that another pod owns for life. */
   #queuing: Period | null = null;
@@ -168,6 +172,7 @@ class Candidacy {
     const { step, atMs, error } = remark;
     const last = this.#streak.at(-1);
     if (last !== undefined && atMs - last.atMs > retryMaxMs) this.#endStreak('silence');
+    this.#followLoss(remark);
     const wasTold = atMs - stoppingMs <= exitMs;
     // Nothing depends on a release that fails on the way out.
     if (wasTold && step === 'failed' && this.#streak.length === 0) this.#record([remark], false);
@@ -181,6 +186,16 @@ class Candidacy {
     else if (step === 'queuing') this.#queuing = { fromMs: this.#queuing?.fromMs ?? atMs, toMs: atMs };
     else if (step === 'standing') this.#stands();
     else if (step === 'acquired' || step === 'holding' || step === 'following') this.#succeeded(remark);
+  }
+
+  /** Notes whether the process outlives its last term. A log from a cluster is of one run of a container, but a file may span restarts. */
+  #followLoss({ step, atMs }: DatedRemark): void {
+    if (step === 'gaveUp' || step === 'lastWords') this.#hasLastWords = step === 'lastWords';
+    const loss = this.#evidence.losses[this.#lossIndex];
+    if (loss === undefined || this.#gaveUp === null || (step !== 'standing' && step !== 'acquired')) return;
+    const isAtOnce = !isUndated(atMs) && atMs - this.#gaveUp.atMs <= sameProcessMs;
+    if (this.#process.isGiven ? isAtOnce && !this.#hasLastWords : isAtOnce || !this.#hasLastWords)
+      this.#evidence.losses[this.#lossIndex] = { ...loss, hasStoodAgain: true };
   }
 
   #stands(): void {

@@ -1,6 +1,7 @@
 /** How a candidate is deployed: its pod, the workload that makes it, and the container that runs the election. Pure. */
 import { at, listAt, objectAt, textAt, type JsonObject } from '../../locks/json.ts';
 import { shellWord } from '../../print/shell.ts';
+import { ownerOf, type Owner } from './owner.ts';
 
 export interface Workload {
   readonly kind: 'deployment' | 'statefulset' | 'daemonset';
@@ -19,6 +20,7 @@ export interface Deployed extends Candidate {
   readonly container: JsonObject | null;
   /** The container's path in the workload, for a JSON patch. */
   readonly path: string | null;
+  readonly owner: Owner | null;
 }
 
 /** `electing` names the container that runs the election, if that is known. */
@@ -33,13 +35,29 @@ export function deployedOf(candidate: Candidate, electing: string | undefined): 
   const container = ofTemplate[index] ?? ofPod.find(isIt);
   return {
     ...candidate,
+    owner: workload && ownerOf(workload.object),
     container: container === undefined ? null : objectAt(container),
     path: index === -1 ? null : `/spec/template/spec/containers/${index}`,
   };
 }
 
-export function isStaticPod({ pod }: Candidate): boolean {
-  return listAt(pod, 'metadata', 'ownerReferences').some((owner) => textAt(owner, 'kind') === 'Node');
+export function isOwnedBy({ pod }: Candidate, kind: string): boolean {
+  return listAt(pod, 'metadata', 'ownerReferences').some((owner) => textAt(owner, 'kind') === kind);
+}
+
+export function isStaticPod(candidate: Candidate): boolean {
+  return isOwnedBy(candidate, 'Node');
+}
+
+/** Says where to make a change that must not be a patch; null if nothing speaks against one. */
+export function placeOfChange(deployed: Deployed): string | null {
+  const { owner } = deployed;
+  if (isStaticPod(deployed))
+    return 'It is a static pod, so change its manifest on one node at a time, and the configuration of the tool that writes it, such as kubeadm.';
+  return (
+    owner &&
+    `${owner.name} manages this workload, so do not edit it with kubectl. Make the change in ${owner.place}.`
+  );
 }
 
 /** A Deployment that ends its only pod before it starts a new one. */
@@ -48,9 +66,9 @@ export function runsAlone({ workload }: Candidate): boolean {
   return (at(spec, 'replicas') ?? 1) === 1 && textAt(spec, 'strategy', 'type') === 'Recreate';
 }
 
-/** `kubectl VERB` for the workload; null if it is not known. */
-export function kubectlFor({ pod, workload, path }: Deployed, verb: string): string | null {
-  if (workload === null || path === null) return null;
+/** `kubectl VERB` for the workload; null if it is not known, or has an owner. */
+export function kubectlFor({ pod, workload, path, owner }: Deployed, verb: string): string | null {
+  if (workload === null || path === null || owner !== null) return null;
   const namespace = shellWord(textAt(pod, 'metadata', 'namespace'));
   return `kubectl -n ${namespace} ${verb} ${shellWord(`${workload.kind}/${workload.name}`)}`;
 }

@@ -21,6 +21,8 @@ export interface FaultLength {
 const assumedFaultMs = 60_000;
 /** LIMIT: a lease that outlasts more makes the failover from a frozen leader or a lost node take over five minutes. */
 export const outlastMaxMs = 120_000;
+/** LIMIT: this deadline outlasts the assumed fault. A program that has it is never advised a longer one. */
+export const ampleDeadlineMs = 1.5 * assumedFaultMs;
 
 export function faultLengthOf(around: Circumstances, past: Partial<Durations>): FaultLength {
   const { outage, loss, aftermath } = around;
@@ -44,7 +46,7 @@ function outlastedMs({ ms, isMeasured }: FaultLength): number {
 
 /**
  * The deadline is half as long again as the fault, because a request that hangs is given up only after half the deadline. The lease is half
- * as long again as the deadline, because a leader that gives up may wait as long once more for its release. No present duration gets shorter.
+ * as long again as the deadline, because a leader that gives up may wait as long once more for its release. A longer lease or a shorter retry period stays.
  */
 export function durationsFor(
   fault: FaultLength,
@@ -52,25 +54,20 @@ export function durationsFor(
   retryPeriodMs: number,
 ): Durations {
   const roundUp = (ms: number): number => Math.ceil(ms / 5_000) * 5_000;
-  const presentDeadlineMs = present.renewDeadlineMs ?? Math.floor((present.leaseMs ?? 0) / 1_500) * 1_000;
   const neededMs = roundUp(1.5 * outlastedMs(fault));
   return {
-    leaseMs: Math.max(roundUp(1.5 * neededMs), present.leaseMs ?? presentDeadlineMs * 1.5),
-    renewDeadlineMs: Math.max(neededMs, presentDeadlineMs),
+    leaseMs: Math.max(roundUp(1.5 * neededMs), present.leaseMs ?? 0),
+    renewDeadlineMs: neededMs,
     retryPeriodMs: Math.min(retryPeriodMs, present.retryPeriodMs ?? Infinity),
   };
 }
 
 /** For those who get the durations without the steps of the remedy. */
 export const priceOfDurations =
-  'They slow a failover down; `lockwarden diagnose LOCK` prints how to set them, and the policy that keeps it fast.';
+  'They slow a failover down, which harms some programs, so run `lockwarden diagnose LOCK` before you set them.';
 
 /** Says which durations outlast which fault, and how the length of that is known. */
-export function describeDurations(
-  fault: FaultLength,
-  durations: Durations,
-  past: Partial<Durations>,
-): string {
+export function describeDurations(fault: FaultLength, durations: Durations): string {
   const { leaseMs, renewDeadlineMs, retryPeriodMs } = durations;
   const these = `renew deadline of ${seconds(renewDeadlineMs)}, with a lease of ${seconds(leaseMs)} and a retry period of ${seconds(retryPeriodMs)},`;
   const lasted = fault.isMeasured
@@ -83,7 +80,5 @@ export function describeDurations(
     return fault.ms > assumedFaultMs
       ? `${lasted}; a ${these} outlasts that.`
       : `The length of the fault is not known, so assume ${usual}. A ${these} outlasts that.`;
-  const isLongEnough = leaseMs === past.leaseMs;
-  const retry = isLongEnough ? ', if the program retries until that deadline' : '';
-  return `${lasted}; a ${these} would have kept this leader${retry}.`;
+  return `${lasted}; a ${these} would have kept this leader.`;
 }

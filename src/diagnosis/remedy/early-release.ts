@@ -1,79 +1,96 @@
-/** The policy that takes the price off a long lease. docs/failover.md describes it. Pure. */
+/** The price of a long lease, and the policy that lowers it. docs/failover.md describes the policy. Pure. */
+import { describedLock } from '../../core/lock.ts';
 import { seconds } from '../../core/message.ts';
-import { textAt } from '../../locks/json.ts';
+import { providersCaveat } from '../../policy/add-ons.ts';
 import { apiVersion } from '../../policy/api.ts';
-import { isUnguardedNamespace } from '../../policy/built-in.ts';
 import { shellWord } from '../../print/shell.ts';
-import { isPartial } from '../lock-names.ts';
-import { isStaticPod, type Deployed } from './deployed.ts';
-import type { Program } from './programs.ts';
+import type { Durations } from './durations.ts';
+import { proposalFor, type Prospect } from './prospect.ts';
+import { paragraph, step, type RemedyStep } from './step.ts';
+import type { Subject } from './subject.ts';
 
-/** docs/diagnose.md describes the keys. */
-export interface RemedyStep {
-  readonly text: string;
-  /** For a POSIX shell. It may have several lines. */
-  readonly command: string | null;
-}
+type Pace = Pick<Durations, 'leaseMs' | 'retryPeriodMs'>;
 
-/** Why no policy can shorten the failover of this lock; null if one can. */
-export function obstacleToRelease(
-  lock: string,
-  program: Program | null,
-  deployed: Deployed | null,
-): string | null {
-  if (program?.noRelease !== undefined) return program.noRelease;
-  if (/^(?:configmap|endpoints)\//.test(lock))
-    return 'lockwarden releases only Leases, so move the election to one';
-  return deployed !== null && isStaticPod(deployed) ? 'lockwarden releases no locks of static pods' : null;
-}
-
-export interface ReleaseQuestion {
-  readonly lock: string;
-  readonly deployed: Deployed | null;
-  readonly ownNamespace: string;
-  readonly leaseMs: number;
-  readonly retryPeriodMs: number;
-}
+export const failoverRole = 'lockwarden-failover';
+const component = 'lockwarden’s component `failover` (Helm: failover=true)';
+/** Runtimes also report this code for a process that they have lost track of, so it proves no end. */
+export const unprovenExitCode = 255;
 
 /** LIMIT: a renewal is late after 1.25 retry periods, a candidate tries again within 2.2, and the kubelet and the release take the rest. */
 function failoverMs(retryPeriodMs: number): number {
   return Math.round(3.45 * (retryPeriodMs / 1_000) + 1.5) * 1_000;
 }
 
-/** Null if it would save too little, because the candidates try so seldom. */
-export function releaseStep(question: ReleaseQuestion): RemedyStep | null {
-  const { lock, deployed, ownNamespace, leaseMs, retryPeriodMs } = question;
-  if (failoverMs(retryPeriodMs) > (2 / 3) * leaseMs) return null;
-  const [, inNamespace = '', called = ''] = lock.split('/');
-  // The API server refuses these capitals, so a policy cannot be applied before they are filled in.
-  const namespace = isPartial(inNamespace) ? 'NAMESPACE' : inNamespace;
-  const name = isPartial(called) ? 'NAME' : called;
-  const isAmbiguous = deployed !== null && deployed.container === null;
-  const container = isAmbiguous ? 'CONTAINER' : textAt(deployed?.container, 'name');
-  const isClusterWide = isUnguardedNamespace(namespace);
-  const policyName = `failover-${isClusterWide ? `${namespace}.` : ''}${name}`.slice(0, 253);
-  const parts = {
-    kind: isClusterWide ? 'ClusterLockPolicy' : 'LockPolicy',
-    metadata: { name: policyName, ...(!isClusterWide && { namespace }) },
-    match: { kinds: ['Lease'], ...(isClusterWide && { namespaces: [namespace] }), names: [name] },
-    deadHolder: { action: 'Release', ...(container !== '' && { container }) },
-  };
-  const policy = `
-{ "apiVersion": "${apiVersion}", "kind": "${parts.kind}", "metadata": ${JSON.stringify(parts.metadata)},
-  "spec": { "match": ${JSON.stringify(parts.match)}, "deadHolder": ${JSON.stringify(parts.deadHolder)} } }`;
+/** A release saves too little if the candidates try very seldom. */
+function isWorthwhile({ leaseMs, retryPeriodMs }: Pace): boolean {
+  return failoverMs(retryPeriodMs) <= (2 / 3) * leaseMs;
+}
+
+export function priceStep(subject: Subject, prospect: Prospect, pace: Pace): RemedyStep {
+  const { present, deployed, program, live } = subject;
+  const now = (present.leaseMs ?? Infinity) < pace.leaseMs ? ` (now ${seconds(present.leaseMs ?? 0)})` : '';
+  const price = `The longer lease has a price. After a crash, or a rollout without a release, the next leader waits up to ${seconds(pace.leaseMs)}${now}`;
+  const unseen =
+    deployed === null &&
+    program === null &&
+    'If the lock moves an address or a volume, leave the durations as they are.';
+  if (prospect.kind === 'never') return step([`${price}; ${prospect.why}.`, unseen]);
+  const isInForce = prospect.isApplied && live?.setup?.lacksRight === false && isWorthwhile(pace);
+  return step([
+    `${price}.`,
+    isInForce &&
+      `A policy with \`deadHolder\` covers this lock already. ${effectOf(subject, prospect, pace)}`,
+    'A frozen leader or a lost node costs that time even with `Release` in a policy.',
+    unseen,
+  ]);
+}
+
+function effectOf({ around, live }: Subject, prospect: Prospect, { leaseMs, retryPeriodMs }: Pace): string {
+  if (prospect.kind !== 'released')
+    return `It is not known whether the policy would release this lock, because ${prospect.why}.`;
+  // Replicas look for the pod of an earlier holder only beside its lock.
+  const isUnseen =
+    live?.holder?.isSeen === false && live.holder.pod.namespace !== describedLock(around.loss.lock).namespace;
+  const soon = `With the policy and a retry period of ${seconds(retryPeriodMs)}, a standby takes over within about ${seconds(failoverMs(retryPeriodMs))}`;
+  return paragraph([
+    prospect.end === 'container'
+      ? `${soon} after a crash of the leader or the end of its pod.`
+      : `${soon} after the end of the leader’s pod, as in a rollout or a drain. A crash does not free the lock, because the identity has no UUID of its process. A restarted container goes on if its identity is the same; while it is in back-off, a standby waits up to ${seconds(leaseMs)}.`,
+    isUnseen &&
+      'This holds from the next leader on, as after a rollout, because lockwarden has not seen the present one take the lock.',
+    around.end?.exitCode === unprovenExitCode &&
+      `An exit with the code ${unprovenExitCode}, as in this incident, frees no lock.`,
+  ]);
+}
+
+/** Null if the policy would not help, or is at work already. */
+export function releaseStep(subject: Subject, prospect: Prospect, pace: Pace): RemedyStep | null {
+  if (prospect.kind === 'never' || !isWorthwhile(pace)) return null;
+  const { deployed, ownNamespace, live } = subject;
+  const { policy, namespace, name, hasBlanks } = proposalFor(subject);
   const account = shellWord(`${ownNamespace}:lockwarden`);
+  const grant =
+    live?.setup?.hasRoleBinding === true
+      ? null
+      : `kubectl -n ${shellWord(namespace)} create rolebinding ${failoverRole} --clusterrole=${failoverRole} --serviceaccount=${account}`;
+  if (prospect.isApplied) {
+    const text = `A policy asks for an early release, but lockwarden may not patch this Lease. It needs ${component}, and a RoleBinding.`;
+    return live?.setup?.lacksRight === true ? step([text], grant) : null;
+  }
+  const { ref, spec } = policy;
+  const isClusterWide = ref.kind === 'ClusterLockPolicy';
+  const metadata = { name: ref.name, ...(!isClusterWide && { namespace }) };
+  const manifest = `{ "apiVersion": "${apiVersion}", "kind": "${ref.kind}", "metadata": ${JSON.stringify(metadata)},\n  "spec": ${JSON.stringify(spec)} }`;
   const sentences = [
     'Do not use this policy if the leader’s work outlives its process, such as calls to a cloud API.',
-    `With it and lockwarden’s component \`failover\` (Helm: failover=true), a standby replaces a dead leader within about ${seconds(failoverMs(retryPeriodMs))}.`,
+    `It needs ${component}.`,
+    effectOf(subject, prospect, pace),
     isClusterWide && 'lockwarden then also refuses thefts of this lock, which it leaves alone by default.',
-    container === '' && 'If the pod has sidecars, add `container` to `deadHolder`.',
-    (isAmbiguous || isPartial(inNamespace + called)) && 'Fill in the capitals.',
+    namespace === 'kube-system' && providersCaveat,
+    deployed === null && 'If the pod has sidecars, add `container` to `deadHolder`.',
+    hasBlanks && 'Fill in the capitals.',
+    `Before you rely on it, check that \`lockwarden explain ${shellWord(`lease/${name}`)} -n ${shellWord(namespace)}\` says “the lock is released”.`,
   ];
-  return {
-    text: sentences.filter((each) => each !== false).join(' '),
-    command: [
-      `kubectl -n ${shellWord(namespace)} create rolebinding lockwarden-failover --clusterrole=lockwarden-failover --serviceaccount=${account}`,
-      `echo ${shellWord(policy.trimStart())} | kubectl apply -f -`,
-    ].join('\n'),
-  };
+  const commands = [grant, `echo ${shellWord(manifest)} | kubectl apply -f -`];
+  return step(sentences, commands.filter((each) => each !== null).join('\n'));
 }

@@ -1,4 +1,6 @@
 /** Where common programs and libraries take the durations of their election. Each name was read in the source that its entry gives. */
+import { describedLock } from '../../core/lock.ts';
+import { isIstioLock } from '../../policy/built-in.ts';
 import type { Durations } from './durations.ts';
 
 /** `duration` is Go's syntax, such as `90s`. */
@@ -12,10 +14,20 @@ export interface Program {
   readonly client?: string;
   /** Flags begin with two dashes. The other names are environment variables, unless `place` is set. Empty: the durations are fixed. */
   readonly settings: Readonly<Partial<Record<keyof Durations, string>>>;
-  readonly place?: string;
+  /** It gets the value of a variable of the container, which is empty if it is not known. */
+  readonly place?: (variable: (name: string) => string) => string;
+  /** The values of its Helm chart for the same settings. */
+  readonly chart?: Program['settings'];
   readonly unit?: Unit;
   /** The nearest durations that it can have, if it derives some from the others. */
   readonly fit?: (wanted: Durations) => Durations;
+  /** Adds the durations that follow from the known ones. */
+  readonly derive?: (known: Partial<Durations>) => Partial<Durations>;
+  /** Whether it stands again after a lost election, at no further cost. By default, the evidence decides. */
+  readonly shrugsOffLoss?: boolean;
+  /** The damage that a lease longer than `overMs` does. */
+  readonly harm?: { readonly overMs: number; readonly text: string; readonly repairedImages?: RegExp };
+  readonly probeAsksApiServer?: true;
   /** The setting that turns its election off. */
   readonly off?: string;
   /** Why `deadHolder` does not help it. */
@@ -37,6 +49,37 @@ const variables = (prefix: string, suffix = ''): Program['settings'] =>
     `${prefix}_RETRY_PERIOD${suffix}`,
   );
 
+function ofKyverno(retryPeriodMs: number): Durations {
+  return { leaseMs: 6 * retryPeriodMs, renewDeadlineMs: 5 * retryPeriodMs, retryPeriodMs };
+}
+
+/** SOURCE: https://github.com/kyverno/kyverno/blob/main/pkg/leaderelection/leaderelection.go, and cmd/internal/flag.go */
+const kyverno: Program = {
+  name: 'Kyverno',
+  locks: /^kyverno-(?:background|cleanup|reports)-controller$/,
+  settings: { retryPeriodMs: '--leaderElectionRetryPeriod' },
+  fit: ({ renewDeadlineMs }) => ofKyverno(Math.ceil(renewDeadlineMs / 5_000) * 1_000),
+  derive: ({ leaseMs, retryPeriodMs = leaseMs && leaseMs / 6 }) =>
+    retryPeriodMs === undefined ? {} : ofKyverno(retryPeriodMs),
+  note: 'It derives the deadline and the lease from the retry period.',
+};
+
+/** SOURCE: https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go */
+const istiod: Program = {
+  name: 'istiod',
+  settings: {},
+  shrugsOffLoss: true,
+  noRelease: 'a policy that names this lock would refuse the takeovers that Istio makes by design',
+};
+
+const holdsAddress = {
+  harm: {
+    overMs: 0,
+    text: 'This lock holds an address, which would stay on a dead node for that long. Losing the lock is also how the address leaves a node that cannot reach its API server.',
+  },
+  noRelease: 'its identity is the name of a node',
+};
+
 export const programs: readonly Program[] = [
   {
     // SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/options/leaderelectionconfig.go
@@ -50,21 +93,46 @@ export const programs: readonly Program[] = [
   {
     // SOURCE: https://github.com/kubernetes-sigs/cluster-api/blob/main/core/main.go
     name: 'Cluster API',
-    locks: /^controller-leader-election-capi$/,
+    locks: /^(?:controller|kubeadm-(?:bootstrap|control-plane)-manager)-leader-election-capi$/,
     settings: flags('leader-elect'),
+  },
+  {
+    // SOURCE: https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/main.go
+    name: 'cluster-autoscaler',
+    locks: /^cluster-autoscaler$/,
+    settings: flags('leader-elect'),
+    noRelease: 'do not release the lock early, because calls to the cloud outlive the process',
+  },
+  {
+    // SOURCE: https://github.com/argoproj/argo-rollouts/blob/master/cmd/rollouts-controller/main.go
+    name: 'Argo Rollouts',
+    locks: /^argo-rollouts-controller-lock(?:-|$)/,
+    settings: flags('leader-election'),
+  },
+  {
+    // SOURCE: https://github.com/external-secrets/external-secrets/blob/main/cmd/controller/root.go, and deploy/charts
+    name: 'external-secrets',
+    locks: /^external-secrets-controller$/,
+    settings: flags('leader-election'),
+    chart: named('leaderElectionLeaseDuration', 'leaderElectionRenewDeadline', 'leaderElectionRetryPeriod'),
   },
   {
     // SOURCE: https://github.com/cert-manager/cert-manager/tree/master/cmd (app/options/options.go of controller and cainjector)
     name: 'cert-manager',
     locks: /^cert-manager-(?:controller|cainjector-leader-election)/,
     settings: flags('leader-election'),
+    chart: named(
+      'global.leaderElection.leaseDuration',
+      'global.leaderElection.renewDeadline',
+      'global.leaderElection.retryPeriod',
+    ),
     off: '--leader-elect=false',
   },
   {
     // SOURCE: https://github.com/fluxcd/pkg/blob/main/runtime/leaderelection/leaderelection.go
     name: 'Flux',
     locks:
-      /^(?:source|kustomize|helm|notification|image-reflector|image-automation)-controller-leader-election$/,
+      /^(?:source|kustomize|helm|notification|image-reflector|image-automation)-controller-leader-election(?:-|$)/,
     settings: flags('leader-election'),
   },
   {
@@ -78,10 +146,19 @@ export const programs: readonly Program[] = [
     noRelease: 'do not release the lock early, because calls to the storage outlive the process',
   },
   {
-    // SOURCE: https://github.com/cilium/cilium/blob/main/Documentation/cmdref/cilium-operator.md
+    // SOURCE: https://github.com/cilium/cilium/blob/main/Documentation/cmdref/cilium-operator.md, and operator/api/health.go
     name: 'Cilium’s operator',
     locks: /^cilium-operator-resource-lock$/,
     settings: flags('leader-election'),
+    probeAsksApiServer: true,
+    noRelease: 'the lock is not released early, because its identity names a node',
+  },
+  {
+    // SOURCE: https://github.com/cilium/cilium/tree/main/pkg/l2announcer
+    name: 'Cilium',
+    locks: /^cilium-l2announce-/,
+    settings: flags('l2-announcements'),
+    ...holdsAddress,
   },
   {
     // SOURCE: https://github.com/kedacore/keda/blob/main/cmd/operator/main.go
@@ -98,7 +175,7 @@ export const programs: readonly Program[] = [
   {
     // SOURCE: https://github.com/argoproj/argo-workflows/blob/main/cmd/workflow-controller/main.go
     name: 'Argo Workflows',
-    locks: /^workflow-controller$/,
+    locks: /^workflow-controller(?:-|$)/,
     settings: variables('LEADER_ELECTION'),
     off: 'LEADER_ELECTION_DISABLE=true',
   },
@@ -111,13 +188,13 @@ export const programs: readonly Program[] = [
     unit: 'milliseconds',
   },
   {
-    // SOURCE: https://github.com/knative/pkg/blob/main/leaderelection/config.go
+    // SOURCE: https://github.com/knative/pkg/blob/main/leaderelection/config.go, and context.go
     name: 'Knative',
     locks: /\.\d\d-of-\d\d$/,
     settings: named('lease-duration', 'renew-deadline', 'retry-period'),
-    place: 'the ConfigMap config-leader-election',
-    // Each of its pods renews dozens of Leases.
-    fit: (wanted) => ({ ...wanted, retryPeriodMs: 10_000 }),
+    place: (variable) =>
+      `the ConfigMap ${variable('CONFIG_LEADERELECTION_NAME') || 'config-leader-election, or the one that CONFIG_LEADERELECTION_NAME names'}`,
+    shrugsOffLoss: true,
   },
   {
     // SOURCE: https://github.com/cloudnative-pg/cloudnative-pg/blob/main/internal/cmd/manager/controller/cmd.go
@@ -127,16 +204,17 @@ export const programs: readonly Program[] = [
     unit: 'seconds',
     fit: (wanted) => ({ ...wanted, retryPeriodMs: 2_000 }),
   },
+  kyverno,
   {
-    // SOURCE: https://github.com/kyverno/kyverno/blob/main/pkg/leaderelection/leaderelection.go, and cmd/internal/flag.go
-    name: 'Kyverno',
-    locks: /^kyverno(?:-(?:background|cleanup|reports)-controller)?$/,
-    settings: { retryPeriodMs: '--leaderElectionRetryPeriod' },
-    fit: ({ renewDeadlineMs: ms }: Durations): Durations => {
-      const retryPeriodMs = Math.ceil(ms / 5_000) * 1_000;
-      return { leaseMs: 6 * retryPeriodMs, renewDeadlineMs: 5 * retryPeriodMs, retryPeriodMs };
+    // SOURCE: https://github.com/kyverno/kyverno/blob/v1.18.2/pkg/controllers/webhook/controller.go (IdleDeadline)
+    ...kyverno,
+    locks: /^kyverno$/,
+    harm: {
+      // LIMIT: the gap is the lease, up to 4.4 retry periods of the next leader, and the ten seconds since the last tick.
+      overMs: 48_000,
+      text: 'Before version 1.19, a leader of Kyverno that follows a gap of 100 s first writes its webhook configurations empty, which turns enforcement off. Upgrade Kyverno first.',
+      repairedImages: /:v?(?:1\.(?:19|[2-9]\d)|[2-9])\./,
     },
-    note: 'It derives the deadline and the lease from the retry period.',
   },
   {
     // SOURCE: https://github.com/kubernetes/ingress-nginx/blob/main/internal/ingress/controller/status.go, and pkg/flags/flags.go
@@ -149,22 +227,25 @@ export const programs: readonly Program[] = [
       renewDeadlineMs: 1.5 * ms,
       retryPeriodMs: 0.75 * ms,
     }),
-    note: 'It derives the deadline and the retry period from the lease.',
+    shrugsOffLoss: true,
   },
   {
-    // SOURCE: https://github.com/kube-vip/kube-vip/blob/main/pkg/kubevip/config_envvar.go
+    // SOURCE: https://github.com/kube-vip/kube-vip/blob/main/pkg/kubevip/config_envvar.go, and pkg/lease/lease.go
     name: 'kube-vip',
-    locks: /^plndr-(?:cp|svcs)-lock$/,
+    locks: /^plndr-(?:cp|svcs)-lock$|^kubevip-/,
+    images: /(?:^|\/)kube-vip(?:-iptables)?[:@]/,
     settings: named('vip_leaseduration', 'vip_renewdeadline', 'vip_retryperiod'),
     unit: 'seconds',
-    noRelease: 'the address of a lost node is down for that time, so prefer to repair the fault',
+    ...holdsAddress,
   },
   {
     // SOURCE: https://github.com/patroni/patroni/blob/master/docs/dynamic_configuration.rst
     name: 'Patroni',
     client: 'Patroni',
     settings: named('ttl', 'retry_timeout', 'loop_wait'),
-    place: 'its dynamic configuration (`patronictl edit-config`)',
+    // It goes on running, but demotes its database.
+    shrugsOffLoss: false,
+    place: () => 'its dynamic configuration (`patronictl edit-config`)',
     unit: 'seconds',
     fit: ({ renewDeadlineMs }) => ({
       leaseMs: 10_000 + 2 * renewDeadlineMs,
@@ -196,11 +277,13 @@ export const programs: readonly Program[] = [
   },
 ];
 
-export function programOf(lockName: string, client: string | undefined, image: string): Program | null {
+export function programOf(described: string, client: string | undefined, image: string): Program | null {
+  const lock = describedLock(described);
+  if (isIstioLock(lock)) return istiod;
   return (
     programs.find(
       (each) =>
-        each.locks?.test(lockName) === true ||
+        each.locks?.test(lock.name) === true ||
         each.images?.test(image) === true ||
         (client !== undefined && each.client === client),
     ) ?? null

@@ -36,7 +36,7 @@ export function flagsOf(container: unknown): readonly Setting[] {
   );
 }
 
-function variablesOf(container: unknown): readonly Setting[] {
+export function variablesOf(container: unknown): readonly Setting[] {
   return listAt(container, 'env').map((each) => ({
     name: textAt(each, 'name'),
     value: textAt(each, 'value'),

@@ -136,7 +136,7 @@ export class ClusterEvidence {
   }
 
   async #readWorkloads(): Promise<void> {
-    const faults = this.#losses().filter(({ ending }) => ending !== 'released');
+    const faults = this.losses().filter(({ ending }) => ending !== 'released');
     const pods = new Set(faults.map((loss) => this.#podOf(loss)).filter((pod) => pod !== undefined));
     await forEach([...pods].slice(0, podsMax), async (pod) =>
       this.#workloads.set(pod, await readWorkload(this.#question.client, pod)),
@@ -303,14 +303,14 @@ export class ClusterEvidence {
       await this.#ifAllowed('Events were not read', this.#namespaces.readEvents(each));
   }
 
-  #losses(): readonly Loss[] {
+  losses(): readonly Loss[] {
     return mergedLosses(withPodsCorrected(withLocksNamed(this.#evidence))).filter(({ lock }) =>
       this.covers(lock),
     );
   }
 
   #losers(): readonly string[] {
-    return this.#losses().flatMap(({ pod }) => pod ?? []);
+    return this.losses().flatMap(({ pod }) => pod ?? []);
   }
 
   /** The pods whose logs may tell something, the most likely first. In one namespace, a candidate may be any pod. */

@@ -13,6 +13,7 @@ import { counted } from '../../print/words.ts';
 import { coverageOf, extentOf, without, type Coverage } from '../../records/coverage.ts';
 import { ClusterEvidence } from './cluster.ts';
 import { readFiles } from './files.ts';
+import { readLiveLocks } from './live-locks.ts';
 import type { Source } from '../logs/log-evidence.ts';
 
 export interface DiagnosisQuestion {
@@ -73,11 +74,7 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
   await cluster?.read();
   const nowMs = cluster?.nowMs ?? clock.wallMs();
   const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
-  const site: Site = {
-    ownNamespace,
-    candidateOf: (loss) => cluster?.candidateOf(loss) ?? null,
-    leaseMsOf: (lock) => cluster?.leasesMs.get(lock) ?? null,
-  };
+  const site = await siteOf(question, cluster);
   const { incidents: lost, otherFailures } = diagnosisOf(evidence, sinceMs ?? 0, site);
   const incidents = withStuck(lost, cluster?.stuck ?? [], sinceMs ?? 0);
   const seen = [...files.seen, ...(cluster?.coverage?.seen ?? [])];
@@ -105,6 +102,18 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     coverage: asked && coverageOf(asked, [...seen, ...unseen], unseen),
     caveats: [...files.caveats, ...leftOut, ...absent, ...(cluster?.caveats ?? [])],
     hasLock,
+  };
+}
+
+async function siteOf(
+  { ownNamespace, cluster: asked }: DiagnosisQuestion,
+  cluster: ClusterEvidence | null,
+): Promise<Site> {
+  return {
+    ownNamespace,
+    candidateOf: (loss) => cluster?.candidateOf(loss) ?? null,
+    leaseMsOf: (lock) => cluster?.leasesMs.get(lock) ?? null,
+    ...(asked && cluster && { liveLockOf: await readLiveLocks({ ...asked, ownNamespace }, cluster) }),
   };
 }
 

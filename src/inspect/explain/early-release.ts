@@ -7,10 +7,10 @@ import { recordOf } from '../../core/stamps.ts';
 import { Fences } from '../../failover/fences.ts';
 import { missingRight } from '../../failover/obstacles.ts';
 import type { Fencing } from '../../failover/plan.ts';
-import { readStopReason } from '../../failover/stop.ts';
 import type { Effective } from '../../policy/effective.ts';
 import { findOlderKind, type FoundLock } from '../cluster/one-lock.ts';
 import type { ReportedStatus } from '../cluster/policies.ts';
+import { lacksReleaseRight, readReleaseStop } from '../cluster/release-obstacles.ts';
 import type { Subject } from './explanation.ts';
 
 interface Known {
@@ -39,12 +39,8 @@ export async function hindrancesOf(
 }
 
 async function obstacleIn(namespace: string, known: Known): Promise<string | null> {
-  const { client, ownNamespace, statuses, isSuspended } = known;
-  if (isSuspended) return 'lockwarden is suspended';
-  const stopReason = await readStopReason(client, ownNamespace, namespace).catch(() => null);
-  // Only lockwarden can ask about its own rights.
-  const lacksRight = statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
-  return stopReason ?? (lacksRight ? missingRight(namespace) : null);
+  const stop = await readReleaseStop(known, namespace);
+  return stop ?? (lacksReleaseRight(known.statuses, namespace) ? missingRight(namespace) : null);
 }
 
 async function fencingOf(lock: LockRef, known: Known): Promise<Fencing | null> {

@@ -1,48 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import { noEvidence, lossOf, type Fact, type Loss } from '../../../src/diagnosis/evidence.ts';
-import { diagnosisOf, type Incident } from '../../../src/diagnosis/incident.ts';
 import { clients } from '../../../src/diagnosis/logs/wordings.ts';
 import { clientWithoutDurations, libraryOptions, programs } from '../../../src/diagnosis/remedy/programs.ts';
 import { at, type JsonObject } from '../../../src/locks/json.ts';
 import { lockPolicy } from '../../../src/policy/api.ts';
 import { diagnosed, klog, startMs } from '../support.ts';
-
-interface Case {
-  readonly name?: string;
-  readonly loss?: Partial<Loss>;
-  readonly facts?: readonly Fact[];
-  /** Without it, no cluster was read. */
-  readonly container?: JsonObject;
-  readonly spec?: JsonObject;
-  readonly storedLeaseMs?: number;
-}
-
-function incidentOf({ name = 'orders', loss, facts = [], container, spec, storedLeaseMs }: Case): Incident {
-  const known = { lock: `lease/team/${name}`, pod: 'team/a', atMs: startMs, isElection: true };
-  const losses = [lossOf({ ...known, ending: 'gaveUp', gaveUpMs: startMs, ...loss })];
-  const containers = [{ name: 'main', ...container }];
-  const pod = {
-    metadata: { namespace: 'team', name: 'a' },
-    spec: { containers: [{ name: 'proxy' }, ...containers] },
-  };
-  const object = { spec: { template: { spec: { containers } }, ...spec } };
-  const candidate = container && { pod, workload: { kind: 'deployment' as const, name: 'orders', object } };
-  const site = {
-    ownNamespace: 'guard',
-    candidateOf: () => candidate ?? null,
-    leaseMsOf: () => storedLeaseMs ?? null,
-  };
-  const [incident] = diagnosisOf({ ...noEvidence(), losses, facts: [...facts] }, 0, site).incidents;
-  if (incident === undefined) throw new Error('no incident');
-  return incident;
-}
-
-const stepsOf = (known: Case) => incidentOf(known).remedy?.steps ?? [];
-const textOf = (known: Case): string =>
-  stepsOf(known)
-    .map(({ text }) => text)
-    .join('\n');
+import { expired, flags, incidentOf, outage, settingOf, stepsOf, textOf, type Case } from './support.ts';
 
 /** Runs a command in a shell whose `kubectl` prints its input and its arguments. */
 function wordsOf(command: string | null | undefined): readonly string[] {
@@ -52,28 +15,9 @@ function wordsOf(command: string | null | undefined): readonly string[] {
     .slice(0, -1);
 }
 
-const outage = (seconds: number): Fact => ({
-  kind: 'outage',
-  isAudited: false,
-  fromMs: startMs,
-  toMs: startMs + 1_000 * seconds,
-});
-const expired = { ending: 'expired', gaveUpMs: null, isLastRenewal: true, leaseMs: 15_000 } as const;
-const flags = (lease: string, deadline: string) => [
-  `--leader-elect-lease-duration=${lease}`,
-  `--leader-elect-renew-deadline=${deadline}`,
-];
-
 describe('the durations', () => {
   it.each<[string, Case, readonly number[], RegExp]>([
     ['an unknown length', {}, [135, 90, 1], /not known, so assume 60 s.*OpenShift/],
-    ['a lock whose lease is longer', { storedLeaseMs: 180_000 }, [180, 120, 1], /60 s/],
-    [
-      'an operator of OpenShift',
-      { loss: { lock: 'lease/openshift-dns/orders' } },
-      [250, 165, 1],
-      /at least 1m 47s/,
-    ],
     ['a lease that ran out unseen', { loss: expired }, [135, 90, 1], /only if the leader was alive/],
     [
       'a measured outage',
@@ -93,24 +37,9 @@ describe('the durations', () => {
       [180, 120, 1],
       /at least 80 s/,
     ],
-    [
-      'a leader with a long deadline',
-      { container: { args: flags('2m17s', '107s') } },
-      [250, 165, 1],
-      /at least 1m 47s/,
-    ],
-    [
-      'a leader that left before its deadline',
-      {
-        loss: { ...expired, leaseMs: 60_000 },
-        facts: [outage(31)],
-        container: { args: flags('90s', '80s') },
-      },
-      [90, 80, 1],
-      /if the program retries until that deadline/,
-    ],
+    ['a lease that is longer already', { container: { args: flags('3m', '10s') } }, [180, 90, 1], /60 s/],
     ['a lock that cannot be released', { loss: { lock: 'configmap/team/orders' } }, [135, 90, 2], /60 s/],
-    ['Kyverno, which derives them', { name: 'kyverno' }, [108, 90, 18], /60 s/],
+    ['Kyverno, which derives them', { name: 'kyverno-cleanup-controller' }, [108, 90, 18], /60 s/],
     ['Patroni, which tries twice', { loss: { client: 'Patroni' } }, [190, 90, 10], /60 s/],
   ])('for %s', (_, known, [lease = 0, deadline = 0, retry = 0], summary) => {
     const { remedy, advice } = incidentOf(known);
@@ -120,13 +49,6 @@ describe('the durations', () => {
       retryPeriodMs: 1_000 * retry,
     });
     expect(advice).toMatch(summary);
-  });
-
-  it('do not grow once the workload has them', () => {
-    const container = { args: [...flags('135s', '90s'), '--leader-elect-retry-period=1s'] };
-    const { remedy } = incidentOf({ loss: { pod: 'team/replaced' }, container });
-    expect(remedy?.durations).toEqual({ leaseMs: 135_000, renewDeadlineMs: 90_000, retryPeriodMs: 1_000 });
-    expect(remedy?.steps[0]).toEqual({ text: 'The workload has these durations now.', command: null });
   });
 
   const failed = (second: number, error: string) =>
@@ -186,7 +108,7 @@ describe('the settings', () => {
       ],
     ],
   ])('get a patch for %s', (_, known, changes) => {
-    const words = wordsOf(stepsOf(known)[0]?.command);
+    const words = wordsOf(settingOf(known)?.command);
     expect(words.slice(0, -1)).toEqual(['-n', 'team', 'patch', 'deployment/orders', '--type=json', '-p']);
     expect(JSON.parse(words.at(-1) ?? '')).toEqual(
       changes.map(([op, place, value]) => ({ op, path: `${path}/${place}`, value })),
@@ -198,7 +120,7 @@ describe('the settings', () => {
       { name: 'LEADER_LEASE_DURATION', value: '15' },
       { name: 'LEADER_RENEW_DEADLINE', value: '10' },
     ];
-    const [step] = stepsOf({ container: { env } });
+    const step = settingOf({ container: { env } });
     expect(step?.command).toBe(
       'kubectl -n team set env deployment/orders -c main LEADER_LEASE_DURATION=135 LEADER_RENEW_DEADLINE=90',
     );
@@ -227,9 +149,14 @@ describe('the settings', () => {
       /--leader-election-lease-duration=135s/,
     ],
     [
-      'a program with a ConfigMap',
-      { name: 'controller.routes.00-of-01', container: {} },
-      /renew-deadline=90s.*config-leader-election/,
+      'a program with a configuration',
+      { loss: { client: 'Patroni' }, container: {} },
+      /retry_timeout=90.*patronictl/,
+    ],
+    [
+      'a program without settings, but with a standby',
+      { name: 'aws-load-balancer-controller-leader', container: {}, spec: { replicas: 2 } },
+      /has a standby already\.$/,
     ],
     [
       'a program without settings',
@@ -238,7 +165,7 @@ describe('the settings', () => {
     ],
     ['another library', { loss: { client: 'the Python client' } }, /lease_duration, renew_deadline/],
   ])('are named without a command for %s', (_, known, text) => {
-    expect(stepsOf(known)[0]).toEqual({ text: expect.stringMatching(text) as string, command: null });
+    expect(settingOf(known)).toEqual({ text: expect.stringMatching(text) as string, command: null });
   });
 
   it('belong to clients that exist', () => {
@@ -265,7 +192,9 @@ describe('the policy', () => {
       match: { kinds: ['Lease'], names: ['orders'] },
       deadHolder: { action: 'Release', container: 'main' },
     });
-    expect(textOf({})).toMatch(/up to 135 s.*frozen leader or a lost node.*\nDo not use.*within about 5 s/);
+    expect(textOf({ container: {}, lease: {} })).toMatch(
+      /up to 135 s.*frozen leader or a lost node.*\nDo not use.*within about 5 s/,
+    );
   });
 
   it('names a namespace that is not guarded by default', () => {
@@ -281,8 +210,8 @@ describe('the policy', () => {
     expect([{ args: ['--leader-elect'] }, {}].map(containerOf)).toEqual(['main', 'CONTAINER']);
   });
 
-  it.each(['ingress-nginx-leader', 'ebs-csi-aws-com'])(
-    'is left out where it gains little or is unsafe: %s',
+  it.each(['cilium-operator-resource-lock', 'ebs-csi-aws-com'])(
+    'is left out where it gains nothing or is unsafe: %s',
     (name) => {
       expect(stepsOf({ name }).map(({ command }) => command)).toEqual([null, null]);
     },
@@ -294,7 +223,7 @@ describe('the policy', () => {
   });
 
   it.each(['endpoints/team/orders', 'lease/kube-system/kube-scheduler'])('is not offered for %s', (lock) => {
-    expect(stepsOf({ loss: { lock } }).at(-1)).toEqual({
+    expect(stepsOf({ loss: { lock } })[0]).toEqual({
       text: expect.stringContaining('up to 135 s; lockwarden releases') as string,
       command: null,
     });
@@ -314,7 +243,19 @@ describe('the pod', () => {
     [{ container: { resources: { limits: { cpu: '100m' } } } }, /CPU limit of 100m/, true],
     [{ container: { resources: { limits: { cpu: '1' } } } }, /CPU limit/, false],
     [{ container: { livenessProbe: {} } }, /liveness probe gives up after 30 s.*wait 135 s.*to 17/, true],
-    [{ container: { livenessProbe: {}, startupProbe: { failureThreshold: 30 } } }, /probe/, false],
+    [
+      { container: { livenessProbe: {}, startupProbe: { failureThreshold: 30 } } },
+      /kills each candidate/,
+      false,
+    ],
+    [{ container: { livenessProbe: {} } }, /If the liveness probe depends on the API server.*30 s/, true],
+    [
+      { name: 'cilium-operator-resource-lock', container: { livenessProbe: {} } },
+      /probe asks the API server/,
+      true,
+    ],
+    [{ container: { livenessProbe: { tcpSocket: {} } } }, /API server/, false],
+    [{ container: { livenessProbe: { failureThreshold: 17 } } }, /probe/, false],
   ])('%j has %s: %s', (known, hint, isGiven) => expect(hint.test(textOf(known))).toBe(isGiven));
 
   it('gets a longer probe if that kills each candidate', () => {

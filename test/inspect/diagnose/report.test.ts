@@ -4,6 +4,7 @@ import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { systemClock } from '../../../src/clock.ts';
 import { unnamed } from '../../../src/diagnosis/lock-names.ts';
 import { diagnosisReport, type DiagnosisReport } from '../../../src/inspect/diagnose/report.ts';
+import { suspensionPlace } from '../../../src/judge/suspension.ts';
 import { leaderAnnotation } from '../../../src/locks/annotation.ts';
 import { objectAt, type JsonObject } from '../../../src/locks/json.ts';
 import { leaseObject, podObject, timeAt } from '../../diagnosis/objects.ts';
@@ -109,11 +110,27 @@ it('takes the flags from the workload, and from the pod if that may not be read'
     { ...pod, metadata: { ...objectAt(pod, 'metadata'), ...owned }, spec: { containers } },
   ]);
   cluster.objects.set(path, { metadata: { name: 'shop' }, spec: { template: { spec: { containers } } } });
-  const firstStep = async () => (await report()).incidents[0]?.remedy?.steps[0];
-  expect((await firstStep())?.command).toMatch(/patch deployment\/shop [^]*--lease-duration=135s/);
+  const setting = async () => (await report()).incidents[0]?.remedy?.steps[2];
+  expect((await setting())?.command).toMatch(/patch deployment\/shop [^]*--lease-duration=135s/);
   cluster.forbidden.add(path);
-  expect(await firstStep()).toEqual({
+  expect(await setting()).toEqual({
     text: expect.stringContaining('--lease-duration=135s (now 15s)') as string,
     command: null,
   });
+});
+
+it('checks the early release against the lock, the policies and the suspension of the cluster', async () => {
+  const policies = '/apis/lockwarden.dev/v1alpha1/namespaces/team/lockpolicies';
+  const remedy = async () => JSON.stringify((await report()).incidents[0]?.remedy);
+  cluster.objects.set('/api/v1/namespaces/team', { metadata: { name: 'team' } });
+  cluster.lists.set(leases, [leaseObject(orders, { holder: 'a_1', renewed: -120, acquired: -600 })]);
+  cluster.lists.set(pods, [podObject('a', { ended: { at: -108, exitCode: 1 } })]);
+  expect(await remedy()).toMatch(/after the end of the leader’s pod.*kubectl apply/);
+  const spec = { deadHolder: { action: 'Release' } };
+  cluster.lists.set(policies, [{ metadata: { namespace: 'team', name: 'p', resourceVersion: '1' }, spec }]);
+  expect(await remedy()).toContain('covers this lock already');
+  cluster.objects.set(suspensionPlace('lockwarden-system').path, {});
+  expect(await remedy()).toContain('not released early: lockwarden is suspended');
+  cluster.forbidden.add(policies);
+  expect(await remedy()).toContain('because the policies were not read');
 });
