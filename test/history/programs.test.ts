@@ -11,6 +11,7 @@ import { auditReport, newHistory, clusterPolicy } from './support/reports.ts';
 const folder = new URL('../fixtures/programs/', import.meta.url);
 
 const withLease = [
+  'cert-manager',
   'coordinated',
   'kube-scheduler',
   'flink',
@@ -31,6 +32,10 @@ const withoutLease: Readonly<Record<string, LeaselessProgram>> = {
 
 /** The lock of a coordinated election is in kube-system, which is judged only by name. */
 const policy = clusterPolicy('match: { namespaces: [kube-system] }, enforcement: Deny');
+/** lockwarden released cert-manager's lock once, as this user. A recording lacks the pod's status, which proved the holder's end. */
+const withRelease = clusterPolicy(
+  'match: { namespaces: [kube-system] }, enforcement: Deny, exempt: { users: [sandbox-admin] }',
+);
 
 function eventsOf(name: string): readonly AuditEvent[] {
   const lines = readFileSync(new URL(`${name}.jsonl`, folder), 'utf8')
@@ -61,14 +66,16 @@ it('tests every recording', () =>
   ));
 
 describe.each(withLease)('the lease of %s', (name) => {
+  const history = () => newHistory(name === 'cert-manager' ? withRelease : policy);
+
   it('changes hands without a refusal', () => {
-    const { conclusion } = auditReport(eventsOf(name), newHistory(policy));
+    const { conclusion } = auditReport(eventsOf(name), history());
     expect(conclusion).toMatchObject({ denied: 0, startWith: 'defaults' });
     expect(conclusion.holderChanges).toBeGreaterThan(1);
   });
 
   it('cannot be stolen', () =>
-    expect(auditReport(withTheft(eventsOf(name)), newHistory(policy)).conclusion.denied).toBe(1));
+    expect(auditReport(withTheft(eventsOf(name)), history()).conclusion.denied).toBe(1));
 });
 
 it('the API server’s own handovers cause no warning', () =>
