@@ -11,8 +11,11 @@ export async function requesterOf(
   pod: PodRef,
   signal?: AbortSignal,
 ): Promise<Requester | null> {
-  const { namespace, name } = pod;
-  const found = await readPodNamed(client, pod, signal);
+  return requesterIn(await readPodNamed(client, pod, signal), pod);
+}
+
+/** The same for a pod that has been read. */
+export function requesterIn(found: unknown, { namespace, name }: PodRef): Requester | null {
   const account = textAt(found, 'spec', 'serviceAccountName');
   if (account === '') return null;
   return {

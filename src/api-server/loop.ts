@@ -31,12 +31,18 @@ export class Loop {
   readonly #backoff: Backoff;
   readonly #stopping = new AbortController();
   #running: Promise<void> | null = null;
+  #hasFailed = false;
   /** Aborted by a change, and when the loop ends. */
   #pause = new AbortController();
 
   constructor(options: LoopOptions) {
     this.#options = options;
     this.#backoff = new Backoff(options.backoff);
+  }
+
+  /** Whether the previous check has failed. `onError` can use this to log an outage only once. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
   }
 
   start(): void {
@@ -77,6 +83,7 @@ export class Loop {
     try {
       const pauseMs = await check(signal);
       this.#backoff.reset();
+      this.#hasFailed = false;
       return { pauseMs, quietMs: 0 };
     } catch (error) {
       // An error during shutdown is not a failure.
@@ -84,6 +91,7 @@ export class Loop {
       const quietMs = retryMs === undefined ? this.#backoff.nextMs(retryAfterMs(error)) : retryAfterMs(error);
       const pauseMs = Math.max(quietMs, retryMs ?? 0);
       onError(error, pauseMs);
+      this.#hasFailed = true;
       return { pauseMs, quietMs };
     }
   }

@@ -53,3 +53,9 @@ export async function repeat(work: () => void, ms: number, sleep: Sleep, signal:
     work();
   }
 }
+
+/** `repeat` as an object that can be started and stopped. */
+export function every(ms: number, sleep: Sleep, work: () => void): { start(): void; stop(): void } {
+  const stopping = new AbortController();
+  return { start: () => void repeat(work, ms, sleep, stopping.signal), stop: () => stopping.abort() };
+}

@@ -46,7 +46,7 @@ export type LockGroup = LockKind | 'NodeLease';
 export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   readonly pauses = new Pauses();
   #onFacts: (lock: LockRef, facts: LockFacts) => void = () => undefined;
-  #onShown: (lock: LockRef, before: Stored | null, after: Stored | null) => void = () => undefined;
+  readonly #shownListeners: ((lock: LockRef, before: Stored | null, after: Stored | null) => void)[] = [];
   readonly #isNodeLease: (lock: LockRef) => boolean;
   readonly #listed = new Set<LockGroup>();
   /** Groups whose watch has timed out, so their state may be stale. */
@@ -70,7 +70,11 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
 
   /** `listener` gets the old and new state on each change of a lock (null: none). It must be fast, because it runs on each renewal. */
   onShown(listener: (lock: LockRef, before: Stored | null, after: Stored | null) => void): void {
-    this.#onShown = listener;
+    this.#shownListeners.push(listener);
+  }
+
+  #onShown(lock: LockRef, before: Stored | null, after: Stored | null): void {
+    for (const listener of this.#shownListeners) listener(lock, before, after);
   }
 
   /** Calls `listener` after each change of one lock's memory, until the returned function is called. */

@@ -41,11 +41,18 @@ export function lockoutOf(write: LockWrite, decision: Decision, atMs: number): L
   };
 }
 
-/** The lockouts that replicas have reported lately, one for each lock. Keys of dead replicas stay, but their reports are too old. */
+/** The lockouts that replicas have reported lately, one for each lock. */
 export function readLockouts(configMap: unknown, nowMs: number): readonly Lockout[] {
   const recent = Object.values(objectAt(configMap, 'data'))
     .flatMap((text) => z.array(lockoutSchema).safeParse(parseJson(String(text))).data ?? [])
     .filter(({ refusedAtMs }) => nowMs - refusedAtMs <= lockoutMs)
     .sort((a, b) => a.refusedAtMs - b.refusedAtMs);
   return [...new Map(recent.map((each) => [each.lock, each])).values()];
+}
+
+/** The keys without a recent report. Replicas that ended during a lockout leave them behind. */
+export function outdatedLockoutKeys(configMap: unknown, nowMs: number): readonly string[] {
+  return Object.entries(objectAt(configMap, 'data'))
+    .filter(([key, text]) => readLockouts({ data: { [key]: text } }, nowMs - lockoutMs).length === 0)
+    .map(([key]) => key);
 }

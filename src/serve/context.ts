@@ -26,8 +26,11 @@ export interface Context extends Environment {
   readonly config: ServeConfig;
   /** Whether this process runs without an election. It then always leads, and unregisters when it stops. */
   readonly isStandalone: boolean;
-  /** The cluster's identity, and this process's user name in it. Set by `connect`; null: not known. */
-  readonly identity: { cluster: string | null; username: string | null };
+  /** The start fills in the cluster's identity, this process's user name, and the port that the webhook has got. Null: not known. */
+  readonly identity: { cluster: string | null; username: string | null; port: number };
+  readonly ownNamespace: string;
+  /** An estimate of the API server's time, in Unix milliseconds. */
+  readonly nowMs: () => number;
   /** How an administrator has stopped lockwarden, if at all: by a suspension, or by deleting the webhook configuration. */
   readonly controls: { suspension: Suspension | null; isTurnedOff: boolean };
   readonly readiness: Readiness;
@@ -45,9 +48,6 @@ export function createContext(config: ServeConfig, environment: Environment, sle
     isStandalone ? ['certificate', 'caches', 'webhook', 'serving'] : ['certificate', 'caches', 'serving'],
   );
   environment.metrics.ready.follow(() => Number(readiness.ready));
-  const identity = { cluster: null, username: null };
-  const controls = { suspension: null, isTurnedOff: false };
-  const sync = new InitialSync(readiness, sleep);
   // In a container, V8 limits the heap to half of the memory limit.
   const locksMax = locksThatFit(getHeapStatistics().heap_size_limit);
   const memories = new LockMemories<TrackedLock>({ isNodeLease, locksMax });
@@ -56,11 +56,13 @@ export function createContext(config: ServeConfig, environment: Environment, sle
     ...environment,
     config,
     isStandalone,
-    identity,
-    controls,
+    identity: { cluster: null, username: null, port: config.port },
+    ownNamespace: config.namespace,
+    nowMs: () => serverTime.estimateMs,
+    controls: { suspension: null, isTurnedOff: false },
     readiness,
     failures: new Failures(config.replicaName, environment),
-    sync,
+    sync: new InitialSync(readiness, sleep),
     memories,
     serverTime,
     sleep,

@@ -48,7 +48,7 @@ export function createWebhookServer(
     metrics,
   });
   const app = {
-    judge: createHandler(judge, reportAfterAnswer(reporter, log, checks), checks?.reviewer, () =>
+    judge: createHandler(judge, reportAfterAnswer(reporter, log), checks?.reviewer, () =>
       asWarnings(context.failures.current),
     ),
     settingsFor,
@@ -65,15 +65,10 @@ export function createWebhookServer(
  * Reports on the next tick, when the answer has been written. It must not be later: the callback holds on to the review, and under load many
  * reviews would survive the garbage collector's young generation.
  */
-function reportAfterAnswer(
-  reporter: Pick<DecisionReporter, 'report'>,
-  log: Log,
-  checks?: PolicyChecks,
-): Report {
+function reportAfterAnswer(reporter: Pick<DecisionReporter, 'report'>, log: Log): Report {
   return (write, decision, reviewUid) =>
     process.nextTick(() => {
       try {
-        checks?.holders.judged(write, decision);
         reporter.report(write, decision, reviewUid);
       } catch (error) {
         log.error({ err: error }, 'a decision could not be told of');

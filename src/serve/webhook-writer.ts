@@ -59,7 +59,6 @@ export class WebhookWriter implements LeaderTask {
   readonly #registered = Promise.withResolvers<undefined>();
   /** Resolves when the API server first has the configuration. */
   readonly registered = this.#registered.promise;
-  #port = 0;
   #kept: KeptObject;
   /** Null unless this replica leads. */
   #loop: Loop | null = null;
@@ -89,9 +88,7 @@ export class WebhookWriter implements LeaderTask {
     this.#kept = new KeptObject({ ...this.#context, ...place, drift });
   }
 
-  /** `port` is the one that the webhook really listens on. */
-  start(port: number): void {
-    this.#port = port;
+  start(): void {
     this.#observed.start();
   }
 
@@ -201,9 +198,9 @@ export class WebhookWriter implements LeaderTask {
   /** The writer checks every second, and the configuration of a large cluster takes milliseconds to build and to compare. */
   #configurationFor(caBundle: string, calls: Calls): JsonObject {
     if (this.#built?.caBundle === caBundle && this.#built.calls === calls) return this.#built.configuration;
-    const { config } = this.#context;
+    const { config, identity } = this.#context;
     const configuration = desiredConfiguration({
-      address: webhookAddress(config, this.#port),
+      address: webhookAddress(config, identity.port),
       caBundle,
       ownNamespace: config.namespace,
       enforcement: config.enforcement,

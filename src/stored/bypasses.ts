@@ -57,3 +57,10 @@ export function recentBypasses(configMap: JsonObject, nowMs: number): readonly B
     .filter(({ atMs }) => nowMs - atMs < bypassShownMs)
     .sort((a, b) => b.atMs - a.atMs);
 }
+
+/** The keys of replicas that have nothing recent to tell. */
+export function outdatedBypassKeys(configMap: JsonObject, nowMs: number): readonly string[] {
+  return [...readBypassEntries(configMap)].flatMap(([key, { atMs }]) =>
+    nowMs - atMs > bypassShownMs ? key : [],
+  );
+}

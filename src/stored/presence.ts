@@ -11,6 +11,10 @@ import { failureSchema } from './failures.ts';
 
 /** Name of the ConfigMap in lockwarden's namespace. */
 export const presenceName = 'lockwarden-replicas';
+export const presenceLabels = {
+  'app.kubernetes.io/managed-by': 'lockwarden',
+  'lockwarden.dev/component': 'replicas',
+};
 
 const text = z.string().min(1);
 const time = z.number().nullable().catch(null);

@@ -52,8 +52,7 @@ class World {
     const nowMs = (): number => t0 + this.second * 1_000;
     const renewals = trackerOf(this.context.memories, { nowMs });
     this.recorder = new IncidentRecorder({
-      bypassesOf: () => [],
-      wasReleasedByStranger: () => false,
+      bypasses: { recentOf: () => [], wasReleasedByStranger: () => false },
       ...this.context,
       ownNamespace: 'own',
       renewals,

@@ -4,13 +4,16 @@ import type { Decision } from '../../src/core/decision.ts';
 import { emptyRecord, stampsAt, type LockState, type Requester } from '../../src/core/lock.ts';
 import type { AdmissionRequest } from '../../src/judge/review.ts';
 import { listAt, textAt } from '../../src/locks/json.ts';
+import { Holders } from '../../src/serve/facts/holders.ts';
 import { LockWatches } from '../../src/serve/lock-watch.ts';
 import { Policies } from '../../src/serve/policies/policies.ts';
 import { PolicyChecks } from '../../src/serve/policies/policy-checks.ts';
 import { PolicyStatusWriter } from '../../src/serve/policies/policy-status.ts';
+import { ServiceAccounts } from '../../src/serve/policies/service-accounts.ts';
 import { called, fullyProtected } from '../judge/guards.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { cluster, lock, team } from '../policy/policies.ts';
+import { untilListed } from './context.ts';
 import { context, server, time } from './fixture.ts';
 
 const pod = 'orders-7d4b9c8f6d-x2x4z';
@@ -30,18 +33,20 @@ const requester: Requester = {
 };
 
 let policies: Policies;
+let holders: Holders;
+let accounts: ServiceAccounts;
 let checks: PolicyChecks;
 
 beforeEach(() => {
   policies = new Policies(context, new LockWatches(context));
-  checks = new PolicyChecks(context, policies.store);
-  context.memories.onShown((...change) => checks.holders.shown(...change));
+  [holders, accounts] = [new Holders(context), new ServiceAccounts(context)];
+  checks = new PolicyChecks(context, policies.store, holders, accounts);
   context.memories.stored(lock, state, time.monotonicMs(), true);
 });
 
 function judgeAcquisition(): void {
   const write = { operation: 'CREATE', lock, before: null, after: state, requester, dryRun: false } as const;
-  checks.holders.judged(write, { outcome: 'Allow', transition: 'create-held' } as Decision);
+  holders.judged(write, { outcome: 'Allow', transition: 'create-held' } as Decision);
 }
 
 function apply(spec: object, kind = 'LockPolicy', namespace = 'team'): string {
@@ -114,11 +119,13 @@ describe('with a holder that the replica has judged', () => {
 
 describe('with a holder that the replica has not judged', () => {
   function start(): void {
-    checks.start();
+    void untilListed(context);
+    holders.start();
+    accounts.start();
     const timer = setInterval(() => time.advance(100), 5);
-    onTestFinished(() => {
+    onTestFinished(async () => {
       clearInterval(timer);
-      return checks.stop();
+      await Promise.all([holders.stop(), accounts.stop()]);
     });
   }
 
@@ -135,7 +142,7 @@ describe('with a holder that the replica has not judged', () => {
       const asked = await server.next();
       if (asked.url.searchParams.has('watch')) asked.stream();
       else if (asked.url.pathname.endsWith(`/pods/${pod}`))
-        asked.reply(200, { spec: { serviceAccountName: 'orders' } });
+        asked.reply(200, { metadata: { uid: 'p' }, spec: { serviceAccountName: 'orders' } });
       else asked.reply(200, { metadata, items: [{ metadata }] });
     }
     await vi.waitFor(() => expect(apply(typo)).toContain('CandidateNotAllowed'));

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { KubeError } from '../../src/api-server/errors.ts';
 import { presenceName, type ReplicaState } from '../../src/stored/presence.ts';
 import { Roster } from '../../src/serve/certificates/roster.ts';
 import { failure, type Asked } from '../api-server/support/fake-api-server.ts';
@@ -26,8 +27,8 @@ function listOf(data: Readonly<Record<string, string>>, version: string): object
 }
 
 /** Starts a roster whose first list has `data`. Resolves to its watch. */
-async function start(data: Readonly<Record<string, string>>) {
-  roster = new Roster(configure({ namespace: 'guards', replicaName: 'one' }), { wakeTasks });
+async function start(data: Readonly<Record<string, string>>, leads = true) {
+  roster = new Roster(configure({ namespace: 'guards', replicaName: 'one' }), { wakeTasks, leads });
   roster.start();
   (await server.next()).reply(200, { metadata: { resourceVersion: '1' }, items: [listOf(data, '1')] });
   return (await server.next()).stream();
@@ -70,21 +71,26 @@ describe('the roster', () => {
   });
 
   it('removes only replicas that have been dead for long', async () => {
-    await start({ two: line(nowMs - minute), dead: line(nowMs - 6 * minute) });
-    const removing = roster.removeDead();
+    const lines = { one: line(nowMs), two: line(nowMs - minute), dead: line(nowMs - 6 * minute) };
+    await start(lines);
+    roster.report(state);
+    (await write()).reply(200, listOf(lines, '2'));
     const asked = await write();
     expect(asked.body).toEqual({ data: { dead: null } });
-    // Neither beside this request, nor right after it.
-    await roster.removeDead();
     asked.reply(500, {});
-    await removing;
-    await roster.removeDead();
-    expect(logger.lines).toEqual(['warn roster not tidied']);
+    await time.asleep(heartbeatMs, heartbeatMs);
+    expect([server.waiting, logger.lines]).toEqual([0, ['warn roster not tidied']]);
   });
 
-  it('writes nothing if there is nothing to remove', async () => {
-    await start({ two: line(nowMs - minute) });
-    await roster.removeDead();
+  it.each([
+    ['nobody has been dead for long', minute, true],
+    ['this replica does not lead', 6 * minute, false],
+  ])('removes nothing if %s', async (_, agoMs, leads) => {
+    const lines = { one: line(nowMs), two: line(nowMs - agoMs) };
+    await start(lines, leads);
+    roster.report(state);
+    (await write()).reply(200, listOf(lines, '2'));
+    await time.asleep(heartbeatMs, heartbeatMs);
     expect(server.waiting).toBe(0);
   });
 
@@ -175,6 +181,13 @@ describe('the report of a replica', () => {
     expect(logger.lines).toEqual([]);
   });
 
+  it('has its failures, even before it has read a certificate', async () => {
+    context.failures.failed('PodLookups', new KubeError('forbidden', 'no right'));
+    const asked = await write();
+    expect(reported(asked)).toMatchObject({ saidAtMs: nowMs, failures: [{ reason: 'no right' }] });
+    asked.reply(200, {});
+  });
+
   it('waits until the time is known', async () => {
     context.memories.serverTimeAt = () => null;
     roster.report(state);
@@ -204,7 +217,7 @@ describe('the report of a replica', () => {
 
 describe('a standalone process', () => {
   it('is the only and the last replica', async () => {
-    roster = new Roster(configure({ ...standalone, replicaName: 'one' }), { wakeTasks });
+    roster = new Roster(configure({ ...standalone, replicaName: 'one' }), { wakeTasks, leads: true });
     expect(roster.living()).toEqual([]);
     roster.report(state);
     roster.report({ ...state });

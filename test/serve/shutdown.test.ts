@@ -2,31 +2,37 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { timerSleep, untilAborted } from '../../src/api-server/ports.ts';
 import type { ServeOptions } from '../../src/config.ts';
-import { shutDown, type ShutdownComponents } from '../../src/serve/shutdown.ts';
+import { Components, type Component } from '../../src/serve/components.ts';
+import { shutdownDeadline, withdraw, type Duties } from '../../src/serve/shutdown.ts';
 import { configure, logger, standalone } from './fixture.ts';
 
 const hang = (): Promise<never> => new Promise(() => undefined);
 
 /** Shuts down components that record their calls. */
-function run(options: Partial<ServeOptions>, overrides: Partial<ShutdownComponents> = {}) {
+function run(options: Partial<ServeOptions>, overrides: Partial<Duties & { canary: Component }> = {}) {
   const calls: string[] = [];
   const step = (name: string) => () => Promise.resolve(void calls.push(name));
   const hurry = new AbortController();
-  const components: ShutdownComponents = {
+  const duties: Duties = {
     context: { ...configure(options), sleep: timerSleep },
-    canary: { stop: step('canary') },
     heartbeat: { stop: step('heartbeat'), release: step('release') },
     roster: { leave: () => step('leave')().then(() => true) },
     leadership: { resign: step('resign') },
     webhookWriter: { remove: step('unregister') },
     standInKeeper: { remove: step('switch') },
     webhook: { drain: step('drain') },
-    readApi: { close: step('readApi') },
-    reporter: { stop: () => calls.push('reporter') },
-    background: [{ stop: step('rest') }],
     ...overrides,
   };
-  return { hurry, calls, done: shutDown(components, hurry.signal) };
+  const components = new Components();
+  components.add('reporting', { stop: step('reporter') });
+  components.add('checks', overrides.canary ?? { stop: step('canary') });
+  components.add('background', { stop: step('rest') });
+  components.add('service', { stop: (signal) => withdraw(duties, signal) });
+  return {
+    hurry,
+    calls,
+    done: components.stop(hurry.signal, shutdownDeadline(duties.context, hurry.signal)),
+  };
 }
 
 test.each([
@@ -53,7 +59,7 @@ test.each([
 ])('the order of steps of %s', async (_, options, overrides, expected) => {
   const { calls } = run(options, overrides);
   await sleep(20);
-  expect(calls.join(' ')).toBe(`readApi canary ${expected}`);
+  expect(calls.join(' ')).toBe(`canary ${expected}`);
 });
 
 test('a standalone process continues after a roster timeout and a failed removal', async () => {
@@ -62,14 +68,14 @@ test('a standalone process continues after a roster timeout and a failed removal
     webhookWriter: { remove: () => Promise.reject(new Error('forbidden')) },
   });
   await done;
-  expect(calls.join(' ')).toBe('readApi canary heartbeat resign switch drain reporter rest');
+  expect(calls.join(' ')).toBe('canary heartbeat resign switch drain reporter rest');
   expect(logger.lines).toEqual(['error webhook configuration not removed']);
 });
 
 test('the guard Lease is left to expire if the roster does not answer', async () => {
   const { calls, done } = run({}, { roster: { leave: (signal) => untilAborted(signal).then(() => false) } });
   await done;
-  expect(calls.join(' ')).toBe('readApi canary heartbeat drain resign reporter rest');
+  expect(calls.join(' ')).toBe('canary heartbeat drain resign reporter rest');
 });
 
 test.each([
@@ -102,4 +108,10 @@ test('a second signal aborts writes, closes connections, and logs what is left b
   expect(logger.lines).toEqual(['error webhook configuration not removed', 'error switch not removed']);
   expect(logger.fields).toMatchObject([{ reason: 'given up' }, { reason: 'given up' }]);
   expect(calls.slice(-4)).toEqual(['drain', 'drain', 'reporter', 'rest']);
+});
+
+test('the later groups are stopped although one hangs', async () => {
+  const { calls, done } = run({ shutdownGracePeriod: '10ms' }, { webhook: { drain: hang } });
+  await done;
+  expect(calls.slice(-2)).toEqual(['reporter', 'rest']);
 });

@@ -21,8 +21,11 @@ async function setUp() {
   });
   model.objects.set('/api/v1/namespaces/own', {});
   const start = (replicaName: string): SummaryWriter => {
-    const writer = new SummaryWriter(testContext(client, { replicaName }));
-    writer.start({ canary: { isProven: true }, roster: { living: () => [] } });
+    const writer = new SummaryWriter(testContext(client, { replicaName }), {
+      canary: { isProven: true },
+      roster: { living: () => [] },
+    });
+    writer.start();
     return writer;
   };
   const summary = () => parseSummary(model.objects.get(path) ?? {});

@@ -29,7 +29,8 @@ beforeEach(async () => {
   caBundle = 'one';
   writer = new WebhookWriter(configure(standalone), policies, certificates);
   // The watch is stopped, so that the tests decide when the writer notices a change.
-  writer.start(4711);
+  context.identity.port = 4711;
+  writer.start();
   await Promise.all([writer.stop(), untilListed(context)]);
 });
 

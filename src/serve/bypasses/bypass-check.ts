@@ -4,8 +4,6 @@
  * Only one replica is asked about a write, so each publishes what it has allowed and what it has not (`stored/bypasses.ts`). The answer to
  * a patch has the lists of all. The first replica to claim a bypass there reports it.
  */
-import { Loop } from '../../api-server/loop.ts';
-import { patchConfigMap } from '../../api-server/patch-config-map.ts';
 import { abortAfter, repeat } from '../../api-server/ports.ts';
 import type { Decision } from '../../core/decision.ts';
 import { podOf } from '../../core/identity.ts';
@@ -19,15 +17,16 @@ import { messageOf } from '../../errors.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { bypassSchema, type Bypass } from '../../records/bypass.ts';
 import { BypassLists, compareMs } from '../../stored/bypass-lists.ts';
-import { bypassesName, bypassShownMs, readBypassEntries, writeKeyOf } from '../../stored/bypasses.ts';
+import { bypassesName, outdatedBypassKeys, readBypassEntries, writeKeyOf } from '../../stored/bypasses.ts';
+import type { ProtectionReport } from '../canary/protection-report.ts';
+import type { Roster } from '../certificates/roster.ts';
 import type { Context } from '../context.ts';
+import { Publisher } from '../publisher.ts';
 
 export interface BypassSources {
   readonly store: Pick<PolicyStore, 'effectiveFor'>;
-  /** A test of whether the present webhook configuration sends the writes of a lock to lockwarden. */
-  readonly coverage: () => (lock: LockRef) => boolean;
-  /** The names of all replicas that may take calls, including this one. */
-  readonly replicas: () => readonly string[];
+  readonly protection: Pick<ProtectionReport, 'guard'>;
+  readonly roster: Pick<Roster, 'living' | 'unheard'>;
   readonly report: (bypass: Bypass, object: { readonly uid: string; readonly id: string }) => void;
 }
 
@@ -51,58 +50,53 @@ const callMs = 2_000;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const lastWriteMs = 1_000;
 
-export class BypassCheck {
-  readonly #context: Context;
+export class BypassCheck extends Publisher {
   readonly #sources: BypassSources;
   readonly #lists: BypassLists;
-  readonly #loop: Loop;
   readonly #stopping = new AbortController();
   #snapshots: readonly Snapshot[] = [];
-  /** The keys of replicas that have nothing recent to tell. */
-  #outdated: readonly string[] = [];
 
   constructor(context: Context, sources: BypassSources) {
-    this.#context = context;
-    this.#sources = sources;
-    this.#lists = new BypassLists(context.config.replicaName);
-    this.#loop = new Loop({
+    super(context, {
+      name: bypassesName,
       check: (signal) => this.#compare(signal),
       onError: (error, retryInMs) =>
         context.logger.warn({ reason: messageOf(error), retryInMs }, 'stored writes not compared'),
+      outdatedIn: (configMap) => outdatedBypassKeys(configMap, context.nowMs()),
       backoff: { baseMs: compareMs, capMs: 2 * compareMs },
-      sleep: context.sleep,
     });
+    this.#sources = sources;
+    this.#lists = new BypassLists(context.config.replicaName);
   }
 
-  start(): void {
-    this.#loop.start();
-    void repeat(() => this.#takeSnapshot(), 1_000, this.#context.sleep, this.#stopping.signal);
+  override start(): void {
+    super.start();
+    void repeat(() => this.#takeSnapshot(), 1_000, this.context.sleep, this.#stopping.signal);
   }
 
   /** Publishes the last allowed writes, which the other replicas would otherwise doubt. */
-  async stop(): Promise<void> {
+  override async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#loop.stop();
+    await super.stop();
     if (this.#lists.isBusy)
-      await this.#publish(abortAfter(lastWriteMs, this.#context.sleep)).catch(() => false);
+      await this.#publish(abortAfter(lastWriteMs, this.context.sleep)).catch(() => false);
   }
 
   decided(write: LockWrite, decision: Decision): void {
     const { lock, before, after, dryRun } = write;
     const isRoutine = ['renew', 'unchanged', 'unheld'].includes(decision.transition);
     if (dryRun || isRoutine || decision.outcome === 'Deny' || this.#isTooLate(write, decision)) return;
-    const { serverTime, isStandalone } = this.#context;
+    const { serverTime, isStandalone } = this.context;
     const key = writeKeyOf(lock, before, after);
     if (decision.violations[0]?.reason === 'ForeignRelease') this.#lists.markForeign(key);
     this.#lists.allowed(key, serverTime.estimateMs, !isStandalone);
-    this.#loop.wake();
+    this.wake();
   }
 
   /** Takes a watch event before the memory does. `state` is the object's last one if it `isDeleted`. */
   event(lock: LockRef, before: Stored | null, state: LockState, isDeleted: boolean): void {
     const [after, arrival] = [isDeleted ? null : state, this.#arrival()];
-    const ending =
-      before?.holder == null ? shownEnding(this.#context.memories.memoryOf(lock), arrival) : null;
+    const ending = before?.holder == null ? shownEnding(this.context.memories.memoryOf(lock), arrival) : null;
     const end = earlyEndOf({ before, after, ending }, arrival);
     const settings = end && this.#sources.store.effectiveFor(lock)?.settings;
     if (end === null || settings == null) return;
@@ -118,20 +112,21 @@ export class BypassCheck {
       isTheft: end.isForeign && isRefused,
       judges: () => this.#judgesOf(lock, writtenAt, end.isForeign),
     });
-    this.#loop.wake();
+    this.wake();
   }
 
   /** The recent bypasses of a lock, whichever replica has reported them. Null while a write to it is being compared. */
   recentOf(lock: string): readonly Bypass[] | null {
-    return this.#lists.recentOf(lock, this.#context.clock.monotonicMs());
+    return this.#lists.recentOf(lock, this.context.clock.monotonicMs());
   }
 
+  /** The replica that has judged the release tells this. The answer is known once `recentOf` has one. */
   wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
     return this.#lists.wasReleasedByStranger(lock, holder, atMs);
   }
 
   #arrival(): Arrival {
-    const { clock, memories, serverTime } = this.#context;
+    const { clock, memories, serverTime } = this.context;
     const at = clock.monotonicMs();
     return { at, waitedMs: at - memories.pauses.earliestArrival(at), serverMs: serverTime.estimateMs };
   }
@@ -149,11 +144,14 @@ export class BypassCheck {
   }
 
   #takeSnapshot(): void {
-    const { clock, readiness, sync } = this.#context;
-    const { coverage, replicas } = this.#sources;
+    const { clock, readiness, sync } = this.context;
+    const { protection, roster } = this.#sources;
     // A replica that starts does not know the configuration yet.
-    const covers = sync.isDone ? coverage() : () => true;
-    const snapshot = { at: clock.monotonicMs(), isReady: readiness.ready, covers, replicas: replicas() };
+    const guard = sync.isDone ? protection.guard : null;
+    const covers = (lock: LockRef) => !guard || (!guard.isSuspended && guard.failurePolicyFor(lock) !== null);
+    // A replica that cannot reach the API server may still be called by it.
+    const replicas = [...roster.living(), ...roster.unheard()].map(({ name }) => name);
+    const snapshot = { at: clock.monotonicMs(), isReady: readiness.ready, covers, replicas };
     this.#snapshots = [...this.#snapshots.slice(1 - snapshotsMax), snapshot];
   }
 
@@ -169,21 +167,15 @@ export class BypassCheck {
   async #compare(signal: AbortSignal): Promise<number> {
     if (!(await this.#publish(signal))) return this.#lists.isBusy ? compareMs : Infinity;
     if (this.#lists.hasClaims) await this.#publish(signal);
-    await this.#context.sleep(compareMs, signal);
+    await this.context.sleep(compareMs, signal);
     return this.#lists.isBusy ? 0 : repairMs;
   }
 
   /** Resolves to false if there was nothing to write. @throws KubeError */
   async #publish(signal: AbortSignal): Promise<boolean> {
-    const { client, clock, config, serverTime } = this.#context;
-    const atMs = Math.floor(serverTime.estimateMs);
-    const own = this.#lists.entry(atMs, clock.monotonicMs());
+    const own = this.#lists.entry(Math.floor(this.context.nowMs()), this.context.clock.monotonicMs());
     if (own === null) return false;
-    const removed = Object.fromEntries(this.#outdated.map((name) => [name, null]));
-    const data = { ...removed, [config.replicaName]: JSON.stringify(own) };
-    const place = { namespace: config.namespace, name: bypassesName };
-    const entries = readBypassEntries(await patchConfigMap(client, place, data, signal));
-    this.#outdated = [...entries].flatMap(([name, each]) => (atMs - each.atMs > bypassShownMs ? name : []));
+    const entries = readBypassEntries(await this.write(own, signal));
     for (const each of this.#lists.compare(entries)) this.#sources.report(each.bypass, each);
     return true;
   }

@@ -142,7 +142,6 @@ export class ReplicaCertificates implements LeaderTask {
 
   #checked(served: Certificate | null, { problem, works }: LeafStatus, offer: Offer): void {
     const { config, readiness, metrics, serverTime } = this.#context;
-    const { leadership, roster } = this.#dependencies;
     const { expiry } = metrics.certificates;
     const isEarly = this.#firstTrust.isAwaited(served !== null, serverTime.atLeastMs ?? 0);
     const why = problem ?? (isEarly ? 'API servers are given time to load its CA' : 'ok');
@@ -159,9 +158,8 @@ export class ReplicaCertificates implements LeaderTask {
       brought: describeExternal(config.certificates),
     };
     this.#report();
-    if (leadership.leads) void roster.removeDead();
     // Only followers repair the CA bundle. The leader writes the whole configuration.
-    const needsRepair = problem !== null && !leadership.leads;
+    const needsRepair = problem !== null && !this.#dependencies.leadership.leads;
     this.#repair.check(needsRepair ? offer.caPem : null, serverTime.atLeastMs ?? 0);
   }
 

@@ -1,16 +1,16 @@
-/** Reports this replica's state to the others, and watches theirs. Each replica patches its own line, so no two writes compete. */
-import { patchConfigMap } from '../../api-server/patch-config-map.ts';
+/** Reports this replica's state to the others, and watches theirs. */
 import { objectAt, type JsonObject } from '../../locks/json.ts';
-import { Loop } from '../../api-server/loop.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
 import { abortAfter, untilAborted } from '../../api-server/ports.ts';
 import { messageOf } from '../../errors.ts';
 import type { Context } from '../context.ts';
+import { Publisher } from '../publisher.ts';
 import type { Leadership } from '../leadership.ts';
 import {
   afterReport,
   judgedAtMs,
   living,
+  presenceLabels,
   presenceName,
   readReplicas,
   type OwnReports,
@@ -18,25 +18,18 @@ import {
   type ReplicaState,
 } from '../../stored/presence.ts';
 
-/** Lines by the name of the replica; null removes one. */
-type Lines = Readonly<Record<string, string | null>>;
-
 /** LIMIT: five replicas that report every five seconds make one small write a second. */
 const intervalMs = 5_000;
 /** LIMIT: a dead replica's line stays long after the leader stops waiting for it, so that an operator can still see it. By then, Kubernetes evicts the pods of a node that is cut off. */
 const forgottenMs = 5 * 60_000;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const removeTimeoutMs = 1_000;
-const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'replicas' };
 
 /** A standalone process has a roster of one, in memory. */
-export class Roster {
-  readonly #context: Context;
+export class Roster extends Publisher {
   readonly #leadership: Pick<Leadership, 'wakeTasks'>;
   readonly #name: string;
-  readonly #collection: string;
   readonly #observed: ObservedObject;
-  readonly #loop: Loop;
   #state: ReplicaState | null = null;
   #parsed: { readonly object: JsonObject | null; readonly replicas: readonly Replica[] } | null = null;
   /** The lines of a list that was deleted. A replica that is cut off cannot write its own again. */
@@ -44,64 +37,49 @@ export class Roster {
   #reports: OwnReports | null = null;
   /** The last regular write of this replica's line. */
   #reporting: Promise<unknown> = Promise.resolve();
-  /** The earliest time for the next removal, so that a slow API server does not get several at once. */
-  #tidiesAt = -Infinity;
   #isLeaving = false;
-  /** Whether the current failure was already logged. */
-  #isFailing = false;
 
-  constructor(context: Context, leadership: Pick<Leadership, 'wakeTasks'>) {
-    const { config, logger, sleep } = context;
-    this.#context = context;
+  constructor(context: Context, leadership: Pick<Leadership, 'wakeTasks' | 'leads'>) {
+    super(context, {
+      name: presenceName,
+      labels: presenceLabels,
+      check: (signal) => (this.#reporting = this.#publish(signal)),
+      onError: (error) => {
+        if (!this.hasFailed)
+          context.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'presence not told');
+      },
+      outdatedIn: (list) =>
+        leadership.leads ? readReplicas(list).flatMap((it) => (this.#isForgotten(it) ? it.name : [])) : [],
+      retryMs: intervalMs,
+    });
     this.#leadership = leadership;
-    this.#name = config.replicaName;
-    this.#collection = `/api/v1/namespaces/${config.namespace}/configmaps`;
+    this.#name = context.config.replicaName;
     this.#observed = new ObservedObject(
-      { collection: this.#collection, name: presenceName },
+      { collection: `/api/v1/namespaces/${context.ownNamespace}/configmaps`, name: presenceName },
       { ...context, what: `configmap/${presenceName}`, onChange: () => this.#changed() },
     );
-    this.#loop = new Loop({
-      check: async (signal) => {
-        const line = this.#line();
-        if (line !== null) {
-          await (this.#reporting = this.#write({ [this.#name]: line }, signal));
-          this.#reports = afterReport(this.#reports, this.#nowMs);
-        }
-        this.#isFailing = false;
-        return intervalMs;
-      },
-      onError: (error) => {
-        if (!this.#isFailing)
-          logger.warn({ replica: this.#name, reason: messageOf(error) }, 'presence not told');
-        this.#isFailing = true;
-      },
-      retryMs: intervalMs,
-      sleep,
-    });
-    context.failures.onChange(() => this.#loop.wake());
+    context.failures.onChange(() => this.wake());
   }
 
-  start(): void {
-    if (this.#context.isStandalone) return;
-    this.#loop.start();
+  override start(): void {
+    if (this.context.isStandalone) return;
+    super.start();
     this.#observed.start();
   }
 
   /** Removes this replica's line, so that nobody waits for it. */
-  async stop(): Promise<void> {
-    if (this.#context.isStandalone) return;
-    await Promise.all([this.#loop.stop(), this.#observed.stop()]);
-    await this.#write({ [this.#name]: null }, abortAfter(removeTimeoutMs, this.#context.sleep)).catch(
-      () => undefined,
-    );
+  override async stop(): Promise<void> {
+    if (this.context.isStandalone) return;
+    await Promise.all([super.stop(), this.#observed.stop()]);
+    await this.write(null, abortAfter(removeTimeoutMs, this.context.sleep)).catch(() => undefined);
   }
 
   /** Sets this replica's state. A change is written at once. */
   report(state: ReplicaState): void {
     if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
     this.#state = state;
-    if (this.#context.isStandalone) this.#leadership.wakeTasks();
-    else this.#loop.wake();
+    if (this.context.isStandalone) this.#leadership.wakeTasks();
+    else this.wake();
   }
 
   /** All lines. They are read several times a second, and change less often. */
@@ -118,7 +96,7 @@ export class Roster {
 
   /** The live replicas, including this one. */
   living(): readonly Replica[] {
-    if (!this.#context.isStandalone) return living(this.#replicas, judgedAtMs(this.#reports, this.#nowMs));
+    if (!this.context.isStandalone) return living(this.#replicas, judgedAtMs(this.#reports, this.#nowMs));
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
@@ -135,33 +113,27 @@ export class Roster {
    * unready for a different reason. Never rejects.
    */
   async leave(signal: AbortSignal): Promise<boolean> {
-    if (this.#context.isStandalone) return true;
+    if (this.context.isStandalone) return true;
     this.#isLeaving = true;
     // A write that is under way would overtake this one, and take the announcement back.
     await Promise.race([this.#reporting.catch(() => undefined), untilAborted(signal)]);
     let list = this.#observed.object;
     try {
       // The response has the list right after this write. If several replicas leave at once, the last writer sees all others leaving.
-      list = await this.#write({ [this.#name]: this.#line() }, signal);
+      list = await this.write(this.#line(), signal);
     } catch (error) {
-      this.#context.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
+      this.context.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
     }
     const others = living(readReplicas(list), this.#nowMs).filter(({ name }) => name !== this.#name);
     return others.every(({ leaves, servesLeaf }) => leaves === true || servesLeaf === null);
   }
 
-  /** Removes the lines of replicas that were killed. Never rejects. */
-  async removeDead(): Promise<void> {
-    const dead = this.#replicas.filter((each) => this.#isForgotten(each));
-    const at = this.#context.clock.monotonicMs();
-    if (dead.length === 0 || at < this.#tidiesAt) return;
-    this.#tidiesAt = Infinity;
-    try {
-      await this.#write(Object.fromEntries(dead.map(({ name }) => [name, null])));
-    } catch (error) {
-      this.#context.logger.warn({ reason: messageOf(error) }, 'roster not tidied');
-    }
-    this.#tidiesAt = this.#context.clock.monotonicMs() + intervalMs;
+  async #publish(signal: AbortSignal): Promise<number> {
+    const line = this.#line();
+    if (line === null) return intervalMs;
+    await this.write(line, signal);
+    this.#reports = afterReport(this.#reports, this.#nowMs);
+    return intervalMs;
   }
 
   #isForgotten({ saidAtMs }: Replica): boolean {
@@ -170,31 +142,22 @@ export class Roster {
 
   /** If the time is unknown, all listed replicas count as live. */
   get #nowMs(): number {
-    return this.#context.serverTime.atLeastMs ?? 0;
+    return this.context.serverTime.atLeastMs ?? 0;
   }
 
   #changed(): void {
     // Somebody has deleted the list, or this line of it. Until it is back, a leader would not wait for this replica.
-    if (!Object.hasOwn(objectAt(this.#observed.object, 'data'), this.#name)) this.#loop.wake();
+    if (!Object.hasOwn(objectAt(this.#observed.object, 'data'), this.#name)) this.wake();
     this.#leadership.wakeTasks();
   }
 
   /** Null: there is nothing to report yet, or the time is not known. */
-  #line(): string | null {
-    const saidAtMs = this.#context.serverTime.atLeastMs;
-    if (this.#state === null || saidAtMs === null) return null;
-    const failures = this.#context.failures.current;
-    return JSON.stringify({
-      ...this.#state,
-      saidAtMs,
-      ...(failures.length > 0 && { failures }),
-      ...(this.#isLeaving && { leaves: true }),
-    });
-  }
-
-  /** Resolves to the new state of the ConfigMap. @throws KubeError */
-  #write(data: Lines, signal?: AbortSignal): Promise<JsonObject> {
-    const { client, config } = this.#context;
-    return patchConfigMap(client, { namespace: config.namespace, name: presenceName, labels }, data, signal);
+  #line(): object | null {
+    const saidAtMs = this.context.serverTime.atLeastMs;
+    const failures = this.context.failures.current;
+    // A replica that cannot read its certificate has no state, and must still say why.
+    const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
+    if (state === null || saidAtMs === null) return null;
+    return { ...state, saidAtMs, ...(this.#isLeaving && { leaves: true }) };
   }
 }

@@ -22,7 +22,7 @@ import { afterLeaseMs, FactIndex, type Circumstances } from '../../diagnosis/cir
 import { lateAfterMs, vacancyOf } from '../../diagnosis/tenure.ts';
 import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
 import { Pacer } from '../../api-server/pacer.ts';
-import type { Bypass } from '../../records/bypass.ts';
+import type { BypassCheck } from '../bypasses/bypass-check.ts';
 import type { RenewalTracker } from '../renewal-tracker.ts';
 import type { LockChange, LossCase, TrackedLock, Trouble } from '../tracked-lock.ts';
 import { IncidentLookups, type LookupOptions } from './lookups.ts';
@@ -35,10 +35,7 @@ export interface IncidentRecorderOptions extends LookupOptions {
   readonly ownNamespace: string;
   readonly renewals: RenewalTracker;
   readonly reporter: Pick<IncidentReporter, 'lost' | 'recovered' | 'dropped'>;
-  /** The recent writes to a lock that no replica had allowed. Null: that is not known yet. */
-  readonly bypassesOf: (lock: string) => readonly Bypass[] | null;
-  /** By the word of the replica that has judged the release. It is known when the bypasses are. */
-  readonly wasReleasedByStranger: (lock: string, holder: string, atMs: number) => boolean;
+  readonly bypasses: Pick<BypassCheck, 'recentOf' | 'wasReleasedByStranger'>;
 }
 
 /** Whether a renewal is late that has not been explained, and whether its holder may still be trying. */
@@ -66,7 +63,7 @@ const [leaderlessMaxMs, afterDeletionMaxMs] = [86_400_000, 3_600_000];
 /** LIMIT: a pod that releases a lock after a short time, and keeps running, may have used it as a mutex. That must not alert. */
 const mutexMaxMs = 600_000;
 
-export class IncidentRecorder {
+export class IncidentRecorder extends Loop {
   readonly #options: IncidentRecorderOptions;
   readonly #lookups: IncidentLookups;
   readonly #surroundings: Surroundings;
@@ -75,29 +72,20 @@ export class IncidentRecorder {
   readonly #contact: Contact;
   readonly #looks = new TokenBucket(lookRate);
   readonly #backoff = new Backoff({ baseMs: lookEveryMs, capMs: 30_000 });
-  readonly #loop: Loop;
   /** No look begins before this time, on the monotonic clock. */
   #pausedUntil = -Infinity;
 
   constructor(options: IncidentRecorderOptions) {
-    this.#options = options;
-    this.#contact = options.renewals.contact;
-    this.#lookups = new IncidentLookups(options);
-    this.#surroundings = new Surroundings(this.#lookups, this.#contact, options);
-    this.#loop = new Loop({
+    super({
       check: (signal) => this.#tick(signal).then(() => tickMs),
       onError: (error) => options.logger.error({ err: error }, 'search for lost locks failed'),
       retryMs: tickMs,
       sleep: options.sleep,
     });
-  }
-
-  start(): void {
-    this.#loop.start();
-  }
-
-  stop(): Promise<void> {
-    return this.#loop.stop();
+    this.#options = options;
+    this.#contact = options.renewals.contact;
+    this.#lookups = new IncidentLookups(options);
+    this.#surroundings = new Surroundings(this.#lookups, this.#contact, options);
   }
 
   /** How many locks have lost their leader and have no new one. */
@@ -184,14 +172,14 @@ export class IncidentRecorder {
   #withReleaser(loss: Loss): Loss {
     const { lock, ending, holder, releasedMs } = loss;
     if (ending !== 'released' || holder === null || releasedMs === null) return loss;
-    const isForeign = this.#options.wasReleasedByStranger(lock, holder, releasedMs);
+    const isForeign = this.#options.bypasses.wasReleasedByStranger(lock, holder, releasedMs);
     return isForeign ? { ...loss, ending: 'freed', releaser: 'stranger' } : loss;
   }
 
   /** False if they are not known yet. */
   #addBypasses(open: LossCase): boolean {
-    const facts = this.#options
-      .bypassesOf(open.loss.lock)
+    const facts = this.#options.bypasses
+      .recentOf(open.loss.lock)
       ?.map((each): Fact => ({ kind: 'bypass', ...each }));
     if (facts !== undefined && facts.length > 0) open.facts = distinct([...open.facts, ...facts]);
     return facts !== undefined;

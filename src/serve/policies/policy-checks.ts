@@ -10,8 +10,8 @@ import type { Effective } from '../../policy/effective.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import type { Context } from '../context.ts';
-import { Holders } from '../facts/holders.ts';
-import { ServiceAccounts } from './service-accounts.ts';
+import type { Holders } from '../facts/holders.ts';
+import type { ServiceAccounts } from './service-accounts.ts';
 
 interface Evaluation {
   readonly effective: Effective;
@@ -27,7 +27,7 @@ const sortedForMs = 10_000;
 const namespaceMsMax = 100;
 
 export class PolicyChecks {
-  readonly holders: Holders;
+  readonly #holders: Holders;
   readonly reviewer: PolicyReviewer;
   readonly #context: Context;
   readonly #accounts: ServiceAccounts;
@@ -42,28 +42,19 @@ export class PolicyChecks {
   /** By lock, those of the latest pass. */
   #evaluations = new Map<string, Evaluation>();
 
-  constructor(context: Context, store: PolicyStore) {
+  constructor(context: Context, store: PolicyStore, holders: Holders, accounts: ServiceAccounts) {
     this.#context = context;
     this.#store = store;
-    this.holders = new Holders(context);
-    this.#accounts = new ServiceAccounts(context);
+    this.#holders = holders;
+    this.#accounts = accounts;
     this.reviewer = new PolicyReviewer({
       store,
       ownNamespace: context.config.namespace,
       monotonicMs: () => context.clock.monotonicMs(),
       locksIn: (namespace) => (namespace === '' ? context.memories.locks() : this.#locksIn(namespace)),
-      holdingOf: (lock) => this.holders.holdingOf(lock),
+      holdingOf: (lock) => this.#holders.holdingOf(lock),
       hasAccount: (account) => this.#accounts.has(account),
     });
-  }
-
-  start(): void {
-    this.holders.start();
-    this.#accounts.start();
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all([this.holders.stop(), this.#accounts.stop()]);
   }
 
   /** The `lint` errors. */
@@ -98,7 +89,7 @@ export class PolicyChecks {
     const spentMs = new Map<string, number>();
     this.#evaluations = new Map();
     return (lock, effective) => {
-      const holding = mayLockOut(effective.settings) ? this.holders.holdingOf(lock) : null;
+      const holding = mayLockOut(effective.settings) ? this.#holders.holdingOf(lock) : null;
       if (holding === null) return null;
       const { record, requester } = holding;
       const inputs = [
@@ -122,7 +113,7 @@ export class PolicyChecks {
 
   /** Null if nobody holds the fence's lock. */
   holderOf({ namespace, lock }: LockFence): FenceHolder | null {
-    const holding = this.holders.holdingOf({ kind: 'Lease', namespace, name: lock });
+    const holding = this.#holders.holdingOf({ kind: 'Lease', namespace, name: lock });
     return holding && fenceHolderOf(holding);
   }
 

@@ -48,7 +48,8 @@ export class SummaryWriter {
   readonly #loop: Loop;
   readonly #earlySaves = new TokenBucket(earlySaves);
   readonly #stopping = new AbortController();
-  #sources: SummarySources | null = null;
+  readonly #sources: SummarySources;
+  /** Empty until the start. */
   #id = '';
   #unsaved: Unsaved;
   /** A batch whose write may or may not have arrived. It is sent again unchanged, so that the summary can recognise it. */
@@ -57,9 +58,9 @@ export class SummaryWriter {
   /** The last tick, if the API server called this replica then. */
   #watching: { readonly at: MonotonicMs; readonly serverMs: number } | null = null;
   #wasWatchingAtSave = false;
-  #isFailing = false;
 
-  constructor(context: Context) {
+  constructor(context: Context, sources: SummarySources) {
+    this.#sources = sources;
     this.#context = context;
     this.#unsaved = new Unsaved(this.#nowMs);
     this.#loop = new Loop({
@@ -71,19 +72,18 @@ export class SummaryWriter {
   }
 
   /** The API server's time must be known by now, and no call answered yet. */
-  start(sources: SummarySources): void {
-    this.#sources = sources;
+  start(): void {
     this.#unsaved = new Unsaved(this.#nowMs);
     this.#id = `${this.#context.config.replicaName}@${this.#nowMs}`;
     this.#loop.start();
-    void repeat(() => this.#tick(sources), tickMs, this.#context.sleep, this.#stopping.signal);
+    void repeat(() => this.#tick(), tickMs, this.#context.sleep, this.#stopping.signal);
   }
 
   /** Call this after the last review. Never rejects. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#loop.stop();
-    if (this.#sources === null) return;
+    if (this.#id === '') return;
     const signal = abortAfter(lastSaveMs, this.#context.sleep);
     await this.#save(true, signal).catch((error: unknown) => this.#failed(error));
   }
@@ -109,8 +109,8 @@ export class SummaryWriter {
     return Math.floor(this.#context.serverTime.estimateMs);
   }
 
-  #tick(sources: SummarySources): void {
-    this.#look(sources);
+  #tick(): void {
+    this.#look(this.#sources);
     const isDue = this.#unsaved.hasNews || this.#wasWatchingAtSave !== (this.#watching !== null);
     if (isDue && this.#sent === null && this.#earlySaves.take(this.#context.clock.monotonicMs()))
       this.#loop.wake();
@@ -138,12 +138,11 @@ export class SummaryWriter {
     this.#sent = this.#nextBatch(hasEnded);
     await store(this.#sent);
     this.#sent = null;
-    this.#isFailing = false;
   }
 
   #nextBatch(hasEnded: boolean): Batch {
     const { replicaName: replica, logLevel } = this.#context.config;
-    if (this.#sources !== null) this.#look(this.#sources);
+    this.#look(this.#sources);
     const { period, ...seen } = this.#unsaved.close(this.#watching?.serverMs ?? this.#nowMs);
     this.#unsaved = new Unsaved(period.toMs);
     this.#wasWatchingAtSave = this.#watching !== null;
@@ -168,8 +167,7 @@ export class SummaryWriter {
   }
 
   #failed(error: unknown): void {
-    if (!this.#isFailing) this.#context.logger.warn({ reason: messageOf(error) }, 'summary not saved');
-    this.#isFailing = true;
+    if (!this.#loop.hasFailed) this.#context.logger.warn({ reason: messageOf(error) }, 'summary not saved');
   }
 }
 

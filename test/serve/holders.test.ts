@@ -5,7 +5,7 @@ import type { LockRef } from '../../src/core/lock.ts';
 import type { LockFacts } from '../../src/core/shared-facts.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import type { Context } from '../../src/serve/context.ts';
-import { HolderSearch } from '../../src/serve/facts/holder-search.ts';
+import { Holders } from '../../src/serve/facts/holders.ts';
 import { lineOf, readLine } from '../../src/stored/fact-entry.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { lock, record, stored, t0 } from '../support/locks.ts';
@@ -16,7 +16,7 @@ const found = { namespace: 'team', name: 'db-0', uid: 'pod-db-0', isFound: true 
 
 let time: ManualTime;
 let context: Context;
-let search: HolderSearch;
+let search: Holders;
 let published: LockFacts[];
 let version: number;
 /** When each pod was created. */
@@ -31,13 +31,17 @@ beforeEach(async () => {
     const createdAt = pods.get(name);
     if (createdAt === undefined) return Promise.reject(new KubeError('not-found', 'no such pod'));
     const metadata = { name, uid: `pod-${name}`, creationTimestamp: new Date(createdAt).toISOString() };
-    return Promise.resolve({ status: 200, body: { metadata }, dateMs: null, warnings: [] });
+    return Promise.resolve({
+      status: 200,
+      body: { metadata, spec: { serviceAccountName: 'db' } },
+      dateMs: null,
+      warnings: [],
+    });
   });
   context = testContext({ request } as unknown as KubeClient, {}, time);
-  search = new HolderSearch(context);
+  search = new Holders(context);
   const { memories } = context;
   memories.addClockSample({ sentAt: time.monotonicMs(), receivedAt: time.monotonicMs(), dateMs: t0 });
-  memories.onShown((...change) => search.shown(...change));
   memories.onFacts((_, facts) => published.push(facts));
   search.start();
   await untilListed(context);
@@ -64,6 +68,7 @@ it('finds the pod that an identity names with one request, and shares it', async
   show(`db-0_${uuid}`, t0 + 1_200);
   await pass(2_000);
   expect(context.memories.holderPod(lock)).toEqual(found);
+  expect(search.holdingOf(lock)?.requester?.username).toBe('system:serviceaccount:team:db');
   expect(request).toHaveBeenCalledOnce();
   const line = lineOf(lock, published[0]!)!;
   expect(readLine(line)).toEqual({ lock, facts: published[0] });
@@ -113,4 +118,13 @@ it('looks up a hundred locks a second, however many there are', async () => {
   await pass(3_000);
   expect(request.mock.calls.length).toBeGreaterThan(100);
   expect(request.mock.calls.length).toBeLessThanOrEqual(210);
+});
+
+it('asks only once more for a missing pod, however often a policy needs its user', async () => {
+  show('db-0');
+  for (let round = 0; round < 5; round += 1) {
+    await pass(1_500);
+    expect(search.holdingOf(lock)?.requester).toBeNull();
+  }
+  expect(request).toHaveBeenCalledTimes(2);
 });
