@@ -18,7 +18,7 @@ export interface ConfigMapRef {
  * @throws KubeError
  */
 export async function patchConfigMap(
-  client: KubeClient,
+  client: Pick<KubeClient, 'request'>,
   { namespace, name, labels = { 'app.kubernetes.io/managed-by': 'lockwarden' } }: ConfigMapRef,
   data: Readonly<Record<string, string | null>>,
   signal?: AbortSignal,

@@ -98,7 +98,8 @@ export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
     'needs-policy': policy && `${camelHabit}, and lockwarden refuses that while the lease is live`,
     restarts: inputs.diagnosed?.restarts ?? null,
     flapping: flapping(inputs),
-    'clock-off': clockRemark(history, ' (--watch tells)'),
+    // The heartbeat carries the time of its last proof, and a new label makes any of lockwarden's Leases look late.
+    'clock-off': isOwnLock(view, inputs.ownNamespace) ? null : clockRemark(history, ' (--watch tells)'),
     durations: settings && held && durations(held, settings, history),
     untimed: settings !== null && leaseless === null && view.lease === 'untimed' ? untimedRemark(held) : null,
     unreadable: unreadableRemark(history),

@@ -9,6 +9,8 @@ interface TaskTraits {
   readonly opens?: readonly LockKind[];
   /** Whether the replica may then judge by other settings than the stored ones. */
   readonly outdatesSettings?: true;
+  /** Without the task, API servers may be unable to make `calls`, or there is no `proof` of them. */
+  readonly blocks?: 'calls' | 'proof';
 }
 
 /** The keys are public: JSON, metric labels and stored reports have them. */
@@ -20,6 +22,16 @@ const tasks = {
   ConfigMapWatch: { words: 'watch ConfigMaps', opens: ['ConfigMap'] },
   EndpointsWatch: { words: 'watch Endpoints', opens: ['Endpoints'] },
   PolicyWatch: { words: 'watch policies or namespaces', outdatesSettings: true },
+  Heartbeat: { words: 'renew the heartbeat', blocks: 'proof' },
+  Canary: { words: 'use the canary', blocks: 'proof' },
+  Certificates: { words: 'keep the Secret with the certificates', blocks: 'calls' },
+  WebhookConfiguration: { words: 'keep the webhook configuration', blocks: 'calls' },
+  Election: { words: 'take part in lockwarden’s own election', blocks: 'calls' },
+  StandIn: { words: 'keep the stand-in' },
+  ReplicaReports: { words: 'write the list of replicas' },
+  BypassReports: { words: 'report bypasses' },
+  LockoutReports: { words: 'report locks without a leader' },
+  Summary: { words: 'save the summary' },
   PolicyStatus: { words: 'update the conditions of policies' },
 } as const satisfies Record<string, TaskTraits>;
 
@@ -50,4 +62,16 @@ export function limitsProtection(failure: Failure): boolean {
 /** `cannot look up pods: …`. It is printable. */
 export function describeFailure(failure: Failure): string {
   return `cannot ${traitsOf(failure).words}: ${printable(failure.reason, reasonMax)}`;
+}
+
+/** Takes the place of a replica's name if a command has tried the replica's write itself. */
+export const ownDryRun = 'a dry run by this command';
+
+/** `a replica cannot look up pods`, without the reason. */
+export function headlineOf(failure: Failure): string {
+  return `${failure.replica === ownDryRun ? ownDryRun : 'a replica'} cannot ${traitsOf(failure).words}`;
+}
+
+export function blockerOf(failures: readonly Failure[], what: 'calls' | 'proof'): Failure | undefined {
+  return failures.find((each) => traitsOf(each).blocks === what);
 }

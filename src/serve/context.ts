@@ -61,7 +61,7 @@ export function createContext(config: ServeConfig, environment: Environment, sle
     nowMs: () => serverTime.estimateMs,
     controls: { suspension: null, isTurnedOff: false },
     readiness,
-    failures: new Failures(config.replicaName, environment),
+    failures: new Failures(config, environment),
     sync: new InitialSync(readiness, sleep),
     memories,
     serverTime,

@@ -109,7 +109,7 @@ function addTasks(context: Context, components: Components, platform: Platform, 
   const { add, lead, leaderTasks } = components;
   const { config, sync, logger } = context;
   const { events, lockEvents, policies, store, checks, webhook } = above;
-  const leadership = new Leadership(context, platform.createClient(), events);
+  const leadership = new Leadership(context, context.failures.observe(platform.createClient()), events);
   policies.on('change', () => leadership.wakeTasks());
   void sync.done.then(() => leadership.wakeTasks());
   const roster = add('background', new Roster(context, leadership));
@@ -199,7 +199,8 @@ export class Server {
   constructor(config: ServeConfig, options: ServerOptions) {
     const { log: logger, clock, metrics = new Metrics(clock), platform = nodePlatform(config) } = options;
     const client = platform.createClient();
-    const context = createContext(config, { client, clock, logger, metrics }, platform.sleep);
+    const plain = createContext(config, { client, clock, logger, metrics }, platform.sleep);
+    const context = { ...plain, client: plain.failures.observe(client) };
     const state = addState(context, this.#components);
     const ports = addPorts(context, this.#components, platform, state);
     const tasks = addTasks(context, this.#components, platform, ports);

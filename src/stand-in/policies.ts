@@ -2,7 +2,7 @@
  * Builds the ValidatingAdmissionPolicies of the stand-in, and their bindings. There are always two:
  *
  * - lockwarden-switch refuses certainly early writes while the heartbeat Lease is expired.
- * - lockwarden-guard lets only lockwarden write the heartbeat Lease.
+ * - lockwarden-guard lets only lockwarden write the heartbeat Lease. Others may label and annotate it.
  *
  * One policy covers all locks, because each matching policy costs a renewal a tenth of a millisecond (bench/switch.ts), mostly for
  * converting both objects for CEL.
@@ -20,7 +20,7 @@ import {
   metadataOf,
   selectNamespaces,
 } from '../cel/admission-objects.ts';
-import { all, any, isNamed, listOf, literal, not, variablesOf } from '../cel/cel.ts';
+import { all, any, isNamed, isUpdate, listOf, literal, not, variablesOf } from '../cel/cel.ts';
 import { printableName } from '../cel/lease-cel.ts';
 import { mayBeRefused, secondsLeft, standInVariables } from './expressions.ts';
 import { tableVariables } from './tables.ts';
@@ -132,6 +132,26 @@ function keepsEvidence(variable: string, clause: Clause, reason: Reason): JsonOb
   };
 }
 
+/** Whether `to` has each of lockwarden's annotations that `from` has. The stand-in and the replicas act on them. */
+function keepsNotes(from: string, to: string): string {
+  const [ours, theirs] = [from, to].map((each) => `${each}.metadata.?annotations.orValue({})`) as [
+    string,
+    string,
+  ];
+  return `${ours}.all(k, !k.startsWith('lockwarden.dev/') || (k in ${theirs} && ${theirs}[k] == ${ours}[k]))`;
+}
+
+/** An owner would let the garbage collector delete the Lease, and a finalizer would block the removal of lockwarden. */
+const onlyLabels = all(
+  isUpdate,
+  'object.spec == oldObject.spec',
+  ...['ownerReferences', 'finalizers'].map(
+    (field) => `object.metadata.?${field}.orValue([]) == oldObject.metadata.?${field}.orValue([])`,
+  ),
+  keepsNotes('object', 'oldObject'),
+  keepsNotes('oldObject', 'object'),
+);
+
 function guardPolicy(username: string): JsonObject {
   const isOwn = `request.userInfo.username == ${literal(username)}`;
   const isSystem = `request.userInfo.username in ${listOf(systemDeleters)}`;
@@ -139,7 +159,7 @@ function guardPolicy(username: string): JsonObject {
     matchConditions: [{ name: 'the-guard-lease', expression: isNamed(heartbeatLeaseName) }],
     validations: [
       {
-        expression: any(isOwn, all("request.operation == 'DELETE'", isSystem)),
+        expression: any(isOwn, all("request.operation == 'DELETE'", isSystem), onlyLabels),
         reason: 'Forbidden',
         message: `${heartbeatLeaseName} says whether lockwarden is asked, and is for lockwarden alone; to remove lockwarden, delete the binding ${standInNames.guard} first`,
       },

@@ -139,11 +139,32 @@ export function withoutObsolete(
 }
 
 /** The ConfigMap with these lines. A resource version makes the write a compare-and-swap. */
-export function shardObject(name: string, namespace: string, lines: Lines, resourceVersion = ''): JsonObject {
+export function shardObject(
+  name: string,
+  namespace: string,
+  lines: Lines,
+  resourceVersion = '',
+  marks: Marks = {},
+): JsonObject {
   return {
     apiVersion: 'v1',
     kind: 'ConfigMap',
-    metadata: { name, namespace, labels, ...(resourceVersion !== '' && { resourceVersion }) },
+    metadata: {
+      name,
+      namespace,
+      ...marks,
+      labels: { ...marks.labels, ...labels },
+      ...(resourceVersion !== '' && { resourceVersion }),
+    },
     data: { facts: [...lines.values()].map(({ line }) => `${line}\n`).join('') },
   };
+}
+
+/** The labels and annotations of a stored ConfigMap. Writes keep them, because an admission rule may demand them. */
+export type Marks = Readonly<Partial<Record<'labels' | 'annotations', JsonObject>>>;
+
+export function marksOf(object: JsonObject): Marks {
+  const metadata = objectAt(object, 'metadata');
+  const annotations = 'annotations' in metadata && { annotations: objectAt(metadata, 'annotations') };
+  return { labels: objectAt(metadata, 'labels'), ...annotations };
 }

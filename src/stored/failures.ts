@@ -12,8 +12,16 @@ export const failureSchema = z.object({ replica: z.string(), task: z.string(), r
 /** Earlier releases take a warning that starts with `lockwarden` for a wrong verdict. */
 const prefix = 'replica failure: ';
 
+/**
+ * LIMIT: beyond 4,096 characters in all, the API server cuts every warning short, and none could be parsed.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/endpoints/filters/warning.go
+ */
+const totalMax = 3_000;
+
+/** The last failures are left out if there is no room for them. */
 export function asWarnings(failures: readonly Failure[]): readonly string[] {
-  return failures.map((failure) => `${prefix}${JSON.stringify(failure)}`);
+  const all = failures.map((failure) => `${prefix}${JSON.stringify(failure)}`);
+  return all.filter((_, index) => all.slice(0, index + 1).join('').length <= totalMax);
 }
 
 export function failuresIn(warnings: readonly string[]): readonly Failure[] {

@@ -531,6 +531,22 @@ describe('the guard Lease', () => {
         'for lockwarden alone',
       );
     }
+    const mark = (metadata: object) =>
+      failureOf(
+        candidate.locks.client.request({
+          method: 'PATCH',
+          path: `${theirs.collection('leases')}/${heartbeatLeaseName}`,
+          contentType: 'application/merge-patch+json',
+          body: { metadata },
+        }),
+      );
+    expect(await mark({ labels: { owner: 'platform' }, annotations: { team: 'a' } })).toBeNull();
+    for (const metadata of [
+      { annotations: { 'lockwarden.dev/clock-skew': '1h' } },
+      { finalizers: ['example.com/keep'] },
+      { ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name: 'gone', uid: 'u' }] },
+    ])
+      expectRefusal(await mark(metadata), 'for lockwarden alone');
     expect(await failureOf(theirs.post('leases', 'another'))).toBeNull();
     candidate.close();
   });

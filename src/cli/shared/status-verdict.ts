@@ -2,12 +2,13 @@
 import { describedLock } from '../../core/lock.ts';
 import { followsFromOutage } from '../../history/lock-findings.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
-import { limitsProtection, traitsOf } from '../../judge/failures.ts';
+import { blockerOf, headlineOf, limitsProtection, ownDryRun } from '../../judge/failures.ts';
 import { protectionStates } from '../../judge/protection.ts';
 import { addOnCommand } from '../../policy/add-ons.ts';
 import type { Style } from '../../print/terminal.ts';
 import { counted } from '../../print/words.ts';
 import { bypassRemedy } from '../../records/bypass.ts';
+import { heartbeatSeconds } from '../../stand-in/heartbeat-record.ts';
 
 export interface StatusVerdict {
   readonly headline: string;
@@ -19,7 +20,7 @@ export function statusVerdict(status: ClusterStatus): StatusVerdict {
   const verdict =
     status.state === 'Running'
       ? (withServerGap(status) ?? withFailure(status) ?? withoutHeartbeat(status, whileRunning(status)))
-      : whileNotRunning(status);
+      : (whileBlocked(status) ?? whileNotRunning(status));
   const [first] = status.lockedOut;
   if (first === undefined) return verdict;
   const locks = status.lockedOut.length === 1 ? `${first.lock} has` : `${status.lockedOut.length} locks have`;
@@ -59,31 +60,54 @@ const failureRemedy =
 function withFailure({ failures, protection }: ClusterStatus): StatusVerdict | null {
   const failure = failures.find(limitsProtection);
   if (failure === undefined || (protection.isCertain && protection.remedy !== null)) return null;
-  const cause = `a replica cannot ${traitsOf(failure).words}`;
+  const cause = headlineOf(failure);
   const headline = protection.isCertain
     ? `Partly protected: ${cause}, so a theft in two steps may pass.`
     : `Protection is not known: ${cause}.`;
   return { headline, style: 'yellow', next: failureRemedy };
 }
 
-/** A replica that shuts down answers for some more seconds, so the verdict may not last. */
-function withoutHeartbeat(
-  { switch: standIn, namespace }: ClusterStatus,
-  verdict: StatusVerdict,
-): StatusVerdict {
+/** Null unless a failure explains why lockwarden does not start, or has no proof. */
+function whileBlocked({ state, failures, protection }: ClusterStatus): StatusVerdict | null {
+  if (state !== 'Starting' && state !== 'Down') return null;
+  const isUnprovable = protection.answer === 'not known';
+  const tried = state === 'Starting' ? failures.find(({ replica }) => replica === ownDryRun) : undefined;
+  const failure = blockerOf(failures, isUnprovable ? 'proof' : 'calls') ?? tried;
+  if (failure === undefined) return null;
+  const headline = `${isUnprovable ? 'Protection is not known' : 'Not protected'}: ${headlineOf(failure)}.`;
+  return { headline, style: 'red', next: failureRemedy };
+}
+
+function logCommand(namespace: string): string {
+  return `kubectl -n ${namespace} logs -l app.kubernetes.io/name=lockwarden --tail=50`;
+}
+
+/** A replica answers, but the stand-in is awake. */
+function withoutHeartbeat(status: ClusterStatus, verdict: StatusVerdict): StatusVerdict {
+  const { switch: standIn, namespace, failures, lastProof } = status;
   if (standIn !== 'Awake') return verdict;
-  return {
-    headline: `${verdict.headline} But it is starting or stopping.`,
-    style: verdict.style === 'green' ? 'yellow' : verdict.style,
-    next: `Look at its pods, and ask again: kubectl -n ${namespace} get pods`,
-  };
+  const style = verdict.style === 'green' ? 'yellow' : verdict.style;
+  const but = (what: string, next: string): StatusVerdict => ({
+    headline: `${verdict.headline} But ${what}.`,
+    style,
+    next,
+  });
+  const failure = blockerOf(failures, 'proof');
+  if (failure !== undefined) return but(headlineOf(failure), failureRemedy);
+  // A replica that stops releases the heartbeat, and answers for some more seconds.
+  if (lastProof === null || lastProof.replica === '' || lastProof.ageMs <= heartbeatSeconds * 1_000)
+    return but(
+      'it is starting or stopping',
+      `Look at its pods, and ask again: kubectl -n ${namespace} get pods`,
+    );
+  return but('its heartbeat is late', `The cause is not known. Look at the log: ${logCommand(namespace)}`);
 }
 
 const suspendCommand = 'lockwarden suspend --reason TEXT';
 
 function whileNotRunning({ state, namespace, protection }: ClusterStatus): StatusVerdict {
   const red = (headline: string, next: string): StatusVerdict => ({ headline, style: 'red', next });
-  const pods = `kubectl -n ${namespace} get pods`;
+  const pods = `kubectl -n ${namespace} get pods; ${logCommand(namespace)}`;
   switch (state) {
     case 'NotInstalled':
       return red(
@@ -100,7 +124,7 @@ function whileNotRunning({ state, namespace, protection }: ClusterStatus): Statu
     case 'Starting':
       return red(
         'Not protected yet: lockwarden is starting.',
-        `Wait with \`lockwarden status --wait\`. If that takes long: ${pods}`,
+        `Wait with \`lockwarden status --wait\`. If that takes long, the cause is not known; see: ${pods}`,
       );
     case 'Suspended':
       return red('Not protected: lockwarden is suspended.', 'To end the suspension: lockwarden resume');

@@ -16,7 +16,7 @@ import { wrapped } from '../shared/wrap.ts';
 type Topic = readonly [title: string, texts: readonly string[], style?: Style | undefined];
 
 /** LIMIT: a message about a lock includes the holder's identity, which can be arbitrarily long. */
-const textMax = 600;
+const textMax = 900;
 /** LIMIT: more would push the first line off the screen; `-o json` has them all. */
 const listedMax = 5;
 const titleWidth = 'Certificates  '.length;
@@ -121,7 +121,7 @@ function webhookLines({
   if (letsTheftsPass(apiServers?.gap ?? null)) return [];
   const age = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
   return standIn === 'Awake'
-    ? [`a replica answers, but the last heartbeat was ${age}: it is starting or stopping`]
+    ? [`a replica answers, but the last heartbeat was ${age}`]
     : [`an API server called it ${age}`];
 }
 

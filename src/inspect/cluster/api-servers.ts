@@ -5,9 +5,10 @@ import { greet } from '../../api-server/greeting.ts';
 import type { MonotonicClock } from '../../api-server/ports.ts';
 import { span } from '../../core/span.ts';
 import { CanaryLease, type CanaryReading } from '../../stored/canary-lease.ts';
-import { isConclusive, remedyFor } from '../../stored/canary-outcome.ts';
+import { isConclusive } from '../../stored/canary-outcome.ts';
 import { skewOf, tryPath } from '../../stored/canary-path.ts';
 import type { ServerReport } from '../../stand-in/server-report.ts';
+import { describeFailedCall } from './failed-call.ts';
 
 /** Thefts pass with the first two kinds. With the others, nobody knows. */
 export interface ServerGap {
@@ -75,7 +76,7 @@ export function gapOf(report: ServerReport | null): ServerGap | null {
   const [first] = uncalled;
   if (first !== undefined) {
     const names = uncalled.map(({ name }) => name).join(', ');
-    return { kind: 'Uncalled', why: `calls from the API server ${names} fail: ${remedyFor(first.cause)}` };
+    return { kind: 'Uncalled', why: `calls from the API server ${names} fail: ${describeFailedCall(first)}` };
   }
   if (clockSkewMs !== null) {
     const why = `the clocks of the API servers differ by at least ${span(clockSkewMs.min)}, so the age of a lease is in doubt, and thefts and fenced writes may pass`;

@@ -1,11 +1,13 @@
 /** Reads which tasks fail at the replicas, and why. */
-import type { KubeClient } from '../../api-server/client.ts';
-import { nullIf } from '../../api-server/errors.ts';
-import { describeFailure, traitsOf, type Failure } from '../../judge/failures.ts';
+import type { KubeClient, KubeRequest } from '../../api-server/client.ts';
+import { KubeError, nullIf } from '../../api-server/errors.ts';
+import { patchConfigMap } from '../../api-server/patch-config-map.ts';
+import { describeFailure, ownDryRun, traitsOf, type Failure } from '../../judge/failures.ts';
 import { at, listAt, textAt, type JsonObject } from '../../locks/json.ts';
-import { living, presenceName, readReplicas } from '../../stored/presence.ts';
+import { isStoppedByOthers } from '../../stored/own-objects.ts';
+import { living, presenceLabels, presenceName, readReplicas } from '../../stored/presence.ts';
 import { objectOf, readObject } from './installation.ts';
-import { bindingPath } from './own-namespace.ts';
+import { bindingPath, namespaceOfService } from './own-namespace.ts';
 
 interface Known {
   readonly namespace: string;
@@ -49,8 +51,8 @@ async function lostBinding(
   client: KubeClient,
   configuration: JsonObject | null,
 ): Promise<readonly Failure[]> {
-  const serving = textAt(listAt(configuration, 'webhooks')[0], 'clientConfig', 'service', 'namespace');
-  if (serving === '') return [];
+  const serving = namespaceOfService(configuration);
+  if (serving === null) return [];
   const subjects = listAt(objectOf(await readObject(client, bindingPath)), 'subjects');
   const account = subjects.find((each) => textAt(each, 'kind') === 'ServiceAccount');
   if (account === undefined || subjects.some((each) => textAt(each, 'namespace') === serving)) return [];
@@ -65,4 +67,19 @@ async function lostBinding(
   if (at(review?.body, 'status', 'allowed') !== false) return [];
   const reason = `the ClusterRoleBinding \`lockwarden\` is for the namespace \`${textAt(account, 'namespace')}\`, as after a second installation; repeat the command that installed lockwarden in \`${serving}\``;
   return [{ replica: 'every replica', task: 'PodLookups', reason }];
+}
+
+/** A replica that can neither write its report nor answer the canary has no way to say why. A dry run of that write may meet the same cause. */
+export async function tryReport(client: KubeClient, namespace: string): Promise<readonly Failure[]> {
+  const request = (sent: KubeRequest) => client.request({ ...sent, query: { dryRun: 'All' } });
+  try {
+    await patchConfigMap({ request }, { namespace, name: presenceName, labels: presenceLabels }, {});
+    return [];
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    // The user's own rights say nothing about the replicas.
+    const isAboutNamespace = error.missing === null && /quota|being terminated/u.test(error.message);
+    const isCause = isAboutNamespace || isStoppedByOthers(error.message);
+    return isCause ? [{ replica: ownDryRun, task: 'ReplicaReports', reason: error.message }] : [];
+  }
 }

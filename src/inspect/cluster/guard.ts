@@ -5,6 +5,7 @@ import { configurationPath } from '../../cel/webhook-configuration.ts';
 import type { Requester } from '../../core/lock.ts';
 import { span } from '../../core/span.ts';
 import { recordOf, type LeaseRecord } from '../../election/record.ts';
+import { blockerOf, ownDryRun, type Failure } from '../../judge/failures.ts';
 import type { Guard } from '../../judge/protection.ts';
 import { readSuspension, suspensionPlace, type Suspension } from '../../judge/suspension.ts';
 import { instantOf } from '../../locks/recorded-time.ts';
@@ -12,14 +13,16 @@ import type { StandInScope } from '../../stand-in/scope.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { instant } from '../../print/words.ts';
 import { CanaryLease } from '../../stored/canary-lease.ts';
-import { isConclusive, remedies, type CanaryFailure } from '../../stored/canary-outcome.ts';
+import { isConclusive, type CanaryFailure } from '../../stored/canary-outcome.ts';
 import { awakeUntilIn, isIntermittent } from '../../stand-in/failed-calls.ts';
 import { failuresIn } from '../../stored/failures.ts';
+import { isStoppedByOthers } from '../../stored/own-objects.ts';
 import { guardOf, isBeating, type GuardFacts } from '../../stand-in/guard.ts';
 import { installedScope } from '../../stand-in/installed.ts';
 import { heartbeatLeaseName, inertObjects, standInNames } from '../../stand-in/policies.ts';
 import { notedSkewMs, reportIn, worseOf, type ServerReport } from '../../stand-in/server-report.ts';
 import type { Asked } from './api-servers.ts';
+import { describeFailedCall } from './failed-call.ts';
 import { readFailures } from './failures.ts';
 import { objectOf, readHeartbeat, readObject, timeOf, type ObjectReadResult } from './installation.ts';
 import { namespaceOfCanary } from './own-namespace.ts';
@@ -36,6 +39,8 @@ export interface Obstacle {
   readonly kind: 'NotInstalled' | 'TurnedOff' | 'Elsewhere' | 'Starting' | 'Down' | 'Unread';
   readonly why: string;
   readonly awaited: string;
+  /** Set if only the proof is known to fail. API servers may then call lockwarden all the same. */
+  readonly isUnprovable?: true;
 }
 
 /** `Off`: it is not wanted, or has nothing to refuse. `Missing`: it is wanted, and its objects do not exist. */
@@ -120,22 +125,29 @@ export async function readGuard(
   const lastProof = proofOf(record, nowMs);
   const isCalled = guard.webhook === 'called';
   const objects = { namespace, installedIn, configuration, heartbeat, failure };
-  const { failures, doubt } = await readFailures(client, {
+  const { failures: reported, doubt } = await readFailures(client, {
     namespace,
     configuration: objectOf(configuration),
     answered: attempt === 'proven' ? failuresIn(warnings) : null,
     nowMs: nowMs - notedSkewMs(objectOf(heartbeat)),
   });
+  const failures = isCalled ? reported : [...reported, ...refusalOf(attempt)];
   return {
     nowMs,
     guard: { ...guardOf({ ...facts, servers }), failures },
     ...(isCalled && servers !== null && { servers }),
-    obstacle: isCalled ? null : await obstacleOf(client, objects, guard, lastProof),
+    obstacle: isCalled ? null : await obstacleOf(client, objects, { ...guard, failures }, lastProof),
     lastProof,
     suspension: isSuspended ? readSuspension(binding.object) : null,
     standIn,
     doubt: doubtOf(binding, guard.webhook === 'silent' ? heartbeat : null) ?? (isCalled ? doubt : null),
   };
+}
+
+/** An admission rule that stops the command's attempt on the canary usually stops those of the replicas too. */
+function refusalOf(attempt: CanaryFailure | 'proven' | null): readonly Failure[] {
+  if (attempt === null || attempt === 'proven' || !isStoppedByOthers(attempt.detail)) return [];
+  return [{ replica: ownDryRun, task: 'Canary', reason: attempt.detail }];
 }
 
 function standInState(
@@ -192,17 +204,22 @@ async function obstacleOf(
   }
   const isUnread = heartbeat.kind === 'refused' && objects.failure === null;
   const kind = isUnread ? 'Unread' : heartbeat.kind === 'found' && proof === null ? 'Starting' : 'Down';
-  return { kind, awaited: 'proof that an API server asks lockwarden', why: whyUnproven(objects, proof) };
+  const awaited = 'proof that an API server asks lockwarden';
+  const isBlocked = blockerOf(guard.failures ?? [], 'proof') !== undefined;
+  if (!isBlocked || isUnread || objects.failure !== null || proof?.replica === '')
+    return { kind, awaited, why: whyUnproven(objects, proof) };
+  const why = 'requests for lockwarden’s own Leases fail, so nothing can prove that API servers call it';
+  return { kind, awaited, why, isUnprovable: true };
 }
 
 function whyUnproven({ heartbeat, failure }: Objects, proof: Proof | null): string {
-  const advice = 'the log of a replica says why: `canary not proven`';
+  const advice = 'the cause is not known, but a replica that runs logs it as `canary not proven`';
   if (proof?.replica === '' && awakeUntilIn(objectOf(heartbeat), Infinity) > 0) {
-    const cause = failure === null ? advice : remedies[failure.cause];
+    const cause = failure === null ? advice : describeFailedCall(failure);
     return `calls have failed on and off, and must work for up to a minute before they count: ${cause}`;
   }
   if (proof?.replica === '') return `the last replica was stopped ${span(proof.ageMs)} ago`;
-  if (failure !== null) return remedies[failure.cause];
+  if (failure !== null) return describeFailedCall(failure);
   if (heartbeat.kind === 'refused') return `the last proof cannot be read: ${heartbeat.why}`;
   if (heartbeat.kind === 'missing')
     return `\`lease/${heartbeatLeaseName}\` does not exist, so there is no proof: no replica runs, or they run with --stand-in=false`;

@@ -20,8 +20,19 @@ export const bindingPath = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindin
 export async function findOwnNamespace(client: KubeClient): Promise<string | null> {
   const read = (path: string): Promise<JsonObject | null> =>
     getObject(client, path).catch(nullIf('forbidden'));
-  // The binding exists before the first replica starts, and after the webhook configuration is deleted in an emergency.
-  return namespaceOfAccount(await read(bindingPath)) ?? namespaceOfCanary(await read(configurationPath));
+  const configuration = await read(configurationPath);
+  // A second installation takes the binding, while the first goes on serving. But only the binding exists before the first replica starts,
+  // and after the webhook configuration is deleted in an emergency.
+  return (
+    namespaceOfService(configuration) ??
+    namespaceOfAccount(await read(bindingPath)) ??
+    namespaceOfCanary(configuration)
+  );
+}
+
+/** Null unless API servers call lockwarden through a Service. */
+export function namespaceOfService(configuration: JsonObject | null): string | null {
+  return textAt(listAt(configuration, 'webhooks')[0], 'clientConfig', 'service', 'namespace') || null;
 }
 
 function namespaceOfAccount(binding: JsonObject | null): string | null {

@@ -58,7 +58,7 @@ type Survey = Pick<Verdict, 'byDefault' | 'locks' | 'leftOut' | 'addOns' | 'leas
 export function verdictOf(reading: GuardReading, view: View): Verdict {
   const survey = surveyOf(reading, view);
   const [answer, sentence] = answerOf(reading, survey, view);
-  const isCertain = (reading.doubt ?? view.policyDoubt) === null;
+  const isCertain = (reading.doubt ?? view.policyDoubt) === null && reading.obstacle?.isUnprovable !== true;
   const knowsSettings =
     view.policyDoubt === null && (reading.doubt === null || reading.doubtsOnlyHolders === true);
   const isOnlyByHolders = survey.exposed.every(({ cause }) => causesInLock.includes(cause));
@@ -128,7 +128,8 @@ function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['
       `${describeSuspension(suspension)}${isOverdue ? '; its time is over, but no replica has ended it' : ''}`,
     ];
   }
-  if (obstacle !== null) return [obstacle.kind === 'Unread' ? 'not known' : 'no', obstacle.why];
+  if (obstacle !== null)
+    return [obstacle.kind === 'Unread' || obstacle.isUnprovable ? 'not known' : 'no', obstacle.why];
   const gap = gapOf(reading.servers ?? null);
   if (gap !== null && letsTheftsPass(gap)) return ['no', gap.why];
   const doubt = reading.doubt ?? view.policyDoubt;

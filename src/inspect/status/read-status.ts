@@ -1,8 +1,10 @@
 /** Reads what `status` reports from a cluster. */
 import { describeFailure, limitsProtection } from '../../judge/failures.ts';
 import { PolicyStore } from '../../policy/store.ts';
+import { printable } from '../../print/text.ts';
 import { bypassesName } from '../../stored/bypasses.ts';
 import { askServers, gapOf } from '../cluster/api-servers.ts';
+import { tryReport } from '../cluster/failures.ts';
 import { readGuard } from '../cluster/guard.ts';
 import { readInstallation, readObject } from '../cluster/installation.ts';
 import { readLockoutReports } from '../cluster/lockouts.ts';
@@ -28,8 +30,19 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   const unread = Object.entries({ lockouts, bypasses }).flatMap(([name, read]) =>
     read.kind === 'refused' ? [`${name} are not known: ${read.why}`] : [],
   );
+  const status = clusterStatus({
+    installation,
+    reading,
+    lockouts,
+    bypasses,
+    view,
+    isComplete: unlisted.length === 0,
+  });
+  const isMute =
+    ['Starting', 'Down'].includes(status.state) && status.replicas.length + status.failures.length === 0;
   return {
-    ...clusterStatus({ installation, reading, lockouts, bypasses, view, isComplete: unlisted.length === 0 }),
+    ...status,
+    ...(isMute && { failures: await tryReport(client, ownNamespace) }),
     limits: [...view.caveats, ...unlisted, ...unread],
   };
 }
@@ -46,11 +59,13 @@ export async function awaitedStatus(scope: ClusterScope, enforcing: boolean): Pr
     lastProof,
     servers = null,
   } = await readGuard(client, ownNamespace, new PolicyStore(ownNamespace));
-  if (obstacle !== null) return obstacle.awaited;
+  const [first] = guard.failures ?? [];
+  const cause = first === undefined ? '' : ` (${printable(first.replica)} ${describeFailure(first)})`;
+  if (obstacle !== null) return obstacle.awaited + cause;
   const gap = gapOf(servers);
   if (gap?.kind === 'Uncalled') return `every API server to call lockwarden (${gap.why})`;
   // The stand-in refuses until a replica has made its own first proof.
-  if (lastProof?.replica === '') return 'the first heartbeat of a replica';
+  if (lastProof?.replica === '') return `the first heartbeat of a replica${cause}`;
   const failure = guard.failures?.find(limitsProtection);
   if (failure !== undefined) return `a replica that ${describeFailure(failure)}`;
   const verdict = enforcing ? (await readStatus(scope)).protection : null;

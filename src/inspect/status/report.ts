@@ -107,7 +107,14 @@ export function clusterStatus({
   const running = (certs.replicas ?? []).filter(({ lives }) => lives);
   // A replica that runs alone keeps its certificates in memory. The proof shows that they work.
   const isAlone = called && certs.replicas?.length === 0;
-  const findings = isAlone ? [] : certs.findings;
+  const { failures = [] } = reading.guard;
+  // Replicas that cannot write their reports would look dead.
+  const isUnreported = running.length === 0 && failures.some(({ task }) => task === 'ReplicaReports');
+  const findings = isUnreported
+    ? ['the replicas cannot report their certificates']
+    : isAlone
+      ? []
+      : certs.findings;
   return {
     namespace: installation.namespace,
     at: instant(reading.nowMs),
@@ -117,7 +124,7 @@ export function clusterStatus({
     protection,
     called,
     apiServers: apiServersOf(reading),
-    failures: reading.guard.failures ?? [],
+    failures,
     suspension: reading.suspension,
     lockedOut: lockedOut(lockouts, reading, view, rows),
     bypasses: bypasses.map((each) => ({
@@ -129,7 +136,7 @@ export function clusterStatus({
     replicas: running.map(({ name, version, leads }) => ({ name, version, leads })),
     certificates: {
       ok: findings.length === 0,
-      isKnown: certs.state !== 'Unread',
+      isKnown: certs.state !== 'Unread' && !isUnreported,
       notAfter: certs.leaf?.notAfter ?? null,
       findings,
     },

@@ -7,7 +7,7 @@ import { isKind, isMissing, KubeError, nullIf, sentenceOfMissing } from '../../a
 import { Loop } from '../../api-server/loop.ts';
 import { messageOf } from '../../errors.ts';
 import type { Task } from '../../judge/failures.ts';
-import { shardNames, shardObject } from '../../stored/fact-shard.ts';
+import { shardNames, shardObject, type Marks } from '../../stored/fact-shard.ts';
 import type { Context } from '../context.ts';
 
 /** LIMIT: with one retry and two timeouts, a failure is known within 30 s. */
@@ -87,13 +87,15 @@ function rethrowForCluster(error: unknown): never {
 export async function tryFactWrites(
   client: KubeClient,
   namespace: string,
-  exists: (shard: string) => boolean,
+  shards: ReadonlyMap<string, { readonly marks?: Marks }>,
   signal: AbortSignal,
 ): Promise<void> {
   const collection = `/api/v1/namespaces/${namespace}/configmaps`;
   const query = { fieldManager: 'lockwarden', dryRun: 'All' };
+  const bodyOf = (name: string) => shardObject(name, namespace, new Map(), '', shards.get(name)?.marks);
+  const exists = (name: string) => shards.has(name);
   const send = (method: 'POST' | 'PUT', path: string, name: string) =>
-    client.request({ method, path, query, body: shardObject(name, namespace, new Map()), timeoutMs, signal });
+    client.request({ method, path, query, body: bodyOf(name), timeoutMs, signal });
   const [missing, existing] = [shardNames.find((name) => !exists(name)), shardNames.find(exists)];
   if (missing !== undefined) await send('POST', collection, missing).catch(nullIf('already-exists'));
   if (existing !== undefined)

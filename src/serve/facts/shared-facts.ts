@@ -16,12 +16,14 @@ import { Watch, type WatchSink } from '../../api-server/watch.ts';
 import { storedAssertionsMax, encodable } from '../../stored/fact-entry.ts';
 import {
   factsSelector,
+  marksOf,
   readShard,
   shardObject,
   shardOf,
   withFacts,
   withoutObsolete,
   type Lines,
+  type Marks,
   type FactsOfLock,
 } from '../../stored/fact-shard.ts';
 import type { Context } from '../context.ts';
@@ -64,6 +66,7 @@ interface Shard {
   /** The resource version; empty if the ConfigMap does not exist. */
   version: string;
   lines: Lines;
+  marks?: Marks;
   broken: number;
   /** The last version that the watch has shown. */
   watchedVersion: string;
@@ -202,7 +205,7 @@ export class SharedFacts {
   async #tryWrites(signal: AbortSignal): Promise<void> {
     // Real writes are backing off. They report their own failure, and an API server in trouble needs no further requests.
     if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
-    await tryFactWrites(this.#context.client, this.#namespace, (name) => this.#shards.has(name), signal);
+    await tryFactWrites(this.#context.client, this.#namespace, this.#shards, signal);
     this.#worked(checkPart);
   }
 
@@ -259,11 +262,11 @@ export class SharedFacts {
   async #writeOnce(name: string, batch: Batch): Promise<void> {
     const { client, memories, clock } = this.#context;
     const at = clock.monotonicMs();
-    const { version = '', lines: known = new Map() } = this.#shards.get(name) ?? {};
+    const { version = '', lines: known = new Map(), marks } = this.#shards.get(name) ?? {};
     const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
     const needed = withoutObsolete(known, (lock) => memories.isGone(lock), at, serverMs);
     const { lines, dropped } = withFacts(needed, batch.values(), at);
-    const body = shardObject(name, this.#namespace, lines, version);
+    const body = shardObject(name, this.#namespace, lines, version, marks);
     const bytes = Buffer.byteLength(textAt(objectAt(body, 'data'), 'facts'));
     this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
     this.#lastBytes = bytes;
@@ -370,7 +373,7 @@ export class SharedFacts {
     const { lines, changed, broken } = readShard(name, object, known, at);
     if (broken > shard.broken)
       logger.warn({ configMap: name, lines: broken }, 'shared facts that cannot be read are ignored');
-    Object.assign(shard, { version: resourceVersion, lines, broken });
+    Object.assign(shard, { version: resourceVersion, lines, broken, marks: marksOf(object) });
     this.#shards.set(name, shard);
     this.#metrics.received.inc(changed.length);
     for (const { lock, facts } of changed) memories.addSharedFacts(lock, facts, at);

@@ -116,6 +116,37 @@ describe('a task that fails at a replica', () => {
     },
   );
 
+  it('is the headline if it keeps lockwarden from starting', async () => {
+    objects.set(configuration, {});
+    report('Certificates');
+    expect((await run()).text).toMatch(
+      /^Not protected: a replica cannot keep the Secret[^]*exceeded\s+quota/,
+    );
+    await expect(run({ wait: true })).rejects.toThrow('exceeded quota');
+  });
+
+  it('is not taken for an outage if it only stops the heartbeat', async () => {
+    objects.set(heartbeat, proof(60));
+    expect((await run()).text).toMatch(/cause\s+is\s+not\s+known[^]*kubectl -n lockwarden-system logs/);
+    report('Heartbeat');
+    expect((await run()).text).toMatch(/^Protection is not known: a replica cannot renew the heartbeat/);
+  });
+
+  it.each([
+    ['exceeded quota: standard', 1],
+    ['ValidatingAdmissionPolicy `owner` denied request', 1],
+    ['User "quota" cannot patch resource "configmaps" in API group ""', 0],
+  ])('is looked for in a dry run if no replica can report: %s', async (message, count) => {
+    objects.set(configuration, {});
+    const dryRuns: unknown[] = [];
+    cluster.onWrite = (asked) => {
+      dryRuns.push(asked.url.searchParams.get('dryRun'));
+      asked.reply(403, { message });
+    };
+    expect((await data()).failures).toHaveLength(count);
+    expect(dryRuns).toEqual(['All']);
+  });
+
   it('does not count once the replica is gone', async () => {
     report('PodLookups', 60_000);
     expect(await data()).toMatchObject({ protected: true, failures: [] });

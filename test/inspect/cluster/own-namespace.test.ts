@@ -27,6 +27,13 @@ describe('lockwarden’s namespace', () => {
   it('is that of its ServiceAccount', async () =>
     expect(await findOwnNamespace(cluster.server.client)).toBe('platform'));
 
+  it('is that of its Service after a second installation has taken the binding', async () => {
+    cluster.objects.set(configurationPath, {
+      webhooks: [{ clientConfig: { service: { namespace: 'first' } } }],
+    });
+    expect(await findOwnNamespace(cluster.server.client)).toBe('first');
+  });
+
   it('is that of the canary if the binding is missing or may not be read', async () => {
     cluster.forbidden.add(bindingPath);
     expect(await findOwnNamespace(cluster.server.client)).toBe('outside');

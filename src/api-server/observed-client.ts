@@ -1,0 +1,27 @@
+/** Lets a listener see the outcome of every request of a client. */
+import type { KubeClient, KubeRequest } from './client.ts';
+import { KubeError } from './errors.ts';
+
+/** `error` is null after a success. A stream has succeeded once it is open. */
+export type OutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
+
+export function observedClient(client: KubeClient, listener: OutcomeListener): KubeClient {
+  const observe = <T>(request: KubeRequest, answer: Promise<T>): Promise<T> => {
+    answer.then(
+      () => listener(request, null),
+      (error: unknown) => {
+        if (error instanceof KubeError) listener(request, error);
+      },
+    );
+    return answer;
+  };
+  const [another, reconnect] = [client.another?.bind(client), client.reconnect?.bind(client)];
+  return {
+    server: client.server,
+    request: (request) => observe(request, client.request(request)),
+    stream: (request) => observe(request, client.stream(request)),
+    close: () => client.close(),
+    ...(another && { another: (address) => observedClient(another(address), listener) }),
+    ...(reconnect && { reconnect }),
+  };
+}

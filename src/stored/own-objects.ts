@@ -1,0 +1,82 @@
+/** The objects that replicas keep, and what the outcome of a request says about keeping one. Pure. */
+import type { KubeRequest } from '../api-server/client.ts';
+import { isRefusal, type KubeError } from '../api-server/errors.ts';
+import { configurationName } from '../cel/webhook-configuration.ts';
+import { canaryName } from '../core/canary.ts';
+import type { Task } from '../judge/failures.ts';
+import { lockoutsName } from '../judge/lockout.ts';
+import { textAt } from '../locks/json.ts';
+import { heartbeatLeaseName, standInNames } from '../stand-in/policies.ts';
+import { bypassesName } from './bypasses.ts';
+import { electionName } from './names.ts';
+import { presenceName } from './presence.ts';
+import { summaryName } from './summary.ts';
+
+/**
+ * LIMIT: a failure ends if it is not repeated in this time, because another replica may have taken over the work. Urgent writes time out
+ * after ten seconds, and are retried within five. Other requests are retried within a minute.
+ */
+const [urgentMs, patientMs] = [20_000, 70_000];
+
+/** By `resource/name`, or by resource alone. Shared facts report their failures themselves, and fences in their conditions. */
+const objects = new Map<string, readonly [Task, lastsMs: number]>([
+  ['secrets', ['Certificates', urgentMs]],
+  [`validatingwebhookconfigurations/${configurationName}`, ['WebhookConfiguration', urgentMs]],
+  [`leases/${electionName}`, ['Election', urgentMs]],
+  [`leases/${heartbeatLeaseName}`, ['Heartbeat', urgentMs]],
+  [`leases/${canaryName}`, ['Canary', urgentMs]],
+  [`configmaps/${presenceName}`, ['ReplicaReports', urgentMs]],
+  [`configmaps/${bypassesName}`, ['BypassReports', urgentMs]],
+  [`configmaps/${lockoutsName}`, ['LockoutReports', patientMs]],
+  [`configmaps/${summaryName}`, ['Summary', patientMs]],
+  ...['validatingadmissionpolicies', 'validatingadmissionpolicybindings'].flatMap((resource) =>
+    Object.values(standInNames).map((name) => [`${resource}/${name}`, ['StandIn', patientMs]] as const),
+  ),
+]);
+
+export interface Access {
+  readonly task: Task;
+  /** Names the object and the kind of request, so that a read that works does not hide a write that fails. */
+  readonly part: string;
+  readonly lastsMs: number;
+}
+
+/** Null unless the request is about one of the objects. */
+export function accessOf(
+  { method, path, query = {}, body }: KubeRequest,
+  ownNamespace: string,
+): Access | null {
+  const steps = path.split('/').slice(path.startsWith('/api/') ? 3 : 4);
+  const isNamespaced = steps[0] === 'namespaces';
+  if (isNamespaced && steps[1] !== ownNamespace) return null;
+  const [resource = '', named] = isNamespaced ? steps.slice(2) : steps;
+  const selected = query['fieldSelector']?.replace('metadata.name=', '');
+  const object = `${resource}/${named ?? selected ?? textAt(body, 'metadata', 'name')}`;
+  const [task, lastsMs = 0] = objects.get(object) ?? objects.get(resource) ?? [];
+  if (task === undefined) return null;
+  if (method !== 'GET') return { task, part: `${object} ${'dryRun' in query ? 'try' : 'write'}`, lastsMs };
+  const verb = 'watch' in query ? 'watch' : named === undefined ? 'list' : 'get';
+  return { task, part: `${object} ${verb}`, lastsMs: patientMs };
+}
+
+const byOwnWebhook = /^[^"]*webhook "[^"]*\.lockwarden\.dev"/u;
+
+/** Whether an admission rule or a webhook of somebody else has stopped a request. */
+export function isStoppedByOthers(message: string): boolean {
+  return /denied (?:the )?request|failed calling webhook/u.test(message) && !byOwnWebhook.test(message);
+}
+
+/** `error` is null after a success. The result is null if the error says nothing about the object, as after a lost race. */
+export function outcomeOf(
+  { method, path, query = {} }: KubeRequest,
+  error: KubeError | null,
+): 'worked' | 'failed' | null {
+  // The answers of lockwarden's own webhook, and failed calls of it, are the prober's business.
+  if (error === null || byOwnWebhook.test(error.message)) return 'worked';
+  if (error.kind === 'not-found' && method !== 'POST') return method === 'GET' ? 'worked' : null;
+  // Replicas lack the right to create admission rules on purpose: an administrator deletes them to turn lockwarden off.
+  if (error.missing?.verb === 'create' && !path.includes('/namespaces/')) return null;
+  if (isRefusal(error) || isStoppedByOthers(error.message)) return 'failed';
+  const isWrite = method !== 'GET' && !('dryRun' in query);
+  return isWrite && ['server-error', 'timeout', 'throttled'].includes(error.kind) ? 'failed' : null;
+}
