@@ -102,8 +102,6 @@ try {
     const lines = [...(await Promise.all(replicas.map(describeReplica))), await describeStored()];
     const minute = ((performance.now() - startedAt) / 60_000).toFixed(1);
     console.log([`minute ${minute}: ${JSON.stringify(churn.counts)}`, ...lines].join('\n  '));
-    // An API server keeps its connection, so one replica would get all calls.
-    balancer.pin(replicas[Math.round(dueMs / everyMs) % replicas.length]?.name ?? null);
   }
   await running;
   const warnings = replicas.flatMap(({ serve }) => serve.lines).filter(({ level }) => level !== 'info');

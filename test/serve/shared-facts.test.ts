@@ -128,6 +128,15 @@ describe('published facts', () => {
     expect(await metric('shared_facts_writes_total')).toBe(1);
   });
 
+  it('keep the labels and annotations of an administrator', async () => {
+    const marks = { labels: { owner: 'platform' }, annotations: { team: 'a' } };
+    await start([{ metadata: { ...objectAt(configMap(90, []), 'metadata'), ...marks } }]);
+    shared.publish(lock, facts(5));
+    const write = await server.next();
+    expect(write.body).toMatchObject({ metadata: marks });
+    write.reply(200, configMap(91, []));
+  });
+
   it('are written by compare-and-swap, and merged after a conflict', async () => {
     await start([configMap(90, [lineOf(lock, facts(3))])]);
     shared.publish(lock, facts(5));

@@ -124,7 +124,7 @@ function whileNotRunning({ state, namespace, protection }: ClusterStatus): Statu
     case 'Starting':
       return red(
         'Not protected yet: lockwarden is starting.',
-        `Wait with \`lockwarden status --wait\`. If that takes long, the cause is not known; see: ${pods}`,
+        `No cause of a delay is known. Wait with \`lockwarden status --wait\`, or look: ${pods}`,
       );
     case 'Suspended':
       return red('Not protected: lockwarden is suspended.', 'To end the suspension: lockwarden resume');

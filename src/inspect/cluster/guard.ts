@@ -132,15 +132,17 @@ export async function readGuard(
     nowMs: nowMs - notedSkewMs(objectOf(heartbeat)),
   });
   const failures = isCalled ? reported : [...reported, ...refusalOf(attempt)];
+  const obstacle = isCalled ? null : await obstacleOf(client, objects, { ...guard, failures }, lastProof);
+  const unproven = obstacle?.isUnprovable ? obstacle.why : null;
   return {
     nowMs,
     guard: { ...guardOf({ ...facts, servers }), failures },
     ...(isCalled && servers !== null && { servers }),
-    obstacle: isCalled ? null : await obstacleOf(client, objects, { ...guard, failures }, lastProof),
+    obstacle,
     lastProof,
     suspension: isSuspended ? readSuspension(binding.object) : null,
     standIn,
-    doubt: doubtOf(binding, guard.webhook === 'silent' ? heartbeat : null) ?? (isCalled ? doubt : null),
+    doubt: doubtOf(binding, guard.webhook === 'silent' ? heartbeat : null) ?? (isCalled ? doubt : unproven),
   };
 }
 

@@ -58,7 +58,7 @@ type Survey = Pick<Verdict, 'byDefault' | 'locks' | 'leftOut' | 'addOns' | 'leas
 export function verdictOf(reading: GuardReading, view: View): Verdict {
   const survey = surveyOf(reading, view);
   const [answer, sentence] = answerOf(reading, survey, view);
-  const isCertain = (reading.doubt ?? view.policyDoubt) === null && reading.obstacle?.isUnprovable !== true;
+  const isCertain = (reading.doubt ?? view.policyDoubt) === null;
   const knowsSettings =
     view.policyDoubt === null && (reading.doubt === null || reading.doubtsOnlyHolders === true);
   const isOnlyByHolders = survey.exposed.every(({ cause }) => causesInLock.includes(cause));

@@ -122,7 +122,7 @@ describe('a task that fails at a replica', () => {
     expect((await run()).text).toMatch(
       /^Not protected: a replica cannot keep the Secret[^]*exceeded\s+quota/,
     );
-    await expect(run({ wait: true })).rejects.toThrow('exceeded quota');
+    expect((await run({ wait: true })).errors).toContain('exceeded quota');
   });
 
   it('is not taken for an outage if it only stops the heartbeat', async () => {

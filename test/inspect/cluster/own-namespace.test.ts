@@ -20,7 +20,12 @@ const { kubeconfig } = clusterPerTest((started) => {
     { kind: 'ServiceAccount', name: 'lockwarden', namespace: 'platform' },
   ];
   cluster.objects.set(bindingPath, { subjects });
-  cluster.objects.set(configurationPath, { webhooks: webhooksFor(new PolicyStore('outside'), 'outside') });
+  const clientConfig = { url: 'https://localhost' };
+  const webhooks = webhooksFor(new PolicyStore('outside'), 'outside').map((each) => ({
+    ...each,
+    clientConfig,
+  }));
+  cluster.objects.set(configurationPath, { webhooks });
 });
 
 describe('lockwarden’s namespace', () => {
