@@ -23,7 +23,10 @@ export function bypassReporter(
   return (bypass, { uid, id }) => {
     const lock = describedLock(bypass.lock);
     metrics.protection.bypasses.inc({ kind: lock.kind });
-    logger.warn({ ...bypass, remedy: bypassRemedy }, bypassMessage);
+    // The keys are spelled out, so that the test of public interfaces sees them.
+    const { change, holder, newHolder, atMs, unconfirmedBy } = bypass;
+    const fields = { lock: bypass.lock, change, holder, newHolder, atMs, unconfirmedBy };
+    logger.warn({ ...fields, remedy: bypassRemedy }, bypassMessage);
     summary.bypassed(bypass.atMs);
     events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
