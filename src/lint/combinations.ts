@@ -1,10 +1,11 @@
 /** Finds what a policy loses or drops in combination with others, by resolving examples of the locks that they share. */
 import type { Effective } from '../policy/effective.ts';
 import type { Policy } from '../policy/policy.ts';
+import { describePolicy } from '../policy/policy-ref.ts';
 import { resolve } from '../policy/resolve.ts';
 import type { PolicyStore } from '../policy/store.ts';
 import { droppedRemarks, mayDrop } from './dropped.ts';
-import { mayShareLocks, sharedLocks, type LintContext } from './example-locks.ts';
+import { labelsFor, mayShareLocks, sharedLocks, type LintContext } from './example-locks.ts';
 import { remarksMax, type Remark } from './finding.ts';
 import { floorRemarks } from './floors.ts';
 
@@ -43,6 +44,38 @@ export function* combinationRemarks(
       if (reported.size >= remarksMax) return;
     }
   }
+}
+
+/** LIMIT: each selector repeats the whole check of a policy. */
+const assumedSelectorsMax = 8;
+
+/** `combinationRemarks` among files. These often lack the Namespace, whose labels may put a LockPolicy under a floor. */
+export function combinationsInFiles(
+  policy: Policy,
+  all: readonly Policy[],
+  context: LintContext,
+): readonly Remark[] {
+  const { namespace } = policy.ref;
+  const certain = [...combinationRemarks(policy, all, context)].flat();
+  if (namespace === '' || context.namespaces.get(namespace) !== undefined) return certain;
+  const remarks = new Map(certain.map((remark) => [remark.message, remark]));
+  const selecting = all.filter(
+    (other) =>
+      other.spec.match?.namespaceSelector !== undefined &&
+      (isFloorFor(policy, other) || mayDrop(policy, other)) &&
+      mayShareLocks(policy, other),
+  );
+  for (const { ref, spec } of selecting.slice(0, assumedSelectorsMax)) {
+    const namespaces = new Map([[namespace, labelsFor([spec.match?.namespaceSelector ?? {}]) ?? {}]]);
+    for (const remark of [...combinationRemarks(policy, all, { ...context, namespaces })].flat())
+      if (!remarks.has(remark.message))
+        remarks.set(remark.message, {
+          ...remark,
+          message: `if ${describePolicy(ref)} selects its namespace, ${remark.message}`,
+          suggestion: `${remark.suggestion}; to be certain, add the Namespace to the files`,
+        });
+  }
+  return [...remarks.values()];
 }
 
 /** `combinationRemarks` among the policies of a cluster. `added` is a ClusterLockPolicy that is about to be stored. */

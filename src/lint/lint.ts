@@ -6,7 +6,7 @@ import { readManifests, valueAt, type Manifest, type SourceFile } from '../input
 import { describePolicy, type PolicyRef } from '../policy/policy-ref.ts';
 import { nameLabel, type Labels } from '../policy/selector.ts';
 import { PolicyStore } from '../policy/store.ts';
-import { combinationRemarks } from './combinations.ts';
+import { combinationsInFiles } from './combinations.ts';
 import { conflictFindings } from './conflicts.ts';
 import { findingAt, findingsOf, type Finding, type Remark } from './finding.ts';
 import { needRemarks } from './needs.ts';
@@ -48,7 +48,7 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
     return group.flatMap((policy) =>
       findingsOf(
         policy.manifest,
-        [...combinationRemarks(policy, around, context)].flat().map((remark) => named(policy, remark)),
+        combinationsInFiles(policy, around, context).map((remark) => named(policy, remark)),
       ),
     );
   });

@@ -89,3 +89,24 @@ spec:
   rules:
     - reason: TransitionsOdd
       enforcement: Warn
+---
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: silver
+---
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: team
+---
+# The labels of this namespace are not known.
+apiVersion: lockwarden.dev/v1alpha1
+kind: LockPolicy
+metadata:
+  name: bronze
+  namespace: bronze
+spec:
+  rules:
+    - reason: TransitionsOdd # ! BelowFloor if clusterlockpolicy/gold selects its namespace, `Warn` for TransitionsOdd does not hold
+      enforcement: Warn
