@@ -46,7 +46,12 @@ export const byRecords: Enforcing = {
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
     const exception = exceptionOf(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
     const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
-    return { ...exception, comments: [...exception.comments, doubt] };
+    // A record names only the policy that set the rule. Others may cover the lock too.
+    const rival = isLocal ? 'A floor' : 'A LockPolicy';
+    const caveat = policy.includes('/')
+      ? [`${rival} may override this policy. With --cluster, review checks that it works.`]
+      : [];
+    return { ...exception, comments: [...exception.comments, doubt, ...caveat] };
   },
 };
 

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { review, type ReviewOptions } from '../../../src/cli/review/review.ts';
+import { findRejection } from '../../../src/inspect/review/find-rejection.ts';
 import type { coverageData } from '../../../src/records/coverage.ts';
 import type { RejectionRecord } from '../../../src/records/record-schema.ts';
 import { fakeIo, sources, tempFile } from './support/commands.ts';
@@ -254,5 +255,16 @@ describe('--may-enforce', () => {
 
   it.each([{ name: '*' }, { requester: 'a name that was cut…' }])('prints no policy for %o', async (more) =>
     expect(await ask(more)).toMatchObject({ answer: 'no', policies: '' }),
+  );
+});
+
+it.each([
+  ['clusterlockpolicy/all', 'A LockPolicy may override'],
+  ['lockpolicy/team/p', 'A floor may override'],
+])('without a cluster, the exception to %s says what can cancel it', async (policy, caveat) => {
+  const refusal = violationLine(5, { policy, reason: 'StaleRenewTime', reviewUid: 'abcd1234' });
+  const files = [tempFile(JSON.stringify(refusal))];
+  expect((await findRejection('abcd', { ...sources, files, sinceMs: null }, fakeIo().io)).policy).toContain(
+    caveat,
   );
 });
