@@ -70,11 +70,17 @@ function strictestFirst(a: Found, b: Found): number {
 function violationsIn(context: Context, caps?: FloorCheck['atMost']): readonly Found[] {
   const found = findings(context).map((finding) => {
     const { reason, atMost = 'Deny', policy = policyFor(context.settings, reason) } = finding;
-    const cap = caps?.[reason] ?? 'Deny';
+    const cap = milder(caps?.[reason] ?? 'Deny', isSpared(finding, context) ? 'Warn' : 'Deny');
     const capped = cap !== 'Deny' && { atMost: milder(atMost, cap) };
     return { violation: violationOf({ ...finding, ...capped, policy }, context), policy };
   });
   return found.sort(strictestFirst);
+}
+
+/** While the holder's pod is not known, a requester that cannot be told from it counts as the holder. */
+function isSpared({ reason }: Finding, { settings, transition, relation, facts }: Context): boolean {
+  const mayBeHolder = relation === 'own' || (relation === 'unknown' && facts.bindings.holderPod === null);
+  return transition === 'renew' && mayBeHolder && settings.sparesHolder?.includes(reason) === true;
 }
 
 /** Each reason is reported once. If both checks would refuse, the floor's policy is named, because no change of the team's would help. */

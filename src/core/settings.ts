@@ -41,6 +41,8 @@ export interface Settings {
   /** The policy that is responsible for a rule, if that is not `policy`. */
   readonly origins?: Readonly<Partial<Record<Reason, string>>>;
   readonly floors?: readonly FloorCheck[];
+  /** The rules that at most warn of the holder's own renewals. */
+  readonly sparesHolder?: readonly Reason[];
   /** How much before its end a lease may be taken without being refused, in milliseconds, at least 0. */
   readonly toleranceMs: number;
   readonly enforcement: Readonly<Record<Reason, Enforcement>>;

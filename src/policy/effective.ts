@@ -17,6 +17,7 @@ import {
   keptEnforcement,
   limits,
   ownMinimum,
+  sparedRules,
   type LimitedField,
   type Merged,
   type UnderFloor,
@@ -167,13 +168,19 @@ export class SettingsBuilder {
   }
 
   build(): Effective {
-    const { origins, floors } = this.#applyFloors();
+    const wanted = this.#snapshot();
+    const { origins, floors } = this.#applyFloors(wanted);
     const values = this.#merged();
+    const floorSpecs = this.#policies.flatMap(({ spec }) => spec.floor ?? []);
+    const sparesHolder = sparedRules(floorSpecs, wanted.values, values);
     const withConditions = this.#policies.filter(({ conditions }) => conditions.length > 0);
     if (withConditions.length > 0)
       this.#sources.set('conditions', withConditions.map(({ ref }) => describePolicy(ref)).join(', '));
     return {
-      settings: this.#settings(values, origins, floors),
+      settings: {
+        ...this.#settings(values, origins, floors),
+        ...(sparesHolder.length > 0 && { sparesHolder }),
+      },
       renewals: values.inspectRenewals ? 'inspect' : 'skip',
       failurePolicy: values.failurePolicy,
       deadHolder: values.deadHolder,
@@ -221,8 +228,7 @@ export class SettingsBuilder {
   }
 
   /** Floors limit the values of LockPolicies, also those that a lower floor has raised. Values of ClusterLockPolicies stay. */
-  #applyFloors(): { readonly origins: Origins; readonly floors: readonly FloorCheck[] } {
-    const wanted = this.#snapshot();
+  #applyFloors(wanted: Snapshot): { readonly origins: Origins; readonly floors: readonly FloorCheck[] } {
     const { values: cluster, origins: inherited } = this.#cluster ?? wanted;
     const floors = this.#policies.flatMap(({ ref, spec: { floor } }) =>
       floor === undefined ? [] : { floor, name: describePolicy(ref) },

@@ -122,6 +122,23 @@ function limitDeadHolder(under: UnderFloor): DeadHolder | undefined {
   return action === own.action && container === own.container ? undefined : { action, container };
 }
 
+const seenIfInspected: readonly Reason[] = ['TransitionsOdd', 'AcquireTimeChanged'];
+const aboutRenewals: readonly Reason[] = ['RenewTimeSkewed', 'RenewTimeBackward', ...seenIfInspected];
+
+/**
+ * The rules that would refuse a holder's renewals only because the floors have turned the `wanted` values into the `actual` ones. A client
+ * that breaks such a rule does so in every renewal, and would lose its lock. A floor can still ask for that by naming the rule.
+ */
+export function sparedRules(floors: readonly FloorSpec[], wanted: Merged, actual: Merged): readonly Reason[] {
+  const isNewlyInspected = actual.inspectRenewals && !wanted.inspectRenewals;
+  return aboutRenewals.filter(
+    (reason) =>
+      actual.rules[reason] === 'Deny' &&
+      (wanted.rules[reason] !== 'Deny' || (isNewlyInspected && seenIfInspected.includes(reason))) &&
+      floors.every((floor) => ruleOf(floor, reason) !== 'Deny'),
+  );
+}
+
 const checkedFields = ['tolerance', 'leaseDuration', 'candidates', 'deletion'] as const;
 
 /** Null if the team has replaced none of the values that rules read. `toleranceMs` is the one that all floors have left. */

@@ -116,12 +116,15 @@ describe('for generated policies', () => {
         for (const [write, known] of tried.map(caseOf)) {
           if (floor.exemptions === 'Allowed' && isExempt(write.requester, actual.exempt)) continue;
           const got = severityOf(decide(write, known, actual));
-          for (const { reason, enforcement } of decide(write, known, reference).violations) {
+          const { transition, violations } = decide(write, known, reference);
+          const isOwnRenewal = transition === 'renew' && write.requester.pod?.uid === holderPod.uid;
+          for (const { clause, reason, enforcement } of violations) {
+            const isSpared = isOwnRenewal && clause.startsWith('W');
             // These rules decide together what an early takeover is, so the floor's entry for any of them can allow it.
             const early: Reason[] = ['PrematureTakeover', 'DeadHolderTakeover', 'HandedOn'];
             const least = (early.includes(reason) ? early : [reason])
               .map((each) => levelOf(floor, each))
-              .reduce(milder, enforcement);
+              .reduce(milder, isSpared ? milder(enforcement, 'Warn') : enforcement);
             if (least === 'Deny') refusedFor.add(reason);
             if (got < severity[least]) throw new Error(`${reason} is milder than ${least}`);
           }
@@ -293,6 +296,26 @@ describe('under a floor', () => {
     expect(
       verdictOf({ ...theft, holder: 'a', requester: pod('a'), transitions: 0 }, ...bounds),
     ).not.toContain('Deny'));
+
+  describe.each<[Reason, LockPolicySpec, Partial<Write>]>([
+    ['RenewTimeSkewed', { profile: 'Compatible' }, { skewMs: 300_000 }],
+    ['RenewTimeBackward', { enforcement: 'Audit' }, { skewMs: -5_000 }],
+    ['AcquireTimeChanged', { rules: [{ reason: 'AcquireTimeChanged', enforcement: 'Warn' }] }, {}],
+    ['TransitionsOdd', { inspectRenewals: false }, { transitions: 7 }],
+  ])('a renewal with %s, which the team allows by %j,', (reason, lax, changes) => {
+    const strict = [floor, cluster('platform', { profile: 'Strict', inspectRenewals: true })];
+    const renewal = { ...theft, holder: 'a', requester: pod('a'), transitions: 0, ...changes };
+    const naming = cluster('naming', { floor: { rules: [{ reason, enforcement: 'Deny' }] } });
+
+    it('only gets a warning', () =>
+      expect(verdictOf(renewal, ...strict, team(lax))).toContain(`Warn ${reason}`));
+
+    it('is refused for another pod, without that policy, or if a floor names the rule', () => {
+      expect(verdictOf({ ...renewal, requester: pod('b') }, ...strict, team(lax))).toContain('Deny');
+      expect(verdictOf(renewal, ...strict, note)).toContain(`Deny ${reason}`);
+      expect(verdictOf(renewal, ...strict, naming, team(lax))).toContain(`Deny ${reason}`);
+    });
+  });
 
   it.each<LockPolicySpec>([{}, { enforcement: 'Audit' }, { enforcement: 'Deny' }, { tolerance: '0s' }])(
     'a theft names the floor, and not the team’s %j',
