@@ -79,7 +79,7 @@ function flagRow({
   envVar,
   mandatory,
 }: Option): readonly string[] {
-  const choices = argChoices === undefined ? '' : `: ${argChoices.map(code).join(', ')}`;
+  const choices = argChoices === undefined ? '' : ` (choices: ${argChoices.map(code).join(', ')})`;
   const byDefault =
     typeof defaultValue === 'string' || defaultValue === true ? code(String(defaultValue)) : '';
   return [

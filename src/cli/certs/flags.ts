@@ -40,7 +40,11 @@ export function addCerts(program: CliCommand): void {
   certs
     .command('rotate')
     .description('Ask the leader for a new authority, or for a new serving certificate.')
-    .addArgument(new Argument('[what]', 'what to renew').choices(['authority', 'leaf']).default('authority'))
+    .addArgument(
+      new Argument('[what]', 'what to renew: the CA, or only the serving certificate')
+        .choices(['authority', 'leaf'])
+        .default('authority'),
+    )
     .clusterFlags()
     .ownNamespaceFlag()
     .option('--wait', 'show each step until every replica serves it', false)

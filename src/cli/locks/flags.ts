@@ -13,11 +13,11 @@ Examples:
 
 Findings:
   expired          its lease has expired, and nobody has taken it
-  no-candidate     nobody stands for it, although its last holder’s pod runs
+  no-candidate     nobody tries to take it, although its last holder’s pod runs
   shared-identity  several processes renew it under one identity (only with -w)
   pod-gone         its holder’s pod does not run any more
   needs-policy     lockwarden will refuse its program, unless you apply the policy that is shown
-  stuck-rollout    a new pod does not become ready, and only the leader is
+  stuck-rollout    a new pod does not become ready, and only the leader is ready
   restarts         its holder restarts again and again
   flapping         its holder changes often
   near-miss        its holder kept it, but one gap took most of its lease

@@ -52,7 +52,7 @@ Examples:
                                                    from the policies of a cluster: what the leader writes there
   kubectl get clusterlockpolicies,lockpolicies,namespaces -A -o yaml | lockwarden render -
 
-Two ValidatingAdmissionPolicies and their bindings. The leader keeps them up to date by itself. To apply them yourself,
+It prints two ValidatingAdmissionPolicies and their bindings. The leader keeps them up to date. To apply them yourself,
 use \`serve --generate-policies=false\`, and render them again after each policy change. Nothing is written to the cluster.
 The exit code is 0, 1 if the cluster cannot be read, 2 for unreadable policies.`;
 

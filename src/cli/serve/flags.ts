@@ -12,7 +12,10 @@ function withServeFlags(command: CliCommand): CliCommand {
     flag('--bind-address <ip>', 'address to listen on').default('0.0.0.0'),
     flag('--webhook-url <url>', 'register this URL instead of the Service, to run outside the cluster'),
     withWords(
-      flag('--enforcement <enforcement>', 'for violations, if no policy or namespace label sets it; Deny'),
+      flag(
+        '--enforcement <enforcement>',
+        'how to handle violations, unless a policy or namespace label sets it; by default Deny',
+      ),
       enforcements,
     ),
     booleanFlag('--inspect-renewals', 'review plain renewals too').default(false),
@@ -34,21 +37,30 @@ function withServeFlags(command: CliCommand): CliCommand {
   const replicas = [
     booleanFlag(
       '--leader-elect',
-      'elect one replica to manage certificates and registration; true unless --webhook-url is given',
+      'elect one replica to manage certificates and registration; by default true, unless --webhook-url is given',
     ),
-    flag('--leader-elect-lease-duration <duration>', 'how long others wait to replace a silent leader; 15s'),
-    flag('--leader-elect-renew-deadline <duration>', 'how long a leader tries to renew its lease; 10s'),
-    flag('--leader-elect-retry-period <duration>', 'pause between two attempts; 2s'),
-    flag('--replica-name <name>', 'name of this replica; the host name'),
-    flag('--shutdown-grace-period <duration>', 'time to drain connections; 100s, or 2500ms without election'),
+    flag(
+      '--leader-elect-lease-duration <duration>',
+      'how long others wait to replace a silent leader; by default 15s',
+    ),
+    flag(
+      '--leader-elect-renew-deadline <duration>',
+      'how long a leader tries to renew its lease; by default 10s',
+    ),
+    flag('--leader-elect-retry-period <duration>', 'pause between two attempts; by default 2s'),
+    flag('--replica-name <name>', 'name of this replica; by default the host name'),
+    flag(
+      '--shutdown-grace-period <duration>',
+      'time to drain connections; by default 100s, or 2500ms without election',
+    ),
   ].map((option) => option.helpGroup('Replicas (durations such as 15s):'));
   const certificates = [
-    flag('--ca-validity <duration>', 'lifetime of a certificate authority (CA); 8760h'),
-    flag('--certificate-validity <duration>', 'lifetime of a serving certificate; 720h'),
-    flag('--publish-dwell <duration>', 'wait between publishing a new CA and using it; 30s'),
-    flag('--retire-after <duration>', 'how long a replaced CA stays trusted; 24h'),
+    flag('--ca-validity <duration>', 'lifetime of a certificate authority (CA); by default 8760h'),
+    flag('--certificate-validity <duration>', 'lifetime of a serving certificate; by default 720h'),
+    flag('--publish-dwell <duration>', 'wait between publishing a new CA and using it; by default 30s'),
+    flag('--retire-after <duration>', 'how long a replaced CA stays trusted; by default 24h'),
     flag('--tls-secret <name>', 'use tls.crt, tls.key and ca.crt from this Secret instead of issuing them'),
-    flag('--tls-dir <folder>', 'use these files from a folder, such as a mounted Secret'),
+    flag('--tls-dir <folder>', 'use tls.crt, tls.key and ca.crt from a folder, such as a mounted Secret'),
   ].map((option) => option.helpGroup('Certificates (durations such as 720h):'));
 
   command.clusterFlags();

@@ -14,7 +14,7 @@ const resumeHelp = `
 Examples:
   lockwarden resume
 
-The exit code is 0 once an API server asks lockwarden and a dry run meets what the policies say, 1 if that is not proven in time,
+The exit code is 0 once an API server calls lockwarden and a dry run gets the answer that the policies demand, 1 if that is not proven in time,
 2 for wrong usage.`;
 
 export function addSuspension(program: CliCommand): void {
