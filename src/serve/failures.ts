@@ -10,7 +10,7 @@ import type { Metrics } from '../metrics/metrics.ts';
 import { printable } from '../print/text.ts';
 import { accessOf, outcomeOf } from '../stored/own-objects.ts';
 
-/** LIMIT: a lost request or a broken connection is made up for sooner. */
+/** LIMIT: a retry after a lost request or a broken connection succeeds within this time. */
 const lastingMs = 4_000;
 
 interface Entry {

@@ -1,6 +1,8 @@
 /**
- * Follows the renewals of all locks, so that no other component has to. They ask it which locks are late. Its listeners hear of every write
- * except a plain renewal that is on time, and of that too while the lock's entry has a note.
+ * Follows the renewals of all locks, so that no other component has to. Other components ask the tracker which locks are late.
+ *
+ * Its listeners hear of every write except a plain renewal that is on time. They hear of such a renewal too while failover, an incident or
+ * a near miss keeps state for the lock, because the renewal may settle that case.
  */
 import { isOfOnePod } from '../core/identity.ts';
 import { describeLock, type LockRef } from '../core/lock.ts';
@@ -52,7 +54,10 @@ export class RenewalTracker implements CoveredLocks {
     for (const { notes } of this.#options.memories.entries()) if (notes !== null) yield notes;
   }
 
-  /** The elections that were not renewed for a third of their lease, before which none is late. Ends the tenures of deleted locks whose lease is over. */
+  /**
+   * Returns the elections that were not renewed for a third of their lease. No renewal counts as late before that. It also ends the tenure
+   * of each deleted lock whose lease is over.
+   */
   silent(nowMs: number): readonly TrackedLock[] {
     if (nowMs >= this.#scanAtMs) this.#scan(nowMs);
     return this.#silent.filter((tracked) => {
@@ -108,7 +113,7 @@ export class RenewalTracker implements CoveredLocks {
     if (after.stampedAt !== null) this.contact.served(write.atMs, known?.renewedMs ?? before?.stampedAt ?? 0);
     if (known === null && !mayElect(lock, this.#options.ownNamespace)) return null;
     const { tenure, loss } = afterWrite(describeLock(lock), known, withTrouble(write, tracked, before));
-    // The pod is known soon after it has taken the lock, and no longer once another has.
+    // Note the pod during the first renewals, because the memory forgets it once another pod takes the lock.
     tracked.tenure = tenure?.pod === null && tenure.gapsMs.length < 3 ? this.#withPod(lock, tenure) : tenure;
     if (tenure?.release !== null) return null;
     tracked.renewed = null;
@@ -155,7 +160,7 @@ function foreignEndAfter(before: Stored | null, { trouble }: TrackedLock): Forei
   return foreignEnd?.version === before?.state.version ? foreignEnd : null;
 }
 
-/** Adds what the watch does not show. */
+/** Adds facts that the watch does not show. */
 function withTrouble(write: TenureWrite, tracked: TrackedLock, before: Stored | null): TenureWrite {
   if (tracked.trouble === null) return write;
   const isForeign = foreignEndAfter(before, tracked)?.by === 'stranger';

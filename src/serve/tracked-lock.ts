@@ -1,4 +1,7 @@
-/** The part of a lock's entry in `LockMemories` that is about its renewals. The notes in it are null while the lock is renewed on time. */
+/**
+ * The part of a lock's entry in `LockMemories` that is about its renewals. Failover keeps its state in `holding` and `declaration`,
+ * incidents in `trouble`, and near misses in `suspect`. These four are usually null while the lock is renewed on time.
+ */
 import type { LockRef } from '../core/lock.ts';
 import type { ResourceVersion } from '../core/resource-version.ts';
 import type { Stored } from '../core/stored.ts';
@@ -19,7 +22,7 @@ export class TrackedLock implements CoveredLock {
   declaration: DeathDeclaration | null = null;
   trouble: Trouble | null = null;
   suspect: LongGap | null = null;
-  /** Of a free Lease: whether it belongs to a program whose holders promise no time. */
+  /** Whether a free Lease belongs to a program that writes no lease duration. */
   isLeaseless = false;
   readonly #entry: LockEntry;
 
@@ -36,13 +39,13 @@ export class TrackedLock implements CoveredLock {
   }
 }
 
-/** A write that is more than a renewal on time. `before` and `after` are null if the lock is absent or unknown. */
+/** A write that the tracker passes to its listeners. `before` and `after` are null if the lock is absent or unknown. */
 export interface LockChange {
   readonly lock: LockRef;
   readonly before: Stored | null;
   readonly after: Stored | null;
   readonly tracked: TrackedLock;
-  /** Set if the write shows that somebody leads. `loss` says how the tenure before it ended or paused, after the renewal `renewed`. */
+  /** Set if the write shows that somebody leads. `loss` says how the previous tenure ended or paused, and `renewed` is its last renewal. */
   readonly leads: { readonly loss: Loss | null; readonly renewed: Stored } | null;
 }
 
@@ -50,7 +53,7 @@ export interface LockChange {
 export interface Trouble {
   /** The writes that this replica has refused since the last one that was stored. */
   refusals: readonly Fact[];
-  /** The last write by another than the holder that this replica has let release or delete the lock. */
+  /** The last release or deletion that this replica has allowed to somebody other than the holder. */
   foreignEnd: ForeignEnd | null;
   /** Set while nobody leads. */
   vacancy: LossCase | null;
@@ -69,14 +72,14 @@ export interface LossCase {
   readonly renewed: Stored;
   loss: Loss;
   facts: readonly Fact[];
-  /** When it is looked at next, and how often it was, since the lock was taken or due to be. */
+  /** The time of the next lookup, and the number of lookups since the lock was taken or should have been. */
   dueMs: number;
   looks: number;
-  /** How many reads have failed to confirm the loss. Such a loss is never reported. */
+  /** How many reads have failed to confirm the loss. An unconfirmed loss is never reported. */
   doubts: number;
-  /** A read past the watch has shown that the lock ran out. */
+  /** A direct read from the API server has shown that the lock ran out. */
   isConfirmed: boolean;
-  /** Set once it is reported: until when a lock that stays without a leader counts as such. */
+  /** Until this time, the lock counts as leaderless if nobody takes it. Null until the loss is reported. */
   countsUntilMs: number | null;
 }
 

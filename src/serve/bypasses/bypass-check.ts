@@ -41,7 +41,7 @@ interface Snapshot {
 
 /** LIMIT: replicas and API servers learn of a new configuration, a new policy or a resume within a few seconds. */
 const settleMs = 10_000;
-/** LIMIT: one a second. A watch that shows nothing for 150 s is replaced by a list. */
+/** LIMIT: three minutes of snapshots. A watch that shows nothing for 150 s is replaced by a list. */
 const snapshotsMax = 180;
 /** LIMIT: a deleted or damaged ConfigMap hides a bypass from `status` for about this long. */
 const repairMs = 10_000;
@@ -120,7 +120,7 @@ export class BypassCheck extends Publisher {
     return this.#lists.recentOf(lock, this.context.clock.monotonicMs());
   }
 
-  /** The replica that has judged the release tells this. The answer is known once `recentOf` has one. */
+  /** Only the replica that judged a release knows who made it. Its report has arrived once `recentOf` no longer returns null. */
   wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
     return this.#lists.wasReleasedByStranger(lock, holder, atMs);
   }

@@ -102,7 +102,10 @@ export class ReplicaCertificates implements LeaderTask {
     this.#rotator?.wake();
   }
 
-  /** Reads lockwarden's own Secret past its watch. Without the right to read it, the published CAs stay anyway. @throws KubeError */
+  /**
+   * Reads lockwarden's own Secret directly, because its watch may be behind. Without the right to read it, the published CAs stay anyway.
+   * @throws KubeError
+   */
   async refresh(): Promise<void> {
     if (this.#source instanceof SecretStore) await this.#source.refresh().catch(nullIf('forbidden'));
   }

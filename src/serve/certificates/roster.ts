@@ -32,7 +32,9 @@ export class Roster extends Publisher {
   readonly #observed: ObservedObject;
   #state: ReplicaState | null = null;
   #parsed: { readonly object: JsonObject | null; readonly replicas: readonly Replica[] } | null = null;
-  /** The lines of a list that was deleted. A replica that is cut off cannot write its own again. */
+  /**
+   * The replicas that the ConfigMap listed when it was deleted. They are remembered, because one that is cut off cannot list itself again.
+   */
   #lost: readonly Replica[] = [];
   #reports: OwnReports | null = null;
   /** The last regular write of this replica's line. */
@@ -100,7 +102,7 @@ export class Roster extends Publisher {
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
-  /** The replicas that have stopped reporting without taking leave, until they are forgotten. */
+  /** The replicas that have stopped reporting without announcing a shutdown, until they are forgotten. */
   unheard(): readonly Replica[] {
     const names = new Set(this.living().map(({ name }) => name));
     return [...this.#replicas, ...this.#lost].filter(

@@ -21,7 +21,7 @@ const watchEvery = 3;
 const missingName = 'lockwarden-access-check';
 const podsPath = `/api/v1/namespaces/${missingName}/pods`;
 
-/** A check is a part of its task, beside the real requests. */
+/** A check reports under this name, so that its success does not hide a failure of the task's real requests. */
 export const checkPart = 'check';
 
 /** A loop that repeats `attempt`, and reports its outcome as that of `task`. */
@@ -75,7 +75,10 @@ export function podAccessCheck(context: Context): Loop {
   );
 }
 
-/** The API server names the made-up namespace, where a right would only silence the check. */
+/**
+ * Removes the made-up namespace from the error. A right that is granted only there would pass the check, and real lookups would still
+ * fail.
+ */
 function rethrowForCluster(error: unknown): never {
   if (!isKind(error, 'forbidden') || error.missing === null) throw error;
   throw new KubeError('forbidden', sentenceOfMissing({ ...error.missing, namespace: null }), {

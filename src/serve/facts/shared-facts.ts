@@ -41,7 +41,10 @@ const burstBytesPerMs = (2 * 1024 * 1024) / 1000;
  */
 const bytesPerMs = (256 * 1024) / 1000;
 const burstMs = 128_000;
-/** LIMIT: for each ConfigMap: three times the 10,000 locks that may change holders in a minute; at a kilobyte each, 32 MiB in all. */
+/**
+ * LIMIT: the queue of one ConfigMap. All queues together hold three times the 10,000 locks that may change holders in a minute. At a
+ * kilobyte for each lock, that is 32 MiB.
+ */
 const batchMax = 512;
 /** LIMIT: the time for the last writes, out of the thirty seconds that Kubernetes gives a pod to stop. */
 const flushMs = 1_500;

@@ -9,7 +9,7 @@ const burstWrites = 32;
 type NamedBatch = readonly [name: string, batch: ReadonlyMap<string, FactsOfLock>];
 
 export class Turns {
-  /** The last turn of each namespace that had queued facts at that turn. */
+  /** For each namespace with queued facts, the number of the turn in which it was last served. */
   #turns = new Map<string, number>();
   #turn = 0;
   #nextWriteAt = -Infinity;

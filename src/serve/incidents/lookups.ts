@@ -47,7 +47,10 @@ export class IncidentLookups {
     }
   }
 
-  /** The stored state of a lock, read past the watch. It lists, because replicas may not get ConfigMaps. @throws KubeError */
+  /**
+   * The stored state of a lock, read directly from the API server. It uses a list, because replicas may not get ConfigMaps. @throws
+   * KubeError
+   */
   async stored({ kind, namespace, name }: LockRef, signal: AbortSignal): Promise<LockState | null> {
     const resource = scopedToNamespace(lockResources[kind], namespace);
     const { body } = await this.#options.client.request({

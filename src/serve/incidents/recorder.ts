@@ -38,7 +38,7 @@ export interface IncidentRecorderOptions extends LookupOptions {
   readonly bypasses: Pick<BypassCheck, 'recentOf' | 'wasReleasedByStranger'>;
 }
 
-/** Whether a renewal is late that has not been explained, and whether its holder may still be trying. */
+/** Whether any renewal is late for an unknown reason, and if so, whether its holder may still be trying to renew. */
 type Lateness = 'none' | 'inLease' | 'afterLease';
 
 const tickMs = 1_000;
@@ -46,7 +46,10 @@ const tickMs = 1_000;
 const sampledMaxMs = 120_000;
 /** LIMIT: if another lock was written this recently, the API server works and need not be asked. */
 const quietMs = 1_000;
-/** LIMIT: a look is at most seven requests. The leaders of a lost node are looked at within seconds, those of a zone within minutes. */
+/**
+ * LIMIT: a lookup for one lost lock takes at most seven requests. At this rate, the leaders of a lost node take seconds, and those of a
+ * zone minutes.
+ */
 const lookRate: RateLimit = { burst: 50, perSecond: 5 };
 const looksAtOnce = 8;
 /** LIMIT: a silent node counts as lost after 24 s, and is looked at every few seconds until then. */
@@ -72,7 +75,7 @@ export class IncidentRecorder extends Loop {
   readonly #contact: Contact;
   readonly #looks = new TokenBucket(lookRate);
   readonly #backoff = new Backoff({ baseMs: lookEveryMs, capMs: 30_000 });
-  /** No look begins before this time, on the monotonic clock. */
+  /** No lookup begins before this time, on the monotonic clock. */
   #pausedUntil = -Infinity;
 
   constructor(options: IncidentRecorderOptions) {
@@ -176,7 +179,7 @@ export class IncidentRecorder extends Loop {
     return isForeign ? { ...loss, ending: 'freed', releaser: 'stranger' } : loss;
   }
 
-  /** False if they are not known yet. */
+  /** Returns false while the replicas are still checking whether a write to the lock bypassed them. */
   #addBypasses(open: LossCase): boolean {
     const facts = this.#options.bypasses
       .recentOf(open.loss.lock)
@@ -185,7 +188,7 @@ export class IncidentRecorder extends Loop {
     return facts !== undefined;
   }
 
-  /** Null if the API server fails the lookup. If that may be from overload, all looks pause. */
+  /** Null if the API server fails the lookup. If that may be from overload, all lookups pause. */
   async #orNull<Found>(lookup: Promise<Found>): Promise<Found | null> {
     try {
       return await lookup;
@@ -219,7 +222,7 @@ export class IncidentRecorder extends Loop {
       if (tenure.release !== null || tenure.gapsMs.length === 0 || silentMs > 2 * tenure.leaseMs) continue;
       const isLate = silentMs > lateAfterMs(tenure);
       peers[isLate ? 'late' : 'onTime'] += 1;
-      // One of them is the holder that a later case is about.
+      // Keep one pod more than is looked up, because the list includes the holder whose loss is being explained.
       if (!isLate || peers.latePods.length > peersLookedUp) continue;
       const lock = describeLock(ref);
       peers.latePods.push({ lock, pod: tenure.pod ?? podOfHolder(lock, tenure.holder) });

@@ -8,9 +8,9 @@ import type { IncidentLookups, PodPlace } from './lookups.ts';
 
 export type Peers = Pick<Sample, 'onTime' | 'late' | 'latePods'>;
 
-/** LIMIT: a sample a second at most, for longer than the longest usual lease and the wait for a look. */
+/** LIMIT: at one sample a second, these cover the longest usual lease and the wait for a lookup. */
 const samplesMax = 300;
-/** LIMIT: each is a request. If this many late leaders share the holder's node, that is no chance. */
+/** LIMIT: each pod costs a request. If this many late leaders share the holder's node, that is no coincidence. */
 export const peersLookedUp = 3;
 
 export class Surroundings {

@@ -39,7 +39,7 @@ export class PolicyChecks {
     { readonly among: readonly Policy[]; readonly warnings: readonly string[] }
   >();
   #sorted: { readonly at: number; readonly locks: ReadonlyMap<string, readonly LockRef[]> } | null = null;
-  /** By lock, those of the latest pass. */
+  /** The results of the latest pass, by lock. */
   #evaluations = new Map<string, Evaluation>();
 
   constructor(context: Context, store: PolicyStore, holders: Holders, accounts: ServiceAccounts) {

@@ -205,7 +205,7 @@ export class PolicyStatusWriter {
       watched.unconfirmed = undefined;
       return null;
     } catch (error) {
-      // After several such writes, the lowest total stands for all of them.
+      // If several writes in a row get no answer, keep the total of the first. Any of them that was stored has reached it.
       if (isUnanswered(error) && unwrittenRejections > 0)
         watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
       // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next run tries again.
@@ -260,7 +260,10 @@ export class PolicyStatusWriter {
   }
 }
 
-/** A team may see only its own policy, so that one also reports a holder whom a floor locks out against its will. */
+/**
+ * If a floor overrules a team's policy and locks a holder out, the team's policy reports that too, because the team may not see the
+ * floor.
+ */
 function isConcerned(ref: PolicyRef, responsible: string, { overruled = [] }: Effective): boolean {
   return responsible === describePolicy(ref) || overruled.some(({ policy }) => policy.ref === ref);
 }
@@ -273,7 +276,10 @@ function isStored({ releaseDeniedIn, ...status }: PolicyStatus, before: PolicySt
   );
 }
 
-/** A write without an answer was stored if its total has appeared. Adding its refusals again would cause the next write, and so on. */
+/**
+ * An unanswered write of the status was stored if the watch shows its total. Its refusals must not be added again, or the count would
+ * grow with each timeout.
+ */
 function confirmRejections(watched: WatchedPolicy): void {
   const { latest, unconfirmed } = watched;
   const stored = objectAt(latest.object, 'status')['rejections'];

@@ -31,7 +31,7 @@ export function withBatch(summary: Summary, batch: Batch): Summary | null {
     .reduce(withPeer, [...summary.runs.filter((run) => !isOwn(run)), own])
     .toSorted((a, b) => b.aliveMs - a.aliveMs);
 
-  // A forgotten run may have lost records, so the time up to its end no longer counts as watched.
+  // A process that no longer fits into the list may have lost records, so the time up to its end no longer counts as watched.
   const oldestMs = own.savedMs - keptMs;
   const forgotten = runs[runsMax];
   const fromMs = Math.max(oldestMs, forgotten === undefined ? 0 : forgotten.aliveMs + 2 * saveEveryMs);
@@ -44,7 +44,7 @@ export function withBatch(summary: Summary, batch: Batch): Summary | null {
   };
 }
 
-/** Notes that a replica ran. One that saves nothing itself takes calls all the same, and its records end with its log. */
+/** Notes that a replica ran. A replica of an earlier release answers calls but saves nothing, so its records are lost with its log. */
 function withPeer(runs: readonly Run[], [replica, { fromMs, toMs }]: [string, Period]): readonly Run[] {
   const last = runs
     .filter((run) => run.replica === replica && run.fromMs <= toMs + leavingMs)

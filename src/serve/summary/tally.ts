@@ -17,7 +17,7 @@ export function addTallies(a: Tally, b: Tally): Tally {
   return parts;
 }
 
-/** Joins the two neighbours that are closest for their age. */
+/** Joins the two neighbouring parts that span the least time relative to their age, so that recent counts keep precise times. */
 function joinClosest(parts: TallyPart[]): void {
   const newestMs = timesOf(parts).toMs;
   const pairs = parts.slice(1).map((next, index) => {

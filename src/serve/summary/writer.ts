@@ -30,7 +30,7 @@ export interface SummarySources {
   readonly roster: { living(): readonly Pick<Replica, 'name' | 'saidAtMs'>[] };
 }
 
-/** LIMIT: the precision of the watched periods, and the delay of the first news. */
+/** LIMIT: the precision of the watched periods, and the longest delay before a first violation or incident is saved. */
 const tickMs = 1_000;
 /** LIMIT: a busy process is late by less. One that stood still for longer has missed calls. */
 const stalledMs = 10_000;
