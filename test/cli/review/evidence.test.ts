@@ -264,7 +264,6 @@ it.each([
 ])('without a cluster, the exception to %s says what can cancel it', async (policy, caveat) => {
   const refusal = violationLine(5, { policy, reason: 'StaleRenewTime', reviewUid: 'abcd1234' });
   const files = [tempFile(JSON.stringify(refusal))];
-  expect((await findRejection('abcd', { ...sources, files, sinceMs: null }, fakeIo().io)).policy).toContain(
-    caveat,
-  );
+  const io = { ...fakeIo().io, onCaveat: () => undefined };
+  expect((await findRejection('abcd', { ...sources, files, sinceMs: null }, io)).policy).toContain(caveat);
 });
