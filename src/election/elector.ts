@@ -6,7 +6,7 @@
  *     await elector.run(signal);
  *
  * It follows client-go's contract (docs/decisions/0016-differences-from-client-go.md), and enforces its deadlines. A Lease alone does not guarantee mutual exclusion:
- * a process may stall between checking and writing. So call `term.guard()` right before each important write, and give the write a
+ * a process may stall between checking and writing. So await `term.whenCertain()` right before each important write, and give the write a
  * precondition (a resource version, or `term.token`) that fails if it arrives late.
  */
 import { inspect } from 'node:util';
@@ -15,10 +15,26 @@ import { messageOf } from '../errors.ts';
 import { objectAt, textAt } from '../locks/json.ts';
 import type { Logger } from '../api-server/ports.ts';
 import { LeaseConflict, type Patience } from './lease-lock.ts';
+import { isEndOfTerm, liveTerm } from './live-term.ts';
 import { step } from './machine.ts';
-import { durationsIn, processLog, timerSleep, type ElectionEnd, type ElectorOptions } from './options.ts';
+import {
+  durationsIn,
+  processLog,
+  timerSleep,
+  unknownOptions,
+  type ElectionEnd,
+  type ElectorOptions,
+} from './options.ts';
 import type { StoredLease } from './record.ts';
-import { certainForMs, heldSinceMs, initialState, type Effect, type Event, type Instant } from './state.ts';
+import {
+  certainForMs,
+  heldSinceMs,
+  initialState,
+  replacedSinceMs,
+  type Effect,
+  type Event,
+  type Instant,
+} from './state.ts';
 import { NotLeading, type ElectedTerm } from './term.ts';
 import { check, checkTiming, checkWritten, riskOf, rulesOf, timingDefault, type Rules } from './timing.ts';
 
@@ -33,7 +49,7 @@ export {
 } from './lease-lock.ts';
 export { leaseEvents } from './lease-events.ts';
 export type { LeaseRecord, StoredLease } from './record.ts';
-export { NotLeading, type ElectedTerm, type Term } from './term.ts';
+export { NotLeading, type ElectedTerm, type LiveTerm, type Term } from './term.ts';
 export { ElectionHealth } from './health.ts';
 export type { ElectionEnd, ElectionEvent, ElectionMetrics, ElectorOptions } from './options.ts';
 
@@ -61,11 +77,9 @@ export class Elector {
   #isEnding = false;
   #isBroken = false;
   #end: ElectionEnd | null = null;
-  #term: {
-    readonly handle: ElectedTerm;
-    readonly controller: AbortController;
-    readonly work: Promise<void>;
-  } | null = null;
+  #term: { readonly controller: AbortController; readonly work: Promise<void> } | null = null;
+  /** Wakes the callers of `whenCertain`. */
+  #nextStep = Promise.withResolvers<undefined>();
   #request = new AbortController();
   #wake = new AbortController();
 
@@ -88,10 +102,12 @@ export class Elector {
     this.name = options.name ?? options.lock.name;
     const risk = riskOf(timing);
     if (risk !== null) this.#log.warn({ ...this.#lock, risk }, 'election timing is risky');
+    for (const fields of unknownOptions(options))
+      this.#log.warn({ ...this.#lock, ...fields }, 'unknown election option is ignored');
     this.#port(() => this.#options.metrics?.leaderOff(this.name));
   }
 
-  /** Whether this process is certainly the leader now. Call `term.guard()` before acting as leader. */
+  /** Whether this process is certainly the leader now. Await `term.whenCertain()` before acting as leader. */
   get isLeader(): boolean {
     return this.#certainMs() > 0;
   }
@@ -103,12 +119,19 @@ export class Elector {
   }
 
   /**
-   * Health check. Returns an error if this process holds the lease but has not renewed it for the lease duration plus `toleranceMs`. Then
-   * something hangs, and the process should be restarted. Returns null otherwise, also for a standby.
+   * Health check. Returns an error if something hangs, so that the process should be restarted: it holds the lease but has not renewed it
+   * for the lease duration plus `toleranceMs`, or it was replaced and its work has outlasted its lease. The second case has no tolerance,
+   * because another leader is working. Returns null otherwise, also for a standby.
    */
   check(toleranceMs: number): Error | null {
-    const heldMs = heldSinceMs(this.#rules, this.#state, this.#now());
-    const limitMs = this.#rules.leaseDurationSeconds * 1000 + toleranceMs;
+    const now = this.#now();
+    const leaseMs = this.#rules.leaseDurationSeconds * 1000;
+    if ((replacedSinceMs(this.#state, now) ?? 0) >= leaseMs)
+      return new Error(
+        `the leader of the election \`${this.name}\` was replaced, but its work has not stopped`,
+      );
+    const heldMs = heldSinceMs(this.#rules, this.#state, now);
+    const limitMs = leaseMs + toleranceMs;
     if (heldMs === null || heldMs <= limitMs) return null;
     return new Error(
       `the lease of the election \`${this.name}\` could not be renewed for ${Math.round(heldMs)} ms`,
@@ -173,9 +196,16 @@ export class Elector {
         for (const effect of effects) this.#perform(effect);
       }
       this.#isHandling = false;
+      // A doubt comes from a waiter. If it woke the others, two of them would wake each other for ever.
+      if (what.type !== 'doubted') this.#wakeWaiters();
     } catch (error) {
       this.#break(error);
     }
+  }
+
+  #wakeWaiters(): void {
+    this.#nextStep.resolve(undefined);
+    this.#nextStep = Promise.withResolvers();
   }
 
   /** Handles an exception from the clock, the log or a bug. The state may be wrong, so the lease is left to expire. */
@@ -271,25 +301,19 @@ export class Elector {
     this.#port(() => this.#options.metrics?.leaderOn(this.name));
     this.#record('became leader');
     const controller = new AbortController();
-    const handle = this.#termOf({ fence, token }, controller.signal);
-    const work = this.#call(() => this.#options.onStartedLeading(handle));
-    this.#term = { handle, controller, work };
-  }
-
-  #termOf(numbers: Pick<ElectedTerm, 'fence' | 'token'>, signal: AbortSignal): ElectedTerm {
-    const remainingMs = (): number => (signal.aborted ? 0 : this.#certainMs());
-    return {
-      signal,
-      ...numbers,
-      remainingMs,
-      guard: (needMs = this.#rules.requestTimeoutMs) => {
-        const leftMs = remainingMs();
-        if (leftMs > 0 && leftMs >= needMs) return;
-        // Notify the state machine now, instead of waiting for its timer.
-        if (leftMs === 0 && !signal.aborted) this.#happen({ type: 'doubted' });
-        throw new NotLeading(this.name, signal.aborted ? 'over' : 'uncertain');
+    const { signal } = controller;
+    signal.addEventListener('abort', () => this.#wakeWaiters());
+    const term = liveTerm(
+      { signal, fence, token },
+      {
+        name: this.name,
+        rules: this.#rules,
+        certainMs: () => this.#certainMs(),
+        doubt: () => this.#happen({ type: 'doubted' }),
+        nextStep: () => this.#nextStep.promise,
       },
-    };
+    );
+    this.#term = { controller, work: this.#call(() => this.#options.onStartedLeading(term), signal) };
   }
 
   #conclude(why: 'stopped' | 'lost'): void {
@@ -311,13 +335,14 @@ export class Elector {
     await this.#call(() => this.#options.onStoppedLeading());
   }
 
-  /** Runs a user callback asynchronously, never inside a step. The promise never rejects. */
-  #call(callback: () => unknown): Promise<void> {
+  /** Runs a user callback asynchronously, never inside a step. The promise never rejects. The leader's work comes with its term's signal. */
+  #call(callback: () => unknown, signal?: AbortSignal): Promise<void> {
     const called = Promise.resolve()
       .then(callback)
       .then(
         () => undefined,
         (error: unknown) => {
+          if (signal !== undefined && isEndOfTerm(error, signal)) return;
           this.#tell(error);
           this.#stop('failed');
         },

@@ -227,7 +227,8 @@ function found(rules: Rules, state: State, request: Request, event: Event, store
   const { phase } = state;
   if (phase.name === 'leading') {
     // INVARIANT: a term is uninterrupted. Once somebody else has held the lease, another term must begin.
-    if (!isOurs || transitions !== phase.term.fence) return lose({ ...state, mayHold: isOurs });
+    if (!isOurs || transitions !== phase.term.fence)
+      return loseToAnother({ ...state, mayHold: isOurs }, phase.term);
   } else if (!isOurs && holder !== '' && isLive(state, request.triedAt)) {
     return scheduleRetry(rules, { ...state, mayHold: false }, event);
   }
@@ -248,7 +249,8 @@ function written(
   // Check both clocks: after a suspend, a success response may arrive for a lease that has expired since.
   const isLate = sinceAtMostMs(sent, event.at) >= rules.certainMs;
   if (state.phase.name === 'leading') {
-    if (holder !== rules.identity || transitions !== state.phase.term.fence) return lose(seen);
+    if (holder !== rules.identity || transitions !== state.phase.term.fence)
+      return loseToAnother(seen, state.phase.term);
     const hurried = state.phase.hurried && isLate;
     const phase = { ...state.phase, hurried, term: { ...state.phase.term, renewed: sent } };
     return scheduleRetry(rules, { ...seen, phase }, event);
@@ -283,7 +285,7 @@ function failed(
   return scheduleRetry(rules, state, event);
 }
 
-/** Releases only if the Lease just read is still ours. client-go uses its last observation, and may release another's lease. */
+/** Releases only if the Lease just read is still ours. Before 0.38, client-go uses its last observation, and may release another's lease. */
 function sendRelease(rules: Rules, state: State, stored: StoredLease, at: Instant): StateChange {
   if (stored.record.holder !== rules.identity) return finish(state);
   const { transitions } = stored.record;
@@ -311,6 +313,11 @@ function lose(state: State): StateChange {
   const isClosing = state.phase.name === 'leading' && state.phase.closing;
   const { state: next, effects } = end(state, 'lost');
   return { state: next, effects: isClosing ? effects.filter(({ type }) => type !== 'end') : effects };
+}
+
+function loseToAnother(before: State, replaced: TermState): StateChange {
+  const { state, effects } = lose(before);
+  return { state: { ...state, phase: { name: 'ended', replaced } }, effects };
 }
 
 function end(state: State, why: 'stopped' | 'lost'): StateChange {

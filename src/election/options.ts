@@ -2,8 +2,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../clock.ts';
 import type { Logger, Sleep } from '../api-server/ports.ts';
+import { nearest } from '../input/nearest.ts';
 import type { ElectionLock } from './lease-lock.ts';
-import type { ElectedTerm } from './term.ts';
+import type { LiveTerm } from './term.ts';
 import type { Timing } from './timing.ts';
 
 /** The metrics of client-go's leader election, labelled with the election's name. */
@@ -41,9 +42,9 @@ export interface ElectorOptions extends Partial<Timing> {
   readonly lock: ElectionLock;
   /**
    * The leader's work. It starts with leadership, and should end soon after `term.signal` aborts, because the lease is released only after
-   * it ends. If it returns earlier, leadership continues.
+   * it ends. If it returns earlier, leadership continues. It may end by throwing the abort error of that signal.
    */
-  readonly onStartedLeading: (term: ElectedTerm) => unknown;
+  readonly onStartedLeading: (term: LiveTerm) => unknown;
   /** Always called once, after the work has ended, even if this process never led. The lease is released afterwards. */
   readonly onStoppedLeading: () => unknown;
   /** Called when the observed leader changes, including to this process. Null means that there is no leader. */
@@ -64,6 +65,34 @@ export interface ElectorOptions extends Partial<Timing> {
   readonly sleep?: Sleep;
   /** Uniform in [0, 1). */
   readonly random?: () => number;
+}
+
+export const optionNames = Object.keys({
+  lock: true,
+  onStartedLeading: true,
+  onStoppedLeading: true,
+  onNewLeader: true,
+  onError: true,
+  leaseDurationMs: true,
+  renewDeadlineMs: true,
+  retryPeriodMs: true,
+  releaseOnStop: true,
+  name: true,
+  metrics: true,
+  recordEvent: true,
+  log: true,
+  clock: true,
+  sleep: true,
+  random: true,
+} satisfies Record<keyof ElectorOptions, true>);
+
+/** JavaScript has no compiler to find a misspelt option, and its default would apply without a word. */
+export function unknownOptions(
+  options: ElectorOptions,
+): readonly { readonly option: string; readonly didYouMean: string | undefined }[] {
+  return Object.keys(options)
+    .filter((option) => !optionNames.includes(option))
+    .map((option) => ({ option, didYouMean: nearest(option, optionNames) ?? undefined }));
 }
 
 /** Emits warnings and errors as process warnings, and drops info messages. */

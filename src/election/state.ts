@@ -30,7 +30,7 @@ export type Event = { readonly at: Instant; readonly random: number } & (
   | { readonly type: 'failed'; readonly id: number; readonly conflict: boolean }
   /** A graceful stop was requested. */
   | { readonly type: 'stopped' }
-  /** `term.guard()` was called while leadership was uncertain. */
+  /** The work wanted to act while leadership was uncertain. */
   | { readonly type: 'doubted' }
   /** The work that the lease guards is over, after `end`. */
   | { readonly type: 'concluded' }
@@ -83,8 +83,8 @@ export type Phase =
       readonly closing: boolean;
       readonly hurried: boolean;
     }
-  /** The candidacy or term has ended. The work may still be shutting down. */
-  | { readonly name: 'ended' }
+  /** The candidacy or term has ended. The work may still be shutting down. `replaced`: the term, if another candidate has ended it. */
+  | { readonly name: 'ended'; readonly replaced?: TermState }
   | { readonly name: 'releasing'; readonly until: MonotonicMs }
   | { readonly name: 'done' };
 
@@ -144,10 +144,20 @@ export function certainForMs(rules: Rules, { phase }: State, at: Instant): numbe
   return Math.max(0, rules.certainMs - sinceAtMostMs(phase.term.renewed, at));
 }
 
-/** For how long this process has been the holder without a renewal, by the monotonic clock; null: it is not the holder. */
+/**
+ * For how long this process has been the holder without a renewal, by the monotonic clock. Null if it is not the holder, or if no work of
+ * its can run: before the term, and while it tries to release the Lease, which takes long in an outage.
+ */
 export function heldSinceMs(rules: Rules, { observed, phase }: State, at: Instant): number | null {
-  if (phase.name === 'done' || observed?.stored.record.holder !== rules.identity) return null;
+  const mayWork = phase.name === 'leading' || phase.name === 'ended';
+  if (!mayWork || observed?.stored.record.holder !== rules.identity) return null;
   return at.monotonicMs - observed.sinceMs;
+}
+
+/** The age of the last renewal of a leader that was replaced and whose work goes on; otherwise null. */
+export function replacedSinceMs({ phase }: State, at: Instant): number | null {
+  if (phase.name !== 'ended' || phase.replaced === undefined) return null;
+  return at.monotonicMs - phase.replaced.renewed.monotonicMs;
 }
 
 /** How long ago `then` was, at most. */

@@ -27,6 +27,16 @@ export interface ElectedTerm extends Term {
   readonly token: string;
 }
 
+/** The term that `onStartedLeading` receives. It has a type of its own, so that tests which build an `ElectedTerm` still compile. */
+export interface LiveTerm extends ElectedTerm {
+  /**
+   * Waits until leadership is certain for at least `needMs` more (default: the client timeout). So the work pauses while renewals fail.
+   *
+   * @throws NotLeading once the term is over
+   */
+  whenCertain(needMs?: number): Promise<void>;
+}
+
 const sentences = {
   over: 'has ended; stop, whoever leads now goes on',
   uncertain: 'is not certain for long enough; try again when the lease has been renewed',

@@ -1,5 +1,6 @@
 /** The elector's public behaviour. Titles that start with `Test` are named after client-go's tests. */
 import { DatabaseSync } from 'node:sqlite';
+import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { countUp, table } from '../../docs/examples/database.ts';
 import {
@@ -7,8 +8,10 @@ import {
   NotLeading,
   type ElectionEvent,
   type ElectorOptions,
-  type ElectedTerm,
+  type LiveTerm,
 } from '../../src/election/elector.ts';
+import { optionNames } from '../../src/election/options.ts';
+import { read } from '../style/tree.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { ElectionClock, settle } from './support/election-clock.ts';
 import { MemoryLease, MemoryLock, type RequestOutcome } from './support/memory-lock.ts';
@@ -21,7 +24,7 @@ let stop: AbortController;
 /** The callback calls, in order. */
 let calls: string[];
 let errors: unknown[];
-let terms: ElectedTerm[];
+let terms: LiveTerm[];
 const unhandled: unknown[] = [];
 const onUnhandled = (error: unknown): void => void unhandled.push(error);
 
@@ -523,5 +526,107 @@ describe('an elector', () => {
     expect(terms[0]?.remainingMs()).toBeGreaterThan(300);
     stop.abort();
     await expect(ended).resolves.toBe('stopped');
+  });
+});
+
+describe('whenCertain', () => {
+  it('pauses the work during a short fault, and lets it go on in the same term', async () => {
+    const leftAtWrites: number[] = [];
+    const { elector } = await lead({
+      onStartedLeading: async (term) => {
+        for (;;) {
+          await term.whenCertain();
+          leftAtWrites.push(term.remainingMs());
+          await clock.sleep(1_000, term.signal);
+        }
+      },
+    });
+    lock.outcome = () => new Error('unavailable');
+    await clock.pass(9_500);
+    lock.outcome = () => 'done';
+    await clock.pass(500);
+    expect(leftAtWrites.map((ms) => ms / 1000)).toEqual([12, 11, 10, 9, 8, 7, 6, 5, 12]);
+    expect([elector.isLeader, errors]).toEqual([true, []]);
+  });
+
+  it.each([
+    ['runs out', () => clock.pass(4_000)],
+    ['is stopped', () => stop.abort()],
+  ])('rejects when the term %s, and ever after', async (_, end) => {
+    const { term } = await lead();
+    lock.outcome = () => 'unsent';
+    await clock.pass(8_000);
+    const waiting = term.whenCertain().catch((error: unknown) => error);
+    await end();
+    expect(await waiting).toMatchObject({ name: 'NotLeading', isOver: true });
+    await expect(term.whenCertain()).rejects.toMatchObject({ isOver: true });
+  });
+
+  it('rejects after a stall, before any timer has fired', async () => {
+    const { term } = await lead();
+    clock.stall(12_000);
+    await expect(term.whenCertain()).rejects.toMatchObject({ isOver: true });
+  });
+
+  it('renews once for several waiters after the wall clock was set back', async () => {
+    const { term } = await lead();
+    const answer = Promise.withResolvers<RequestOutcome>();
+    lock.outcome = () => answer.promise;
+    clock.stepWall(-60_000);
+    const waiting = Promise.all([term.whenCertain(), term.whenCertain()]);
+    // This never returns if the waiters keep waking each other.
+    await new Promise((resolve) => setImmediate(resolve));
+    answer.resolve('done');
+    await waiting;
+    expect(lock.operations).toEqual(['get', 'create', 'update']);
+  });
+
+  it.each([12_000, NaN])('refuses to wait for %d ms, which no renewal can give', async (needMs) => {
+    const { term } = await lead();
+    await expect(term.whenCertain(needMs)).rejects.toThrow('less than 12000 ms');
+  });
+
+  it('resolves under a lease that is shorter than a request may take', async () => {
+    const { term } = await lead({ leaseDurationMs: 1_000, renewDeadlineMs: 600, retryPeriodMs: 100 });
+    await expect(term.whenCertain()).resolves.toBeUndefined();
+  });
+});
+
+describe('work that throws at the end of its term', () => {
+  const throwing = (errorOf: (term: LiveTerm) => unknown) => async (term: LiveTerm) => {
+    await clock.sleep(60_000, term.signal);
+    throw errorOf(term);
+  };
+
+  it.each<[string, ElectorOptions['onStartedLeading'], number]>([
+    ['an aborted timer', ({ signal }) => delay(60_000, null, { signal }), 0],
+    ['the reason of its signal', throwing(({ signal }) => signal.reason), 0],
+    ['an error with that cause', throwing(({ signal }) => new Error('no', { cause: signal.reason })), 0],
+    ['the error of guard', throwing((term) => term.guard()), 0],
+    ['another error', throwing(() => new Error('the disk is full')), 1],
+  ])('is reported only for a real error: %s', async (_, onStartedLeading, count) => {
+    const { ended } = await lead({ onStartedLeading });
+    stop.abort();
+    expect([await ended, errors.length, lock.lease.record.holder]).toEqual(['stopped', count, '']);
+  });
+
+  it('has failed if another signal aborts it during the term', async () => {
+    const { ended } = await lead({ onStartedLeading: () => AbortSignal.abort().throwIfAborted() });
+    expect([await ended, errors.length]).toEqual(['failed', 1]);
+  });
+});
+
+describe('the names of options', () => {
+  it('an unknown one gets a warning with the nearest name', () => {
+    const warnings: object[] = [];
+    const warn = (fields: object): void => void warnings.push(fields);
+    const options = { leaseDuration: 60_000, log: { info: warn, warn, error: warn } };
+    create(options);
+    expect(warnings).toMatchObject([{ option: 'leaseDuration', didYouMean: 'leaseDurationMs' }]);
+  });
+
+  it('are all in the README', () => {
+    const table = read('packages/election/README.md').split('## Options of')[1] ?? '';
+    expect(optionNames.filter((name) => !table.includes(`\`${name}`))).toEqual([]);
   });
 });

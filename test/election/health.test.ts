@@ -94,3 +94,33 @@ it('is healthy after the lease is released', async () => {
   await clock.advance(200_000);
   expect(health.check()).toBeNull();
 });
+
+describe('a leader that is replaced', () => {
+  const stuck = (): Promise<never> => new Promise(() => undefined);
+
+  it.each(['rival', ''])('by `%s` is unhealthy after one lease if its work goes on', async (holder) => {
+    const { health } = start({ onStartedLeading: stuck });
+    await settle();
+    lock.lease.put(held(holder, 60));
+    await clock.pass(59_000, 1_000);
+    expect(health.check()).toBeNull();
+    await clock.advance(1_000);
+    expect(health.check()?.message).toContain('was replaced, but its work has not stopped');
+  });
+
+  it('stays healthy if its work stops', async () => {
+    const { health } = start({ onStartedLeading: ({ signal }) => clock.sleep(600_000, signal) });
+    await settle();
+    lock.lease.put(held('rival', 60));
+    await clock.pass(200_000, 1_000);
+    expect(health.check()).toBeNull();
+  });
+});
+
+it('a candidate that finds its own identity in a Lease that it cannot write is healthy', async () => {
+  lock.lease.put(held(lock.identity, 60));
+  lock.outcome = (operation) => (operation === 'get' ? 'done' : new Error('etcd is full'));
+  const { health } = start();
+  await clock.pass(200_000, 1_000);
+  expect(health.check()).toBeNull();
+});

@@ -268,3 +268,27 @@ test.for([hourMs, -hourMs])(
       expect(scenario.logged('canary not proven')).toEqual([]);
     }),
 );
+
+test.each([0, 500, 1_000, 1_500])(
+  'the leader keeps its term and ends a rotation although all requests fail for seven seconds, from %d ms on',
+  (delayMs) =>
+    play(async (scenario) => {
+      const { network, protection } = scenario.cluster;
+      await scenario.wait(delayMs);
+      const { now, leader } = scenario;
+      const token = rotate(scenario, 'authority');
+      protection.disturb(7_000);
+      network.mishaps = { kinds: ['server error'], probability: 1 };
+      await scenario.wait(7_000);
+      network.mishaps = null;
+      expect(scenario.logged('a step of the leader failed', now)).not.toEqual([]);
+      await scenario.within(
+        rotationMs,
+        'the rotation begins',
+        () => scenario.authority?.rotatedFor === token,
+      );
+      await scenario.untilAllIsWell(rotationMs);
+      expect(scenario.logged('candidacy ended', now)).toEqual([]);
+      expect(scenario.leader).toBe(leader);
+    }),
+);
