@@ -10,7 +10,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiException, CoreV1Api, KubeConfig, V1ConfigMap, V1ObjectMeta } from '@kubernetes/client-node';
-import { Elector, leaseLock, NotLeading, type Term } from 'lockwarden/election';
+import { Elector, leaseLock, type LiveTerm } from 'lockwarden/election';
 
 const namespace = process.env['NAMESPACE'] ?? 'default';
 const name = 'elect-example';
@@ -18,27 +18,27 @@ const config = new KubeConfig();
 config.loadFromDefault();
 const core = config.makeApiClient(CoreV1Api);
 
-/** Runs until the term ends. Any error except NotLeading ends the election, and another replica takes over. */
-async function work(term: Term): Promise<void> {
+/** Runs until the term ends. An error that escaped from here would end the election, so a failed write is only logged. */
+async function work(term: LiveTerm): Promise<void> {
   console.log(`leading, token ${term.token}`);
   while (!term.signal.aborted) {
     try {
       await countUp(term);
     } catch (error) {
-      if (!(error instanceof NotLeading)) throw error;
-      console.log(error.message);
+      term.signal.throwIfAborted();
+      console.error(`could not count: ${String(error)}`);
     }
-    await sleep(1_000, undefined, { signal: term.signal }).catch(() => undefined);
+    await sleep(1_000, undefined, { signal: term.signal });
   }
 }
 
-/** One protected write: read, check leadership, and write only if the object is unchanged. */
-async function countUp(term: Term): Promise<void> {
+/** One protected write: read, wait until leadership is certain, and write only if the object is unchanged. */
+async function countUp(term: LiveTerm): Promise<void> {
   const found = await read();
   const map = found ?? new V1ConfigMap();
   map.data = { count: String(Number(map.data?.['count'] ?? 0) + 1) };
-  term.guard();
-  // The process may stall between the guard and the write. The resource version makes the API server refuse the write if
+  await term.whenCertain();
+  // The process may stall between that check and the write. The resource version makes the API server refuse the write if
   // the object has changed meanwhile. For stores without such versions, use `term.token`: see database.ts.
   if (found === null) {
     map.metadata = new V1ObjectMeta();

@@ -17,8 +17,10 @@ const elector = new Elector({
   }),
   onStartedLeading: async (term) => {
     while (!term.signal.aborted) {
+      // Pauses while renewals fail. It and `sleep` reject when the term is over, which ends the work in order.
+      await term.whenCertain();
       console.log(`leading, token ${term.token}`);
-      await sleep(1_000, undefined, { signal: term.signal }).catch(() => undefined);
+      await sleep(1_000, undefined, { signal: term.signal });
     }
   },
   onStoppedLeading: () => console.log('stopped'),

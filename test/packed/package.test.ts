@@ -163,8 +163,14 @@ console.log((await names('lockwarden/election')) === (await names('@lockwarden/e
     expect(ended.stderr).toContain('ERR_PACKAGE_PATH_NOT_EXPORTED');
   });
 
-  it('TypeScript with NodeNext resolves the types of lockwarden/election and rejects wrong use', async () => {
+  it.each([
+    ['nodenext', []],
+    // The default of TypeScript 5 for CommonJS. It does not read `exports`.
+    ['commonjs', ['--moduleResolution', 'node10', '--ignoreDeprecations', '6.0']],
+  ])('TypeScript with %s resolves the types of the elector and rejects wrong use', async (module, more) => {
     const program = `import { Elector, NotLeading, type ElectorOptions, type Term } from 'lockwarden/election';
+import type { LiveTerm } from '@lockwarden/election';
+export const wait = (term: LiveTerm): Promise<void> => term.whenCertain();
 export function elect(options: ElectorOptions): Elector { return new Elector(options); }
 export function isOver(term: Term, error: unknown): boolean { return error instanceof NotLeading && term.signal.aborted; }
 // @ts-expect-error -- an elector needs its options
@@ -177,7 +183,8 @@ export const wrong = new Elector();
       '--strict',
       '--skipLibCheck',
       '--module',
-      'nodenext',
+      module,
+      ...more,
       '--target',
       'es2024',
       ...types,
