@@ -29,7 +29,7 @@ import { tenancyOf } from './process.ts';
 import { milder, severity } from './reasons.ts';
 import { findings } from './rules.ts';
 import { policyFor, type FloorCheck, type Settings } from './settings.ts';
-import { endsWithRenewal, isSetBack } from './stamps.ts';
+import { endsWithRenewal, isSetBack, recordOf } from './stamps.ts';
 import { mayHaveSucceededKeeper, passesOnceEnded } from './succession.ts';
 
 /** Judges a write to a lock. */
@@ -162,6 +162,15 @@ function carriesOn(holder: string, pod: PodRef, { facts: { bindings }, expiry }:
   if (holderPod.uid === pod.uid) return true;
   if (isNamedBy(holder, pod, holderPod) || isShared(holder, bindings)) return true;
   return mayNameResource(holder, holderPod) && (holderProcess === 'ended' || !mayBeLive(expiry));
+}
+
+/** Whether an allowed write ends the lease of somebody else, whose process may still run. */
+export function endsOthersLease({ before, requester }: LockWrite, { transition, effect }: Decision): boolean {
+  if (!['release', 'shorten', 'delete'].includes(transition)) return false;
+  const by = effect?.kind === 'ended' ? effect.attribution : 'unknown';
+  if (by !== 'unknown' && by !== 'suspected') return by === 'other';
+  const [holder, pod] = [recordOf(before)?.holder ?? '', podOf(requester)];
+  return pod !== null && !hasPodName(holder, pod.name) && namesAnotherReplica(holder, pod);
 }
 
 function namesAnotherReplica(holder: string, pod: PodRef): boolean {

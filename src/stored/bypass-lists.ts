@@ -83,6 +83,11 @@ export class BypassLists {
     if (hasPeers) this.#news.made += 1;
   }
 
+  /** Whether the watch has shown this write, and it is still being compared. */
+  isOpen(key: string): boolean {
+    return [...this.#open].some((each) => each.key === key);
+  }
+
   markForeign(key: string): void {
     this.#foreign = [...this.#foreign, key].slice(-listedMax);
   }

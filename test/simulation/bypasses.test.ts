@@ -334,3 +334,26 @@ test('the takeover of an untracked lock is not reported if it ran out while the 
     },
     { replicas: 1 },
   ));
+
+test.for([
+  ['release', 'op-1', 'release'],
+  ['delete', 'op-1', 'delete'],
+  ['release', 'op-0', undefined],
+  ['delete', 'op-0', undefined],
+] as const)('a replica that wakes within the lease of op-0 judges a %s by %s late', ([step, name, change]) =>
+  play(
+    async (scenario) => {
+      const stage = new Stage(scenario.cluster, 'team', 'a bypass');
+      stage.leaseMs = 120_000;
+      const pods = { 'op-0': stage.pod('op-0'), 'op-1': stage.pod('op-1') };
+      await stage.wait(15_000);
+      await stage.hold(pods['op-0'], 'op-0', 'passes');
+      await whileSilent(scenario, 'hangs', async () => {
+        await stage[step](pods[name], 'passes');
+        await stage.hold(pods['op-1'], 'op-1', 'passes');
+      });
+      expect((await reported(scenario))[0]).toBe(change);
+    },
+    { replicas: 2 },
+  ),
+);

@@ -5,6 +5,7 @@
  * a patch has the lists of all. The first replica to claim a bypass there reports it.
  */
 import { abortAfter, repeat } from '../../api-server/ports.ts';
+import { endsOthersLease } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import { podOf } from '../../core/identity.ts';
 import { describeLock, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
@@ -88,6 +89,8 @@ export class BypassCheck extends Publisher {
     if (dryRun || isRoutine || decision.outcome === 'Deny' || this.#isTooLate(write, decision)) return;
     const { serverTime, isStandalone } = this.context;
     const key = writeKeyOf(lock, before, after);
+    // The API server has stored the write without waiting for this answer.
+    if (this.#lists.isOpen(key) && endsOthersLease(write, decision)) return;
     if (decision.violations[0]?.reason === 'ForeignRelease') this.#lists.markForeign(key);
     this.#lists.allowed(key, serverTime.estimateMs, !isStandalone);
     this.wake();
