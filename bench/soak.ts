@@ -1,13 +1,16 @@
 /**
  * Runs two replicas under a light load, to find what grows without a bound: `node bench/soak.ts [--minutes 10] [--every 3]`. Pods and locks
- * come and go, thieves try their luck, and certificates last minutes. It needs Linux, but no idle machine.
+ * come and go, thieves try their luck, and certificates last minutes. It needs Linux. On an overloaded machine calls time out, so some
+ * thefts pass, and are logged as bypasses.
  */
 import { readdir, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
+import { collectionOf } from '../src/cel/admission-paths.ts';
 import { listAt, textAt } from '../src/locks/json.ts';
 import { freePorts, loopback } from '../src/sandbox/free-port.ts';
+import { inertObjects } from '../src/stand-in/policies.ts';
 import { Balancer } from '../test/conformance/support/balancer.ts';
 import { collectedHeapMiB, inspectable } from '../test/conformance/support/heap.ts';
 import { createOwnNamespace, createPolicy, ownNamespace } from '../test/conformance/support/requests.ts';
@@ -83,7 +86,11 @@ const replicas: Replica[] = [];
 try {
   await installCrds(client);
   await createOwnNamespace(client);
+  for (const body of inertObjects) await client.request({ method: 'POST', path: collectionOf(body), body });
   for (const name of ['replica-a', 'replica-b']) replicas.push(await startReplica(name));
+  // On a busy machine, loading the source alone can take half a minute.
+  const patience = AbortSignal.timeout(180_000);
+  while (!patience.aborted && !replicas.every(({ name }) => balancer.isReady(name))) await sleep(500);
   for (const { serve } of replicas) await serve.untilReady();
   await untilCalled(client);
   const team = await createTestNamespace(kubeconfig, 'soak');

@@ -43,8 +43,8 @@ export class Churn {
     try {
       this.#honest(await holder.create(lock, leaseSeconds));
       await this.#lead(holder, lock);
-      this.#theft(await rival.take(lock));
-      this.#theft(await release(rival));
+      await this.#theft('takeover', rival.take(lock));
+      await this.#theft('foreign release', release(rival));
       if (crashes) await sleep((leaseSeconds + 2) * 1_000);
       else this.#honest(await release(holder));
       this.#honest(await rival.take(lock));
@@ -72,9 +72,13 @@ export class Churn {
     throw error;
   }
 
-  #theft(error: KubeError | null): void {
+  async #theft(way: string, attempt: Promise<KubeError | null>): Promise<void> {
+    const sentAt = performance.now();
+    const error = await attempt;
+    const tookMs = Math.round(performance.now() - sentAt);
     if (error === null) this.counts.theftsPassed += 1;
-    if (error === null || !isByLockwarden(error)) throw error ?? new Error('a theft has passed');
+    if (error === null || !isByLockwarden(error))
+      throw error ?? new Error(`a ${way} has passed after ${tookMs} ms`);
     this.counts.theftsRefused += 1;
   }
 }
