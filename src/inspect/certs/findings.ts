@@ -3,6 +3,7 @@ import { bundleFor, type AuthorityState } from '../../certificates/authority-sta
 import { missingFrom, notServing, splitBundle } from '../../certificates/bundle.ts';
 import { whyNotServable } from '../../certificates/verify.ts';
 import { configurationName } from '../../cel/webhook-configuration.ts';
+import { blockerOf, describeFailure } from '../../judge/failures.ts';
 import { electionName } from '../../stored/names.ts';
 import { presenceName, type Replica } from '../../stored/presence.ts';
 import { authoritySecretName } from '../../certificates/secret-store.ts';
@@ -129,7 +130,9 @@ function* aboutReplicas(facts: CertsFacts): Generator<string> {
     yield `no replica has told of itself in \`configmap/${presenceName}\`${since}, so none serves: see \`kubectl -n ${namespace} get pods\``;
   }
   for (const replica of alive) {
-    const why = replicaProblem(replica, facts);
+    const failure = blockerOf(replica.failures ?? [], 'calls');
+    const problem = replicaProblem(replica, facts);
+    const why = problem !== null && failure !== undefined ? describeFailure(failure) : problem;
     if (why !== null) yield `the replica \`${replica.name}\` ${why}`;
   }
 }
