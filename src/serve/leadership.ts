@@ -3,9 +3,11 @@ import { randomUUID } from 'node:crypto';
 import { Backoff } from '../api-server/backoff.ts';
 import type { KubeClient } from '../api-server/client.ts';
 import type { EventRecorder } from '../api-server/event-recorder.ts';
+import { ObservedObject } from '../api-server/observed-object.ts';
 import type { ElectionConfig } from '../config.ts';
 import { Elector, leaseLock, type Term } from '../election/elector.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
+import { watchedLock } from '../election/watched-lock.ts';
 import { electionName } from '../stored/names.ts';
 import type { Context } from './context.ts';
 
@@ -59,9 +61,19 @@ export class Leadership {
     const { config, logger, sleep } = this.#context;
     const identity = `${config.replicaName}_${randomUUID()}`;
     const backoff = new Backoff({ baseMs: rejoinMs });
+    const place = {
+      collection: `/apis/coordination.k8s.io/v1/namespaces/${config.namespace}/leases`,
+      name: electionName,
+    };
+    const observed = new ObservedObject(place, {
+      ...this.#context,
+      what: `lease/${electionName}`,
+      onChange: () => undefined,
+    });
+    observed.start();
     while (!signal.aborted) {
       try {
-        this.#elector = this.#createElector(election, identity);
+        this.#elector = this.#createElector(election, identity, observed);
         // A replica whose tasks keep failing waits longer each time, so that another one gets the Lease.
         if ((await this.#elector.run(signal)) === 'lost') backoff.reset();
       } catch (error) {
@@ -70,15 +82,16 @@ export class Leadership {
       await sleep(backoff.nextMs(), signal);
     }
     this.#client.close();
+    await observed.stop();
   }
 
-  #createElector(election: ElectionConfig, identity: string): Elector {
+  #createElector(election: ElectionConfig, identity: string, observed: ObservedObject): Elector {
     const { config, metrics, readiness, clock, sleep, logger } = this.#context;
     const lease = { namespace: config.namespace, name: electionName };
     const forgetLeader = (): void => readiness.setDetail('election', false, 'the leader is not known');
     return new Elector({
       ...election,
-      lock: leaseLock({ ...lease, api: this.#client, identity }),
+      lock: watchedLock(leaseLock({ ...lease, api: this.#client, identity }), () => observed.object),
       onStartedLeading: (term) => {
         // `onStoppedLeading` waits for the tasks, whose requests may hang for longer than the lease.
         term.signal.addEventListener('abort', forgetLeader);
