@@ -34,6 +34,7 @@ export async function presentVersion(
 /**
  * Lists `resource` from the API server's present state and hands over each page as it arrives, with the resource version of the list.
  *
+ * @param isSmall whether a page must arrive within the usual timeout of a request
  * @throws KubeError; `gone` if the list takes longer than etcd keeps its history, and the caller must start again
  */
 export async function listPages(
@@ -41,10 +42,10 @@ export async function listPages(
   resource: WatchedResource,
   onPage: (objects: readonly WatchedObject[], version: string) => void,
   signal: AbortSignal,
+  isSmall = resource.fieldSelector?.startsWith('metadata.name=') === true,
 ): Promise<void> {
   let next = '';
   let limit = resource.pageObjects ?? pageObjects;
-  const isSmall = resource.fieldSelector?.startsWith('metadata.name=') === true;
   for (let pages = 0; pages < pagesMax; pages += 1) {
     const request = getPage(client, resource, { limit, next, isSmall }, signal);
     const page = await (limit > 1 ? request.catch(nullIf('too-large')) : request);

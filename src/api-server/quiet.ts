@@ -14,13 +14,14 @@ export interface Progress {
   readonly tracked: number;
 }
 
-/** Whether a list shows that a watch has missed nothing. False if the list fails. It stops at the first page with a later write. */
+/** Whether a list shows that a watch has missed nothing. Null if the list fails. It stops at the first page with a later write. */
 export async function hasMissedNothing(
   client: KubeClient,
   resource: WatchedResource,
   { version, tracked }: Progress,
   signal: AbortSignal,
-): Promise<boolean> {
+  isSmall?: boolean,
+): Promise<boolean | null> {
   const missed = new AbortController();
   let listed = 0;
   const compare = (objects: readonly WatchedObject[], listVersion: string): void => {
@@ -29,9 +30,9 @@ export async function hasMissedNothing(
     listed += objects.filter(({ object }) => resource.passes?.(object) ?? true).length;
   };
   try {
-    await listPages(client, resource, compare, AbortSignal.any([signal, missed.signal]));
+    await listPages(client, resource, compare, AbortSignal.any([signal, missed.signal]), isSmall);
   } catch (error) {
-    if (error instanceof KubeError) return false;
+    if (error instanceof KubeError) return missed.signal.aborted ? false : null;
     throw error;
   }
   return !missed.signal.aborted && listed === tracked;

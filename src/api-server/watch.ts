@@ -74,6 +74,11 @@ export interface WatchOptions {
   readonly backoff?: BackoffOptions;
   /** Silence after which a connection counts as dead, unless a list shows that there was nothing to send. */
   readonly idleMs?: number;
+  /**
+   * For a collection that is seldom written: the time between two comparisons with a list, given the number of objects. An API server whose
+   * cache stands still goes on sending bookmarks, so only a list shows that. The resource must have no filter. Default: no comparisons.
+   */
+  readonly compareEveryMs?: (tracked: number) => number;
   readonly random?: () => number;
 }
 
@@ -99,7 +104,7 @@ const watchSecondsMin = 300;
 /**
  * LIMIT: the API server sends a bookmark about every minute, up to a quarter later; two and a half minutes without any
  * means that two in a row were lost. A false alarm costs one reconnection. This is the last resort: TCP notices a dead peer after 40 s
- * (`connections.ts`), and a replica notices missing events sooner (`serve/canary/stale-view.ts`).
+ * (`connections.ts`), and a replica notices missing events sooner (`serve/canary/prober.ts`).
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/storage/cacher/cacher.go (defaultBookmarkFrequency)
  */
 const idleMsDefault = 150_000;
@@ -109,6 +114,11 @@ const quietShare = 0.9;
 const stableMs = 10_000;
 /** LIMIT: the API server starts a watch's timeout shortly before its response arrives here. */
 const timeoutSlackMs = 1_000;
+/** LIMIT: the event of a write that a list has shown may still be on its way. */
+const eventDelayMs = 2_000;
+
+/** The reason of an error that ends a watch on purpose. Its sender limits the rate, so the back-off does not grow. */
+export const moved = 'Moved';
 
 export class Watch {
   readonly #client: KubeClient;
@@ -119,6 +129,7 @@ export class Watch {
   readonly #sleep: Sleep;
   readonly #random: () => number;
   readonly #idleMs: number;
+  readonly #compareEveryMs: WatchOptions['compareEveryMs'];
   readonly #backoff: Backoff;
   readonly #tracked: Tracked;
   readonly #stopping = new AbortController();
@@ -133,6 +144,9 @@ export class Watch {
   /** The version was too old, and no watch has lasted since. */
   #hasExpired = false;
   #events = 0;
+  /** The events apart from bookmarks. */
+  #writes = 0;
+  #hasMissed = false;
   #connections = 0;
   readonly #status: { -readonly [Key in Exclude<keyof WatchStatus, 'tracked'>]: WatchStatus[Key] } = {
     phase: 'idle',
@@ -152,6 +166,7 @@ export class Watch {
     this.#sleep = options.sleep;
     this.#random = options.random ?? Math.random;
     this.#idleMs = options.idleMs ?? idleMsDefault;
+    this.#compareEveryMs = options.compareEveryMs;
     this.#backoff = new Backoff({ ...options.backoff, random: this.#random });
     this.#tracked = new Tracked(resource.passes ?? (() => true));
   }
@@ -168,6 +183,11 @@ export class Watch {
     this.#update({ phase: 'stopped', connectedSince: null });
   }
 
+  /** Whether the last comparison with a list has found a write that the watch did not show. */
+  get hasMissed(): boolean {
+    return this.#hasMissed;
+  }
+
   status(): WatchStatus {
     return { ...this.#status, tracked: this.#tracked.size };
   }
@@ -178,7 +198,7 @@ export class Watch {
       if (signal.aborted) return;
       if (error === null) continue;
       // An API server that is back has forgotten its history. Its first 410 ends the outage, and the list must not wait as if it went on.
-      if (error.kind === 'gone' && !this.#hasExpired) this.#backoff.reset();
+      if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === moved) this.#backoff.reset();
       this.#hasExpired ||= error.kind === 'gone';
       const retryInMs = this.#backoff.nextMs(error.retryAfterMs);
       this.#update({ phase: 'waiting' });
@@ -298,10 +318,12 @@ export class Watch {
     const over = new AbortController();
     const silent = this.#closeWhenSilent(stream, over.signal);
     const quiet = this.#closeWhenQuiet(stream, over.signal);
+    const behind = this.#closeWhenBehind(stream, over.signal);
     try {
       await this.#takeAll(stream, over.signal);
     } catch (error) {
       over.abort();
+      if (await behind) throw new KubeError('gone', 'the watch is behind what is stored', { cause: error });
       if (await quiet) return;
       if (!(await silent)) throw error;
       this.#isSilent = true;
@@ -309,7 +331,7 @@ export class Watch {
     } finally {
       over.abort();
       stream.close();
-      await Promise.all([silent, quiet]);
+      await Promise.all([silent, quiet, behind]);
     }
   }
 
@@ -327,13 +349,32 @@ export class Watch {
       // After a pause of this process, the idle timeout may be due as well.
       if (this.#silentMs >= this.#idleMs) return false;
       const progress = { version: this.#version, tracked: this.#tracked.size };
-      if (await hasMissedNothing(this.#client, this.#resource, progress, over)) {
+      if ((await hasMissedNothing(this.#client, this.#resource, progress, over)) === true) {
         this.#isSilent = false;
         stream.close();
         return true;
       }
       // Meanwhile the missed event arrives, or the idle timeout ends the watch.
       await this.#sleep(quietMs, over);
+    }
+    return false;
+  }
+
+  /** Closes a stream that has not shown a stored write, and resolves to true. */
+  async #closeWhenBehind(stream: KubeStream, over: AbortSignal): Promise<boolean> {
+    const resource = { ...this.#resource, metadataOnly: true };
+    const waited = (ms: number): Promise<boolean> => this.#sleep(ms, over).then(() => !over.aborted);
+    let comparedAt = this.#clock.monotonicMs();
+    // The interval is looked up again and again, because it changes with the number of objects.
+    while (this.#compareEveryMs !== undefined && (await waited(eventDelayMs))) {
+      const [writes, progress] = [this.#writes, { version: this.#version, tracked: this.#tracked.size }];
+      if (this.#clock.monotonicMs() - comparedAt < this.#compareEveryMs(progress.tracked)) continue;
+      comparedAt = this.#clock.monotonicMs();
+      const isComplete = await hasMissedNothing(this.#client, resource, progress, over, true);
+      this.#hasMissed = isComplete === false && (await waited(eventDelayMs)) && this.#writes === writes;
+      if (!this.#hasMissed) continue;
+      stream.close();
+      return true;
     }
     return false;
   }
@@ -373,6 +414,7 @@ export class Watch {
     const object = watchedObject(payload);
     if (object === null) throw new KubeError('malformed', 'a watch event has no object');
     this.#deliver(type, object);
+    this.#writes += 1;
     // INVARIANT: the version advances only after the sink has received the event.
     this.#version = object.resourceVersion;
   }

@@ -46,6 +46,12 @@ const burstMs = 30 * sustainedMs;
 const backoff = { capMs: 5_000 };
 /** LIMIT: a starting API server does not serve custom resources at once. Three 404 responses span about ten seconds. */
 const notFoundMax = 3;
+/**
+ * LIMIT: a missed change of a policy is noticed within 15 s, as one of a Lease is. A missed first policy, or a label of a namespace, takes
+ * longer, because every installation pays for these lists. None reads more than 50 objects a second.
+ */
+const comparePoliciesMs = (count: number): number => (count === 0 ? 60_000 : Math.max(11_000, 20 * count));
+const compareNamespacesMs = (count: number): number => Math.max(120_000, 20 * count);
 
 /** Emits `change` if the store has changed, and `update` after any watch event, even one about a status. Both are debounced. */
 export class Policies extends EventEmitter<{ change: []; update: [] }> {
@@ -64,16 +70,19 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
 
   constructor(context: Context, locks: LockWatches) {
     super();
-    const { config, client, clock, logger, sleep } = context;
-    const options = { clock, logger, sleep, backoff };
+    const { config, client, clock, logger, metrics, sleep } = context;
+    const options = { clock, logger, sleep, backoff, compareEveryMs: comparePoliciesMs };
     this.store = new PolicyStore(config.namespace, config.enforcement);
     this.#context = context;
     this.#locks = locks;
-    this.#watches = [lockPolicy, clusterLockPolicy].map(
-      ({ kind, plural }) => new Watch(client, resourceOf(plural), this.#policySink(kind), options),
-    );
+    this.#watches = [lockPolicy, clusterLockPolicy].map(({ kind, plural }) => {
+      const watch = new Watch(client, resourceOf(plural), this.#policySink(kind), options);
+      metrics.watch.stale.follow(() => Number(watch.hasMissed), { kind });
+      return watch;
+    });
     const namespaces = { path: '/api/v1/namespaces', metadataOnly: true };
-    this.#watches.push(new Watch(client, namespaces, this.#namespaceSink(), options));
+    const forNamespaces = { ...options, compareEveryMs: compareNamespacesMs };
+    this.#watches.push(new Watch(client, namespaces, this.#namespaceSink(), forNamespaces));
     this.#rereading = new Loop({
       check: (signal) => this.#reread(signal),
       onError: (error, retryInMs) =>
