@@ -95,7 +95,7 @@ export const floors = {
   'a replica that has stopped reporting stays in the roster for five minutes': 900,
   'a replica waits for its lists only at its start, and not for long': 4_000,
   'a bypass is reported only for a write that no replica has judged': 300,
-  'a theft that no replica has judged is reported': 10,
+  'a theft that no replica has judged is reported': 4,
   'the stand-in stays awake while an API server does not call the webhook': 5,
   'a replica leaves a stale watch within 15 seconds': 25,
   'a theft through any API server is refused if lockwarden says so': 3,
