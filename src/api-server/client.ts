@@ -68,6 +68,8 @@ export interface KubeClient {
    * other share one connection, until it breaks or a request times out. With `address`, `HOST:PORT`, it connects to that API server.
    */
   another?(address?: string): KubeClient;
+  /** The number of connections that it has opened. While that stays the same, so does the API server. */
+  opened?(): number;
   /** Ends all streams with `why`. Later requests and streams get new connections. */
   reconnect?(why: KubeError): void;
 }
@@ -131,6 +133,7 @@ export function withRetryAfter(
     stream: (request) => retried(request, (attempt) => client.stream(attempt)),
     close: () => client.close(),
     ...(another && { another: (address) => withRetryAfter(another(address), time) }),
+    opened: () => client.opened?.() ?? 0,
     ...(reconnect && { reconnect }),
   };
 }
@@ -207,6 +210,7 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
     },
     close: () => connections.close(),
     another: (other) => createTransport(config, options, other),
+    opened: () => connections.opened,
     reconnect: (why) => connections.replace(why),
   };
 }

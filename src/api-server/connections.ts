@@ -6,7 +6,7 @@ import type { Deadline } from './deadline.ts';
 import type { KubeError } from './errors.ts';
 import { addressOf } from './proxy.ts';
 
-/** LIMIT: shorter than the API server's idle timeout of three minutes, so a kept connection is not closed under a request. */
+/** LIMIT: shorter than the API server's idle timeout of 90 seconds, so a kept connection is not closed under a request. */
 const idleConnectionMs = 60_000;
 /**
  * LIMIT: as client-go: below the 60 s after which some load balancers forget a silent connection. Node then sends ten probes, one a second,
@@ -16,6 +16,8 @@ const idleConnectionMs = 60_000;
 const tcpKeepAliveMs = 30_000;
 
 export class Connections {
+  /** The number of connections so far. */
+  opened = 0;
   readonly #server: URL;
   readonly #address: string | undefined;
   readonly #streams = new Set<Deadline>();
@@ -57,12 +59,13 @@ export class Connections {
     const isPlain = this.#server.protocol === 'http:';
     const agent = isPlain ? new http.Agent(options) : new https.Agent(options);
     const address = this.#address;
-    if (address === undefined) return agent;
-    const secure = agent.createConnection.bind(agent);
-    agent.createConnection = (given) => {
+    const create = agent.createConnection.bind(agent);
+    agent.createConnection = (given, callback) => {
+      this.opened += 1;
+      if (address === undefined) return create(given, callback);
       const { host, port } = addressOf(new URL(`https://${address}`));
       const socket = connect({ host, port: Number(port), noDelay: true });
-      return isPlain ? socket : secure({ ...given, socket } as typeof given);
+      return isPlain ? socket : create({ ...given, socket } as typeof given);
     };
     return agent;
   }

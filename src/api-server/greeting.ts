@@ -1,17 +1,13 @@
 /** Asks which API server is at the end of a connection, and what its clock shows. */
-import { stampResolutionMs, type Interval } from '../core/time.ts';
 import { listAt, textAt } from '../locks/json.ts';
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
 import type { MonotonicClock } from './ports.ts';
+import type { ServerTimeSample } from './server-time.ts';
 
-export interface Greeting {
+export interface Greeting extends ServerTimeSample {
   /** The address that the server advertises. It may be out of reach, and some providers give all their servers the same. */
   readonly name: string;
-  /** Its time, in Unix milliseconds (whole seconds). */
-  readonly dateMs: number;
-  /** Bounds on its clock minus the monotonic clock. */
-  readonly offsetMs: Interval;
 }
 
 /** LIMIT: the answer comes from memory. A slower one says little about the clock. */
@@ -37,6 +33,7 @@ export async function greet(
   return {
     name: textAt(listAt(body, 'serverAddressByClientCIDRs')[0], 'serverAddress').slice(0, nameMax),
     dateMs,
-    offsetMs: { min: dateMs - clock.monotonicMs(), max: dateMs + stampResolutionMs - sentAt },
+    sentAt,
+    receivedAt: clock.monotonicMs(),
   };
 }

@@ -22,6 +22,7 @@ export function observedClient(client: KubeClient, listener: OutcomeListener): K
     stream: (request) => observe(request, client.stream(request)),
     close: () => client.close(),
     ...(another && { another: (address) => observedClient(another(address), listener) }),
+    opened: () => client.opened?.() ?? 0,
     ...(reconnect && { reconnect }),
   };
 }

@@ -1,5 +1,5 @@
 /** Samples the API server's clock from `Date` headers. */
-import type { MonotonicMs } from '../core/time.ts';
+import { stampResolutionMs, type Interval, type MonotonicMs } from '../core/time.ts';
 import type { KubeClient, KubeRequest } from './client.ts';
 import { Loop } from './loop.ts';
 import type { MonotonicClock, Sleep } from './ports.ts';
@@ -9,6 +9,11 @@ export interface ServerTimeSample {
   readonly sentAt: MonotonicMs;
   readonly receivedAt: MonotonicMs;
   readonly dateMs: number;
+}
+
+/** Bounds on the server's clock minus the monotonic clock. */
+export function offsetOf({ sentAt, receivedAt, dateMs }: ServerTimeSample): Interval {
+  return { min: dateMs - receivedAt, max: dateMs + stampResolutionMs - sentAt };
 }
 
 export interface ServerTimeOptions {
@@ -33,7 +38,7 @@ export async function sampleServerTime(
   return dateMs === null ? null : { sentAt, receivedAt: clock.monotonicMs(), dateMs };
 }
 
-/** Takes a sample periodically and passes it to `onSample`. */
+/** Takes a sample periodically and passes it to `onSample`. It is for commands: a replica gets its samples from its probes. */
 export class ServerTimeSamples extends Loop {
   constructor(client: KubeClient, { clock, onSample, sleep }: ServerTimeOptions) {
     super({

@@ -13,7 +13,7 @@
  * A skipped write can do little harm: it keeps holder and duration, moves the renew time forward and at most a
  * minute past the API server's own stamp, and brings no stamp but the one that the API server wrote for it.
  */
-import { canaryName } from '../core/canary.ts';
+import { canaryName, canaryThieves } from '../core/canary.ts';
 import { systemDeleters } from '../core/identity.ts';
 import { leaderAnnotation } from '../locks/annotation.ts';
 import { all, any, isNamed, isUpdate, listOf, literal, not } from './cel.ts';
@@ -68,6 +68,12 @@ export const canaryConditions: readonly MatchCondition[] = [
   { name: 'the-canary', expression: `request.?name.orValue('') == ${literal(canaryName)}` },
   { name: 'a-dry-run', expression: 'request.?dryRun.orValue(false) == true' },
 ];
+
+/** Lets a replica's routine probe also show that there is no suspension, which saves reading the RoleBinding. */
+export function probeCondition(ownNamespace: string): MatchCondition {
+  const isOther = `object.?spec.?holderIdentity.orValue('') != ${literal(canaryThieves.unlessSuspended)}`;
+  return { name: 'no-probe-while-suspended', expression: any(isOther, not(isSuspendedIn(ownNamespace))) };
+}
 
 /** One condition, or none if every write is sent. `records` are ConfigMaps and Endpoints. */
 export function lockConditions(

@@ -1,11 +1,18 @@
 /** Builds the desired ValidatingWebhookConfiguration. */
 import type { Enforcement } from '../core/reasons.ts';
-import { textAt, type JsonObject } from '../locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../locks/json.ts';
 import { apiGroup, clusterLockPolicy, lockPolicy } from '../policy/api.ts';
 import { enforcementLabel, labelledEnforcement } from '../policy/built-in.ts';
 import type { CallClass, NamespaceClasses } from '../policy/classes.ts';
 import { apiVersion, ownLabels, selectNamespaces } from './admission-objects.ts';
-import { canaryConditions, lockConditions, type ConditionName, type NotALock } from './match-conditions.ts';
+import {
+  canaryConditions,
+  lockConditions,
+  probeCondition,
+  type ConditionName,
+  type NotALock,
+} from './match-conditions.ts';
+import { isSuspendable } from './suspension.ts';
 
 export const configurationName = 'lockwarden';
 export const configurationsPath = `/apis/${apiVersion}/validatingwebhookconfigurations`;
@@ -161,12 +168,19 @@ function canaryEntries(options: ConfigurationOptions): readonly JsonObject[] {
     namespaceSelector: selectNamespaces('In', [options.ownNamespace]),
     failurePolicy: 'Fail',
   };
-  if (options.canaryFailsOpen !== true) return [entry];
+  const matchConditions = [...canaryConditions, probeCondition(options.ownNamespace)];
+  if (options.canaryFailsOpen !== true) return [{ ...entry, matchConditions }];
   const configMaps = { ...ruleFor('', ['configmaps']), operations: ['CREATE'] };
   return [
-    { ...entry, failurePolicy: 'Ignore' },
+    { ...entry, matchConditions, failurePolicy: 'Ignore' },
     { ...entry, name: causeEntryName, rules: [configMaps] },
   ];
+}
+
+/** Whether a stored configuration has `probeCondition`. That of an earlier release does not. */
+export function revealsSuspension(configuration: JsonObject | null): boolean {
+  const entry = listAt(configuration, 'webhooks').find((each) => textAt(each, 'name') === canaryEntryName);
+  return isSuspendable(listAt(entry, 'matchConditions'));
 }
 
 function commonFields({ address, caBundle }: ConfigurationOptions): JsonObject {

@@ -4,9 +4,27 @@
  */
 import type { LockWrite } from './lock.ts';
 import { builtInDefaults, type Settings } from './settings.ts';
+import { recordOf } from './stamps.ts';
 
 /** Name of the Lease. */
 export const canaryName = 'lockwarden-canary';
+
+/** The holder that an attempt writes. It selects the form of the answer, because API servers count and log every refusal. */
+export const canaryThieves = {
+  /** Is refused. Earlier releases know only this one. */
+  refused: 'lockwarden-canary-rogue',
+  /** Is allowed, with `probeWarning` in place of the refusal. */
+  routine: 'lockwarden-canary-probe',
+  /** The same, but the API server does not call the webhook during a suspension. */
+  unlessSuspended: 'lockwarden-canary-probe-unless-suspended',
+} as const;
+
+export const probeWarning = 'lockwarden was called, and would refuse this takeover of its canary';
+
+export function isRoutineProbe({ after }: LockWrite): boolean {
+  const holder = recordOf(after)?.holder;
+  return holder === canaryThieves.routine || holder === canaryThieves.unlessSuspended;
+}
 
 /** The attempt must be refused even if the requester's own pod stored the canary's holder (U20), or that pod has ended (U21). */
 export const canarySettings: Settings = {

@@ -15,7 +15,7 @@ import {
   type ServerMs,
 } from './time.ts';
 
-/** LIMIT: eight samples at one every ten seconds: a drift of 100 ppm moves the clocks by 8 ms in that time. */
+/** LIMIT: eight samples span 80 seconds at most: a drift of 100 ppm moves the clocks by 8 ms in that time. */
 const samplesMax = 8;
 /** LIMIT: API servers of one cluster share an etcd, whose leases already require clocks within seconds of each other. */
 const skewMaxMs = 5000;

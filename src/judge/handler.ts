@@ -1,4 +1,5 @@
 /** Handles one admission request: converts it to a lock write, judges it, reports the decision and builds the answer. */
+import { isRoutineProbe, probeWarning } from '../core/canary.ts';
 import type { Decision } from '../core/decision.ts';
 import type { LockWrite } from '../core/lock.ts';
 import { toLockWrite } from '../locks/write.ts';
@@ -26,7 +27,7 @@ export function createHandler(
 ): ReviewHandler {
   function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
     if (decision === null) return allowed(uid);
-    if (judge.isCanary(write)) return answerCanary(uid, decision, canaryWarnings());
+    if (judge.isCanary(write)) return answerCanary(uid, write, decision, canaryWarnings());
     report?.(write, decision, uid);
     return answer(uid, decision);
   }
@@ -43,7 +44,14 @@ export function createHandler(
 }
 
 /** An allowed attempt gets a warning, so that the canary can distinguish it from one that never reached lockwarden. */
-function answerCanary(uid: string, decision: Decision, warnings: readonly string[]): AdmissionReviewResponse {
+function answerCanary(
+  uid: string,
+  write: LockWrite,
+  decision: Decision,
+  warnings: readonly string[],
+): AdmissionReviewResponse {
+  const isExpected = decision.outcome === 'Deny' && decision.violations[0]?.reason === 'PrematureTakeover';
+  if (isExpected && isRoutineProbe(write)) return allowed(uid, { warnings: [probeWarning, ...warnings] });
   if (decision.outcome === 'Deny') return answer(uid, decision, warnings);
   const why = decision.violations[0]?.message ?? 'it found nothing wrong';
   return allowed(uid, { warnings: [`lockwarden did not refuse an attempt on its canary: ${why}`] });

@@ -93,7 +93,7 @@ export class Metrics {
     restarts: this.registry.counter('lockwarden_watch_restarts_total', 'Reconnections of the watch.', 'kind'),
     stale: this.registry.computed(
       'lockwarden_watch_stale',
-      '1 if the watch is behind what is stored, else 0. Only that of Leases is checked.',
+      '1 if the watch is behind what is stored, else 0. Only those of Leases and policies are checked.',
       'kind',
     ),
     moves: this.registry.counter(
@@ -170,7 +170,7 @@ export class Metrics {
   readonly canary = {
     proven: this.registry.gauge(
       'lockwarden_canary_proven',
-      '1 if the last canary attempt was refused, else 0.',
+      '1 if the last canary attempt was proven, else 0.',
     ),
     lastProof: this.#age('lockwarden_canary_last_proof_age_seconds', 'Time since the last canary proof.'),
     attempts: this.registry.counter(
@@ -180,7 +180,7 @@ export class Metrics {
     ),
     durationSeconds: this.registry.histogram(
       'lockwarden_canary_duration_seconds',
-      'Time from a canary attempt to its refusal.',
+      'Time from a canary attempt to its proof.',
       durationBuckets,
     ),
     reviews: this.registry.counter(

@@ -32,7 +32,12 @@ export interface Context extends Environment {
   /** An estimate of the API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
   /** How an administrator has stopped lockwarden, if at all: by a suspension, or by deleting the webhook configuration. */
-  readonly controls: { suspension: Suspension | null; isTurnedOff: boolean };
+  readonly controls: {
+    suspension: Suspension | null;
+    isTurnedOff: boolean;
+    /** When a probe last showed that there is no suspension. */
+    unsuspendedAt: number;
+  };
   readonly readiness: Readiness;
   readonly failures: Failures;
   readonly sync: InitialSync;
@@ -51,7 +56,7 @@ export function createContext(config: ServeConfig, environment: Environment, sle
   // In a container, V8 limits the heap to half of the memory limit.
   const locksMax = locksThatFit(getHeapStatistics().heap_size_limit);
   const memories = new LockMemories<TrackedLock>({ isNodeLease, locksMax });
-  const serverTime = new ServerTime(environment.client, memories, environment.clock, sleep);
+  const serverTime = new ServerTime(environment.client, memories, environment.clock);
   return {
     ...environment,
     config,
@@ -59,7 +64,7 @@ export function createContext(config: ServeConfig, environment: Environment, sle
     identity: { cluster: null, username: null, port: config.port },
     ownNamespace: config.namespace,
     nowMs: () => serverTime.estimateMs,
-    controls: { suspension: null, isTurnedOff: false },
+    controls: { suspension: null, isTurnedOff: false, unsuspendedAt: -Infinity },
     readiness,
     failures: new Failures(config, environment),
     sync: new InitialSync(readiness, sleep),

@@ -3,27 +3,24 @@ import type { LockMemories } from '../judge/lock-memories.ts';
 import type { Clock } from '../clock.ts';
 import type { ServerNow } from '../core/server-clock.ts';
 import type { KubeClient } from '../api-server/client.ts';
-import type { Sleep } from '../api-server/ports.ts';
-import { sampleServerTime, ServerTimeSamples } from '../api-server/server-time.ts';
+import { sampleServerTime, type ServerTimeSample } from '../api-server/server-time.ts';
 
-/** Samples the API server's clock for `LockMemories`, which computes the error bounds. */
+/** LIMIT: only the latest samples are kept, and those of one moment cannot narrow each other. */
+const sampleGapMs = 500;
+
+/** Passes samples of the API server's clock to `LockMemories`, which computes the error bounds. */
 export class ServerTime {
   readonly #client: KubeClient;
   readonly #memories: LockMemories;
   readonly #clock: Clock;
-  readonly #samples: ServerTimeSamples;
+  #sampledAt = -Infinity;
   /** The API server sends no `Date` header. The local clock is then used for certificates, but never to judge a write. */
   #isUndated = false;
 
-  constructor(client: KubeClient, memories: LockMemories, clock: Clock, sleep: Sleep) {
+  constructor(client: KubeClient, memories: LockMemories, clock: Clock) {
     this.#client = client;
     this.#memories = memories;
     this.#clock = clock;
-    this.#samples = new ServerTimeSamples(client, {
-      clock,
-      sleep,
-      onSample: (sample) => memories.addClockSample(sample),
-    });
   }
 
   /** Takes the first sample, at startup. @throws KubeError */
@@ -33,17 +30,10 @@ export class ServerTime {
     else this.#memories.addClockSample(sample);
   }
 
-  start(): void {
-    this.#samples.start();
-  }
-
-  /** Takes a sample now, and not at the next interval. */
-  sampleSoon(): void {
-    this.#samples.wake();
-  }
-
-  stop(): Promise<void> {
-    return this.#samples.stop();
+  sampled(sample: ServerTimeSample): void {
+    if (sample.sentAt - this.#sampledAt < sampleGapMs) return;
+    this.#sampledAt = sample.sentAt;
+    this.#memories.addClockSample(sample);
   }
 
   /** Bounds on the API server's time, in Unix milliseconds; null: not known. */

@@ -17,7 +17,7 @@ import type { Readiness } from '../webhook/readiness.ts';
 import * as adapters from './adapters.ts';
 import { BypassCheck } from './bypasses/bypass-check.ts';
 import { bypassReporter } from './bypasses/reporter.ts';
-import { Proofs } from './canary/proofs.ts';
+import { Prober } from './canary/prober.ts';
 import { ProtectionReport } from './canary/protection-report.ts';
 import { ReplicaCertificates } from './certificates/replica-certificates.ts';
 import { Roster } from './certificates/roster.ts';
@@ -66,7 +66,7 @@ function addState(context: Context, { add }: Components) {
     if (bounds !== null) metrics.serverClockWidthSeconds.set((bounds.max - bounds.min) / 1000);
   });
   const pulse = every(pulseMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
-  for (const each of [context.sync, serverTime, sweep, pulse]) add('background', each);
+  for (const each of [context.sync, sweep, pulse]) add('background', each);
   // Two recorders, so that a flood of refusals cannot displace lockwarden's own Events, such as elections.
   const events = add('background', adapters.createEventRecorder(context));
   const lockEvents = add('background', adapters.createEventRecorder(context));
@@ -128,7 +128,7 @@ function addTasks(context: Context, components: Components, platform: Platform, 
   add('service', { start: () => leadership.start(leaderTasks) });
   add('service', { stop: (hurry) => withdraw({ ...duties, heartbeat: started }, hurry) });
 
-  const canary = new Proofs(context, webhookWriter, heartbeat);
+  const canary = add('checks', new Prober(context, webhookWriter, heartbeat));
   const guards = { ...above, ...duties, failover, heartbeat, canary };
   const protection = lead(new ProtectionReport(context, guards));
   renewals.onChange(({ before, after }) => protection.shown(before, after));
@@ -145,10 +145,8 @@ function addTasks(context: Context, components: Components, platform: Platform, 
   add('background', new SuspensionWatch(context, events, onChange));
   add('checks', new TurnOffWatch(context, { webhookWriter, heartbeat, onChange }));
 
-  // No call can be proven before the webhook is registered.
   add('checks', { start: (stopping) => Promise.race([webhookWriter.registered, untilAborted(stopping)]) });
   add('checks', { start: () => logger.info({}, 'lockwarden registered') });
-  add('checks', canary);
   add('checks', { start: () => void sync.done.then(() => standInKeeper.enable()) });
   return { ...guards, renewals, protection };
 }

@@ -7,13 +7,18 @@ import { suspensionName } from '../cel/suspension.ts';
 import { messageOf } from '../errors.ts';
 import { readSuspension, suspensionEvent, suspensionPlace, type Suspension } from '../judge/suspension.ts';
 import { objectAt } from '../locks/json.ts';
+import { roundMs } from './canary/view.ts';
 import type { Context } from './context.ts';
 
 /**
  * LIMIT: `suspend` and `resume` take effect within three seconds, but a watch that hangs is noticed only after minutes. So the RoleBinding
- * is also read this often. Readiness does not depend on that: an outage of the API server would take all replicas out.
+ * is also read this often, unless a probe has just shown that there is none. Readiness does not depend on that: an outage of the API
+ * server would take all replicas out.
  */
 const pollMs = 2_000;
+const probeCountsMs = roundMs + 120;
+/** LIMIT: a probe cannot show a suspension that the authorizer does not honour. */
+const unreadMaxMs = 60_000;
 /** LIMIT: a replica with the rights of an earlier release should not fill the audit log with refusals. */
 const forbiddenMs = 60_000;
 
@@ -23,6 +28,7 @@ export class SuspensionWatch {
   readonly #onChange: () => void;
   readonly #observed: ObservedObject;
   readonly #loop: Loop;
+  #readAt = -Infinity;
 
   constructor(context: Context, events: Pick<EventRecorder, 'record'>, onChange: () => void) {
     const { config, controls, metrics, sync, logger, sleep } = context;
@@ -90,6 +96,11 @@ export class SuspensionWatch {
   }
 
   async #check(signal: AbortSignal): Promise<number> {
+    const { controls, clock } = this.#context;
+    const now = clock.monotonicMs();
+    const dueAt = Math.min(controls.unsuspendedAt + probeCountsMs, this.#readAt + unreadMaxMs);
+    if (controls.suspension === null && now < dueAt) return dueAt - now;
+    this.#readAt = now;
     try {
       await this.#observed.poll({ timeoutMs: pollMs, signal });
     } catch (error) {

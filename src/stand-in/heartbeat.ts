@@ -6,8 +6,8 @@
  * has not met the faulty server does not renew it. The same holds while calls fail on and off (failed-calls.ts).
  *
  * Several replicas write the Lease, so each write is a compare-and-swap on the resource version. A patch would save a request, but
- * concurrent patches could move the renew time back, and a paused replica could write long after the last one released the Lease. The watch
- * saves a read when another replica has already renewed.
+ * concurrent patches could move the renew time back, and a paused replica could write long after the last one released the Lease. The Lease
+ * is read only if a write is due, and the last one was not this replica's own.
  */
 import type { KubeClient } from '../api-server/client.ts';
 import type { Sleep } from '../api-server/ports.ts';
@@ -15,12 +15,13 @@ import type { Clock } from '../clock.ts';
 import type { ServeConfig } from '../config.ts';
 import { Loop } from '../api-server/loop.ts';
 import { ObservedObject } from '../api-server/observed-object.ts';
+import { isOlder } from '../api-server/resource.ts';
 import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
 import { heartbeatLeaseName } from './policies.ts';
 import type { ServerNow } from '../core/server-clock.ts';
 import { stampResolutionMs, type MonotonicMs } from '../core/time.ts';
 import { LeaseConflict, leaseLock, type ElectionLock } from '../election/lease-lock.ts';
-import { recordOf, type LeaseRecord } from '../election/record.ts';
+import { recordOf, type LeaseRecord, type StoredLease } from '../election/record.ts';
 import { messageOf } from '../errors.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
 import type { Metrics } from '../metrics/metrics.ts';
@@ -38,12 +39,12 @@ import {
 } from './failed-calls.ts';
 import { outageBefore, recreatedRecord, released, renewed, type Renewal } from './heartbeat-record.ts';
 import { nextReport, reportIn, withReport, type NotedReport, type ServerReport } from './server-report.ts';
-import type { JsonObject } from '../locks/json.ts';
+import { textAt, type JsonObject } from '../locks/json.ts';
 import { outageFields } from './outage-report.ts';
 
 /**
- * Proof that the API server called lockwarden and enforced its refusal after `serverAt`. Both times are taken before the attempt is sent,
- * so they are lower bounds. `serverAt` is the API server's time, rounded down to whole seconds.
+ * Proof that the API server called lockwarden. Both times are lower bounds on that moment. `serverAt` is the API server's time, and may
+ * be a second too early.
  */
 export interface CanaryProof {
   readonly serverAt: number;
@@ -70,6 +71,8 @@ const retryMs = 3_000;
 const conflictsMax = 2;
 /** LIMIT: calls fail at each installation, until a readiness probe has passed and the Service has an endpoint. */
 const startsMs = 20_000;
+/** LIMIT: less than the pause between two rounds of attempts. */
+const overlapMs = 500;
 
 /** A record to write, and the report that goes with it; null: the stored one stays. */
 interface Change {
@@ -92,6 +95,8 @@ export class Heartbeat {
   #last: LeaseRecord | null = null;
   /** The last known object, for its report. */
   #lastObject: JsonObject | null = null;
+  /** The result of this replica's last write, until it is used for the next. */
+  #written: StoredLease | null = null;
   #surveyed: ServerReport | null = null;
   #failedCalls: FailedCalls | null = null;
   /** Failed calls are expected until then, or until the first proof. */
@@ -169,11 +174,12 @@ export class Heartbeat {
     this.#loop.wake();
   }
 
-  /** Records a canary attempt whose call of the webhook has failed. */
-  failed(): void {
+  /** Records a canary attempt whose call of the webhook has failed. Attempts that overlap count as one. */
+  failed(sentAt: MonotonicMs): void {
     const { clock, controls } = this.#options;
     const at = clock.monotonicMs();
     if (at < this.#startsUntil || controls?.isTurnedOff === true) return;
+    if (sentAt < (this.#failedCalls?.lastAt ?? -Infinity) + overlapMs) return;
     this.#failedCalls = afterFailure(this.#failedCalls, at);
     this.#loop.wake();
   }
@@ -269,7 +275,12 @@ export class Heartbeat {
   /** Reads the Lease, and writes the result of `change` unless it is null. */
   async #update(change: (stored: LeaseRecord | null) => Change | null, signal: AbortSignal) {
     const limits = { timeoutMs, signal };
-    const stored = await this.#lock.read(limits);
+    const own = this.#written;
+    this.#written = null;
+    const isOutdated =
+      this.#observed.object === null ||
+      isOlder(textAt(own?.object, 'metadata', 'resourceVersion'), this.#observed.resourceVersion);
+    const stored = own === null || isOutdated ? await this.#lock.read(limits) : own;
     const before = stored?.record ?? this.#last;
     this.#lastObject = stored?.object ?? this.#lastObject;
     const { record: written = null, report = null, awakeUntilMs } = change(stored?.record ?? null) ?? {};
@@ -277,7 +288,8 @@ export class Heartbeat {
     else if (stored !== null) {
       const reported = report === null ? stored.object : withReport(stored.object, report);
       const object = awakeUntilMs === undefined ? reported : withAwakeUntil(reported, awakeUntilMs);
-      this.#know((await this.#lock.replace({ ...stored, object }, written, limits)).object);
+      this.#written = await this.#lock.replace({ ...stored, object }, written, limits);
+      this.#know(this.#written.object);
     } else {
       this.#know((await this.#lock.create(written, limits)).object);
       if (before !== null) this.#options.logger.info({ lease: heartbeatLeaseName }, 'guard lease made anew');

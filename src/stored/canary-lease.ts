@@ -2,7 +2,7 @@
  * The canary: a Lease that is live according to the API server's stamps, so even a new replica must refuse its takeover. Any replica writes
  * it when needed, by compare-and-swap. No leader is involved.
  */
-import { canaryName, canarySettings } from '../core/canary.ts';
+import { canaryName, canarySettings, canaryThieves } from '../core/canary.ts';
 import { expiryOf, isTimed } from '../core/expiry.ts';
 import { stampEntriesMax } from '../core/lock.ts';
 import { renewStamp } from '../core/stamps.ts';
@@ -16,6 +16,8 @@ import {
   failureOfCall,
   failureOfError,
   failureOfPass,
+  hasProof,
+  isConclusive,
   isProof,
   type CanaryFailure,
 } from './canary-outcome.ts';
@@ -26,11 +28,19 @@ export interface CanaryReading {
   readonly serverMs: number;
 }
 
+export interface Attempted {
+  readonly outcome: 'proven' | CanaryFailure;
+  /** The date of the response, if the attempt was allowed. */
+  readonly dateMs: number | null;
+  readonly warnings: readonly string[];
+  /** Whether the proof also shows that lockwarden is not suspended. */
+  readonly isUnsuspended?: boolean;
+}
+
 /** LIMIT: an hour is longer than most outages, and one write in half an hour costs nothing. */
 const leaseDurationMs = 3_600_000;
 /** LIMIT: the API server itself waits two seconds for the webhook, and must then have time to say so. */
 const timeoutMsDefault = 3_000;
-const rogueName = 'lockwarden-canary-rogue';
 
 /** Methods reject with a KubeError. Concurrent writers cause `conflict`, `already-exists` or `not-found`. */
 export class CanaryLease {
@@ -84,21 +94,30 @@ export class CanaryLease {
     const { signal } = new AbortController();
     const found = await this.readLive();
     if (found === null) return null;
-    return this.trySteal(found, signal).then(
-      (warnings) => this.withCause(failureOfPass(warnings), signal),
-      (error: unknown) => {
-        if (error instanceof KubeError) onWarnings?.(error.warnings);
-        return isProof(error) ? 'proven' : failureOfError(error);
-      },
-    );
+    try {
+      const { outcome, warnings } = await this.trySteal(found, canaryThieves.refused, signal);
+      onWarnings?.(warnings);
+      return outcome === 'proven' ? outcome : await this.withCause(outcome, signal);
+    } catch (error) {
+      if (error instanceof KubeError) onWarnings?.(error.warnings);
+      return failureOfError(error);
+    }
   }
 
-  /** Tries to take the Lease as a thief would, in a dry run. Resolves to the API server's warnings if that is allowed. */
-  async trySteal({ lease, serverMs }: CanaryReading, signal: AbortSignal): Promise<readonly string[]> {
-    const body = { ...lease, spec: { ...specOf(rogueName, serverMs), leaseTransitions: 1 } };
+  /** Tries to take the Lease as one of `canaryThieves`, in a dry run. Rejects if the response says nothing about the webhook. */
+  async trySteal({ lease, serverMs }: CanaryReading, thief: string, signal: AbortSignal): Promise<Attempted> {
+    const body = { ...lease, spec: { ...specOf(thief, serverMs), leaseTransitions: 1 } };
     const query = { dryRun: 'All' };
-    const { warnings } = await this.#send({ method: 'PUT', path: this.#path, body, query, signal });
-    return warnings;
+    try {
+      const { warnings, dateMs } = await this.#send({ method: 'PUT', path: this.#path, body, query, signal });
+      return { outcome: hasProof(warnings) ? 'proven' : failureOfPass(warnings), dateMs, warnings };
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      // Replicas of earlier releases refuse every thief. Another webhook may refuse what lockwarden has allowed.
+      const outcome = isProof(error) || hasProof(error.warnings) ? 'proven' : failureOfError(error);
+      if (outcome !== 'proven' && !isConclusive(outcome)) throw error;
+      return { outcome, dateMs: null, warnings: error.warnings };
+    }
   }
 
   /** An entry that fails open lets an attempt pass without a reason. A dry run that the second entry matches reveals it, if that exists. */

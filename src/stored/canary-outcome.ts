@@ -6,6 +6,7 @@
  */
 import { KubeError } from '../api-server/errors.ts';
 import { canaryEntryName, causeEntryName } from '../cel/webhook-configuration.ts';
+import { probeWarning } from '../core/canary.ts';
 
 /** What each cause means, and what to do about it: the sentence that goes into the log. */
 export const remedies = {
@@ -37,6 +38,9 @@ export function remedyFor(cause: string): string {
 export interface CanaryFailure {
   readonly cause: keyof typeof remedies;
   readonly detail: string;
+  /** Set if the API server itself is in trouble: the wait that it asks for, and whether it did not answer at all. */
+  readonly retryAfterMs?: number;
+  readonly isStalled?: boolean;
 }
 
 /**
@@ -68,6 +72,11 @@ export function isProof(error: unknown): boolean {
   return (
     error instanceof KubeError && refusedByCanary.test(error.message) && error.message.includes(expectedRule)
   );
+}
+
+/** Whether a replica says in these warnings that it would have refused a routine probe. */
+export function hasProof(warnings: readonly string[]): boolean {
+  return warnings.includes(probeWarning);
 }
 
 /** Classifies an attempt that the API server allowed. */

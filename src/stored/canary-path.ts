@@ -1,43 +1,146 @@
 /** Tries the canary on the API server at the end of one connection, and compares the clocks of several. For replicas and commands. */
 import type { KubeClient } from '../api-server/client.ts';
-import { isKind } from '../api-server/errors.ts';
+import { isKind, KubeError } from '../api-server/errors.ts';
+import { greet } from '../api-server/greeting.ts';
+import type { MonotonicClock } from '../api-server/ports.ts';
+import { offsetOf, type ServerTimeSample } from '../api-server/server-time.ts';
+import { parseVersion, type ResourceVersion } from '../core/resource-version.ts';
 import { builtInDefaults } from '../core/settings.ts';
-import type { Interval } from '../core/time.ts';
-import { CanaryLease, type CanaryReading } from './canary-lease.ts';
-import {
-  failureOfError,
-  failureOfPass,
-  isConclusive,
-  isProof,
-  type CanaryFailure,
-} from './canary-outcome.ts';
+import type { Interval, MonotonicMs } from '../core/time.ts';
+import { textAt } from '../locks/json.ts';
+import { CanaryLease, type Attempted } from './canary-lease.ts';
+import { failureOfError, isConclusive } from './canary-outcome.ts';
 
-/** `stalled`: no answer in time, as from a server without etcd. `unknown`: an answer that shows nothing about the way to the webhook. */
-export type PathOutcome = 'proven' | 'stalled' | 'unknown' | CanaryFailure;
+/** LIMIT: one lost call, as to a replica that has just died, must not wake the stand-in. */
+export const failuresToBlame = 2;
+/**
+ * LIMIT: a replica that hangs loses calls from every API server. So a server is blamed only after this many calls in a row have worked
+ * elsewhere. They miss one of two replicas once in 65,000 times, and one of three once in 650.
+ */
+export const proofsToBlame = 16;
 
-/** LIMIT: a busy API server needs time beyond its two seconds for the webhook. A timeout here would lose both its answer and the connection. */
+/**
+ * LIMIT: an API server waits two seconds for the webhook, and since Kubernetes 1.38 a read waits three for its cache. A timeout here would
+ * lose both the answer and the connection.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.38.0/pkg/storage/cacher/delegator.go
+ */
 const timeoutMs = 5_000;
+/** LIMIT: a proxy can change the server behind a connection that stays open. */
+const nameValidMs = 120_000;
 
-export async function tryPath(
-  client: KubeClient,
-  namespace: string,
-  reading: CanaryReading,
-  signal: AbortSignal,
-): Promise<PathOutcome> {
-  try {
-    return outcomeOf(
-      failureOfPass(await new CanaryLease(client, namespace, timeoutMs).trySteal(reading, signal)),
+/** @throws KubeError */
+export type Attempt = (lease: CanaryLease, signal: AbortSignal) => Promise<Attempted>;
+
+export interface Probed extends Pick<Attempted, 'isUnsuspended'> {
+  /** `met`: the server was only greeted. */
+  readonly outcome: Attempted['outcome'] | 'met';
+  readonly address: string | null;
+  readonly name: string | null;
+  /** Both are null if the server did not answer. */
+  readonly date: ServerTimeSample | null;
+  readonly offsetMs: Interval | null;
+  readonly sentAt: MonotonicMs;
+  readonly at: MonotonicMs;
+}
+
+interface Options {
+  readonly clock: MonotonicClock;
+  readonly namespace: string;
+  /** Null: the load balancer chooses the server. */
+  readonly address: string | null;
+  readonly signal: AbortSignal;
+}
+
+/** A connection of its own, for one request at a time. No method rejects with a KubeError. */
+export class CanaryConnection {
+  readonly #client: KubeClient;
+  readonly #options: Options;
+  #greeted: { readonly name: string; readonly at: number; readonly opened: number | undefined } | null = null;
+
+  constructor(client: KubeClient, options: Options) {
+    this.#client = client.another?.(options.address ?? undefined) ?? { ...client, close: () => undefined };
+    this.#options = options;
+  }
+
+  async meet(): Promise<Probed> {
+    const sentAt = this.#options.clock.monotonicMs();
+    return this.#result('met', sentAt, await this.#greet());
+  }
+
+  /**
+   * Makes the attempt, and then greets the server if its name or its time is still unknown.
+   *
+   * @param likelyName saves the greeting on a new connection, if the attempt is a proof
+   */
+  async probe(attempt: Attempt, likelyName: string | null = null): Promise<Probed> {
+    const { clock, namespace, signal } = this.#options;
+    const sentAt = clock.monotonicMs();
+    const lease = new CanaryLease(this.#client, namespace, timeoutMs);
+    const { outcome, dateMs, isUnsuspended = false } = await attempt(lease, signal).catch(failedAttempt);
+    const isNamed = this.#greeted === null ? likelyName !== null : this.#isSameServer();
+    const dated = dateMs === null ? null : { sentAt, receivedAt: clock.monotonicMs(), dateMs };
+    const isGreeted = outcome === 'proven' ? dated === null || !isNamed : outcome.cause !== 'unreachable';
+    const date = (isGreeted ? await this.#greet() : null) ?? dated;
+    return { ...this.#result(outcome, sentAt, date), name: this.#greeted?.name ?? likelyName, isUnsuspended };
+  }
+
+  /** The stored version of one of lockwarden's Leases; 0 if it does not exist, and null without an answer. */
+  versionOf(lease: string): Promise<ResourceVersion | null> {
+    const { namespace, signal } = this.#options;
+    const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${lease}`;
+    return this.#client.request({ method: 'GET', path, timeoutMs, isRepeated: false, signal }).then(
+      ({ body }) => parseVersion(textAt(body, 'metadata', 'resourceVersion')),
+      (error: unknown) => (isKind(error, 'not-found') ? 0 : unanswered(error)),
     );
-  } catch (error) {
-    if (isProof(error)) return 'proven';
-    const failure = failureOfError(error);
-    return !isConclusive(failure) && isKind(error, 'timeout') ? 'stalled' : outcomeOf(failure);
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+
+  #isSameServer(): boolean {
+    const { at = -Infinity, opened } = this.#greeted ?? {};
+    return opened === this.#client.opened?.() && this.#options.clock.monotonicMs() - at < nameValidMs;
+  }
+
+  async #greet(): Promise<ServerTimeSample | null> {
+    const greeting = await greet(this.#client, this.#options.clock, this.#options.signal).catch(unanswered);
+    if (greeting !== null)
+      this.#greeted = { name: greeting.name, at: greeting.sentAt, opened: this.#client.opened?.() };
+    return greeting;
+  }
+
+  #result(outcome: Probed['outcome'], sentAt: MonotonicMs, date: ServerTimeSample | null): Probed {
+    const { address, clock } = this.#options;
+    const name = this.#greeted?.name ?? null;
+    return {
+      outcome,
+      address,
+      name,
+      date,
+      offsetMs: date && offsetOf(date),
+      sentAt,
+      at: clock.monotonicMs(),
+    };
   }
 }
 
-/** A wrong verdict came from a replica, so the API server has called one. */
-function outcomeOf(failure: CanaryFailure): PathOutcome {
-  return isConclusive(failure) && failure.cause !== 'judgedWrongly' ? failure : 'unknown';
+function unanswered(error: unknown): null {
+  if (!(error instanceof KubeError)) throw error;
+  return null;
+}
+
+function failedAttempt(error: unknown): Attempted {
+  const failure = failureOfError(error);
+  const isInTrouble =
+    error instanceof KubeError && ['throttled', 'server-error', 'timeout'].includes(error.kind);
+  const trouble = isInTrouble && { retryAfterMs: error.retryAfterMs, isStalled: error.kind === 'timeout' };
+  return { outcome: { ...failure, ...trouble }, dateMs: null, warnings: [] };
+}
+
+/** Whether the API server did not call the webhook. A wrong verdict came from a replica, so that call has worked. */
+export function isFailedCall(outcome: Probed['outcome']): boolean {
+  return typeof outcome === 'object' && isConclusive(outcome) && outcome.cause !== 'judgedWrongly';
 }
 
 /** Bounds on the largest difference between clocks with these offsets; null unless it certainly exceeds the default tolerance. */

@@ -60,6 +60,10 @@ describe('the webhook configuration', () => {
       expect(matchConditions).toEqual([
         { name: 'the-canary', expression: "request.?name.orValue('') == 'lockwarden-canary'" },
         { name: 'a-dry-run', expression: 'request.?dryRun.orValue(false) == true' },
+        {
+          name: 'no-probe-while-suspended',
+          expression: expect.stringContaining(`'${ownNamespace}'`) as string,
+        },
       ]);
     },
   );
@@ -93,7 +97,12 @@ describe('the webhook configuration', () => {
       [`inspect.${leases}`, 'Ignore', 'In d', ['a-lock']],
       ['records.lockwarden.dev', 'Ignore', 'NotIn kube-system lockwarden-system', ['not-a-plain-renewal']],
       ['policies.lockwarden.dev', 'Ignore', ' ', []],
-      ['canary.lockwarden.dev', 'Fail', 'In lockwarden-system', ['the-canary', 'a-dry-run']],
+      [
+        'canary.lockwarden.dev',
+        'Fail',
+        'In lockwarden-system',
+        ['the-canary', 'a-dry-run', 'no-probe-while-suspended'],
+      ],
     ]);
   });
 

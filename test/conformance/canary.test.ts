@@ -1,5 +1,6 @@
 /** The canary detects and reports faults between a real API server and lockwarden, which repairs them if it can. */
 import { networkInterfaces } from 'node:os';
+import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -208,6 +209,14 @@ function decisionsCounted(page: string): string[] {
   return decisions.filter((line) => !line.endsWith(' 0'));
 }
 
+async function rejectionsCounted(): Promise<number> {
+  const { chunks } = await client.stream({ method: 'GET', path: '/metrics', accept: 'text/plain' });
+  const lines = (await text(chunks)).split('\n');
+  return lines
+    .filter((line) => line.startsWith('apiserver_admission_webhook_rejection_count{'))
+    .reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
+}
+
 describe('the canary', () => {
   test('is proven within seconds, and shows only in its metrics, in readiness and in one log line', async () => {
     const begunAt = performance.now();
@@ -216,6 +225,8 @@ describe('the canary', () => {
     expect(await metric('lockwarden_canary_proven')).toBe(1);
     expect(await metric('lockwarden_canary_last_proof_age_seconds')).toBeLessThan(4);
     expect(await readyz()).toContain('[+]canary ok\n');
+    await until(async () => (await metric(provenAttempts)) > 2);
+    const rejections = await rejectionsCounted();
     const before = await metric(provenAttempts);
     await until(async () => (await metric(provenAttempts)) >= before + 2);
     expect(linesOf('canary proven')).toHaveLength(1);
@@ -223,6 +234,9 @@ describe('the canary', () => {
     expect(linesOf('lock write rejected')).toEqual([]);
     expect(await metric('lockwarden_canary_reviews_total{outcome="Deny"}')).toBeGreaterThan(before);
     expect(decisionsCounted(await metrics())).toEqual([]);
+    // The API server counts the refusal that a command asks for, and none of the routine probes.
+    expect(await new CanaryLease(client, ownNamespace).probe()).toBe('proven');
+    expect(await rejectionsCounted()).toBe(rejections + 1);
     logDuration(
       'time of a proof, on average',
       ((await metric('lockwarden_canary_duration_seconds_sum')) /

@@ -4,6 +4,7 @@ import { createHandler } from '../../src/judge/handler.ts';
 import { Judge } from '../../src/judge/judge.ts';
 import { LockMemories } from '../../src/judge/lock-memories.ts';
 import type { AdmissionRequest } from '../../src/judge/review.ts';
+import { objectAt } from '../../src/locks/json.ts';
 import { Metrics } from '../../src/metrics/metrics.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { builtInSettings } from '../../src/policy/built-in.ts';
@@ -183,6 +184,26 @@ describe('an attempt on the canary', () => {
         message: expect.stringContaining('[lockwarden U15 PrematureTakeover, built-in canary]') as string,
       });
       expect([reported, counted, answered]).toEqual([[], [], ['Deny']]);
+    },
+  );
+
+  it.each(['lockwarden-canary-probe', 'lockwarden-canary-probe-unless-suspended'])(
+    'by %s is allowed, and its warning is a proof only if it would be refused',
+    async (holderIdentity) => {
+      const { handle, answered } = handler('team');
+      const probe = {
+        ...attempt,
+        object: {
+          ...objectAt(attempt.object),
+          spec: { ...objectAt(attempt.object, 'spec'), holderIdentity },
+        },
+      };
+      const warnings = ['lockwarden was called, and would refuse this takeover of its canary'];
+      expect((await handle(probe)).response).toEqual({ uid: 'review-1', allowed: true, warnings });
+      const freed = lease('a', renewedAt, { holderIdentity: '' });
+      expect((await handle({ ...probe, oldObject: freed })).response.warnings).not.toContain(warnings[0]);
+      expect(answered).toEqual(['Deny', 'Allow']);
+      expect((await handle({ ...probe, namespace: 'other' })).response.allowed).toBe(false);
     },
   );
 

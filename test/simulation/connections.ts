@@ -12,6 +12,7 @@ export interface Connection {
 const idleMs = 60_000;
 
 export class Connections {
+  opened = 0;
   /** The most recently used one is the last. */
   #idle: (Connection & { readonly since: number })[] = [];
   readonly #scheduler: Scheduler;
@@ -30,6 +31,7 @@ export class Connections {
 
   open(): Connection {
     const node = this.#balance();
+    this.opened += 1;
     return { node, restarts: node.restarts };
   }
 

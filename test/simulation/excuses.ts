@@ -44,7 +44,7 @@ export const exceptions = {
   'a step has moved the stamp': [outage, 'looks like a renewal'],
 
   'a fault is recent': [afterFaults, 'notices a fault'],
-  'a fault has returned': [afterFaults, 'twice in five minutes'],
+  'a fault has returned': [afterFaults, 'fail on and off'],
   'a list was lost': [afterFaults, 'list of many objects'],
   'a change is recent': [afterFaults, 'policy or fence'],
   'a replica is out of reach': [afterFaults, 'cannot reach'],

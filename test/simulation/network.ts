@@ -57,6 +57,12 @@ export class Network {
   /** Whether all API servers are down. */
   isDown = false;
   requests = 0;
+  /** The clients from `another` that were not closed. */
+  readonly further = new Set<Connections>();
+  /** The load balancer's choice for a new connection. */
+  choose = (): ApiNode => balance(this.#nodes, this.#random);
+  /** Whether it also chooses for each request on a connection, as an HTTP proxy does. */
+  choosesForEachRequest = false;
   /** Called for each request as it is sent. Returns how long it is held up on its way. */
   onSend: (peer: Peer, request: KubeRequest) => number = () => 0;
   /** Called for each request that is answered with 429. */
@@ -75,13 +81,17 @@ export class Network {
   readonly latencyMs = (): number => this.#random.between(0.5, this.#random.chance(0.01) ? 100 : 4);
 
   /** With `node`, the client uses the address of that API server, and not the load balancer. */
-  clientFor(peer: Peer, node?: ApiNode): Client {
-    const connections = new Connections(this.#scheduler, () => node ?? balance(this.#nodes, this.#random));
+  clientFor(peer: Peer, node?: ApiNode, isFurther = false): Client {
+    const connections = new Connections(this.#scheduler, () => node ?? this.choose());
+    if (isFurther) this.further.add(connections);
     const begin = (request: KubeRequest): Exchange => ({
       peer,
       request,
       connections,
-      connection: connections.take(),
+      connection: {
+        ...connections.take(),
+        ...(this.choosesForEachRequest && { node: node ?? this.choose() }),
+      },
     });
     return {
       server,
@@ -89,11 +99,16 @@ export class Network {
         this.#exchange(begin(request), (exchange, mishap) => this.#answer(exchange, mishap)),
       stream: (request) =>
         this.#exchange(begin(request), (exchange) => Promise.resolve(this.#open(exchange))),
-      close: () => connections.closeIdle(),
+      close: () => {
+        connections.closeIdle();
+        this.further.delete(connections);
+      },
+      opened: () => connections.opened,
       another: (address) =>
         this.clientFor(
           peer,
           this.#nodes.find(({ ip }) => address?.startsWith(`${ip}:`)),
+          true,
         ),
       reconnect: (why) => {
         connections.closeIdle();

@@ -1,12 +1,16 @@
 /** Tries the canary on new connections, and says how the findings about single API servers limit protection. */
 import type { KubeClient } from '../../api-server/client.ts';
-import { KubeError } from '../../api-server/errors.ts';
-import { greet } from '../../api-server/greeting.ts';
 import type { MonotonicClock } from '../../api-server/ports.ts';
+import { canaryThieves } from '../../core/canary.ts';
 import { span } from '../../core/span.ts';
-import { CanaryLease, type CanaryReading } from '../../stored/canary-lease.ts';
-import { isConclusive } from '../../stored/canary-outcome.ts';
-import { skewOf, tryPath } from '../../stored/canary-path.ts';
+import { CanaryLease } from '../../stored/canary-lease.ts';
+import {
+  CanaryConnection,
+  isFailedCall,
+  proofsToBlame,
+  skewOf,
+  type Attempt,
+} from '../../stored/canary-path.ts';
 import type { ServerReport } from '../../stand-in/server-report.ts';
 import { describeFailedCall } from './failed-call.ts';
 
@@ -19,8 +23,11 @@ export interface ServerGap {
 /** LIMIT: a load balancer that chooses at random misses one of two servers once in 256 times. Replicas look for longer. */
 const connections = 8;
 
-/** The command's own findings. `uncalled`: the call failed on every connection. Null: there are none, as for a user who may not try. */
-export type Asked = ServerReport | 'uncalled' | null;
+/**
+ * The command's own findings. `uncalled`: the call failed on every connection. `intermittent`: calls fail on any of them, as when a
+ * replica hangs. Null: there are none, as for a user who may not try.
+ */
+export type Asked = ServerReport | 'uncalled' | 'intermittent' | null;
 
 /** Never rejects with a KubeError. */
 export async function askServers(
@@ -30,43 +37,47 @@ export async function askServers(
 ): Promise<Asked> {
   const reading = await new CanaryLease(client, namespace).readLive();
   if (reading === null) return null;
-  const clients = Array.from({ length: connections }, () => client.another?.() ?? []).flat();
-  const answers = (await Promise.all(clients.map((each) => ask(each, namespace, clock, reading)))).flat();
-  if (
-    answers.length > 0 &&
-    answers.every(({ outcome }) => typeof outcome !== 'string' && isConclusive(outcome))
-  )
-    return 'uncalled';
-  if (!answers.some(({ outcome }) => outcome === 'proven')) return null;
+  const options = { clock, namespace, address: null, signal: new AbortController().signal };
+  const opened = Array.from({ length: connections }, () => new CanaryConnection(client, options));
+  try {
+    return await askAll(opened, (lease, signal) => lease.trySteal(reading, canaryThieves.refused, signal));
+  } finally {
+    for (const connection of opened) connection.close();
+  }
+}
+
+async function askAll(opened: readonly CanaryConnection[], attempt: Attempt): Promise<Asked> {
+  const answers = (await Promise.all(opened.map((each) => ask(each, attempt)))).flat();
+  const failed = answers.filter(({ outcome }) => isFailedCall(outcome));
+  const proven = answers.find(({ outcome }) => outcome === 'proven');
+  if (proven === undefined) return failed.length > 0 && failed.length === answers.length ? 'uncalled' : null;
+  for (let proofs = 0; failed.length > 0 && proofs < proofsToBlame; proofs += 1) {
+    const { outcome } = await proven.connection.probe(attempt);
+    if (outcome !== 'proven') return 'intermittent';
+  }
   const servers = [...Map.groupBy(answers, ({ name }) => name)].map(([name, all]) => ({
     name,
     isProven: all.some(({ outcome }) => outcome === 'proven'),
-    failure: all.map(({ outcome }) => outcome).find((outcome) => typeof outcome !== 'string'),
+    failure: all.map(({ outcome }) => outcome).find(isFailedCall),
   }));
   return {
     count: servers.length,
     proven: servers.filter(({ isProven, failure }) => isProven && failure === undefined).length,
     uncalled: servers.flatMap(({ name, failure }) =>
-      failure === undefined ? [] : { name, cause: failure.cause },
+      typeof failure === 'object' ? { name, cause: failure.cause } : [],
     ),
     clockSkewMs: skewOf(answers.map(({ offsetMs }) => offsetMs)),
     isViewStale: false,
   };
 }
 
-async function ask(client: KubeClient, namespace: string, clock: MonotonicClock, reading: CanaryReading) {
-  try {
-    const greeting = await greet(client, clock);
-    const attempt = () => tryPath(client, namespace, reading, new AbortController().signal);
-    const first = await attempt();
-    // One call may be lost to a replica that has just ended.
-    return [{ ...greeting, outcome: typeof first === 'string' ? first : await attempt() }];
-  } catch (error) {
-    if (!(error instanceof KubeError)) throw error;
-    return [];
-  } finally {
-    client.close();
-  }
+async function ask(connection: CanaryConnection, attempt: Attempt) {
+  const { name, offsetMs } = await connection.meet();
+  if (name === null || offsetMs === null) return [];
+  const first = await connection.probe(attempt);
+  // One call may be lost to a replica that has just ended.
+  const { outcome } = isFailedCall(first.outcome) ? await connection.probe(attempt) : first;
+  return [{ connection, name, offsetMs, outcome }];
 }
 
 /** The worst gap; null if every API server is proven, or there is no report. Pure. */

@@ -66,6 +66,7 @@ export interface GuardReading {
 }
 
 interface Objects {
+  readonly asked: Asked;
   readonly namespace: string;
   /** The namespace that the webhook configuration names. */
   readonly installedIn: string;
@@ -103,7 +104,7 @@ export async function readGuard(
   // Without its parameter, the heartbeat, the stand-in refuses nothing.
   const scope = record && installedScope(refusing);
   const standIn = standInState(standInObjects, heartbeat, scope, isBeating(record, nowMs));
-  const ownReport = asked === 'uncalled' ? null : asked;
+  const ownReport = typeof asked === 'string' ? null : asked;
   const servers = worseOf(ownReport, reportIn(objectOf(heartbeat), nowMs));
   // Findings are made only while some API server calls lockwarden. The command may have met the one that does not.
   const isCalledElsewhere = ownReport !== null || (servers?.uncalled.length ?? 0) > 0;
@@ -114,7 +115,8 @@ export async function readGuard(
     notedSkewMs: notedSkewMs(objectOf(heartbeat)),
     isProven: attempt === 'proven' || isCalledElsewhere ? true : failure && false,
     // A finding about one API server says more.
-    isIntermittent: !servers?.uncalled.length && isIntermittent(objectOf(heartbeat), nowMs),
+    isIntermittent:
+      !servers?.uncalled.length && (asked === 'intermittent' || isIntermittent(objectOf(heartbeat), nowMs)),
     isUncalledEverywhere: asked === 'uncalled',
     isSuspended,
     standIn: scope,
@@ -124,7 +126,7 @@ export async function readGuard(
   const guard = guardOf(facts);
   const lastProof = proofOf(record, nowMs);
   const isCalled = guard.webhook === 'called';
-  const objects = { namespace, installedIn, configuration, heartbeat, failure };
+  const objects = { namespace, installedIn, configuration, heartbeat, failure, asked };
   const { failures: reported, doubt } = await readFailures(client, {
     namespace,
     configuration: objectOf(configuration),
@@ -214,10 +216,12 @@ async function obstacleOf(
   return { kind, awaited, why, isUnprovable: true };
 }
 
-function whyUnproven({ heartbeat, failure }: Objects, proof: Proof | null): string {
+function whyUnproven({ heartbeat, failure, asked }: Objects, proof: Proof | null): string {
   const advice = 'the cause is not known, but a replica that runs logs it as `canary not proven`';
+  const cause = failure === null ? advice : describeFailedCall(failure);
+  if (asked === 'intermittent')
+    return `calls fail on and off at one and the same API server, as when a replica hangs: ${cause}`;
   if (proof?.replica === '' && awakeUntilIn(objectOf(heartbeat), Infinity) > 0) {
-    const cause = failure === null ? advice : describeFailedCall(failure);
     return `calls have failed on and off, and must work for up to a minute before they count: ${cause}`;
   }
   if (proof?.replica === '') return `the last replica was stopped ${span(proof.ageMs)} ago`;

@@ -23,7 +23,7 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { guardOf } from '../../stand-in/guard.ts';
 import type { Heartbeat } from '../../stand-in/heartbeat.ts';
 import type { StandInKeeper } from '../../stand-in/keeper.ts';
-import type { Proofs } from './proofs.ts';
+import type { Prober } from './prober.ts';
 import type { Roster } from '../certificates/roster.ts';
 import type { Context } from '../context.ts';
 import type { Holders } from '../facts/holders.ts';
@@ -37,7 +37,7 @@ interface Sources {
   readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
   readonly heartbeat: Pick<Heartbeat, 'record' | 'isIntermittent'> | null;
-  readonly canary: Pick<Proofs, 'isProven' | 'servers'>;
+  readonly canary: Pick<Prober, 'isProven' | 'servers'>;
 }
 
 /** LIMIT: gauges are scraped every fifteen seconds or so. */

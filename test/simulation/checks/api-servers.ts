@@ -4,23 +4,18 @@ import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf, type Reading } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';
-import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
+import { ownNamespace } from '../replica.ts';
 import { isAnswered, type Check, type Write } from './check.ts';
 
 const withoutFault = 'nothing fails or is reported as failing without a fault';
 const noticesStaleViewMs = 15_000;
 const movedMessage = 'watches moved to new connections';
 const moveGapMaxMs = 80_000;
-const uncalledMessage = 'an API server does not call lockwarden';
-const calledMessage = 'no API server fails to call lockwarden';
 /** A minute after the last failed attempt, and a round of attempts. */
 const holdsMs = 70_000;
 
 export class ApiServers implements Check {
   readonly #cluster: Cluster;
-  /** The replicas that have seen an API server recover. No run lasts for the five minutes after which they forget that. */
-  readonly #recovered = new Set<Replica>();
-  #hasReturned = false;
   #missedAt = -Infinity;
 
   constructor(cluster: Cluster) {
@@ -29,11 +24,6 @@ export class ApiServers implements Check {
 
   judged(write: Write): void {
     if (write.verdict.calls.length > 0 && !isAnswered(write)) this.#missedAt = this.#cluster.scheduler.now;
-  }
-
-  logged(replica: Replica, { message }: LogLine): void {
-    if (message === calledMessage) this.#recovered.add(replica);
-    this.#hasReturned ||= message === uncalledMessage && this.#recovered.has(replica);
   }
 
   eachSecond(): void {
@@ -47,7 +37,7 @@ export class ApiServers implements Check {
   #prolongFault(): void {
     const { protection, scheduler, api } = this.#cluster;
     const isNoted = awakeUntilIn(api.etcd.get('Lease', ownNamespace, heartbeatLeaseName), api.nowMs()) > 0;
-    const isHeld = (this.#hasReturned || isNoted) && scheduler.now - this.#missedAt < holdsMs;
+    const isHeld = isNoted && scheduler.now - this.#missedAt < holdsMs;
     if (!isHeld || protection.soleNodeFault !== null || this.#heartbeat.holder !== '') return;
     this.#cluster.trace.skip(withoutFault, 'a fault has returned');
     protection.disturb(1_000, { hitsOnlyCalls: true });

@@ -1,5 +1,6 @@
 /** The events that a check can follow. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
+import { probeWarning } from '../../../src/core/canary.ts';
 import { at, listAt, textAt } from '../../../src/locks/json.ts';
 import type { ApiNode } from '../api-node.ts';
 import type { Verdict } from '../api-server/admission.ts';
@@ -66,10 +67,15 @@ export function isAnswered({ verdict }: Write): boolean {
   return verdict.calls.some((each) => typeof each !== 'string');
 }
 
-/** Whether a webhook has refused the canary of a replica. */
+/** Whether a webhook has refused the canary of a replica, or said that it would. */
 export function isProof({ attempt, actor, verdict }: Write): boolean {
   const isCanary = attempt.dryRun && actor.role === 'lockwarden';
-  return isCanary && verdict.calls.some((each) => typeof each !== 'string' && !each.allowed);
+  return (
+    isCanary &&
+    verdict.calls.some(
+      (each) => typeof each !== 'string' && (!each.allowed || each.warnings?.includes(probeWarning)),
+    )
+  );
 }
 
 /** Whether no other write was stored during admission. */

@@ -1,9 +1,16 @@
+/** The requests of single probes. test/simulation/prober.test.ts has the prober among several API servers. */
+import { setImmediate as settle } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
-import { Canary } from '../../src/serve/canary/canary.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { failure, type Asked } from '../api-server/support/fake-api-server.ts';
-import { context, logger, metric, server, time } from './fixture.ts';
+import type { KubeClient } from '../../../src/api-server/client.ts';
+import { KubeError } from '../../../src/api-server/errors.ts';
+import { untilAborted } from '../../../src/api-server/ports.ts';
+import { probeWarning } from '../../../src/core/canary.ts';
+import type { JsonObject } from '../../../src/locks/json.ts';
+import { Prober } from '../../../src/serve/canary/prober.ts';
+import { tickMs } from '../../../src/serve/canary/view.ts';
+import { failure, type Asked } from '../../api-server/support/fake-api-server.ts';
+import { context, logger, metric, server, time } from '../fixture.ts';
 
 const serverMs = Date.parse('2026-03-01T12:00:00Z');
 const path = '/apis/coordination.k8s.io/v1/namespaces/own/leases/lockwarden-canary';
@@ -15,13 +22,42 @@ const refusal = failure(
 
 const recheck = vi.fn();
 const proven = vi.fn();
-let canary: Canary;
+let canary: Prober;
+let requests: number;
+
+/** Only the requests about the canary reach the server. */
+const request: KubeClient['request'] = async (asked) => {
+  if (asked.path.endsWith('/endpoints')) await untilAborted(asked.signal!);
+  if (/^\/api(?:\/|$)/.test(asked.path)) throw new KubeError('forbidden', 'no');
+  requests += 1;
+  return server.client.request(asked);
+};
 
 beforeEach(() => {
   vi.clearAllMocks();
-  canary = new Canary(context, { recheck }, { proven, failed: vi.fn(), isInDoubt: false });
+  requests = 0;
+  const client: KubeClient = { ...server.client, request, close: vi.fn(), another: () => client };
+  const writer = { recheck, registered: Promise.resolve(undefined), configuration: null };
+  const heartbeat = { proven, failed: vi.fn(), surveyed: vi.fn(), isInDoubt: false, report: null };
+  canary = new Prober({ ...context, client }, writer, heartbeat);
   canary.start();
 });
+
+const untilCounted = (outcome: string, count = 1) =>
+  expect
+    .poll(() => metric(`canary_attempts_total{outcome="${outcome}"}`), { interval: 5, timeout: 10_000 })
+    .toBe(count);
+
+async function ticksToNextRequest(): Promise<number> {
+  let ticks = 0;
+  for (const before = requests; requests === before && ticks < 20; ticks += 1) {
+    time.advance(tickMs);
+    await settle();
+  }
+  return ticks;
+}
+
+const warning = `299 - "${probeWarning}"`;
 
 afterEach(() => canary.stop());
 
@@ -44,8 +80,8 @@ function leaseOf({ ageS = 0, spec = {}, stamped = true } = {}): JsonObject {
   };
 }
 
-const reply = (asked: Asked, status: number, body: object): void =>
-  asked.reply(status, body, { date: new Date(serverMs).toUTCString() });
+const reply = (asked: Asked, status: number, body: object, headers = {}): void =>
+  asked.reply(status, body, { date: new Date(serverMs).toUTCString(), ...headers });
 
 async function expectNext(method: string, pathname = path): Promise<Asked> {
   const asked = await server.next();
@@ -59,11 +95,11 @@ async function expectAttempt(): Promise<Asked> {
   return asked;
 }
 
-/** Refuses the next attempt, which must be the only one that is counted. */
+/** Proves the next attempt, which must be the only one that is counted. */
 async function expectProof(): Promise<Asked> {
   const attempt = await expectAttempt();
-  reply(attempt, 403, refusal);
-  await time.asleep(3_000, 3_000);
+  reply(attempt, 200, leaseOf(), { warning });
+  await untilCounted('proven');
   const { values } = await context.metrics.canary.attempts.get();
   expect(values).toMatchObject([{ labels: { outcome: 'proven' }, value: 1 }]);
   return attempt;
@@ -79,37 +115,21 @@ async function expectCreation(): Promise<Asked> {
 const failedCall = (why: string) =>
   failure(500, '', `failed calling webhook "canary.lockwarden.dev": ${why}`);
 const answers: Readonly<Record<string, readonly [number, object]>> = {
-  proven: [403, refusal],
   allowed: [200, leaseOf()],
   notPossible: [403, failure(403, 'Forbidden')],
   timeout: [500, failedCall('context deadline exceeded')],
   untrusted: [500, failedCall('x509: unknown authority')],
 };
 
-/** Plays attempts such as `3:timeout`, at that second. Returns those that were logged. */
-async function play(attempts: string): Promise<string> {
-  const startMs = time.monotonicMs();
-  const logged: string[] = [];
-  for (const attempt of attempts.split(' ')) {
-    const [second, outcome] = attempt.split(':') as [string, string];
-    time.advance(startMs + Number(second) * 1000 - time.monotonicMs());
-    reply(await expectNext('GET'), 200, leaseOf());
-    reply(await expectAttempt(), ...answers[outcome]!);
-    expect(await time.asleep(1_000, 3_000)).toBe(outcome === 'proven' ? 3_000 : 1_000);
-    if (logger.lines.length > logged.length) logged.push(attempt);
-  }
-  return logged.join(' ');
-}
-
 describe('an attempt', () => {
-  test('is a dry run of a takeover, and its refusal is a proof', async () => {
+  test('is a dry run of a takeover, and lockwarden’s warning is a proof', async () => {
     reply(await expectNext('GET'), 200, leaseOf({ ageS: 1_700 }));
     expect(await metric('canary_last_proof_age_seconds')).toBeUndefined();
     const attempt = await expectProof();
     expect(attempt.body).toMatchObject({
       metadata: { resourceVersion: '7' },
       spec: {
-        holderIdentity: 'lockwarden-canary-rogue',
+        holderIdentity: 'lockwarden-canary-probe',
         renewTime: '2026-03-01T12:00:00.000000Z',
         leaseTransitions: 1,
       },
@@ -123,37 +143,50 @@ describe('an attempt', () => {
     ['allowed', 1],
     ['untrusted', 1],
     ['timeout', 0],
+    ['notPossible', 0],
   ])('that ends as %s causes %i checks of the configuration', async (outcome, rechecks) => {
-    await play(`0:${outcome}`);
-    expect(await metric(`canary_attempts_total{outcome="${outcome}"}`)).toBe(1);
+    reply(await expectNext('GET'), 200, leaseOf());
+    reply(await expectAttempt(), ...answers[outcome]!);
+    if (outcome === 'allowed') reply(await expectAttempt(), 200, leaseOf());
+    await untilCounted(outcome);
+    expect(await ticksToNextRequest()).toBe(1);
     expect(recheck).toHaveBeenCalledTimes(rechecks);
     expect(proven).not.toHaveBeenCalled();
   });
 
   test.each([
-    ['0:proven 3:proven 6:proven', '0:proven'],
-    ['0:allowed 1:allowed 2:proven', '2:proven'],
-    ['0:allowed 4:allowed', '4:allowed'],
-    ['0:notPossible 3:notPossible', '0:notPossible'],
-    ['0:proven 3:timeout 6:allowed 32:allowed 33:allowed 36:allowed', '0:proven 3:timeout 33:allowed'],
-    ['0:proven 3:timeout 6:proven 9:timeout', '0:proven 3:timeout 6:proven 9:timeout'],
-  ])('in %j is logged as %j', async (attempts, logged) => expect(await play(attempts)).toBe(logged));
+    ['a replica of an earlier release', refusal, {}],
+    [
+      'another webhook',
+      failure(403, 'Forbidden', 'admission webhook "other" denied the request'),
+      { warning },
+    ],
+  ])('that %s refuses is a proof too, and the next one needs no read', async (_, body, headers) => {
+    reply(await expectNext('GET'), 200, leaseOf());
+    reply(await expectAttempt(), 403, body, headers);
+    await untilCounted('proven');
+    expect(await ticksToNextRequest()).toBe(3);
+    await expectAttempt();
+  });
 
-  test('that fails is logged with a remedy, and the recovery with its delay', async () => {
-    await play('0:proven 3:timeout 6:timeout 9:proven 12:proven');
-    expect(logger.lines).toEqual(['info canary proven', 'error canary not proven', 'info canary proven']);
-    expect(logger.fields).toMatchObject([{}, { cause: 'timeout' }, { unprovenForMs: 9_000 }]);
-    expect(JSON.stringify(logger.fields[1])).toMatch(
-      /"remedy":.*NetworkPolicy.*"detail":.*deadline exceeded/,
-    );
+  test('that passes without a warning is repeated in the form that is refused', async () => {
+    reply(await expectNext('GET'), 200, leaseOf());
+    reply(await expectAttempt(), 200, leaseOf());
+    const second = await expectAttempt();
+    expect(second.body).toMatchObject({ spec: { holderIdentity: 'lockwarden-canary-rogue' } });
+    reply(second, 403, refusal);
+    await untilCounted('proven');
   });
 
   test.each([
-    [500, '0', 3_000],
+    [500, '0', 3 * tickMs],
     [429, '7', 7_000],
   ])('that the API server answers with %i is not repeated sooner than usual', async (code, after, ms) => {
     (await expectNext('GET')).reply(code, failure(code, ''), { 'retry-after': after });
-    expect(await time.asleep(1_000, 10_000)).toBe(ms);
+    await untilCounted('unreachable');
+    expect(tickMs * (await ticksToNextRequest()) - ms).toSatisfy(
+      (lateMs: number) => lateMs >= 0 && lateMs < 3_000,
+    );
   });
 
   test('is repeated at once after a conflict', async () => {
@@ -228,10 +261,10 @@ describe('the Lease', () => {
 
   test('is not judged if the response has no date', async () => {
     // The log says so once it has lasted for four seconds.
-    for (let second = 0; second < 5; second += 1) {
+    for (let attempts = 1; attempts <= 6; attempts += 1) {
       (await expectNext('GET')).reply(200, leaseOf(), { date: '' });
-      await time.asleep(1_000, 1_000);
-      time.advance(1_000);
+      await untilCounted('unreachable', attempts);
+      time.advance(tickMs);
     }
     expect(logger.fields).toMatchObject([{ cause: 'unreachable', detail: 'the answer carries no date' }]);
   });

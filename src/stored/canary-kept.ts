@@ -1,0 +1,93 @@
+/** A replica's attempts on the canary. It remembers the Lease, because the API server answers an outdated version with a conflict. */
+import { KubeError } from '../api-server/errors.ts';
+import type { MonotonicClock } from '../api-server/ports.ts';
+import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
+import { canaryThieves } from '../core/canary.ts';
+import type { Attempted, CanaryLease, CanaryReading } from './canary-lease.ts';
+import type { Attempt } from './canary-path.ts';
+
+interface Options {
+  readonly config: { readonly canaryFailsOpen: boolean };
+  readonly clock: MonotonicClock;
+}
+
+interface Wishes {
+  /** Whether the attempt should also show that lockwarden is not suspended. */
+  readonly asksSuspension: boolean;
+  /** Whether a wrong verdict is a reason to renew the Lease. */
+  readonly mayRenew: boolean;
+}
+
+/** LIMIT: a Lease that was read has half an hour left. */
+const rereadMs = 300_000;
+/** LIMIT: a conflict means that another replica has written the Lease, once in half an hour. */
+const conflictsMax = 2;
+/** LIMIT: if renewing the Lease does not help, it is tried again before the heartbeat runs out, and not on every attempt. */
+const renewalGapMs = 5_000;
+
+export class KeptCanary {
+  readonly #options: Options;
+  #known: (CanaryReading & { readonly at: number }) | null = null;
+  #renewedAt = -Infinity;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  attempt(wishes: Wishes): Attempt {
+    return (lease, signal) => {
+      const once = () =>
+        this.#attempt(lease, wishes, signal).catch((error: unknown) => {
+          if (isRaced(error)) this.#known = null;
+          throw error;
+        });
+      return retryOnConflict(once, isRaced, conflictsMax);
+    };
+  }
+
+  async #attempt(
+    lease: CanaryLease,
+    { asksSuspension, mayRenew }: Wishes,
+    signal: AbortSignal,
+  ): Promise<Attempted> {
+    const { config, clock } = this.#options;
+    const reading = this.#remembered() ?? this.#remember(await lease.ensureLive(signal));
+    const thief = asksSuspension ? canaryThieves.unlessSuspended : canaryThieves.routine;
+    const attempted = await lease.trySteal(reading, thief, signal);
+    const { outcome } = attempted;
+    if (outcome === 'proven') return { ...attempted, isUnsuspended: asksSuspension };
+    if (outcome.cause === 'allowed') {
+      const failure = config.canaryFailsOpen ? await lease.withCause(outcome, signal) : outcome;
+      // A suspension may have begun, or a proxy may drop warnings. A refusal depends on neither.
+      return failure === outcome
+        ? lease.trySteal(reading, canaryThieves.refused, signal)
+        : { ...attempted, outcome: failure };
+    }
+    if (
+      outcome.cause !== 'judgedWrongly' ||
+      !mayRenew ||
+      clock.monotonicMs() - this.#renewedAt < renewalGapMs
+    )
+      return attempted;
+    // After a step of the API server's clock, the stamps contradict what replicas have observed. That doubt lasts until a renewal.
+    const renewed = await lease.renew(await lease.ensureLive(signal), signal);
+    this.#renewedAt = clock.monotonicMs();
+    return lease.trySteal(this.#remember(renewed), canaryThieves.routine, signal);
+  }
+
+  #remember(reading: CanaryReading): CanaryReading {
+    this.#known = { ...reading, at: this.#options.clock.monotonicMs() };
+    return reading;
+  }
+
+  #remembered(): CanaryReading | null {
+    if (this.#known === null) return null;
+    const { lease, serverMs, at } = this.#known;
+    const ageMs = Math.floor(this.#options.clock.monotonicMs() - at);
+    return ageMs < rereadMs ? { lease, serverMs: serverMs + ageMs } : null;
+  }
+}
+
+function isRaced(error: unknown): boolean {
+  return error instanceof KubeError && ['conflict', 'already-exists', 'not-found'].includes(error.kind);
+}
