@@ -2,6 +2,7 @@
  * The only reasons for which a check may let a broken guarantee pass. Each is an exception in the manual, given by its section and some of
  * its words. excuses.test.ts checks that they are still there, and that docs/guarantees.md has that section or links to it.
  */
+const ordinary = 'guarantees.md#what-an-ordinary-cluster-will-meet';
 const refusals = 'guarantees.md#a-well-behaved-client-is-not-refused';
 const leaders = 'guarantees.md#a-healthy-leader-keeps-its-lock';
 const blocking = 'guarantees.md#it-does-not-block-a-cluster';
@@ -25,11 +26,11 @@ export const exceptions = {
   'the policy names the wrong container': [leaders, 'wrong container'],
   'the release was under way': [leaders, 'seven seconds'],
 
-  'the lease is about to end': [claims, 'last second of a lease'],
+  'the lease is about to end': [ordinary, 'last second of a lease'],
   'the policy lets it pass': [claims, 'unless its policy'],
   'the holder has ended': [claims, 'process has ended'],
   'an earlier step has passed': [claims, 'until it changes hands'],
-  'the pod of the holder was only found': [claims, 'only found by its name'],
+  'the pod of the holder was only found': [ordinary, 'only found by its name'],
   'the clock of the holder is wrong': [claims, 'clock is wrong'],
   'the pod of the holder misleads': [claims, 'deleted by force'],
   'the conditions lag': [claims, 'They lag'],
