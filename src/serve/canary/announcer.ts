@@ -1,4 +1,4 @@
-/** Shows a view in the log, the metrics and `/readyz`. */
+/** Reports the replica's view of its API servers in the log, the metrics and `/readyz`. */
 import { monotonicMs } from '../../core/time.ts';
 import { isConclusive, remedies, remedyFor, type CanaryFailure } from '../../stored/canary-outcome.ts';
 import type { Context } from '../context.ts';

@@ -36,7 +36,7 @@ export function isBehind({ awaited, at }: View, forMs = graceMs): boolean {
   return awaited !== null && at - awaited.since >= forMs;
 }
 
-/** Whether dates disagree, and further probes must show if all clocks have stepped, or only one. */
+/** Whether `Date` headers disagree, and further probes must show if all clocks have stepped, or only one. */
 export function isTimeInDoubt({ servers, spread, at }: View): boolean {
   const recent = servers.filter(({ metAt }) => at - metAt < 2 * roundMs);
   return spread === null && skewOf(recent.map(({ offsetMs }) => offsetMs)) !== null;
@@ -46,7 +46,7 @@ export function isTimeInDoubt({ servers, spread, at }: View): boolean {
 export const isBlameInDoubt = (view: View): boolean =>
   view.servers.some(isSuspect) && working(view).length > 0;
 
-/** The only name, if nothing tells the servers apart. Any new connection may then lead to another one. */
+/** The name that all servers share, if none has an address of its own. Any new connection may then lead to a different server. */
 export function commonName({ servers }: View): string | null {
   const name = servers[0]?.name ?? null;
   return servers.every((each) => each.name === name && each.address === null) ? name : null;

@@ -34,9 +34,12 @@ type Beat = Pick<Heartbeat, 'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 're
 
 /** LIMIT: the new connections in each of the first rounds, and while a server is missing. */
 const search = { connections: 4, firstRounds: 3 };
-/** LIMIT: the usual look for new servers. With one connection, replicas that take turns at a load balancer would always meet the same. */
+/**
+ * LIMIT: the regular search for new servers. It opens two connections, because with one, a round-robin load balancer could send each
+ * replica to the same server every time.
+ */
 const look = { connections: 2, everyRounds: 5, everyRoundsWithOneName: 10 };
-/** LIMIT: the heartbeat is renewed in each round, so one renewal is two seconds late. */
+/** LIMIT: the heartbeat is renewed in each round, so after this time a renewal is two seconds overdue. */
 const quietMs = roundMs + 2 * tickMs;
 /** LIMIT: a move costs two requests for each watch. If it does not help, all API servers may be in trouble, so the gap doubles. */
 const moveGapMs = { first: 10_000, max: 80_000 };

@@ -42,7 +42,10 @@ interface Sources {
 
 /** LIMIT: gauges are scraped every fifteen seconds or so. */
 const intervalMs = 5_000;
-/** LIMIT: a lease that runs out, a holder's pod that is found, or an edit of the configuration causes no count. It shows within a minute. */
+/**
+ * LIMIT: some changes trigger no new count: a lease runs out, a holder's pod is found, or the configuration is edited. They show within
+ * this time.
+ */
 const recountMs = 60_000;
 /**
  * LIMIT: changes of policies wake the count up to ten times a second. A lock takes about 20 us, so with this rest the counts take a

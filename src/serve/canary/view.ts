@@ -43,7 +43,7 @@ export interface Server extends Pick<Answer, 'address' | 'name' | 'outcome'> {
   readonly steadyAt: number;
   readonly metAt: number;
   readonly provenAt: number;
-  /** The proofs in a row since any server came under suspicion, and the time of its first proof after a failure. */
+  /** `proofs` counts its successful probes in a row since any server began to fail. `wellAt` is its first success after a failure. */
   readonly proofs: number;
   readonly wellAt: number;
   /** The failed calls since its last proof. */
@@ -66,7 +66,10 @@ export interface View {
   readonly awaited: View['shown'] | null;
 }
 
-/** LIMIT: a round of three ticks stays below the three seconds of a suspension. Dates have whole seconds, so the fraction narrows them. */
+/**
+ * LIMIT: a suspension must take effect within three seconds, so a round of three ticks is shorter. `Date` headers have whole seconds, so
+ * probes at changing fractions of a second narrow the estimate of a server's clock.
+ */
 export const tickMs = 937;
 export const roundMs = 3 * tickMs;
 /** LIMIT: 48 new connections look for a lost server. A load balancer that chooses at random among five misses it once in 45,000 times. */
@@ -199,7 +202,7 @@ function merged(servers: readonly Server[]): readonly Server[] {
 
 function isTwin(kept: Server, other: Server): boolean {
   if (kept.name !== other.name) return false;
-  // The blame of a lost connection lasts until the new one has its own result.
+  // A server whose connection was lost counts as failing until the new connection has its own result.
   if (other.connection === null)
     return other.blamed === null || kept.blamed !== null || kept.outcome === 'proven';
   return skewOf([kept.offsetMs, other.offsetMs]) === null && kept.failures > 0 === other.failures > 0;
