@@ -47,7 +47,7 @@ function operator({ parent }: Marks): Owner | null {
   const kind = textAt(parent, 'kind');
   const place =
     kind === 'ClusterServiceVersion'
-      ? 'the `config` of its Subscription, which takes variables but no flags'
+      ? `the \`config\` of its Subscription if it is a variable, or else in the ${kind} ${textAt(parent, 'name')}, again after each upgrade`
       : `the ${kind} ${textAt(parent, 'name')}, if that has such a setting`;
   return { name: 'An operator', place, hasChart: false };
 }

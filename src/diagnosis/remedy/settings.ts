@@ -49,21 +49,44 @@ const meanings: Readonly<Record<keyof Durations, RegExp>> = {
   retryPeriodMs: /retryperiod/,
 };
 
+const election = /leader|(?<!s)elect/i;
+
 /** A program has other leases and retries too, so a name must mention the election, or say nothing else. */
 function means(key: keyof Durations, name: string): boolean {
   const letters = name.toLowerCase().replaceAll(/[^a-z]/g, '');
   const rest = letters.replace(meanings[key], '');
-  return rest !== letters && /leader|elect|^(?:lease)?(?:seconds|ms)?$/.test(rest);
+  return rest !== letters && (election.test(name) || /^(?:lease)?(?:seconds|ms)?$/.test(rest));
 }
 
 /** The last one counts, and a flag beats a variable. */
 export function durationSettingsOf(container: unknown, program: Program | null): DurationSettings {
   const all = [...variablesOf(container), ...flagsOf(container)];
-  const isFor = (key: keyof Durations, setting: Setting): boolean =>
-    program === null
-      ? means(key, setting.name) && unitOf(setting) !== null
-      : setting.name.replace(/^-+/, '--') === program.settings[key];
+  return program === null
+    ? guessedSettings(all)
+    : lastOfEach(all, (key, { name }) => name.replace(/^-+/, '--') === program.settings[key]);
+}
+
+function lastOfEach(
+  all: readonly Setting[],
+  isFor: (key: keyof Durations, setting: Setting) => boolean,
+): DurationSettings {
   return Object.fromEntries(keys.map((key) => [key, all.findLast((each) => isFor(key, each))]));
+}
+
+/** A plain name such as `--retry-period` may pace the program's work, which a remedy must not change. */
+function guessedSettings(all: readonly Setting[]): DurationSettings {
+  const named = keys.filter((key) => all.some(({ name }) => means(key, name) && election.test(name)));
+  const mayBePlain = (key: keyof Durations): boolean => named.length < 2 && !named.includes(key);
+  const settings = lastOfEach(
+    all,
+    (key, each) =>
+      means(key, each.name) && unitOf(each) !== null && (election.test(each.name) || mayBePlain(key)),
+  );
+  // No elector starts with a retry period that is as long as its renew deadline.
+  const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = presentDurations(settings);
+  return retryPeriodMs < renewDeadlineMs
+    ? settings
+    : Object.fromEntries(Object.entries(settings).filter(([key]) => key !== 'retryPeriodMs'));
 }
 
 /** The name of the only container whose flags or variables mention an election. */

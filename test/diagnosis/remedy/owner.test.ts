@@ -20,6 +20,10 @@ it.each<[RegExp, JsonObject]>([
   [/Argo CD/, writtenBy('argocd-controller')],
   [/operator.*the Shop main/, { ...helm, ownerReferences: [{ kind: 'Shop', name: 'main' }] }],
   [/Subscription/, { ownerReferences: [{ kind: 'ClusterServiceVersion' }] }],
+  [
+    /else in the ClusterServiceVersion pg\.v1/,
+    { ownerReferences: [{ kind: 'ClusterServiceVersion', name: 'pg.v1' }] },
+  ],
   [/provider/, { ...helm, ...writtenBy('eks') }],
   [/provider/, { labels: { 'addonmanager.kubernetes.io/mode': 'Reconcile' } }],
   [/Terraform manages/, writtenBy('Terraform')],

@@ -100,3 +100,10 @@ it.each([
   const text = textOf({ ...read, loss: { lock: `lease/${namespace}/orders` } });
   expect(text.includes('from the next leader on')).toBe(isExcepted);
 });
+
+it('says that a single replica has no standby to take over', () => {
+  const textWith = (replicas: number) =>
+    textOf({ container: { args: flags('15s', '10s') }, lease: {}, spec: { replicas } });
+  expect(textWith(1)).toContain('has no standby');
+  expect(textWith(2)).not.toContain('has no standby');
+});
