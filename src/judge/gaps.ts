@@ -42,7 +42,7 @@ const causes = {
   ],
   SharedIdentity: [
     'the holder’s identity does not belong to one pod, so any pod may be the holder',
-    'put the pod’s name or a UUID into the identity',
+    'put the pod’s name or a UUID into the identity, unless the program finds its leader’s node or address by it',
   ],
   HolderPodGone: [
     'the pod that took the lock is gone, and the pod that renews it is not known',
