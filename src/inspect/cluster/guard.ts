@@ -228,7 +228,7 @@ function whyUnproven({ heartbeat, failure, asked }: Objects, proof: Proof | null
   if (failure !== null) return describeFailedCall(failure);
   if (heartbeat.kind === 'refused') return `the last proof cannot be read: ${heartbeat.why}`;
   if (heartbeat.kind === 'missing')
-    return `\`lease/${heartbeatLeaseName}\` does not exist, so there is no proof: no replica runs, or they run with --stand-in=false`;
+    return `\`lease/${heartbeatLeaseName}\` does not exist, so there is no proof: no replica runs, replicas cannot create it, or they run with --stand-in=false`;
   if (proof === null) return `no API server has asked lockwarden yet; ${advice}`;
   return `no API server has asked lockwarden for ${span(proof.ageMs)}; ${advice}`;
 }

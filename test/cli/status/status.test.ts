@@ -147,6 +147,12 @@ describe('a task that fails at a replica', () => {
     expect(dryRuns).toEqual(['All']);
   });
 
+  it('may be the reason why the heartbeat is missing', async () => {
+    objects.delete(heartbeat);
+    cluster.onWrite = (asked) => asked.reply(403, { message: 'the namespace is being terminated' });
+    expect((await run()).text).toMatch(/replicas\s+cannot\s+create\s+it[^]*being\s+terminated/);
+  });
+
   it('does not count once the replica is gone', async () => {
     report('PodLookups', 60_000);
     expect(await data()).toMatchObject({ protected: true, failures: [] });
