@@ -38,7 +38,10 @@ export interface ServeConfig {
   readonly healthPort: number;
   /** The port of the read API, or null to disable it. */
   readonly readPort: number | null;
+  /** `::` stands for all addresses, also on a machine without IPv6. */
   readonly bindAddress: string;
+  /** The file with the CAs of the webhook's callers, or null if callers need no certificate. */
+  readonly clientCaFile: string | null;
   /** Where the API server reaches this process, or null to register the Service. Always https. */
   readonly webhookUrl: URL | null;
   /** The default enforcement, unless a label of the namespace sets it. Helm cannot label the namespace of its own release. */
@@ -90,6 +93,7 @@ export interface ServeOptions {
   readonly retireAfter?: string;
   readonly tlsSecret?: string;
   readonly tlsDir?: string;
+  readonly clientCaFile?: string;
   readonly shutdownGracePeriod?: string;
   readonly logLevel: string;
 }
@@ -109,6 +113,7 @@ export function serveConfigOf(options: ServeOptions): ServeConfig {
     healthPort: portOf('--health-port', options.healthPort),
     readPort: options.readPort === undefined ? null : portOf('--read-port', options.readPort),
     bindAddress: addressOf(options.bindAddress),
+    clientCaFile: options.clientCaFile ?? null,
     webhookUrl: options.webhookUrl === undefined ? null : webhookUrlOf(options.webhookUrl),
     enforcement: enforcementOf(options.enforcement ?? 'Deny'),
     inspectRenewals: options.inspectRenewals,

@@ -6,6 +6,7 @@ import { timerSleep, type Sleep } from '../api-server/ports.ts';
 import { webCryptoIssuer, type Issuer } from '../certificates/issuer.ts';
 import type { ServeConfig } from '../config.ts';
 import { createApp, type AppOptions } from '../webhook/app.ts';
+import { ClientCaFile, warnOfCallers } from '../webhook/client-ca.ts';
 import { createHealthServer, type HealthServer } from '../webhook/health.ts';
 import { HttpsListener } from '../webhook/https.ts';
 import { connectionLimits } from '../webhook/limits.ts';
@@ -22,8 +23,9 @@ export interface Platform {
   readonly issuer: Issuer;
 }
 
-/** Sockets, timers and WebCrypto. @throws LockwardenError when the kubeconfig cannot be used */
-export function nodePlatform({ kubeconfig: file, context }: ServeConfig): Platform {
+/** Sockets, timers and WebCrypto. @throws LockwardenError when the kubeconfig or the client CA cannot be used */
+export function nodePlatform({ kubeconfig: file, context, clientCaFile }: ServeConfig): Platform {
+  const clientCa = clientCaFile === null ? undefined : new ClientCaFile(clientCaFile);
   const kubeconfig = loadKubeconfig({
     file: file ?? undefined,
     context: context ?? undefined,
@@ -31,14 +33,33 @@ export function nodePlatform({ kubeconfig: file, context }: ServeConfig): Platfo
   });
   return {
     createClient: () => createKubeClient(kubeconfig),
-    createWebhookListener: createHttpsListener,
+    createWebhookListener: (app, readiness) => createHttpsListener(app, readiness, clientCa),
     createHealthServer,
     sleep: timerSleep,
     issuer: webCryptoIssuer,
   };
 }
 
-export function createHttpsListener(app: AppOptions, readiness: Readiness): WebhookListener {
-  const { metrics } = app;
-  return new HttpsListener({ handler: createApp(app), limits: connectionLimits, metrics, readiness });
+export function createHttpsListener(
+  app: AppOptions,
+  readiness: Readiness,
+  clientCa?: ClientCaFile,
+): WebhookListener {
+  const options = { handler: createApp(app), limits: connectionLimits, metrics: app.metrics, readiness };
+  if (clientCa === undefined) return new HttpsListener(options);
+  const listener = new HttpsListener({
+    ...options,
+    clientCaPem: clientCa.pem,
+    onUnauthenticated: warnOfCallers(app.log, app.clock),
+  });
+  const following = clientCa.follow((pem) => listener.trustClients(pem), app.log, timerSleep);
+  return {
+    listen: (port, host) => {
+      following.start();
+      return listener.listen(port, host);
+    },
+    reload: (certificate) => listener.reload(certificate),
+    withhold: () => listener.withhold(),
+    drain: (times) => listener.drain(times).finally(() => following.stop()),
+  };
 }

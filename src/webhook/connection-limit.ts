@@ -46,6 +46,6 @@ export function limitConnections(server: Pick<Server, 'on'>, max: number, onClos
 }
 
 /** Connections are keyed by peer, because with TLS the `request` and `connection` events have different socket objects. */
-function peerOf({ remoteAddress, remotePort }: Socket): string {
+export function peerOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress ?? ''} ${String(remotePort)}`;
 }

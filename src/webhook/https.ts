@@ -14,7 +14,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { LockwardenError, messageOf, systemCodeOf } from '../errors.ts';
-import { limitConnections } from './connection-limit.ts';
+import { limitConnections, peerOf } from './connection-limit.ts';
 import type { ConnectionLimits } from './limits.ts';
 import { listenOn } from './listen.ts';
 import type { WebhookMetrics } from '../metrics/metrics.ts';
@@ -37,6 +37,10 @@ export interface HttpsOptions {
   readonly errorBody?: (httpStatus: number, message: string) => object;
   /** The flag that sets the port, for error messages. Default: `--port`. */
   readonly flag?: '--port' | '--read-port';
+  /** The CAs, as PEM, of which callers must show a certificate. Default: callers need none. */
+  readonly clientCaPem?: string;
+  /** Called with OpenSSL's code if a caller's certificate is missing or not accepted. */
+  readonly onUnauthenticated?: (code: string) => void;
 }
 
 export interface DrainTimes {
@@ -59,13 +63,22 @@ export class HttpsListener {
   readonly #current = new Map<Socket, ServerResponse | null>();
   /** SHA-256 of the leaf that is served now; null: there is none, and new connections are turned away. */
   #served: string | null = null;
+  #tls: SecureContextOptions = {};
+  #clientCaPem: string | undefined;
+  /** The connections that were open when the client CAs last changed. Some may not have finished their handshake. */
+  #peersOfOldCas = new Set<string>();
   readonly #closed = Promise.withResolvers<unknown>();
   /** `settling` and `emptying` are the two phases of a drain: before and after `settleMs`. */
   #phase: 'serving' | 'settling' | 'emptying' = 'serving';
 
   constructor(options: HttpsOptions) {
     const { connectionsMax, ...timeouts } = options.limits;
-    const server = createServer(timeouts);
+    const server = createServer({
+      ...timeouts,
+      requestCert: options.clientCaPem !== undefined,
+      rejectUnauthorized: true,
+    });
+    this.#clientCaPem = options.clientCaPem;
     this.#options = options;
     this.#server = server;
     limitConnections(server, connectionsMax, () => options.metrics.connectionsRefused.inc());
@@ -86,8 +99,17 @@ export class HttpsListener {
    * @throws LockwardenError `CertificateInvalid`; the previous certificate stays in use
    */
   reload(certificate: ServedCertificate): void {
-    this.#server.setSecureContext(tlsOptions(certificate));
+    this.#tls = tlsOptions(certificate);
+    this.#server.setSecureContext({ ...this.#tls, ca: this.#clientCaPem });
     this.#served = new X509Certificate(certificate.certPem).fingerprint256;
+    this.#retireConnections();
+  }
+
+  /** Replaces `clientCaPem` from the next handshake on. Connections made before are closed with their next answer. */
+  trustClients(caPem: string): void {
+    this.#server.setSecureContext({ ...this.#tls, ca: caPem });
+    this.#clientCaPem = caPem;
+    this.#peersOfOldCas = new Set([...this.#sockets].map(peerOf));
     this.#retireConnections();
   }
 
@@ -128,6 +150,7 @@ export class HttpsListener {
     this.#server.on('secureConnection', (socket) => {
       // A connection gets its certificate when it is accepted, and a reload may happen during the handshake.
       if (this.#phase !== 'serving' || socket.getX509Certificate()?.fingerprint256 !== this.#served) return;
+      if (this.#peersOfOldCas.delete(peerOf(socket))) return;
       this.#current.set(socket, null);
       socket.once('close', () => this.#current.delete(socket));
     });
@@ -182,7 +205,7 @@ function tlsOptions(certificate: ServedCertificate): SecureContextOptions {
 }
 
 /** Answers input for which node:http emits no `request`, and counts failed handshakes. */
-function handleProtocolErrors(server: Server, { metrics, errorBody }: HttpsOptions): void {
+function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenticated }: HttpsOptions): void {
   const refuse = (socket: Duplex, status: number, message: string): void => {
     const body = JSON.stringify(errorBody?.(status, message) ?? errored('', status, message));
     const head = [
@@ -207,7 +230,14 @@ function handleProtocolErrors(server: Server, { metrics, errorBody }: HttpsOptio
     refuse(socket, 405, errorBody === undefined ? 'reviews are sent with POST' : 'only GET is served');
   });
   server.on('checkExpectation', (request, response) => server.emit('request', request, response));
-  server.on('tlsClientError', () => metrics.handshakeFailures.inc());
+  server.on('tlsClientError', (error, socket) => {
+    metrics.handshakeFailures.inc();
+    // Node sets this to a code, although its type says Error.
+    const refusal: unknown = socket.authorizationError;
+    const code = systemCodeOf(error);
+    if (typeof refusal === 'string') onUnauthenticated?.(refusal);
+    else if (code === 'ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE') onUnauthenticated?.(code);
+  });
 }
 
 function httpStatusFor(code: string | null): number {

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import type { AddressInfo, Server } from 'node:net';
+import { isIPv6, type AddressInfo, type Server } from 'node:net';
 import { LockwardenError, messageOf, systemCodeOf } from '../errors.ts';
 
 /**
@@ -9,10 +9,12 @@ import { LockwardenError, messageOf, systemCodeOf } from '../errors.ts';
  */
 export async function listenOn(server: Server, port: number, host: string, flag: string): Promise<number> {
   try {
-    await once(server.listen({ port, host }), 'listening');
+    // Without a host, Node listens on `::` for both families, and falls back to 0.0.0.0 if the kernel has no IPv6.
+    await once(server.listen(host === '::' ? { port } : { port, host }), 'listening');
     return (server.address() as AddressInfo).port;
   } catch (cause) {
-    const message = `cannot listen on \`${host}:${port}\`: ${reasonFor(cause, flag)}`;
+    const address = isIPv6(host) ? `[${host}]` : host;
+    const message = `cannot listen on \`${address}:${port}\`: ${reasonFor(cause, flag)}`;
     throw new LockwardenError('ListenFailed', message, { cause });
   }
 }
@@ -24,6 +26,7 @@ function reasonFor(error: unknown, flag: string): string {
     case 'EACCES':
       return `not permitted; choose a ${flag} above 1023`;
     case 'EADDRNOTAVAIL':
+    case 'EAFNOSUPPORT':
     case 'ENOTFOUND':
       return 'no such address on this machine; choose a --bind-address of its own, or `0.0.0.0`';
     default:

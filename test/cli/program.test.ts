@@ -42,6 +42,12 @@ describe('a flag', () => {
     expect(given).toMatchObject({ healthPort: '1', port: '3' });
   });
 
+  it('for the address includes IPv6 only by default', async () => {
+    expect((await parse('serve')).given).toMatchObject({ bindAddress: '::' });
+    vi.stubEnv('LOCKWARDEN_BIND_ADDRESS', '0.0.0.0');
+    expect((await parse('serve')).given).toMatchObject({ bindAddress: '0.0.0.0' });
+  });
+
   it.each(['true', 'false'])('without a value takes %s from its variable', async (value) => {
     vi.stubEnv('LOCKWARDEN_INSPECT_RENEWALS', value);
     vi.stubEnv('LOCKWARDEN_STAND_IN', value);

@@ -9,7 +9,9 @@ function withServeFlags(command: CliCommand): CliCommand {
     flag('--port <port>', 'HTTPS port for reviews').default('9443'),
     flag('--health-port <port>', 'HTTP port for /livez, /readyz and /metrics').default('8080'),
     flag('--read-port <port>', 'HTTPS port of the read API for rejections and locks; off by default'),
-    flag('--bind-address <ip>', 'address to listen on').default('0.0.0.0'),
+    flag('--bind-address <ip>', 'address to listen on; if none is given, also all IPv6 addresses').default(
+      '0.0.0.0',
+    ),
     flag('--webhook-url <url>', 'register this URL instead of the Service, to run outside the cluster'),
     withWords(
       flag(
@@ -61,6 +63,7 @@ function withServeFlags(command: CliCommand): CliCommand {
     flag('--retire-after <duration>', 'how long a replaced CA stays trusted; by default 24h'),
     flag('--tls-secret <name>', 'use tls.crt, tls.key and ca.crt from this Secret instead of issuing them'),
     flag('--tls-dir <folder>', 'use tls.crt, tls.key and ca.crt from a folder, such as a mounted Secret'),
+    flag('--client-ca-file <file>', 'require a client certificate from one of these CAs on the webhook port'),
   ].map((option) => option.helpGroup('Certificates (durations such as 720h):'));
 
   command.clusterFlags();
@@ -68,7 +71,11 @@ function withServeFlags(command: CliCommand): CliCommand {
     flag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultOwnNamespace),
   );
   for (const option of [...general, ...replicas, ...certificates]) command.addOption(option);
-  return command;
+  // Only the default includes IPv6. A user who gives 0.0.0.0 may have no firewall for it.
+  return command.hook('preAction', () => {
+    if (command.getOptionValueSource('bindAddress') === 'default')
+      command.setOptionValueWithSource('bindAddress', '::', 'implied');
+  });
 }
 
 const serveHelp = `
