@@ -1,6 +1,7 @@
 /** Helpers for declaring commands, their flags and their actions. */
 import { Command, InvalidArgumentError, Option, type ErrorOptions, type ParseOptionsResult } from 'commander';
 import { withCommandFirst } from './leading-flags.ts';
+import { namingVariables, withoutFlagOfVariable } from './variables.ts';
 
 export const defaultOwnNamespace = 'lockwarden-system';
 
@@ -33,7 +34,11 @@ export class CliCommand extends Command {
       const program = this.#program();
       program.running = this.fullName;
       const [run] = await Promise.all([load(), this.#findOwnNamespace()]);
-      program.exitCode = await run(this.given() as never);
+      try {
+        program.exitCode = await run(this.given() as never);
+      } catch (error) {
+        throw namingVariables(error, this);
+      }
     });
   }
 
@@ -47,7 +52,7 @@ export class CliCommand extends Command {
   }
 
   override error(message: string, options?: ErrorOptions): never {
-    return super.error(`${message}\n(see \`${this.fullName} --help\`)`, options);
+    return super.error(`${withoutFlagOfVariable(message)}\n(see \`${this.fullName} --help\`)`, options);
   }
 
   /** Arguments that name one lock, in any form that lockwarden or kubectl prints. */

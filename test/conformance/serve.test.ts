@@ -118,7 +118,7 @@ describe.concurrent('the command line', () => {
     [
       ['serve', '--port=1'],
       { LOCKWARDEN_LOG_LEVEL: 'all' },
-      /^lockwarden: --log-level does not take `all`: give one of .*\n$/,
+      /^lockwarden: LOCKWARDEN_LOG_LEVEL does not take `all`: give one of .*\n$/,
     ],
   ] as const)('rejects %j %j with one sentence and exit code 2', async ([args, env, sentence]) => {
     const { code, stdout, stderr } = await runLockwarden(args, env);
