@@ -1,5 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import { bindingPath } from '../../src/inspect/cluster/own-namespace.ts';
+import { configurationPath } from '../../src/cel/webhook-configuration.ts';
+import { webhooksFor } from '../../src/policy-tests/model/webhooks.ts';
+import { PolicyStore } from '../../src/policy/store.ts';
 import { deployOptionsOf } from '../../tools/deploy/flags.ts';
 import { chooseNamespace } from '../../tools/deploy/namespace.ts';
 import { clusterPerTest, type Cluster } from '../inspect/support/cluster.ts';
@@ -45,6 +48,14 @@ describe('the namespace of `npm run deploy`', () => {
     cluster.lists.set('/api/v1/namespaces/team/pods', [{}]);
     for (const used of ['team', 'default', 'kube-system'])
       await expect(choose(used)).rejects.toThrow('others use');
+  });
+
+  it('is that of the first of two installations, which so gets its rights back', async () => {
+    cluster.objects.set(bindingPath, { subjects: [{ kind: 'ServiceAccount', namespace: 'second' }] });
+    cluster.objects.set(configurationPath, { webhooks: webhooksFor(new PolicyStore('first'), 'first') });
+    cluster.objects.set('/api/v1/namespaces/first', {});
+    expect([await choose(null), await choose('first')]).toEqual(['first', 'first']);
+    await expect(choose('second')).rejects.toThrow('runs in `first`');
   });
 
   it('stays that of an existing installation', async () => {

@@ -22,10 +22,30 @@ export function statusVerdict(status: ClusterStatus): StatusVerdict {
       ? (withServerGap(status) ?? withFailure(status) ?? withoutHeartbeat(status, whileRunning(status)))
       : (whileBlocked(status) ?? whileNotRunning(status));
   const [first] = status.lockedOut;
-  if (first === undefined) return verdict;
+  if (first === undefined) return withTwoInstallations(status, verdict);
   const locks = status.lockedOut.length === 1 ? `${first.lock} has` : `${status.lockedOut.length} locks have`;
   const next = `Correct the policy that \`lockwarden explain ${first.lock}\` names, or run: ${suspendCommand}`;
   return { headline: `No leader: ${locks} none because of lockwarden.`, style: 'red', next };
+}
+
+/** A second installation explains the other faults, so its remedy replaces theirs. */
+function withTwoInstallations(
+  { installations, state }: ClusterStatus,
+  verdict: StatusVerdict,
+): StatusVerdict {
+  if (installations === undefined) return verdict;
+  const { registered, bound, isRegisteredGone } = installations;
+  const cause = isRegisteredGone
+    ? `The webhook configuration is left from an installation in ${registered}, and keeps the one in ${bound} from starting.`
+    : `There are two installations: ${registered} has the webhook, and ${bound} has taken its ClusterRoleBinding.`;
+  const remedy = isRegisteredGone
+    ? `Run \`kubectl delete validatingwebhookconfiguration lockwarden\`, and repeat the command that installed lockwarden in ${bound}.`
+    : `Run \`kubectl -n ${bound} delete deployment lockwarden\`, and repeat the command that installed lockwarden in ${registered}. Do not uninstall either, because they share objects (docs/install.md#two-installations).`;
+  return {
+    headline: state === 'Elsewhere' ? cause : `${verdict.headline} ${cause}`,
+    style: verdict.style === 'green' ? 'yellow' : verdict.style,
+    next: state === 'Suspended' ? `${remedy} ${verdict.next}` : remedy,
+  };
 }
 
 export function problemsOf({ locks, namespace }: ClusterStatus): ClusterStatus['locks']['problems'] {

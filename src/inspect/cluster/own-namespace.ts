@@ -5,7 +5,7 @@ import { canaryEntryName, configurationPath } from '../../cel/webhook-configurat
 import { LockwardenError, usageError } from '../../errors.ts';
 import { listAt, textAt, type JsonObject } from '../../locks/json.ts';
 import { kubeconfigOf, withClient, type ClusterFlags } from './connect.ts';
-import { getObject } from './read.ts';
+import { getObject, isNamespaceMissing } from './read.ts';
 
 export const bindingPath = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/lockwarden';
 
@@ -18,16 +18,12 @@ export const bindingPath = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindin
  * @throws KubeError if the API server does not answer
  */
 export async function findOwnNamespace(client: KubeClient): Promise<string | null> {
-  const read = (path: string): Promise<JsonObject | null> =>
-    getObject(client, path).catch(nullIf('forbidden'));
-  const configuration = await read(configurationPath);
-  // A second installation takes the binding, while the first goes on serving. But only the binding exists before the first replica starts,
-  // and after the webhook configuration is deleted in an emergency.
-  return (
-    namespaceOfService(configuration) ??
-    namespaceOfAccount(await read(bindingPath)) ??
-    namespaceOfCanary(configuration)
-  );
+  const { registered, bound } = await readNamespaces(client);
+  const conflict = await conflictOf(client, { registered, bound });
+  if (conflict?.isRegisteredGone === true) return conflict.bound;
+  // The registered replicas come first, because only they can refuse writes. The binding exists before the first replica starts, and after
+  // the webhook configuration is deleted in an emergency.
+  return registered ?? bound[0] ?? null;
 }
 
 /** Null unless API servers call lockwarden through a Service. */
@@ -35,9 +31,42 @@ export function namespaceOfService(configuration: JsonObject | null): string | n
   return textAt(listAt(configuration, 'webhooks')[0], 'clientConfig', 'service', 'namespace') || null;
 }
 
-function namespaceOfAccount(binding: JsonObject | null): string | null {
-  const accounts = listAt(binding, 'subjects').filter((each) => textAt(each, 'kind') === 'ServiceAccount');
-  return textAt(accounts[0], 'namespace') || null;
+/** A second installation takes over the ClusterRoleBinding, but its replicas leave the webhook configuration to the first. */
+export interface TwoInstallations {
+  /** The namespace that the webhook configuration belongs to. */
+  readonly registered: string;
+  /** The namespace that the ClusterRoleBinding is for. */
+  readonly bound: string;
+  /** Whether the namespace `registered` was deleted. */
+  readonly isRegisteredGone: boolean;
+}
+
+/** Resolves to null if the two objects agree, or the user may not read both. @throws KubeError */
+export async function findTwoInstallations(client: KubeClient): Promise<TwoInstallations | null> {
+  return conflictOf(client, await readNamespaces(client));
+}
+
+interface Namespaces {
+  readonly registered: string | null;
+  readonly bound: readonly string[];
+}
+
+async function readNamespaces(client: KubeClient): Promise<Namespaces> {
+  const read = (path: string): Promise<JsonObject | null> =>
+    getObject(client, path).catch(nullIf('forbidden'));
+  const bound = listAt(await read(bindingPath), 'subjects')
+    .filter((each) => textAt(each, 'kind') === 'ServiceAccount')
+    .map((each) => textAt(each, 'namespace'));
+  const configuration = await read(configurationPath);
+  return { registered: namespaceOfService(configuration) ?? namespaceOfCanary(configuration), bound };
+}
+
+async function conflictOf(
+  client: KubeClient,
+  { registered, bound }: Namespaces,
+): Promise<TwoInstallations | null> {
+  if (registered === null || bound[0] === undefined || bound.includes(registered)) return null;
+  return { registered, bound: bound[0], isRegisteredGone: await isNamespaceMissing(client, registered) };
 }
 
 /** A process that serves outside the cluster has no binding, but it has a canary in its namespace. */
@@ -71,9 +100,7 @@ const overloads: readonly KubeError['kind'][] = ['timeout', 'throttled', 'server
  * @throws LockwardenError `UsageInvalid` if lockwarden is known to be installed in another namespace
  */
 export async function requireOwnNamespace(client: KubeClient, namespace: string): Promise<void> {
-  // The running replicas have the last word, because nothing must keep somebody from stopping them.
-  const configuration = await getObject(client, configurationPath).catch(nullIf('forbidden'));
-  const found = namespaceOfCanary(configuration) ?? (await findOwnNamespace(client));
+  const found = await findOwnNamespace(client);
   if (found !== null && found !== namespace)
     throw usageError(
       `lockwarden is installed in \`${found}\`, not in \`${namespace}\`, so nothing was changed. This command is for the whole cluster: leave out -n`,

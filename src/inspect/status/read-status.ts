@@ -8,6 +8,7 @@ import { tryReport } from '../cluster/failures.ts';
 import { readGuard } from '../cluster/guard.ts';
 import { readInstallation, readObject } from '../cluster/installation.ts';
 import { readLockoutReports } from '../cluster/lockouts.ts';
+import { findTwoInstallations } from '../cluster/own-namespace.ts';
 import { readProtection } from '../cluster/protection.ts';
 import { caveatIfDenied, type ClusterScope } from '../cluster/read.ts';
 import { ClusterView } from '../cluster/cluster-view.ts';
@@ -16,6 +17,7 @@ import { clusterStatus, type ClusterStatus } from './report.ts';
 /** @throws KubeError */
 export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   const { client, ownNamespace } = scope;
+  const installations = await findTwoInstallations(client);
   const view = new ClusterView(scope);
   const unlisted = await caveatIfDenied('locks are left out', view.load());
   if (unlisted.length > 0) await view.reloadContext();
@@ -43,6 +45,7 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   return {
     ...status,
     ...(isMute && { failures: await tryReport(client, ownNamespace) }),
+    ...(installations !== null && { installations }),
     limits: [...view.caveats, ...unlisted, ...unread],
   };
 }

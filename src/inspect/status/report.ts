@@ -14,6 +14,7 @@ import { gapOf, type ServerGap } from '../cluster/api-servers.ts';
 import type { GuardReading, Obstacle, Proof, StandInState } from '../cluster/guard.ts';
 import type { Installation, ObjectReadResult } from '../cluster/installation.ts';
 import { lockedOut, type LockedOut } from '../cluster/lockouts.ts';
+import type { TwoInstallations } from '../cluster/own-namespace.ts';
 import type { RiskyPolicy } from '../cluster/policies.ts';
 import { verdictOf, type Verdict } from '../cluster/verdict.ts';
 import type { ClusterView } from '../cluster/cluster-view.ts';
@@ -21,6 +22,8 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 /** Instants as `2026-01-02T03:04:05Z`, in the API server's time. Null: it is not known. */
 export interface ClusterStatus {
   readonly namespace: string;
+  /** Absent unless lockwarden was installed in two namespaces. */
+  readonly installations?: TwoInstallations;
   readonly at: string;
   readonly state: Obstacle['kind'] | 'Suspended' | 'Running';
   /** Whether thefts are refused. */

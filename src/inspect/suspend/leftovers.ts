@@ -10,6 +10,7 @@ import { isFencePolicy } from '../../fence/objects.ts';
 import { listAt, textAt, at, type JsonObject } from '../../locks/json.ts';
 import { standInNames } from '../../stand-in/policies.ts';
 import { objectOf, readObject } from '../cluster/installation.ts';
+import { namespaceOfCanary } from '../cluster/own-namespace.ts';
 import { caveatIfDenied, listEach } from '../cluster/read.ts';
 import type { ProbeResult, Refuser } from './probes.ts';
 
@@ -33,7 +34,7 @@ export function refusalsIn(results: readonly ProbeResult[]): readonly string[] {
 export async function deafObjects(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
   const found = await Promise.all([
     deafAuthorizer(client, ownNamespace),
-    deafEntries(client),
+    deafEntries(client, ownNamespace),
     deafPolicies(client, ownNamespace),
   ]);
   return found.flat();
@@ -60,8 +61,13 @@ async function deafAuthorizer(client: KubeClient, namespace: string): Promise<re
   ];
 }
 
-async function deafEntries(client: KubeClient): Promise<readonly string[]> {
+async function deafEntries(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
   const read = await readObject(client, configurationPath);
+  const registered = namespaceOfCanary(objectOf(read)) ?? ownNamespace;
+  if (registered !== ownNamespace)
+    return [
+      `the webhook configuration is left from an installation in \`${registered}\`, and ignores this suspension. Run: ${removeWebhook}`,
+    ];
   const deaf = listAt(objectOf(read), 'webhooks').filter(
     (entry) => textAt(entry, 'name').startsWith('fail') && !isSuspendable(entry),
   );

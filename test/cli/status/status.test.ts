@@ -5,6 +5,7 @@ import { pathOf } from '../../../src/cel/admission-paths.ts';
 import { explain } from '../../../src/cli/explain/explain.ts';
 import { bindingPath } from '../../../src/inspect/cluster/own-namespace.ts';
 import { suspensionPlace } from '../../../src/judge/suspension.ts';
+import { webhooksFor } from '../../../src/policy-tests/model/webhooks.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { standInObjects } from '../../../src/stand-in/policies.ts';
 import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
@@ -163,6 +164,42 @@ describe('a task that fails at a replica', () => {
     expect((await data()).why).toContain('none has written `configmap/lockwarden-replicas` lately');
     cluster.forbidden.add(roster);
     expect((await data()).why).toContain('whether the replicas work is not known');
+  });
+});
+
+describe('a second installation', () => {
+  function bindTo(...namespaces: readonly string[]): void {
+    objects.set(configuration, {
+      webhooks: webhooksFor(new PolicyStore('lockwarden-system'), 'lockwarden-system'),
+    });
+    objects.set(bindingPath, {
+      subjects: namespaces.map((namespace) => ({ kind: 'ServiceAccount', namespace })),
+    });
+    cluster.onWrite = (asked) => asked.reply(201, { status: { allowed: false } });
+  }
+
+  it.each(['lockwarden-system', 'second'])(
+    'is named with the way out, when asked about %s',
+    async (namespace) => {
+      bindTo('second');
+      const { text } = await run({ namespace });
+      expect(text).toContain('two installations: lockwarden-system has the webhook, and second has taken');
+      expect(text).toContain('kubectl -n second delete deployment lockwarden');
+      expect(text).not.toContain('without -n');
+    },
+  );
+
+  it('is the one to keep if the namespace of the first is gone', async () => {
+    bindTo('second');
+    objects.delete(own);
+    expect((await run({ namespace: 'second' })).text).toContain(
+      'the command that installed lockwarden in second.',
+    );
+  });
+
+  it('is not concluded from one more subject of the binding', async () => {
+    bindTo('second', 'lockwarden-system');
+    expect(await data()).not.toHaveProperty('installations');
   });
 });
 

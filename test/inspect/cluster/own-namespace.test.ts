@@ -4,6 +4,7 @@ import {
   bindingPath,
   findOwnNamespace,
   ownNamespaceFor,
+  requireOwnNamespace,
 } from '../../../src/inspect/cluster/own-namespace.ts';
 import { webhooksFor } from '../../../src/policy-tests/model/webhooks.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
@@ -45,6 +46,14 @@ describe('lockwarden’s namespace', () => {
     cluster.forbidden.clear();
     cluster.objects.delete(bindingPath);
     expect(await findOwnNamespace(cluster.server.client)).toBe('outside');
+  });
+
+  it('stays that of the first installation, so that `suspend` reaches the replicas that are called', async () => {
+    const { client } = cluster.server;
+    cluster.objects.set('/api/v1/namespaces/outside', {});
+    expect(await findOwnNamespace(client)).toBe('outside');
+    await requireOwnNamespace(client, 'outside');
+    await expect(requireOwnNamespace(client, 'platform')).rejects.toThrow('installed in `outside`');
   });
 
   it('is not known without an installation or a kubeconfig', async () => {
