@@ -1,9 +1,9 @@
 # The programs that publish a release, in the versions that were rehearsed: micromamba create -f tools/release/environment.yaml
+# signatures.ts pins cosign, and needs Go for it.
 name: lockwarden-release
 channels: [conda-forge]
 dependencies:
   - actionlint=1.7.12
-  - cosign=3.0.4
   - crane=0.21.6
   - gh=2.102.0
   - kubernetes-helm=4.2.0

@@ -2,6 +2,9 @@
 import type { Home } from '../home.ts';
 import { outputOf, run } from '../run.ts';
 
+/** SECURITY.md asks for 3.0.5 or later, which conda-forge does not have. Go builds it once, and checks it against its checksum database. */
+const cosign = ['run', 'github.com/sigstore/cosign/v3/cmd/cosign@v3.1.1'];
+
 /** The flags of cosign that choose the identity. */
 export interface Signer {
   readonly sign: readonly string[];
@@ -22,9 +25,9 @@ export function workflowSigner(home: Home, version: string): Signer {
 /** Makes a key in `folder`, with a configuration that names no service. So nothing leaves the machine. */
 export function localSigner(folder: string): Signer {
   process.env['COSIGN_PASSWORD'] = '';
-  run('cosign', ['generate-key-pair'], { cwd: folder });
-  run('cosign', ['signing-config', 'create', '--out=signing.json'], { cwd: folder });
-  run('cosign', ['trusted-root', 'create', '--out=root.json'], { cwd: folder });
+  run('go', [...cosign, 'generate-key-pair'], { cwd: folder });
+  run('go', [...cosign, 'signing-config', 'create', '--out=signing.json'], { cwd: folder });
+  run('go', [...cosign, 'trusted-root', 'create', '--out=root.json'], { cwd: folder });
   const root = `--trusted-root=${folder}/root.json`;
   return {
     sign: [`--key=${folder}/cosign.key`, `--signing-config=${folder}/signing.json`, root],
@@ -37,7 +40,7 @@ export function sign(
   command: 'sign' | 'attest' | 'sign-blob',
   ...args: readonly string[]
 ): void {
-  outputOf('cosign', [command, '--yes', ...signer.sign, ...args]);
+  outputOf('go', [...cosign, command, '--yes', ...signer.sign, ...args]);
 }
 
 /** Returns what was signed, as cosign prints it. @throws LockwardenError `ToolFailed` if the signature is missing or wrong */
@@ -46,5 +49,5 @@ export function verify(
   command: 'verify' | 'verify-attestation' | 'verify-blob',
   ...args: readonly string[]
 ): string {
-  return outputOf('cosign', [command, ...signer.verify, ...args]);
+  return outputOf('go', [...cosign, command, ...signer.verify, ...args]);
 }
