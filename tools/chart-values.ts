@@ -145,6 +145,12 @@ ${found}{{- end }}
 const edits: Readonly<Record<string, readonly Edit[]>> = {
   Namespace: [onlyIf('include "lockwarden.ownsNamespace" .')],
   CustomResourceDefinition: [onlyIf('dig "crds" "enabled" true .Values.AsMap')],
+  'ClusterRole/lockwarden': [
+    replacing(
+      /(?<=- validatingadmissionpolicybindings\n {4}verbs:\n(?: {6}- \w+\n){3}) {6}- update\n/,
+      onlyIf('include "lockwarden.writesStandIn" .'),
+    ),
+  ],
   Deployment: deployment,
   FlowSchema: [onlyIf('include "lockwarden.hasFlowControl" .')],
   PriorityLevelConfiguration: [onlyIf('include "lockwarden.hasFlowControl" .')],

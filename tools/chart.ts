@@ -16,6 +16,8 @@ import { objectsWith, root } from './render.ts';
 export const switches: Readonly<Record<string, string>> = {
   auditOnly: 'audit-only',
   ha: 'ha',
+  // It must come before `hostNetwork`: it adds to the end of the container, and that adds the next line of the pod.
+  clientCa: 'client-ca',
   hostNetwork: 'host-network',
   openshift: 'openshift',
   gardener: 'gardener',

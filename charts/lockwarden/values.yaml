@@ -74,6 +74,7 @@ hostNetwork: false
 
 ha: false
 certManager: false
+clientCa: false
 failover: false
 fences: false
 readApi: false

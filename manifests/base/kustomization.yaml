@@ -8,6 +8,7 @@ sortOptions:
 resources:
   - namespace.yaml
   - ../crds
+  - limits.yaml
   - service-account.yaml
   - role.yaml
   - cluster-role.yaml

@@ -2,3 +2,5 @@
 namespace:
   - kind: FlowSchema
     path: spec/rules/subjects/serviceAccount/namespace
+  - kind: ValidatingAdmissionPolicy
+    path: spec/matchConstraints/namespaceSelector/matchLabels/kubernetes.io\/metadata.name

@@ -10,7 +10,7 @@ rules:
     resources: [secrets]
     resourceNames: [lockwarden-certs]
     verbs: [get, list, watch, update]
-  # RBAC cannot limit `create` to a name.
+  # RBAC cannot limit `create` to a name, so limits.yaml does that.
   - apiGroups: ['']
     resources: [secrets]
     verbs: [create]

@@ -83,7 +83,7 @@ describe('the Helm chart', { timeout: buildTimeoutMs }, () => {
   });
 
   it('combines values in the same way as components', async () => {
-    const values = ['auditOnly', 'hostNetwork', 'openshift', 'fences', 'readApi'];
+    const values = ['auditOnly', 'clientCa', 'hostNetwork', 'openshift', 'fences', 'readApi'];
     const components = values.map((value) => switches[value] ?? '');
     const objects = await chartWith(...values.map((value) => `${value}=true`));
     expect(comparable(objects)).toEqual(comparable(await objectsWith(components)));
@@ -244,6 +244,19 @@ describe('the usual values', { timeout: buildTimeoutMs }, () => {
         containers: [{ env: expect.arrayContaining([{ name: 'LARGE', value: '1000000' }]) as unknown }],
       },
     });
+  });
+
+  it.each([
+    ['env.LOCKWARDEN_GENERATE_POLICIES=false', false],
+    ['extraArgs={--generate-policies=false}', false],
+    ['extraArgs={--generate-policies,false,--fences}', false],
+    ['env.LOCKWARDEN_GENERATE_POLICIES=false,extraArgs={--generate-policies}', true],
+    ['extraArgs={--stand-in=false}', true],
+  ])('grant the right to write the stand-in only if replicas need it: %s', async (setting, isNeeded) => {
+    const rule = ofKind(await chartWith(setting), 'ClusterRole')
+      .flatMap((role) => listAt(role, 'rules'))
+      .find((each) => listAt(each, 'resourceNames').includes('lockwarden-switch'));
+    expect(listAt(rule, 'verbs')).toEqual(['get', 'list', 'watch', ...(isNeeded ? ['update'] : [])]);
   });
 
   it('leave out the CRDs and the NetworkPolicy', async () => {

@@ -134,6 +134,7 @@ describe('components and overlays', () => {
       'audit-only',
       'autopilot',
       'cert-manager',
+      'client-ca',
       'failover',
       'fences',
       'gardener',

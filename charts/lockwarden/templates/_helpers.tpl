@@ -120,3 +120,17 @@ true
 {{- define "lockwarden.text" -}}
 {{- ternary (toJson .) . (kindIs "float64" .) | quote -}}
 {{- end -}}
+
+{{- /*
+Not empty unless `--generate-policies` is false. As in the program, the last flag wins over earlier ones and over the variable.
+`--stand-in=false` does not count: the leader must then empty the stand-in, which would otherwise stay awake for ever.
+*/ -}}
+{{- define "lockwarden.writesStandIn" -}}
+{{- $setting := toString (get (.Values.env | default dict) "LOCKWARDEN_GENERATE_POLICIES") -}}
+{{- range regexFindAll "--generate-policies([= ]false)?" (join " " .Values.extraArgs) -1 -}}
+{{- $setting = . -}}
+{{- end -}}
+{{- if not (hasSuffix "false" $setting) -}}
+true
+{{- end -}}
+{{- end -}}

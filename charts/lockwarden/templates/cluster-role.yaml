@@ -33,7 +33,9 @@ rules:
       - get
       - list
       - watch
+{{- if include "lockwarden.writesStandIn" . }}
       - update
+{{- end }}
   - apiGroups:
       - coordination.k8s.io
     resources:

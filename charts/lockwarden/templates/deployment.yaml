@@ -86,6 +86,9 @@ spec:
             - serve
             - --namespace=$(POD_NAMESPACE)
             - --replica-name=$(POD_NAME)
+{{- if .Values.clientCa }}
+            - --client-ca-file=/etc/lockwarden/client-ca/ca.crt
+{{- end }}
 {{- if .Values.certManager }}
             - --tls-secret=lockwarden-tls
 {{- end }}
@@ -190,6 +193,12 @@ spec:
               port: health
             periodSeconds: 1
             timeoutSeconds: 1
+{{- if .Values.clientCa }}
+          volumeMounts:
+            - mountPath: /etc/lockwarden/client-ca
+              name: client-ca
+              readOnly: true
+{{- end }}
 {{- if .Values.hostNetwork }}
       dnsPolicy: ClusterFirstWithHostNet
 {{- end }}
@@ -225,4 +234,10 @@ spec:
           maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
+{{- end }}
+{{- if .Values.clientCa }}
+      volumes:
+        - configMap:
+            name: webhook-client-ca
+          name: client-ca
 {{- end }}

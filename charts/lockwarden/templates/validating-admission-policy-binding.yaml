@@ -5,6 +5,19 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-limits
+spec:
+  policyName: lockwarden-limits
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
     app.kubernetes.io/component: switch
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden

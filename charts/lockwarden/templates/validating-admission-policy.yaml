@@ -5,6 +5,62 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   labels:
+    app.kubernetes.io/name: lockwarden
+    app.kubernetes.io/part-of: lockwarden
+    app.kubernetes.io/version: 0.2.0-dev
+  name: lockwarden-limits
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: request.userInfo.?username.orValue('').startsWith('system:serviceaccount:') && [ authorizer.group('admissionregistration.k8s.io').resource('validatingwebhookconfigurations').name('lockwarden').check('update'), authorizer.group('lockwarden.dev').resource('clusterlockpolicies').subresource('status').check('patch') ].exists(answer, answer.allowed() && answer.reason().contains('ClusterRole "lockwarden" to ServiceAccount'))
+      name: by-lockwarden
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: {{ $namespace | quote }}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - admissionregistration.k8s.io
+        apiVersions:
+          - "*"
+        operations:
+          - UPDATE
+        resourceNames:
+          - lockwarden
+        resources:
+          - validatingwebhookconfigurations
+        scope: Cluster
+      - apiGroups:
+          - ""
+        apiVersions:
+          - "*"
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - secrets
+          - configmaps
+        scope: Namespaced
+  validations:
+    - expression: dyn(object).?webhooks.orValue([]).all(entry, entry.?rules.orValue([]).all(rule, rule.apiGroups == ['lockwarden.dev'] || rule.apiGroups == ['coordination.k8s.io'] && rule.resources == ['leases'] || rule.apiGroups == [''] && rule.resources.all(name, name in ['configmaps', 'endpoints'])) || dyn(oldObject).?webhooks.orValue([]).exists(old, old.name == entry.name && old.?rules == entry.?rules && old.clientConfig.?url == entry.clientConfig.?url && old.clientConfig.?service == entry.clientConfig.?service))
+      message: lockwarden's webhook may review only Leases, ConfigMaps, Endpoints and lockwarden's own kinds
+      reason: Forbidden
+    - expression: request.kind.kind != 'ValidatingWebhookConfiguration' || object.metadata.?finalizers.orValue([]).all(name, name in oldObject.metadata.?finalizers.orValue([]))
+      message: lockwarden's account may not add a finalizer to its webhook configuration
+      reason: Forbidden
+    - expression: request.kind.kind != 'Secret' || object.metadata.name == 'lockwarden-certs' && (request.operation == 'UPDATE' || dyn(object).type == 'Opaque')
+      message: lockwarden's account may write only the Secret lockwarden-certs, and create it only with the type Opaque
+      reason: Forbidden
+    - expression: request.kind.kind != 'ConfigMap' || object.metadata.name.startsWith('lockwarden-')
+      message: lockwarden's account may write only ConfigMaps whose names begin with lockwarden-
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
     app.kubernetes.io/component: switch
     app.kubernetes.io/managed-by: lockwarden
     app.kubernetes.io/name: lockwarden

@@ -1,0 +1,73 @@
+# RBAC says which objects lockwarden may write, and this policy limits their content. Without it, a stolen token could make API servers send
+# every new Secret to a webhook. SECURITY.md says what such a token can still do.
+# INVARIANT: the policy allows every write of every release, because it applies to the old replicas during an upgrade and after a rollback.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: lockwarden-limits
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    # The defaults are written out, so that GitOps tools see no difference.
+    matchPolicy: Equivalent
+    objectSelector: {}
+    # The webhook configuration has no namespace, so it always matches.
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: lockwarden-system
+    resourceRules:
+      - apiGroups: [admissionregistration.k8s.io]
+        apiVersions: ['*']
+        operations: [UPDATE]
+        resources: [validatingwebhookconfigurations]
+        resourceNames: [lockwarden]
+        scope: Cluster
+      - apiGroups: ['']
+        apiVersions: ['*']
+        operations: [CREATE, UPDATE]
+        resources: [secrets, configmaps]
+        scope: Namespaced
+  matchConditions:
+    # The account is recognised by its ClusterRole, because kustomize cannot change a name or a namespace inside an expression. RBAC names
+    # only the first role that grants a permission. Two permissions are checked, in case another role also grants one of them.
+    - name: by-lockwarden
+      expression: >-
+        request.userInfo.?username.orValue('').startsWith('system:serviceaccount:') && [
+        authorizer.group('admissionregistration.k8s.io').resource('validatingwebhookconfigurations').name('lockwarden').check('update'),
+        authorizer.group('lockwarden.dev').resource('clusterlockpolicies').subresource('status').check('patch')
+        ].exists(answer, answer.allowed() && answer.reason().contains('ClusterRole "lockwarden" to ServiceAccount'))
+  validations:
+    # A replica that repairs the CA bundle keeps the entries that an administrator has added. These must keep their rules and their address.
+    - message: lockwarden's webhook may review only Leases, ConfigMaps, Endpoints and lockwarden's own kinds
+      reason: Forbidden
+      expression: >-
+        dyn(object).?webhooks.orValue([]).all(entry,
+        entry.?rules.orValue([]).all(rule, rule.apiGroups == ['lockwarden.dev']
+        || rule.apiGroups == ['coordination.k8s.io'] && rule.resources == ['leases']
+        || rule.apiGroups == [''] && rule.resources.all(name, name in ['configmaps', 'endpoints']))
+        || dyn(oldObject).?webhooks.orValue([]).exists(old, old.name == entry.name && old.?rules == entry.?rules
+        && old.clientConfig.?url == entry.clientConfig.?url && old.clientConfig.?service == entry.clientConfig.?service))
+    # Deleting the configuration is an emergency step, so it must always work.
+    - message: lockwarden's account may not add a finalizer to its webhook configuration
+      reason: Forbidden
+      expression: >-
+        request.kind.kind != 'ValidatingWebhookConfiguration'
+        || object.metadata.?finalizers.orValue([]).all(name, name in oldObject.metadata.?finalizers.orValue([]))
+    # Kubernetes would fill a Secret of the type `kubernetes.io/service-account-token` with a token. An update cannot change the type.
+    - message: lockwarden's account may write only the Secret lockwarden-certs, and create it only with the type Opaque
+      reason: Forbidden
+      expression: >-
+        request.kind.kind != 'Secret'
+        || object.metadata.name == 'lockwarden-certs' && (request.operation == 'UPDATE' || dyn(object).type == 'Opaque')
+    # Pods trust other ConfigMaps, such as `kube-root-ca.crt`.
+    - message: lockwarden's account may write only ConfigMaps whose names begin with lockwarden-
+      reason: Forbidden
+      expression: request.kind.kind != 'ConfigMap' || object.metadata.name.startsWith('lockwarden-')
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: lockwarden-limits
+spec:
+  policyName: lockwarden-limits
+  validationActions: [Deny]
