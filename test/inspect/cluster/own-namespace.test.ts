@@ -34,6 +34,7 @@ describe('lockwarden’s namespace', () => {
     expect(await findOwnNamespace(cluster.server.client)).toBe('platform'));
 
   it('is that of its Service after a second installation has taken the binding', async () => {
+    cluster.objects.set('/api/v1/namespaces/first', {});
     cluster.objects.set(configurationPath, {
       webhooks: [{ clientConfig: { service: { namespace: 'first' } } }],
     });
