@@ -14,6 +14,8 @@ export const remedies = {
     'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and repeat the command that installed lockwarden where it is missing',
   untrusted:
     'the API server does not trust the certificate that answers; look at the caBundle of the ValidatingWebhookConfiguration `lockwarden`, and at who else may answer at its address',
+  noClientCertificate:
+    'the API server sends no client certificate, which --client-ca-file requires; give it one, or leave out that flag',
   noService: 'the Service that is registered does not exist; create it, or register a URL',
   noEndpoints:
     'the Service has no endpoints; look at its selector, and at whether lockwarden’s pods are ready',
@@ -57,6 +59,7 @@ const expectedRule = '[lockwarden U15 PrematureTakeover, ';
 /** Causes of a failed call, by the API server's message. The first match wins. */
 const callFailures: readonly (readonly [RegExp, CanaryFailure['cause']])[] = [
   // TLS errors come first, because they quote names from a certificate, which could match any other pattern.
+  [/remote error: tls: certificate required/u, 'noClientCertificate'],
   [/x509: |tls: /u, 'untrusted'],
   [/service "[^"]*" not found/u, 'noService'],
   [/no endpoints available|no service port .* found|endpoints "[^"]*" not found/u, 'noEndpoints'],

@@ -16,6 +16,7 @@ test('a refusal by the canary entry is a proof', () => {
 });
 
 test.for<[string, KubeError, string]>([
+  ['a missing client certificate', failed('remote error: tls: certificate required'), 'noClientCertificate'],
   [
     'another authority',
     failed('tls: failed to verify certificate: x509: certificate signed by unknown authority'),
