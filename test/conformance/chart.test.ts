@@ -249,7 +249,7 @@ describe('the usual values', { timeout: buildTimeoutMs }, () => {
   it.each([
     ['env.LOCKWARDEN_GENERATE_POLICIES=false', false],
     ['extraArgs={--generate-policies=false}', false],
-    ['extraArgs={--generate-policies,false,--fences}', false],
+    ['--set-string=extraArgs={--generate-policies,false,--fences}', false],
     ['env.LOCKWARDEN_GENERATE_POLICIES=false,extraArgs={--generate-policies}', true],
     ['extraArgs={--stand-in=false}', true],
   ])('grant the right to write the stand-in only if replicas need it: %s', async (setting, isNeeded) => {
