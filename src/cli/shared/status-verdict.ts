@@ -144,7 +144,7 @@ function whileNotRunning({ state, namespace, protection }: ClusterStatus): Statu
     case 'Starting':
       return red(
         'Not protected yet: lockwarden is starting.',
-        `No cause of a delay is known. Wait with \`lockwarden status --wait\`, or look: ${pods}`,
+        `No other cause is known. Wait with \`lockwarden status --wait\`, or look: ${pods}`,
       );
     case 'Suspended':
       return red('Not protected: lockwarden is suspended.', 'To end the suspension: lockwarden resume');
