@@ -75,7 +75,8 @@ export class Prober {
     this.#announcer = new Announcer(context);
     this.#listed = watchListedServers(context);
     const check = () => Promise.resolve(this.#tick());
-    this.#loop = new Loop({ check, onError: (error) => this.#logDefect(error), sleep: context.sleep });
+    const onError = (error: unknown) => context.logger.error({ err: error }, 'API servers not surveyed');
+    this.#loop = new Loop({ check, onError, sleep: context.sleep });
   }
 
   /** The findings of this replica about the API servers, or those of another if they are worse. */
@@ -172,7 +173,10 @@ export class Prober {
     if (at - Math.max(shown.since, this.#readAt - tickMs / 2) < quietMs - 1) return;
     this.#readAt = at;
     this.#use(this.#open(), async (connection) => {
-      const stored = await connection.versionOf(name);
+      const stored = await connection.versionOf(name).catch((error: unknown) => {
+        this.#context.logger.error({ err: error }, 'watches not checked');
+        return null;
+      });
       if (stored !== null) this.#apply({ kind: 'read', at: this.#context.clock.monotonicMs(), stored });
     });
   }
