@@ -6,6 +6,7 @@
 import * as http from 'node:http';
 import * as https from 'node:https';
 import { text } from 'node:stream/consumers';
+import { decodeJwt } from 'jose/jwt/decode';
 import { systemClock } from '../clock.ts';
 import { messageOf } from '../errors.ts';
 import { objectAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
@@ -55,8 +56,12 @@ export async function idTokenOf(login: OidcLogin): Promise<string> {
 }
 
 function isFresh(token: string): boolean {
-  const { exp } = objectAt(parseJson(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()));
-  return Number(exp) * 1000 > clock.wallMs() + marginMs;
+  try {
+    return Number(decodeJwt(token).exp) * 1000 > clock.wallMs() + marginMs;
+  } catch {
+    // A missing or damaged token is refreshed like an expired one.
+    return false;
+  }
 }
 
 async function refresh({ place, routeTo }: OidcLogin): Promise<string> {

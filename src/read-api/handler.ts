@@ -1,6 +1,6 @@
 /**
  * The HTTP handler of the read API. All checks run before any data is read: the cheap ones (method, size, rate, path), authentication, the
- * query, then authorization. It uses plain node:http, because there are only two paths and express has its own error format.
+ * query, then authorization.
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -9,7 +9,7 @@ import { Authorizer, type Caller } from './authorizer.ts';
 import type { ReadContext } from './context.ts';
 import { ContinueTokens } from './continue-tokens.ts';
 import { listOf } from './pages.ts';
-import { parseReadQuery, resourceAt, type ReadQuery, type ReadResource } from './query.ts';
+import { parseReadQuery, type ReadQuery, type ReadResource } from './query.ts';
 import { Refusal, tooManyRequests, unavailable } from './refusal.ts';
 import { RejectionStream } from './rejection-stream.ts';
 
@@ -38,9 +38,8 @@ export class ReadHandler {
     this.#sharedRate = new TokenBucket(context.limits.allCallers);
   }
 
-  async serve(response: ServerResponse): Promise<void> {
-    const [path = '', search = ''] = (response.req.url ?? '').split(/\?(.*)/s, 2);
-    const resource = resourceAt(path) ?? 'other';
+  async serve(response: ServerResponse, resource: Resource): Promise<void> {
+    const [, search = ''] = (response.req.url ?? '').split(/\?(.*)/s, 2);
     // A reset after the answer must not end the process.
     response.req.on('error', () => undefined);
     response.on('error', () => undefined);

@@ -1,13 +1,12 @@
-/** Parses the path and query of a request. Pure. Only errors that reveal nothing may be returned before authentication. */
+/** Parses the query of a request. Pure. Only errors that reveal nothing may be returned before authentication. */
 import { isName } from '../lint/names.ts';
-import { reviewRoot } from '../stored/names.ts';
 import { Refusal } from './refusal.ts';
 
 /** The API group of the virtual resources in RBAC rules. No object of this group exists. */
 export const reviewGroup = 'review.lockwarden.dev';
 export const reviewVersion = `${reviewGroup}/v1`;
 
-const readResources = ['rejections', 'locks'] as const;
+export const readResources = ['rejections', 'locks'] as const;
 
 export type ReadResource = (typeof readResources)[number];
 
@@ -26,11 +25,6 @@ export interface ReadQuery {
 /** LIMIT: a page of 500 usual records is some 350 KiB, of the longest 3 MiB. */
 const limitMax = 500;
 const limitDefault = 100;
-
-/** The resource at a path; null: there is none. */
-export function resourceAt(path: string): ReadResource | null {
-  return readResources.find((each) => path === `${reviewRoot}/${each}`) ?? null;
-}
 
 /** @throws Refusal */
 export function parseReadQuery(resource: ReadResource, query: string): ReadQuery {

@@ -1,9 +1,13 @@
 /** The HTTPS listener of the read API. The API is off unless it is given a port. */
+import type { RequestListener } from 'node:http';
 import type { Metrics } from '../metrics/metrics.ts';
+import { reviewRoot } from '../stored/names.ts';
 import { HttpsListener } from '../webhook/https.ts';
+import { createRouter } from '../webhook/router.ts';
 import type { ReadContext } from './context.ts';
 import { ReadHandler } from './handler.ts';
 import { readConnectionLimits, readLimits } from './limits.ts';
+import { readResources } from './query.ts';
 import { Refusal } from './refusal.ts';
 
 export interface ReadApiOptions extends Omit<ReadContext, 'limits' | 'metrics'> {
@@ -19,7 +23,7 @@ export class ReadApi extends HttpsListener {
   constructor({ metrics, ...options }: ReadApiOptions, limits = readLimits) {
     const handler = new ReadHandler({ ...options, metrics: metrics.readApi, limits });
     super({
-      handler: (_request, response) => void handler.serve(response),
+      handler: routesOf(handler),
       limits: readConnectionLimits,
       metrics: metrics.webhook,
       errorBody: (code, message) => {
@@ -35,4 +39,15 @@ export class ReadApi extends HttpsListener {
     this.#handler.closeStreams();
     await this.drain({ settleMs: 0, graceMs });
   }
+}
+
+/** Wrong methods and paths go to the handler too, because they count against its rate limits. */
+function routesOf(handler: ReadHandler): RequestListener {
+  return createRouter(
+    (router) => {
+      for (const resource of readResources)
+        router.all(`${reviewRoot}/${resource}`, (_, response) => void handler.serve(response, resource));
+    },
+    (_, response) => void handler.serve(response, 'other'),
+  );
 }

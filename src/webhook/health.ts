@@ -6,6 +6,7 @@ import type { Registry } from 'prom-client';
 import { limitConnections } from './connection-limit.ts';
 import { listenOn } from './listen.ts';
 import type { Readiness } from './readiness.ts';
+import { createRouter } from './router.ts';
 
 export interface HealthServer {
   /** @throws LockwardenError `ListenFailed` */
@@ -50,14 +51,19 @@ function route(readiness: Readiness, registry: Registry): RequestListener {
     });
     void sendMetrics(registry, response);
   };
-  return (request, response) => {
-    const [path] = (request.url ?? '').split('?', 1);
-    if (request.method !== 'GET' && request.method !== 'HEAD') reply(response, 405, 'use GET\n');
-    else if (path === '/livez') reply(response, 200, 'ok\n');
-    else if (path === '/readyz') reply(response, readiness.ready ? 200 : 503, describe(readiness));
-    else if (path === '/metrics') scrape(response);
-    else reply(response, 404, 'try /livez, /readyz or /metrics\n');
-  };
+  return createRouter(
+    (router) => {
+      router.get('/livez', (_, response) => reply(response, 200, 'ok\n'));
+      router.get('/readyz', (_, response) =>
+        reply(response, readiness.ready ? 200 : 503, describe(readiness)),
+      );
+      router.get('/metrics', (_, response) => scrape(response));
+    },
+    ({ method }, response) => {
+      if (method === 'GET' || method === 'HEAD') reply(response, 404, 'try /livez, /readyz or /metrics\n');
+      else reply(response, 405, 'use GET\n');
+    },
+  );
 }
 
 /** The form of kube-apiserver's own `/readyz?verbose`; `~` marks a problem that does not affect readiness. */

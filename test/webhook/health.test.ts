@@ -31,6 +31,22 @@ function addCounter(collect = () => Promise.resolve()): Counter {
 describe('the health port', () => {
   it('is live even if it is not ready', async () => expect(await get('/livez')).toEqual([200, 'ok\n']));
 
+  it.each([
+    ['HEAD /livez', 200],
+    ['GET /livez/', 404],
+    ['GET /LIVEZ', 404],
+    ['GET /%zz', 404],
+    ['GET http://[/livez', 404],
+    ['OPTIONS /livez', 405],
+    ['OPTIONS *', 405],
+  ])('answers `%s` with %d in plain text', async (line, status) => {
+    const socket = connect(Number(new URL(base).port), '127.0.0.1');
+    socket.write(`${line} HTTP/1.1\r\nHost: a\r\n\r\n`);
+    const answer = String(await once(socket, 'data'));
+    socket.destroy();
+    expect(answer).toMatch(new RegExp(`^HTTP/1.1 ${status} .*\r\nContent-Type: text/plain`));
+  });
+
   it('says what is missing as long as it is not ready', async () => {
     readiness.set('certificate', true);
     readiness.set('webhook', false, 'not registered: the API server does not answer');

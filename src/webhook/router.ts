@@ -1,0 +1,19 @@
+/** The express router of the health port and the read API. */
+import type { RequestListener } from 'node:http';
+import { Router, type Request, type Response } from 'express';
+
+/**
+ * Paths must match exactly. `otherwise` answers the requests that match no route, also those whose target cannot be parsed. A whole
+ * express application would answer the latter itself, in HTML.
+ */
+export function createRouter(
+  addRoutes: (router: Router) => void,
+  otherwise: RequestListener,
+): RequestListener {
+  const router = Router({ caseSensitive: true, strict: true });
+  addRoutes(router);
+  // Without this, the router would answer OPTIONS by itself.
+  router.use(otherwise);
+  return (request, response) =>
+    void router(request as Request, response as Response, () => otherwise(request, response));
+}
