@@ -1,4 +1,6 @@
 import { defineConfig } from 'vitest/config';
+import { isQuick } from './test/support/quick.ts';
+import { mayShareProcess, unitTests } from './tools/test/selection.ts';
 
 // Three projects: `unit` needs nothing but Node (the simulation is part of it); `integration` runs against a real kube-apiserver
 // and etcd, which its global set-up provides (test/support/integration-setup.ts); `alone` does too, one file at a time and
@@ -8,6 +10,16 @@ const alone = ['rotation', 'recovery', 'upgrade', 'two-replicas'].map(
   (name) => `test/conformance/${name}.test.ts`,
 );
 
+// In `npm test`, most unit tests form a fourth project that imports the source once for each core, and not once for each file.
+const shared = isQuick ? unitTests().filter(mayShareProcess) : [];
+
+const unit = {
+  // LIMIT: only a test that hangs should reach this, also on a busy machine and beside ESLint.
+  testTimeout: 60_000,
+  // By default vitest leaves one core idle, which is half of a small machine.
+  maxWorkers: '100%',
+};
+
 export default defineConfig({
   test: {
     // The JSON report is what .ci/totals.mjs counts.
@@ -15,15 +27,13 @@ export default defineConfig({
     projects: [
       {
         test: {
+          ...unit,
           name: 'unit',
           include: ['test/**/*.test.ts'],
-          exclude: ['test/conformance/**', 'test/packed/**', 'test/kind/**'],
-          // LIMIT: only a test that hangs should reach this, also on a busy machine and beside ESLint.
-          testTimeout: 60_000,
-          // By default vitest leaves one core idle, which is half of a small machine.
-          maxWorkers: '100%',
+          exclude: ['test/conformance/**', 'test/packed/**', 'test/kind/**', ...shared],
         },
       },
+      { test: { ...unit, name: 'shared', include: shared, isolate: false } },
       {
         test: {
           name: 'integration',

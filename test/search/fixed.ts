@@ -1,4 +1,4 @@
-/** The searches of `npm test`, the cheapest first. Their depths are fixed, and together they take about a minute of one core. */
+/** The searches of `npm run test:all`, the cheapest first. Their depths are fixed, and together they take about a minute of one core. */
 import { compatible, strict, type Reason } from '../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
 import { protectionWhileCalled } from '../../src/judge/protection.ts';

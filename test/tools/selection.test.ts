@@ -1,5 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { allTests, buildsTools, mainJob, needsGo, quickTests } from '../../tools/test/selection.ts';
+import {
+  allTests,
+  buildsTools,
+  mainJob,
+  mayShareProcess,
+  needsGo,
+  quickTests,
+} from '../../tools/test/selection.ts';
 
 describe('npm test', () => {
   it('names only files that exist, because vitest ignores the others', () => {
@@ -21,3 +28,10 @@ describe('npm test', () => {
 it.each(['chart', 'alerts', 'manifests', 'election'])('the test `%s` is known to need Go', (name) => {
   expect(needsGo(`test/conformance/${name}.test.ts`)).toBe(true);
 });
+
+it.each([
+  ['test/core/decide.test.ts', true],
+  ['test/sandbox/cache-lock.test.ts', false],
+  ['test/stand-in/heartbeat.test.ts', false],
+  ['test/simulation/seeds.test.ts', false],
+])('%s may share a process: %s', (path, expected) => expect(mayShareProcess(path)).toBe(expected));

@@ -33,6 +33,7 @@ const isAll = process.argv[2] === '--all';
 const args = process.argv.slice(isAll ? 3 : 2);
 const namesFiles = parseCLI(['vitest', 'run', ...args]).filter.length > 0;
 const chosen = namesFiles ? [] : (isAll ? allTests : quickTests)();
+if (!isAll && !namesFiles) process.env['LOCKWARDEN_QUICK'] = '1';
 const problem = await problemWithGo();
 const skipped = problem === null ? [] : chosen.filter(needsGo);
 const running = chosen.filter((path) => !skipped.includes(path));

@@ -22,9 +22,27 @@ export function allTests(): string[] {
   return files('test/**/*.test.ts').filter((path) => !path.startsWith('test/kind/'));
 }
 
-/** The unit tests, which include the simulation, and the main job. */
+/** The tests that need only Node. */
+export function unitTests(): string[] {
+  return allTests().filter((path) => !/^test\/(?:conformance|packed)\//.test(path));
+}
+
+/** The unit tests and the main job. Of the simulation, the seeds are part of it, and the scripts are not. */
 export function quickTests(): string[] {
-  return [...allTests().filter((path) => !/^test\/(?:conformance|packed)\//.test(path)), ...mainJob];
+  const isScript = (path: string): boolean => testCodeOf(path).includes('test/simulation/scenario.ts');
+  return [...unitTests().filter((path) => !isScript(path)), ...mainJob];
+}
+
+/**
+ * Whether a unit test can share its process with others, so that they import the source only once. It cannot if it replaces modules or
+ * globals, measures the heap, or imports a file that adds hooks when it is loaded: that file would be loaded only for the first test.
+ */
+export function mayShareProcess(test: string): boolean {
+  const changesProcess =
+    /\bvi\.(?:mock|stub|spyOn|useFake)|Math\.random =|memoryUsage|process\.(?:on|chdir)\(/;
+  const addsHooks = (path: string): boolean =>
+    path !== test && /^(?:before|after)(?:Each|All)\(/m.test(read(path));
+  return !uses(test, changesProcess) && !testCodeOf(test).some(addsHooks);
 }
 
 /** Whether a test on a real API server runs client-go's elector, or a tool that is built from a Go module. */
@@ -37,12 +55,14 @@ export function buildsTools(test: string): boolean {
   return test.startsWith('test/conformance/') && uses(test, /\b(?:ensureGoProgram|installedProgram)\(/);
 }
 
-/** Looks at the test, and at the test code and tools that it imports, directly or not. */
 function uses(test: string, pattern: RegExp): boolean {
+  return testCodeOf(test).some((path) => pattern.test(read(path)));
+}
+
+/** The test, and the test code and tools that it imports, directly or not. */
+function testCodeOf(test: string): string[] {
   const reached = new Set([test]);
-  for (const path of reached) {
-    if (pattern.test(read(path))) return true;
+  for (const path of reached)
     for (const next of imports(path)) if (/^(?:test|tools)\/.*\.ts$/.test(next)) reached.add(next);
-  }
-  return false;
+  return [...reached];
 }
