@@ -1,7 +1,6 @@
 /** A thief prepares one of the early takeovers that pass (U20, U21), or a release, with a write that looks harmless. */
 import { describe, expect, it } from 'vitest';
 import type { Requester } from '../../src/core/lock.ts';
-import { Fleet } from '../support/fleet.ts';
 import { pod, t0, user } from '../support/locks.ts';
 import { World, type WorldOptions } from '../support/world.ts';
 
@@ -80,17 +79,17 @@ it.each(['person-one', uuid])(
 );
 
 it('replicas that were told, or have just started, let the keeper hand on and refuse the renewer', async () => {
-  const fleet = new Fleet('A', 'B');
-  await fleet.write('A', first, { holder: 'person-one' });
-  fleet.advance(1000);
-  fleet.deliver('B');
-  await fleet.write('B', thief, { holder: 'person-one', acquired: t0 });
-  fleet.join('C');
+  const world = new World({ replicas: ['A', 'B'] });
+  await world.at('A').write(first, { holder: 'person-one' });
+  world.advance(1000);
+  world.share('B');
+  await world.at('B').write(thief, { holder: 'person-one', acquired: t0 });
+  world.join('C');
   for (const name of ['A', 'B', 'C']) {
-    fleet.deliver(name);
+    world.share(name);
     const next = { holder: 'person-two', transitions: 1 };
-    expect((await fleet.attempt(name, thief, next)).outcome, name).toBe('Deny');
-    expect((await fleet.attempt(name, first, next)).outcome, name).toBe('Allow');
+    expect((await world.at(name).attempt(thief, next)).outcome, name).toBe('Deny');
+    expect((await world.at(name).attempt(first, next)).outcome, name).toBe('Allow');
   }
 });
 

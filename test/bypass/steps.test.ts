@@ -6,7 +6,6 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { releasersGroup } from '../../src/core/identity.ts';
 import { recordOf } from '../../src/core/stamps.ts';
 import { ruleOf } from '../support/decisions.ts';
-import { Fleet } from '../support/fleet.ts';
 import { entry, pod, record, stored, t0, user, withEntries } from '../support/locks.ts';
 import { World, type WorldOptions } from '../support/world.ts';
 
@@ -394,16 +393,16 @@ describe('well-behaved clients', () => {
 });
 
 it('a thief who makes up the traces of a holder is refused if the watch catches up during the lookup', async () => {
-  const fleet = new Fleet('A', 'B');
-  fleet.livingPods.add('a');
-  await fleet.write('A', holder, { holder: 'a' });
-  await fleet.delete('A', thief);
-  fleet.deliverToAll();
+  const world = new World({ replicas: ['A', 'B'] });
+  world.livingPods.add('a');
+  await world.at('A').write(holder, { holder: 'a' });
+  await world.at('A').delete(thief);
+  world.shareWithAll();
   const madeUp = { ...stored(record({ holder: null, transitions: 1 }), t0), uid: 'new' };
-  fleet.state = { ...madeUp, version: 103 };
-  expect(ruleOf(await fleet.attempt('B', thief, { holder: 'b', transitions: 2 }))).toBe('U3 Warn');
-  const duringLookup = fleet.attempt('B', thief, { holder: 'b', transitions: 2 });
-  fleet.store(madeUp);
+  world.state = { ...madeUp, version: 103 };
+  expect(ruleOf(await world.at('B').attempt(thief, { holder: 'b', transitions: 2 }))).toBe('U3 Warn');
+  const duringLookup = world.at('B').attempt(thief, { holder: 'b', transitions: 2 });
+  world.store(madeUp);
   expect(ruleOf(await duringLookup)).toBe('U3 Deny');
 });
 

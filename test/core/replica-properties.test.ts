@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest';
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockFacts } from '../../src/core/shared-facts.ts';
 import { recordOf } from '../../src/core/stamps.ts';
-import { Fleet } from '../support/fleet.ts';
 import { pod, type record } from '../support/locks.ts';
+import { World } from '../support/world.ts';
 
 /**
  * Well-behaved candidates: `web-0` keeps its identity across pods, and `dep` has a new identity in each process.
@@ -24,31 +24,31 @@ const last = fc.record({
 });
 
 class History {
-  readonly fleet = new Fleet('A', 'B');
+  readonly world = new World({ replicas: ['A', 'B'] });
   readonly #processes = { web: 0, dep: 0 };
   readonly #pods = { web: 0, dep: 0 };
 
   constructor() {
-    this.fleet.join('all', false);
-    this.fleet.livingPods.add('web-pod-0').add('dep-pod-0').add('thief');
+    this.world.join('all', false);
+    this.world.livingPods.add('web-pod-0').add('dep-pod-0').add('thief');
   }
 
   async play({ who, what, at }: Step): Promise<void> {
-    const { fleet } = this;
-    fleet.advance(1000);
+    const { world } = this;
+    world.advance(1000);
     const mine = this.#holder() === this.identity(who);
-    if (what === 'wait') fleet.advance(16_000);
+    if (what === 'wait') world.advance(16_000);
     if (what === 'process' || what === 'pod') this.#processes[who] += 1;
     if (what === 'pod') {
-      fleet.livingPods.delete(`${who}-pod-${this.#pods[who]}`);
+      world.livingPods.delete(`${who}-pod-${this.#pods[who]}`);
       this.#pods[who] += 1;
-      fleet.livingPods.add(`${who}-pod-${this.#pods[who]}`);
+      world.livingPods.add(`${who}-pod-${this.#pods[who]}`);
     }
     if (what === 'take' && !mine) await this.#write(at, who, this.#taking(who));
     if (what === 'renew' && mine) await this.#write(at, who, this.#renewal());
     if (what === 'release' && mine)
       await this.#write(at, who, { ...this.#renewal(), holder: null, durationS: 1 });
-    if (fleet.state !== null && ((what === 'delete' && mine) || what === 'steal'))
+    if (world.state !== null && ((what === 'delete' && mine) || what === 'steal'))
       await this.#delete(at, what === 'steal' ? pod('thief') : this.requester(who));
   }
 
@@ -58,16 +58,16 @@ class History {
     { who, what }: typeof last extends fc.Arbitrary<infer T> ? T : never,
   ): Promise<Decision | null> {
     const requester = who === 'thief' ? pod('thief') : this.requester(who);
-    if (what === 'take') return this.fleet.attempt(name, requester, this.#taking(who));
+    if (what === 'take') return this.world.at(name).attempt(requester, this.#taking(who));
     if (this.#holder() === null) return null;
-    if (what === 'delete') return this.fleet.attemptDelete(name, requester);
+    if (what === 'delete') return this.world.at(name).attemptDelete(requester);
     const changes = {
       renew: {},
       lengthen: { durationS: 30 },
       release: { holder: null, durationS: 1 },
       shorten: { durationS: 2 },
     };
-    return this.fleet.attempt(name, requester, { ...this.#renewal(), ...changes[what] });
+    return this.world.at(name).attempt(requester, { ...this.#renewal(), ...changes[what] });
   }
 
   identity(who: 'web' | 'dep' | 'thief'): string {
@@ -83,30 +83,30 @@ class History {
     who: 'web' | 'dep',
     options: Parameters<typeof record>[0] & object,
   ): Promise<void> {
-    const decision = await this.fleet.attempt('all', this.requester(who), options);
+    const decision = await this.world.at('all').attempt(this.requester(who), options);
     if (decision.outcome === 'Deny') return;
-    if (at === 'nobody') this.fleet.writeUnjudged(who, options);
-    else await this.fleet.write(at, this.requester(who), options);
+    if (at === 'nobody') this.world.writeUnjudged(who, options);
+    else await this.world.at(at).write(this.requester(who), options);
   }
 
   async #delete(at: Step['at'], requester: ReturnType<typeof pod>): Promise<void> {
-    await this.fleet.attemptDelete('all', requester);
-    if (at === 'nobody') this.fleet.deleteUnjudged();
-    else await this.fleet.delete(at, requester);
+    await this.world.at('all').attemptDelete(requester);
+    if (at === 'nobody') this.world.deleteUnjudged();
+    else await this.world.at(at).delete(requester);
   }
 
   #taking(who: 'web' | 'dep' | 'thief') {
-    const before = this.fleet.state === null ? null : recordOf(this.fleet.state);
+    const before = this.world.state === null ? null : recordOf(this.world.state);
     return { holder: this.identity(who), transitions: before === null ? 0 : (before.transitions ?? 0) + 1 };
   }
 
   #renewal() {
-    const { holder = null, acquireTime, transitions = 0 } = recordOf(this.fleet.state) ?? {};
+    const { holder = null, acquireTime, transitions = 0 } = recordOf(this.world.state) ?? {};
     return { holder, acquired: acquireTime?.at ?? null, transitions };
   }
 
   #holder(): string | null {
-    return this.fleet.state === null ? null : (recordOf(this.fleet.state)?.holder ?? null);
+    return this.world.state === null ? null : (recordOf(this.world.state)?.holder ?? null);
   }
 }
 
@@ -126,18 +126,18 @@ describe('replicas that share facts', () => {
         deliveries,
         async (steps, ends, starts, deliveredToB, deliveredToC) => {
           const history = new History();
-          const { fleet } = history;
+          const { world } = history;
           for (const [i, each] of steps.entries()) {
-            if (i === starts) fleet.join('C');
+            if (i === starts) world.join('C');
             await history.play(each);
-            if (i % 3 === 0) fleet.deliver('A', (facts) => some(deliveredToB, facts));
+            if (i % 3 === 0) world.share('A', (facts) => some(deliveredToB, facts));
           }
-          if (starts >= steps.length) fleet.join('C');
+          if (starts >= steps.length) world.join('C');
           // A replica forgets its own observations on a deletion, but shared facts still count.
-          fleet.deliver('all');
-          fleet.deliver('B', (facts) => some(deliveredToB, facts));
+          world.share('all');
+          world.share('B', (facts) => some(deliveredToB, facts));
           // A new replica reads the stored facts, which include all but the very latest deletions.
-          fleet.deliver('C', (facts) => [
+          world.share('C', (facts) => [
             ...some(deliveredToC, facts),
             ...facts.filter((each) => each.deleted !== null),
           ]);
@@ -168,16 +168,16 @@ describe('replicas that share facts', () => {
         async (steps, ends, seed) => {
           const history = new History();
           for (const each of steps) await history.play(each);
-          const { fleet } = history;
-          fleet.join('C');
-          fleet.join('D');
-          fleet.deliver('C');
+          const { world } = history;
+          world.join('C');
+          world.join('D');
+          world.share('C');
           const shuffled = (facts: readonly LockFacts[]): readonly LockFacts[] =>
             [...facts, ...facts]
               .map((each, i) => ({ each, key: (i * 7919 + seed) % 101 }))
               .sort((a, b) => a.key - b.key)
               .map(({ each }) => each);
-          fleet.deliver('D', shuffled);
+          world.share('D', shuffled);
           for (const end of ends) {
             const [one, other] = [await history.end('C', end), await history.end('D', end)];
             expect(other?.violations).toEqual(one?.violations);

@@ -26,7 +26,7 @@ describe.each([false, true])('while the watch lags (slow lookups: %s)', (slow) =
     async (renewals) => {
       const world = await heldByA({ slow });
       world.deliver();
-      await world.deleteInVain(stranger);
+      await world.at('A').attemptDelete(stranger);
       await world.answer();
       if (renewals > 0) await expectQuiet(world, a, { holder: 'a' });
       await expectQuiet(world, a, { holder: null });
@@ -84,10 +84,10 @@ describe('E2: a holder whose clock is behind, and whose last renewal the watch h
     const renewal = () => ({ holder: 'a', renewed: t0 + world.nowMs - 900_000 });
     await world.write(a, renewal());
     world.advance(60_000);
-    world.renew('a', renewal());
+    world.writeUnjudged('a', renewal());
     world.deliver();
     world.advance(5_000);
-    world.renew('a', renewal());
+    world.writeUnjudged('a', renewal());
     world.advance(waitMs);
     const { decision } = await world.write(b, { holder: 'b' });
     return [decision.outcome, decision.expiry.verdict];

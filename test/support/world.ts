@@ -1,11 +1,13 @@
 /**
- * A simulated cluster with one lock, one replica, a manual clock and a watch that can be delayed.
- * Writes go through the real `Judge`.
+ * A simulated cluster with one lock, its replicas and a manual clock. Writes go through the real `Judge` of the first replica, or of the
+ * one that `at()` names. The test decides when replicas start, and when watch events and shared facts arrive.
  */
 import { answered } from '../../src/judge/judge.ts';
+import type { LockMemories } from '../../src/judge/lock-memories.ts';
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockState, Requester } from '../../src/core/lock.ts';
 import type { ProcessState } from '../../src/core/process.ts';
+import type { LockFacts } from '../../src/core/shared-facts.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { JudgingReplica } from './judging-replica.ts';
 import { lock, record, stored, t0, wholeSecond, type RecordOptions } from './locks.ts';
@@ -16,12 +18,24 @@ export interface Outcome {
 }
 
 export interface WorldOptions {
+  /** The names of the replicas that run from the start. By default there is only `A`. */
+  readonly replicas?: readonly [string, ...string[]];
   /** Deliver each stored write to the watch at once; otherwise `deliver()` does. */
   readonly watching?: boolean;
   /** Pod lookups time out, and complete only when the test calls `answer()`. */
   readonly slow?: boolean;
   /** The lock is untracked: no write carries stamps. */
   readonly untracked?: boolean;
+}
+
+/** The requests that reach one replica. Each pod writes under its uid as the field manager. */
+export interface Route {
+  write(requester: Requester, options: RecordOptions): Promise<Decision>;
+  delete(requester: Requester): Promise<Decision>;
+  /** Judges a write that is then not stored. A creation has the uid of the next one, so that several replicas can judge the same write. */
+  attempt(requester: Requester, options: RecordOptions): Promise<Decision>;
+  /** Judges a deletion that is then not carried out. */
+  attemptDelete(requester: Requester): Promise<Decision>;
 }
 
 export class World {
@@ -31,10 +45,13 @@ export class World {
   readonly livingPods = new Set<string>();
   /** The answers about pods that neither simply run nor have ended, by uid. */
   readonly processes = new Map<string, ProcessState>();
+  /** The facts that the replicas have published, in order. */
+  readonly published: LockFacts[] = [];
   questions = 0;
   #answers: (() => void)[] = [];
   readonly #options: WorldOptions;
-  #replica = this.#newReplica();
+  readonly #replicas = new Map<string, JudgingReplica>();
+  readonly #first: string;
   #events: (() => void)[] = [];
   #uids = 0;
   #isSlow: boolean;
@@ -43,22 +60,77 @@ export class World {
   constructor(options: WorldOptions = {}) {
     this.#options = options;
     this.#isSlow = options.slow ?? false;
+    const { replicas = ['A'] } = options;
+    this.#first = replicas[0];
+    for (const name of replicas) this.join(name);
   }
 
   advance(ms: number): void {
     this.nowMs += ms;
   }
 
-  /** Replaces the replica. The new one has only the stored state and one clock sample. */
-  restart(): void {
-    this.#replica = this.#newReplica();
-    this.#events = [];
-    if (this.state !== null) this.#replica.memories.stored(lock, this.state, monotonicMs(this.nowMs), false);
+  /** Starts or replaces a replica. It has only the stored state and one clock sample. */
+  join(name: string, publishes = true): void {
+    const replica = this.#newReplica();
+    replica.memories.onFacts((_, facts) => {
+      if (publishes) this.published.push(facts);
+    });
+    this.#replicas.set(name, replica);
+    this.list(name);
+    replica.memories.listed('Lease');
   }
 
-  /** Tells the replica that this pod was found for the holder, if it does not know who stored that. */
+  /** Replaces the first replica, and drops the delayed watch events. */
+  restart(): void {
+    this.#events = [];
+    this.join(this.#first);
+  }
+
+  /** Gives the replica the stored state, as a list request would. */
+  list(name: string): void {
+    if (this.state === null) return;
+    this.#replica(name).memories.stored(lock, this.state, monotonicMs(this.nowMs), false);
+  }
+
+  /** Sets whether the replica's watch is working. */
+  watched(name: string, isWatched: boolean): void {
+    this.#replica(name).memories.watched('Lease', isWatched);
+  }
+
+  /** Delivers published facts to a replica. `pick` selects and orders them. */
+  share(
+    name: string,
+    pick: (published: readonly LockFacts[]) => readonly LockFacts[] = (published) => published,
+  ): void {
+    for (const facts of pick(this.published))
+      this.#replica(name).memories.addSharedFacts(lock, facts, monotonicMs(this.nowMs));
+  }
+
+  shareWithAll(): void {
+    for (const name of this.#replicas.keys()) this.share(name);
+  }
+
+  /**
+   * Backs up etcd, including the published facts. The returned function restores the backup, and every replica lists again.
+   * With `raised`, resource versions jump forward, as with `etcdutl snapshot restore --bump-revision`.
+   */
+  backUp(): (raised?: boolean) => void {
+    const [state, version, published] = [this.state, this.#version, [...this.published]];
+    return (raised = false) => {
+      this.state = state;
+      this.#version = raised ? this.#version + 1_000_000 : version;
+      this.published.splice(0, Infinity, ...published);
+      for (const [name, { memories }] of this.#replicas) {
+        if (!raised) memories.restored('Lease', version);
+        this.list(name);
+        memories.listed('Lease');
+      }
+    };
+  }
+
+  /** Tells the first replica that this pod was found for the holder, if it does not know who stored that. */
   find(name: string): void {
-    const { memories } = this.#replica;
+    const { memories } = this.#replica(this.#first);
     const unknown = memories.withUnknownAuthor(lock);
     if (unknown !== null) memories.found(lock, unknown, { namespace: lock.namespace, name, uid: name });
   }
@@ -76,12 +148,23 @@ export class World {
 
   /** Reports the deletion of the namespace. */
   deleteNamespace(): void {
-    this.#replica.memories.namespaceDeleted(lock.namespace);
+    for (const { memories } of this.#replicas.values()) memories.namespaceDeleted(lock.namespace);
   }
 
   /** Delivers the delayed watch events. */
   deliver(): void {
     for (const event of this.#events.splice(0)) event();
+  }
+
+  at(name: string): Route {
+    const next = ({ pod, username }: Requester, options: RecordOptions): LockState =>
+      this.#withUid(this.#stamped(pod?.uid ?? username, options));
+    return {
+      write: (requester, options) => this.#carryOut(name, requester, next(requester, options)),
+      delete: (requester) => this.#carryOut(name, requester, null),
+      attempt: (requester, options) => this.#judge(name, requester, next(requester, options)),
+      attemptDelete: (requester) => this.#judge(name, requester, null),
+    };
   }
 
   /** Creates or replaces the record. `more.state` overrides the state to store. */
@@ -90,55 +173,90 @@ export class World {
     options: RecordOptions,
     more: { state?: LockState; dryRun?: boolean; manager?: string } = {},
   ): Promise<Outcome> {
-    const named = more.manager ?? requester.pod?.name ?? requester.username;
-    const manager = this.#options.untracked === true ? null : named;
-    const renewed = options.renewed === undefined ? t0 + this.nowMs : options.renewed;
-    const given = more.state ?? stored(record({ ...options, renewed }), t0 + this.nowMs, manager, this.state);
-    // The API server gives a new object its uid before the review.
-    const next = { ...given, uid: this.state?.uid ?? `uid-${++this.#uids}` };
-    const decision = await this.#replica.judge({ before: this.state, after: next, requester }, more.dryRun);
-    if (decision.outcome === 'Allow' && more.dryRun !== true) this.#store(next);
-    return { decision, allowed: decision.outcome === 'Allow' };
-  }
-
-  /** Stores a plain renewal, which the API server does not send to the webhook. */
-  renew(manager: string, options: RecordOptions): void {
-    this.#store(stored(record(options), t0 + this.nowMs, manager, this.state));
-  }
-
-  /** Judges a deletion that another webhook then refuses. */
-  async deleteInVain(requester: Requester): Promise<void> {
-    await this.#replica.judge({ before: this.state, after: null, requester });
+    const manager = more.manager ?? requester.pod?.name ?? requester.username;
+    // An earlier creation that was not stored had another uid.
+    if (this.state === null) this.#uids += 1;
+    const next = this.#withUid(more.state ?? this.#stamped(manager, options));
+    return outcomeOf(await this.#carryOut(this.#first, requester, next, more.dryRun));
   }
 
   /** Writes an arbitrary change, for example of the stamps. */
   async patch(requester: Requester, change: (state: LockState) => LockState): Promise<Outcome> {
-    if (this.state === null) throw new Error('there is no lock to patch');
-    return this.write(requester, {}, { state: change(this.state) });
+    return this.write(requester, {}, { state: change(this.#existing()) });
   }
 
   async delete(requester: Requester): Promise<Outcome> {
-    const before = this.state;
-    if (before === null) throw new Error('there is no lock to delete');
-    const decision = await this.#replica.judge({ before, after: null, requester });
-    if (decision.outcome === 'Allow') {
-      this.state = null;
-      const last = { ...before, version: ++this.#version };
-      this.#event(() => this.#replica.memories.deleted(lock, last, monotonicMs(this.nowMs)));
-    }
-    return { decision, allowed: decision.outcome === 'Allow' };
+    return outcomeOf(await this.#carryOut(this.#first, requester, null));
   }
 
-  #store(next: LockState): void {
-    const createdAt = this.state?.createdAt ?? wholeSecond(t0 + this.nowMs);
+  /** Stores a write that nobody judges: a plain renewal, or one during an outage. */
+  writeUnjudged(manager: string, options: RecordOptions): void {
+    this.store(this.#withUid(this.#stamped(manager, options)));
+  }
+
+  deleteUnjudged(): void {
+    const last = { ...this.#existing(), version: ++this.#version };
+    this.state = null;
+    this.#event((memories) => memories.deleted(lock, last, monotonicMs(this.nowMs)));
+  }
+
+  store(next: LockState): void {
+    if (this.state === null) this.#uids += 1;
+    const createdAt = this.state === null ? wholeSecond(t0 + this.nowMs) : this.state.createdAt;
     const state = { ...next, createdAt, version: ++this.#version };
     this.state = state;
-    this.#event(() => this.#replica.memories.stored(lock, state, monotonicMs(this.nowMs), true));
+    this.#event((memories) => memories.stored(lock, state, monotonicMs(this.nowMs), true));
   }
 
-  #event(event: () => void): void {
-    this.#events.push(event);
+  #stamped(manager: string, options: RecordOptions): LockState {
+    const at = t0 + this.nowMs;
+    const { renewed = at } = options;
+    return stored(
+      record({ ...options, renewed }),
+      at,
+      this.#options.untracked === true ? null : manager,
+      this.state,
+    );
+  }
+
+  /** The API server gives a new object its uid before the review. */
+  #withUid(next: LockState): LockState {
+    return { ...next, uid: this.state?.uid ?? `uid-${this.#uids + 1}` };
+  }
+
+  /** A null `after` is a deletion. */
+  #judge(name: string, requester: Requester, after: LockState | null, dryRun = false): Promise<Decision> {
+    const before = after === null ? this.#existing() : this.state;
+    return this.#replica(name).judge({ before, after, requester }, dryRun);
+  }
+
+  async #carryOut(
+    name: string,
+    requester: Requester,
+    after: LockState | null,
+    dryRun = false,
+  ): Promise<Decision> {
+    const decision = await this.#judge(name, requester, after, dryRun);
+    if (decision.outcome !== 'Allow' || dryRun) return decision;
+    if (after === null) this.deleteUnjudged();
+    else this.store(after);
+    return decision;
+  }
+
+  #event(tell: (memories: LockMemories) => void): void {
+    for (const { memories } of this.#replicas.values()) this.#events.push(() => tell(memories));
     if (this.#options.watching !== false) this.deliver();
+  }
+
+  #existing(): LockState {
+    if (this.state === null) throw new Error('there is no lock');
+    return this.state;
+  }
+
+  #replica(name: string): JudgingReplica {
+    const replica = this.#replicas.get(name);
+    if (replica === undefined) throw new Error(`there is no replica ${name}`);
+    return replica;
   }
 
   #newReplica(): JudgingReplica {
@@ -152,4 +270,8 @@ export class World {
       return { soon: Promise.resolve('unknown'), late };
     });
   }
+}
+
+function outcomeOf(decision: Decision): Outcome {
+  return { decision, allowed: decision.outcome === 'Allow' };
 }
