@@ -17,7 +17,7 @@ import { crdsPath, policyCrds } from './support/crds.ts';
 import { createRecordedServer, type LogLine } from './support/in-process-server.ts';
 import { loopbackCertificate } from './support/https.ts';
 import { configurationPath, createPolicy, getObject, ownNamespace } from './support/requests.ts';
-import { startStallingProxy } from './support/stalling-proxy.ts';
+import { FaultyProxy } from '../support/faulty-proxy.ts';
 import { logDuration } from './support/timing.ts';
 
 const lease = 'lockwarden-canary';
@@ -378,14 +378,15 @@ describe('the canary detects within ten seconds', () => {
     'a path that is blocked for %s connections, and the recovery',
     async (which) => {
       const [port = 0] = await freePorts(1);
-      const proxy = await startStallingProxy(port);
+      const proxy = await FaultyProxy.start(`https://127.0.0.1:${port}`, { noDelay: false });
       try {
         const { linesOf, lines, metric, server } = await startProven({
           port,
           webhookUrl: `https://127.0.0.1:${proxy.port}`,
         });
         const from = lines.length;
-        proxy.stall(which);
+        if (which === 'new') proxy.dropNew();
+        else proxy.drop();
         const foundMs = await until(() => linesOf('canary not proven', from).length > 0);
         logDuration('blocked path found', foundMs);
         expect(foundMs).toBeLessThan(foundWithinMs);
@@ -393,6 +394,7 @@ describe('the canary detects within ten seconds', () => {
         expect(await metric('lockwarden_canary_proven')).toBe(0);
         expect(server.readiness.ready).toBe(true);
         proxy.pass();
+        proxy.hangUp();
         logDuration('open path found', await until(() => linesOf('canary proven', from).length > 0));
         expect(await metric('lockwarden_canary_proven')).toBe(1);
         await proxy.close();
@@ -407,7 +409,7 @@ describe('the canary detects within ten seconds', () => {
 
 test('a canary that fails open needs no entry for Leases that fails closed, and still names the cause', async () => {
   const [port = 0] = await freePorts(1);
-  const proxy = await startStallingProxy(port);
+  const proxy = await FaultyProxy.start(`https://127.0.0.1:${port}`, { noDelay: false });
   try {
     const webhookUrl = `https://127.0.0.1:${proxy.port}`;
     const { linesOf, lines } = await startProven({ port, webhookUrl, canaryFailsOpen: true });
@@ -416,13 +418,14 @@ test('a canary that fails open needs no entry for Leases that fails closed, and 
     expect(closed).toMatchObject([{ rules: [{ resources: ['configmaps'] }] }]);
 
     const from = lines.length;
-    proxy.stall('all');
+    proxy.drop();
     expect(await until(() => linesOf('canary not proven', from).length > 0)).toBeLessThan(foundWithinMs);
     expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'timeout' }]);
     expect(await new CanaryLease(client, ownNamespace).probe()).toMatchObject({ cause: 'timeout' });
     // The entry that fails closed must not keep replicas from writing their ConfigMaps.
     expect(await failureOf(own.post('configmaps', lease, {}))).toBeNull();
     proxy.pass();
+    proxy.hangUp();
     await until(() => linesOf('canary proven', from).length > 0);
   } finally {
     await proxy.close();

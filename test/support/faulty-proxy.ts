@@ -4,9 +4,9 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 
 /**
  * `pass`: forwards everything. `drop`: silently discards data in both directions. `half-open`: forwards requests and
- * discards responses. `delay`: adds latency in both directions.
+ * discards responses. `delay`: adds latency in both directions. `drop-new`: like `drop`, but spares the open connections.
  */
-type Mode = 'pass' | 'drop' | 'half-open' | 'delay';
+type Mode = 'pass' | 'drop' | 'drop-new' | 'half-open' | 'delay';
 
 /** One direction of a connection. */
 interface Stream {
@@ -24,23 +24,25 @@ interface Connection {
   readonly down: Stream;
 }
 
-/** Listens on a free port. A fault affects both existing and new connections. */
+/** Listens on a free port. A fault affects both existing and new connections, except for `dropNew`. */
 export class FaultyProxy {
   readonly #server: Server;
   readonly #target: { readonly host: string; readonly port: number };
   readonly #connections = new Set<Connection>();
+  readonly #noDelay: boolean;
   #mode: Mode = 'pass';
   #delayMs = 0;
 
-  private constructor(target: { readonly host: string; readonly port: number }) {
+  private constructor(target: { readonly host: string; readonly port: number }, noDelay: boolean) {
+    this.#noDelay = noDelay;
     this.#target = target;
     this.#server = createServer((client) => this.#accept(client));
   }
 
   /** Starts a proxy for the server at `url`. */
-  static async start(url: string): Promise<FaultyProxy> {
+  static async start(url: string, { noDelay = true } = {}): Promise<FaultyProxy> {
     const { hostname, port } = new URL(url);
-    const proxy = new FaultyProxy({ host: hostname, port: Number(port) });
+    const proxy = new FaultyProxy({ host: hostname, port: Number(port) }, noDelay);
     proxy.#server.listen(0, '127.0.0.1');
     await once(proxy.#server, 'listening');
     return proxy;
@@ -60,6 +62,11 @@ export class FaultyProxy {
     this.#setMode('drop');
   }
 
+  /** Drops the data of new connections only, as a NetworkPolicy may. */
+  dropNew(): void {
+    this.#setMode('drop-new');
+  }
+
   halfOpen(): void {
     this.#setMode('half-open');
   }
@@ -68,10 +75,13 @@ export class FaultyProxy {
     this.#setMode('delay', ms);
   }
 
-  async close(): Promise<void> {
+  hangUp(): void {
     for (const each of this.#connections) close(each);
-    this.#server.close();
-    await once(this.#server, 'close');
+  }
+
+  async close(): Promise<void> {
+    this.hangUp();
+    await new Promise((resolve) => this.#server.close(resolve));
   }
 
   #setMode(mode: Mode, delayMs = 0): void {
@@ -81,7 +91,7 @@ export class FaultyProxy {
 
   #accept(client: Socket): void {
     const server = connect(this.#target);
-    const fresh = { lastAtMs: 0, hasLost: false };
+    const fresh = { lastAtMs: 0, hasLost: this.#mode === 'drop-new' };
     const connection: Connection = {
       up: { ...fresh, from: client, to: server, isLossy: () => this.#mode === 'drop' },
       down: {
@@ -95,7 +105,7 @@ export class FaultyProxy {
     this.#forward(connection.up);
     this.#forward(connection.down);
     for (const socket of [client, server]) {
-      socket.setNoDelay(true);
+      socket.setNoDelay(this.#noDelay);
       socket.on('error', () => undefined);
       socket.on('close', () => {
         this.#connections.delete(connection);

@@ -116,7 +116,7 @@ export async function recoveryAfterCut(
     }
   };
   const watching = measureRecovery(testbed, replica, watches, () => {
-    testbed.proxy.cut();
+    testbed.proxy.hangUp();
     return Promise.resolve();
   }).finally(() => over.abort());
   const [recovery] = await Promise.all([watching, taking()]);

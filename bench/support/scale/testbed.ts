@@ -11,11 +11,11 @@ import { inspectable } from '../../../test/conformance/support/heap.ts';
 import { ownNamespace } from '../../../test/conformance/support/switch.ts';
 import { failureOf, Namespace } from '../../../test/api-server/support/cluster.ts';
 import { startPlane, type ConnectedPlane } from '../control-plane.ts';
+import { LoadBalancer } from '../../../test/support/load-balancer.ts';
 import { installCrds } from '../planes.ts';
 import { heapMiBOf, memoryLimitMiB } from '../production.ts';
 import { metricOf, startReplica, stopReplica, type Replica } from '../replica.ts';
 import { namespaces } from './locks.ts';
-import { startMeteredProxy, type MeteredProxy } from './proxy.ts';
 
 /** Records each list and watch with the administrator's certificate once. During a measurement, only lockwarden makes such requests. */
 const auditPolicy = `apiVersion: audit.k8s.io/v1
@@ -49,13 +49,13 @@ export interface InspectedReplica extends Replica {
 
 export class Testbed {
   readonly client: KubeClient;
-  readonly proxy: MeteredProxy;
+  readonly proxy: LoadBalancer;
   readonly #controlPlane: ConnectedPlane;
   readonly #files: { readonly kubeconfig: string; readonly policyFile: string };
 
   private constructor(
     controlPlane: ConnectedPlane,
-    proxy: MeteredProxy,
+    proxy: LoadBalancer,
     files: { readonly kubeconfig: string; readonly policyFile: string },
   ) {
     this.#controlPlane = controlPlane;
@@ -70,10 +70,12 @@ export class Testbed {
     await writeFile(policyFile, auditPolicy);
     const flags = [`--audit-policy-file=${policyFile}`];
     const controlPlane = await startPlane({ audit: true, apiserverFlags: flags });
-    const proxy = await startMeteredProxy(controlPlane.server);
+    const proxy = new LoadBalancer();
+    proxy.targets = [Number(new URL(controlPlane.server).port)];
+    const proxyUrl = `https://127.0.0.1:${await proxy.listen()}`;
     const kubeconfig = join(dirname(controlPlane.kubeconfig), 'proxied-kubeconfig');
     const text = await readFile(controlPlane.kubeconfig, 'utf8');
-    await writeFile(kubeconfig, text.replaceAll(controlPlane.server, proxy.url), { mode: 0o600 });
+    await writeFile(kubeconfig, text.replaceAll(controlPlane.server, proxyUrl), { mode: 0o600 });
     const testbed = new Testbed(controlPlane, proxy, { kubeconfig, policyFile });
     for (const name of [ownNamespace, ...namespaces]) await Namespace.create(testbed.client, name);
     await testbed.#installCrds();

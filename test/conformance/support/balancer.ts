@@ -1,12 +1,14 @@
 /**
- * A small TCP load balancer that replaces a Service: each connection goes to a ready replica. TLS passes through unchanged.
+ * The load balancer in the role of a Service: each connection goes to a ready replica. TLS passes through unchanged.
  *
  * Unlike kube-proxy, it tries the next replica if one refuses the connection. How long a cluster keeps routing to a dead process
  * is not under test.
  */
-import { once } from 'node:events';
-import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+
+import { LoadBalancer } from '../../support/load-balancer.ts';
 
 /** A replica behind the balancer. */
 export interface Backend {
@@ -28,12 +30,9 @@ const probeMs = 100;
 /** LIMIT: a kubelet's default. A machine that stalls must not make every replica unready at once. */
 const missedProbesMax = 3;
 
-export class Balancer {
-  readonly #server: Server;
+export class Balancer extends LoadBalancer {
   readonly #probing = new AbortController();
-  readonly #sockets = new Set<Socket>();
   #members: Member[] = [];
-  #next = 0;
   #pinned: string | null = null;
   #blocked = false;
   /** Open connections to each replica. */
@@ -42,21 +41,14 @@ export class Balancer {
   unserved = 0;
 
   private constructor() {
-    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-      void this.#accept(socket);
-    });
+    super({ allowHalfOpen: true });
   }
 
   static async start(): Promise<Balancer> {
     const balancer = new Balancer();
-    balancer.#server.listen(0, host);
-    await once(balancer.#server, 'listening');
+    await balancer.listen();
     void balancer.#probe();
     return balancer;
-  }
-
-  get port(): number {
-    return (this.#server.address() as AddressInfo).port;
   }
 
   add(backend: Backend): void {
@@ -95,27 +87,22 @@ export class Balancer {
     this.hangUp();
   }
 
-  hangUp(): void {
-    for (const socket of this.#sockets) socket.destroy();
-  }
-
-  async close(): Promise<void> {
+  override close(): Promise<void> {
     this.#probing.abort();
-    this.hangUp();
-    this.#server.close();
-    await once(this.#server, 'close');
+    return super.close();
   }
 
-  async #accept(caller: Socket): Promise<void> {
-    this.#sockets.add(caller);
-    caller.once('close', () => this.#sockets.delete(caller)).on('error', () => caller.destroy());
-    if (this.#blocked) return;
+  protected override route(caller: Duplex): void {
+    if (!this.#blocked) void this.#routeToReplica(caller);
+  }
+
+  async #routeToReplica(caller: Duplex): Promise<void> {
     for (const member of this.#candidates()) {
       const replica = await connectTo(member);
       if (replica === null) continue;
       this.#count(member.name, 1);
       caller.once('close', () => this.#count(member.name, -1));
-      join(caller, replica);
+      this.join(caller, replica);
       return;
     }
     this.unserved += 1;
@@ -128,8 +115,7 @@ export class Balancer {
 
   #candidates(): readonly Member[] {
     const ready = this.#members.filter(({ name, ready }) => ready && (this.#pinned ?? name) === name);
-    this.#next += 1;
-    return ready.map((_, index) => ready[(index + this.#next) % ready.length]!);
+    return this.inTurn(ready);
   }
 
   async #probe(): Promise<void> {
@@ -163,17 +149,4 @@ function connectTo({ port }: Member): Promise<Socket | null> {
     socket.once('connect', () => resolve(socket));
     socket.once('error', () => resolve(null));
   });
-}
-
-/** Pipes both sockets together. An end of file is forwarded as such, and a reset as a close. */
-function join(caller: Socket, replica: Socket): void {
-  caller.pipe(replica);
-  replica.pipe(caller);
-  for (const [one, other] of [
-    [caller, replica],
-    [replica, caller],
-  ] as const) {
-    one.on('error', () => other.destroy());
-    one.on('close', () => other.destroy());
-  }
 }

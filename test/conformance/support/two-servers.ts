@@ -9,12 +9,13 @@ import { freePorts } from '../../../src/sandbox/free-port.ts';
 import { objectsIn } from '../../../tools/render.ts';
 import { read } from '../../style/tree.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
+import { LoadBalancer } from '../../support/load-balancer.ts';
 import { startCluster, type Cluster } from './cluster.ts';
 import { startEtcdRelay, type EtcdRelay } from './etcd-relay.ts';
 import { Applier, kubeconfigOfServiceAccount } from './manifests.ts';
 import { ReplicaSet } from './replica-set.ts';
 import { clientFor } from './requests.ts';
-import { LoadBalancer, Tunnel } from './routes.ts';
+import { Tunnel } from './tunnel.ts';
 
 export type ServerName = 'A' | 'B';
 
