@@ -317,7 +317,7 @@ describe('the self-check', () => {
     [inCluster, 'prevented'],
     [`${inCluster}.other`, 'released'],
   ])('with the ConfigMap %s has a release %s', async (name, outcome) => {
-    bench.stops.set(name, 'a proof was wrong');
+    bench.addStop(name, 'a proof was wrong');
     await crash();
     await bench.until(30_000);
     expect(bench.outcomes).toEqual([outcome]);

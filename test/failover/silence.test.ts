@@ -64,7 +64,7 @@ describe('a silent leader', () => {
   });
 
   it.each([
-    ['its fence is deleted', () => (bench.admission = [])],
+    ['its fence is deleted', () => bench.deleteFences()],
     ['its pod is replaced', () => bench.report({}, { uid: 'uid-2' })],
   ])('keeps its lock if %s while it is silent', async (_, change) => {
     bench.fence();

@@ -1,7 +1,7 @@
-/** One `Failover` on fake timers, with just the answers that it needs from an API server, and faults to switch on. */
+/** One `Failover` on fake timers, with the simulation's API server and faults to switch on. */
 import { PassThrough } from 'node:stream';
 import { vi } from 'vitest';
-import type { KubeClient, KubeRequest, KubeStream } from '../../../src/api-server/client.ts';
+import type { KubeClient, KubeRequest, KubeResponse, KubeStream } from '../../../src/api-server/client.ts';
 import { errorOfStatus, KubeError } from '../../../src/api-server/errors.ts';
 import type { PodRef } from '../../../src/core/facts.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
@@ -11,9 +11,10 @@ import type { LockFence } from '../../../src/fence/api.ts';
 import { fenceObjects } from '../../../src/fence/objects.ts';
 import { LockMemories } from '../../../src/judge/lock-memories.ts';
 import type { TrackedLock } from '../../../src/serve/tracked-lock.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
 import { readLock } from '../../../src/locks/registry.ts';
 import type { DeadHolder } from '../../../src/policy/policy.ts';
+import { ApiServer, type Caller } from '../../simulation/api-server/api-server.ts';
 import { trackerOf } from '../../support/renewals.ts';
 
 export const startMs = Date.parse('2026-03-01T12:00:00Z');
@@ -22,6 +23,7 @@ export const uuid = 'bbbbbbbb-0000-4000-8000-000000000002';
 export const holder = `op-0_${uuid}`;
 export const orders: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
 const heartbeat: LockRef = { kind: 'Lease', namespace: 'lockwarden-system', name: 'lockwarden-guard' };
+const caller: Caller = { userInfo: { username: 'lockwarden' }, manager: 'lockwarden' };
 
 export const timeAt = (ms: number): string => new Date(startMs + ms).toISOString();
 export const running = (sinceMs = -60_000): object => ({ running: { startedAt: timeAt(sinceMs) } });
@@ -56,9 +58,6 @@ export class Bench {
   readonly requests: KubeRequest[] = [];
   /** The releases that were stored. */
   readonly released: { readonly lock: string; readonly atMs: number }[] = [];
-  /** The reasons in lockwarden's ConfigMaps, by name. */
-  readonly stops = new Map<string, string>();
-  admission: JsonObject[] = [];
   deadHolder: DeadHolder = { action: 'Release', container: null };
   holderPod: PodRef | null = pod;
   /** Until then the watch of Leases shows nothing, reads hang, writes of others hang, or the replica stands still. */
@@ -67,10 +66,9 @@ export class Bench {
   onRequest: (request: KubeRequest) => void = () => undefined;
   readonly #memories = new LockMemories<TrackedLock>();
   readonly #term = new AbortController();
-  readonly #leases = new Map<string, JsonObject>();
-  readonly #podEvents: { readonly version: number; readonly type: string; readonly object: object }[] = [];
-  readonly #podWatches = new Set<PassThrough>();
-  #version = 100;
+  readonly #api = new ApiServer({ nowMs: () => Date.now() });
+  /** The open watches, and the function that stops the events of each. */
+  readonly #podWatches = new Map<PassThrough, () => void>();
   #shown = Promise.resolve();
 
   constructor() {
@@ -78,12 +76,7 @@ export class Bench {
     const log = (fields: object, message: string): void => void this.logged.push({ message, ...fields });
     const client: KubeClient = {
       server: '',
-      request: async (request) => ({
-        status: 200,
-        body: await this.#answer(request),
-        dateMs: null,
-        warnings: [],
-      }),
+      request: (request) => this.#answer(request),
       stream: (request) => Promise.resolve(this.#watchPod(request)),
       close: () => undefined,
     };
@@ -116,6 +109,11 @@ export class Bench {
       guard: () => undefined,
       remainingMs: () => Infinity,
     });
+    for (const name of [heartbeat.namespace, orders.namespace, 'shop'])
+      this.#api.etcd.put({ kind: 'Namespace', metadata: { name } });
+    this.#api.cache.listen(({ kind, object }) => {
+      if (kind === 'Lease') this.#show(object);
+    });
     this.report({ main: { state: running() } });
     setInterval(() => void this.#after('writes').then(() => this.write({}, heartbeat)), 1_500);
   }
@@ -124,23 +122,42 @@ export class Bench {
     return Date.now() - startMs;
   }
 
+  /** The reasons in lockwarden's ConfigMaps, by name. */
+  get stops(): ReadonlyMap<string, string> {
+    return new Map(
+      this.#api.etcd
+        .list('ConfigMap')
+        .map((each) => [textAt(each, 'metadata', 'name'), textAt(each, 'data', 'reason')]),
+    );
+  }
+
+  addStop(name: string, reason: string): void {
+    this.#api.store({
+      kind: 'ConfigMap',
+      metadata: { namespace: heartbeat.namespace, name },
+      data: { reason },
+    });
+  }
+
   async until(ms: number): Promise<void> {
     await vi.advanceTimersByTimeAsync(ms - this.nowMs);
   }
 
-  /** Stores a write that renews the lock, unless `spec` says otherwise. */
+  /** Stores a write that renews the lock, unless `spec` says otherwise. It goes straight to etcd, because the tests make thousands of them. */
   write(spec: object = {}, lock = orders): void {
     const now = timeAt(this.nowMs);
     const first = { holderIdentity: holder, leaseDurationSeconds: 15, acquireTime: now };
-    const next = { ...first, ...objectAt(this.#leases.get(lock.name), 'spec'), renewTime: now, ...spec };
+    const next = { ...first, ...objectAt(this.#lease(lock), 'spec'), renewTime: now, ...spec };
     const fieldsV1 = { 'f:spec': { 'f:renewTime': {}, 'f:holderIdentity': {} } };
     const time = now.replace(/\.\d+/, '');
-    const managedFields = [{ manager: 'op', operation: 'Update', apiVersion: 'v1', time, fieldsV1 }];
-    this.#store(lock, { metadata: { uid: lock.name, managedFields }, spec: next });
+    const apiVersion = 'coordination.k8s.io/v1';
+    const managedFields = [{ manager: 'op', operation: 'Update', apiVersion, time, fieldsV1 }];
+    const metadata = { namespace: lock.namespace, name: lock.name, uid: lock.name, managedFields };
+    this.#api.etcd.put({ kind: 'Lease', apiVersion, metadata, spec: next });
   }
 
   label(): void {
-    this.#store(orders, this.#leases.get(orders.name)!);
+    this.#api.etcd.put(this.#lease(orders)!);
   }
 
   /** The holder writes the locks at these times, by default every two seconds for ten seconds. */
@@ -162,22 +179,32 @@ export class Bench {
   ): void {
     const containerStatuses = Object.entries(containers).map(([name, status]) => ({ name, ...status }));
     const object = {
-      metadata: { name: pod.name, uid, creationTimestamp: timeAt(createdMs) },
+      kind: 'Pod',
+      metadata: { namespace: pod.namespace, name: pod.name, uid, creationTimestamp: timeAt(createdMs) },
       spec: { nodeName: 'node-1', serviceAccountName: 'op' },
       status: { phase, containerStatuses },
     };
-    this.#podEvents.push({ version: (this.#version += 1), type, object });
-    for (const watch of this.#podWatches) watch.write(`${JSON.stringify({ type, object })}\n`);
+    if (type === 'DELETED') this.#api.etcd.delete(object);
+    else this.#api.etcd.put(object);
   }
 
   closePodWatches(): void {
-    for (const watch of this.#podWatches) watch.end();
+    for (const [chunks, stop] of this.#podWatches) {
+      stop();
+      chunks.end();
+    }
     this.#podWatches.clear();
   }
 
   fence(lock = orders, more: Partial<LockFence> = {}): void {
     const fence = { candidates: { serviceAccount: 'op' }, writes: [{ resources: ['configmaps'] }], ...more };
-    this.admission.push(...fenceObjects({ ...lock, lock: lock.name, ...fence }));
+    for (const object of fenceObjects({ ...lock, lock: lock.name, ...fence })) this.#api.etcd.put(object);
+  }
+
+  deleteFences(): void {
+    const { etcd } = this.#api;
+    for (const kind of ['ValidatingAdmissionPolicy', 'ValidatingAdmissionPolicyBinding'])
+      for (const object of etcd.list(kind)) etcd.delete(object);
   }
 
   resign(): void {
@@ -189,10 +216,16 @@ export class Bench {
     vi.useRealTimers();
   }
 
-  #store(lock: LockRef, lease: JsonObject): void {
-    const metadata = { ...objectAt(lease, 'metadata'), resourceVersion: String((this.#version += 1)) };
-    const object = { ...lease, metadata };
-    this.#leases.set(lock.name, object);
+  #lease({ namespace, name }: LockRef): JsonObject | null {
+    return this.#api.etcd.get('Lease', namespace, name);
+  }
+
+  #show(object: JsonObject): void {
+    const lock: LockRef = {
+      kind: 'Lease',
+      namespace: textAt(object, 'metadata', 'namespace'),
+      name: textAt(object, 'metadata', 'name'),
+    };
     this.#shown = this.#shown.then(async () => {
       await this.#after('watch');
       await this.#after('replica');
@@ -205,67 +238,37 @@ export class Bench {
     if (leftMs > 0) await sleep(leftMs, new AbortController().signal);
   }
 
-  async #answer(request: KubeRequest): Promise<unknown> {
+  async #answer(request: KubeRequest): Promise<KubeResponse> {
     this.requests.push(request);
     this.onRequest(request);
     await this.#after('reads');
-    const body = this.#bodyOf(request);
+    const { status, body } = await this.#api.handle(request, caller);
+    if (request.method === 'PATCH' && status === 200)
+      this.released.push({ lock: textAt(body, 'metadata', 'name'), atMs: this.nowMs });
     await this.#after('replica');
-    if (body === undefined) throw errorOfStatus(404, { reason: 'NotFound' });
-    return body;
-  }
-
-  #bodyOf({ method, path, query, body }: KubeRequest): unknown {
-    const [name = '', collection] = path.split('/').reverse();
-    const list = (items: readonly JsonObject[]): object => ({
-      metadata: { resourceVersion: '1' },
-      items: items
-        .filter((each) =>
-          [undefined, `metadata.name=${textAt(each, 'metadata', 'name')}`].includes(query?.['fieldSelector']),
-        )
-        .map((each) => ({ ...each, metadata: { ...objectAt(each, 'metadata'), resourceVersion: '1' } })),
-    });
-    if (name === 'selfsubjectaccessreviews') return { status: { allowed: true } };
-    if (method === 'POST')
-      return this.stops.set(textAt(body, 'metadata', 'name'), textAt(body, 'data', 'reason'));
-    if (method === 'PATCH') return this.#release(name, body);
-    if (collection === 'leases') return this.#leases.get(name);
-    if (collection === 'pods') return this.#podEvents.at(-1)?.object;
-    if (collection === 'configmaps')
-      return this.stops.has(name) ? { data: { reason: this.stops.get(name) } } : undefined;
-    if (name === 'v1')
-      return { resources: ['configmaps', 'secrets', 'events'].map((each) => ({ name: each })) };
-    if (name === 'namespaces') return list([{ metadata: { name: 'shop' } }]);
-    return list(
-      this.admission.filter((each) => textAt(each, 'kind').endsWith('Binding') === name.endsWith('bindings')),
-    );
-  }
-
-  #release(name: string, patch: unknown): object {
-    const versionOf = (object: unknown): string => textAt(object, 'metadata', 'resourceVersion');
-    if (versionOf(patch) !== versionOf(this.#leases.get(name)))
-      throw errorOfStatus(409, { reason: 'Conflict' });
-    this.released.push({ lock: name, atMs: this.nowMs });
-    this.write(objectAt(patch, 'spec'), { ...orders, name });
-    return {};
+    if (status >= 400) throw errorOfStatus(status, body);
+    return { status, body: request.path === '/api/v1' ? withEvents(body) : body, dateMs: null, warnings: [] };
   }
 
   #watchPod(request: KubeRequest): KubeStream {
     this.requests.push(request);
     this.onRequest(request);
     const chunks = new PassThrough();
-    const from = request.query?.['resourceVersion'];
-    const past =
-      from === undefined
-        ? this.#podEvents.slice(-1)
-        : this.#podEvents.filter(({ version }) => version > Number(from));
-    for (const event of past) chunks.write(`${JSON.stringify(event)}\n`);
-    this.#podWatches.add(chunks);
+    const watch = this.#api.watch(request, caller);
+    if ('status' in watch) throw errorOfStatus(watch.status, watch.body);
+    watch.start((event) => chunks.write(`${JSON.stringify(event)}\n`));
+    this.#podWatches.set(chunks, () => watch.stop());
     const close = (): void => {
+      watch.stop();
       if (this.#podWatches.delete(chunks)) chunks.destroy(new KubeError('aborted', 'the watch was closed'));
     };
     chunks.on('error', () => undefined);
     request.signal?.addEventListener('abort', close);
     return { chunks, close };
   }
+}
+
+/** The model serves Events only in their own group. A fence for them must be ineffective although they exist in the core group too. */
+function withEvents(discovery: JsonObject | undefined): JsonObject {
+  return { ...discovery, resources: [...listAt(discovery, 'resources'), { name: 'events' }] };
 }
