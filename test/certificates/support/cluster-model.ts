@@ -1,6 +1,6 @@
 /**
- * A model of a cluster: a Secret with compare-and-swap, two webhook entries, API servers that load them late, replicas, and a leader that
- * may die after any write.
+ * A rotation of certificates: a Secret in the simulation's API server, the history of two webhook entries that API servers load late,
+ * replicas, and a leader that may die after any write.
  *
  * At every moment, each API server must verify each replica's leaf, and no leaf may have expired. The exceptions are entries that somebody
  * else has overwritten, and entries from before a recovery in which no call could succeed anyway.
@@ -26,6 +26,9 @@ import {
 } from '../../../src/certificates/plan.ts';
 import { readAuthority } from '../../../src/certificates/read-authority.ts';
 import { whyNotServable } from '../../../src/certificates/verify.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { ApiServer, type Caller } from '../../simulation/api-server/api-server.ts';
+import { collectionPath } from '../../simulation/api-server/resources.ts';
 import { hosts, second, t0 } from './rotation.ts';
 
 /** A year in four minutes. */
@@ -78,26 +81,28 @@ interface Replica {
 }
 
 interface Secret {
-  readonly version: number;
+  readonly version: string;
   readonly data: Readonly<Record<string, string>>;
 }
 
 const apiServers = [0, 1, 2];
+const secretRef = { namespace: 'lockwarden-system', name: 'lockwarden-certs' };
+const caller: Caller = { userInfo: { username: 'lockwarden' }, manager: 'lockwarden' };
 
 export class ClusterModel {
   readonly #parts: Parts;
   readonly #strict: boolean;
   readonly #versions: Version[] = [];
   readonly #replicas: readonly Replica[];
-  readonly #secrets: Secret[] = [];
-  #secret: Secret | null = null;
-  #writes = 0;
+  readonly #api = new ApiServer({ nowMs: () => this.nowMs });
+  /** The first contents of the Secret. */
+  #backup: Secret['data'] | null = null;
   nowMs = t0;
   #leader = 0;
   #leaderFrom = t0;
   #dieAfter: number | null = null;
   #seen: { bundles: string; sinceMs: number } | null = null;
-  #lastFacts: { facts: AuthorityFacts; version: number | null } | null = null;
+  #lastFacts: { facts: AuthorityFacts; version: string | null } | null = null;
   #request: RotationRequest | null = null;
   /** Versions before this one are excused. */
   #floor = 0;
@@ -107,6 +112,7 @@ export class ClusterModel {
 
   /** `strict`: whether handshakes are checked; expired leaves are looked for in any case. */
   constructor(parts: Partial<Parts> = {}, strict = true) {
+    this.#api.store({ kind: 'Namespace', metadata: { name: secretRef.namespace } });
     this.#strict = strict;
     this.#parts = { plan, carryOut, chooseLeaf, ...parts };
     this.#replicas = ['a', 'b', 'c'].map((name) => ({
@@ -172,6 +178,19 @@ export class ClusterModel {
         ({ served }) => served !== null && bundles.every((each) => this.#problem(served, each) === null),
       )
     );
+  }
+
+  get #storedSecret(): JsonObject | null {
+    return this.#api.etcd.get('Secret', secretRef.namespace, secretRef.name);
+  }
+
+  get #secret(): Secret | null {
+    const stored = this.#storedSecret;
+    if (stored === null) return null;
+    return {
+      version: textAt(stored, 'metadata', 'resourceVersion'),
+      data: objectAt(stored, 'data') as Secret['data'],
+    };
   }
 
   #replica(index: number): Replica {
@@ -254,7 +273,7 @@ export class ClusterModel {
     };
   }
 
-  async #write(action: Action, facts: AuthorityFacts, version: number | null): Promise<void> {
+  async #write(action: Action, facts: AuthorityFacts, version: string | null): Promise<void> {
     if (action.writes === 'bundle') {
       // An entry at a time: the leader may die between two.
       const last = this.#versions.at(-1);
@@ -269,15 +288,27 @@ export class ClusterModel {
     const state = facts.authority.kind === 'state' ? facts.authority.state : null;
     const terms = { nowMs: this.nowMs, hosts, lifetimes: quick };
     const after = await this.#parts.carryOut(action, state, terms);
-    if ((this.#secret?.version ?? null) !== version) return;
+    if (!(await this.#writeSecret(secretData(after), version))) return;
     const recovery =
       action.serveAtOnce === true ||
       (action.kind === 'switch' && / would not have failed|no call can fail/.test(action.why));
     if (recovery) this.#floor = Number.POSITIVE_INFINITY;
-    this.#writes += 1;
-    this.#secret = { version: this.#writes, data: secretData(after) };
-    this.#secrets.push(this.#secret);
     this.#settleFloor(after);
+  }
+
+  /** False if the Secret has been created, changed or deleted since it was read. */
+  async #writeSecret(data: Secret['data'], version: string | null): Promise<boolean> {
+    const path = collectionPath('Secret', secretRef.namespace);
+    const body = { metadata: { ...secretRef, resourceVersion: version ?? undefined }, data };
+    const { status } = await this.#api.handle(
+      version === null
+        ? { method: 'POST', path, body }
+        : { method: 'PUT', path: `${path}/${secretRef.name}`, body },
+      caller,
+    );
+    if (status >= 400) return false;
+    this.#backup ??= data;
+    return true;
   }
 
   #configure(bundles: readonly string[], ours: readonly boolean[]): void {
@@ -301,13 +332,13 @@ export class ClusterModel {
   }
 
   #loseSecret(how: 'deleted' | 'truncated' | 'restored'): void {
-    if (this.#secret === null) return;
-    this.#writes += 1;
-    const version = this.#writes;
-    const { data } = this.#secret;
-    if (how === 'deleted') this.#secret = null;
-    else if (how === 'restored') this.#secret = { version, data: this.#secrets[0]?.data ?? data };
-    else this.#secret = { version, data: { ...data, 'state.json': (data['state.json'] ?? '').slice(0, 40) } };
+    const stored = this.#storedSecret;
+    if (stored === null) return;
+    const { etcd } = this.#api;
+    const data = objectAt(stored, 'data');
+    if (how === 'deleted') etcd.delete(stored);
+    else if (how === 'restored') etcd.put({ ...stored, data: this.#backup ?? data });
+    else etcd.put({ ...stored, data: { ...data, 'state.json': textAt(data, 'state.json').slice(0, 40) } });
   }
 
   /** What an API server believes the entries to be: it hears of a version within less than the wait of the protocol. */
