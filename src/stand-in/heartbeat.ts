@@ -12,7 +12,6 @@
 import type { KubeClient } from '../api-server/client.ts';
 import type { Sleep } from '../api-server/ports.ts';
 import type { Clock } from '../clock.ts';
-import type { ServeConfig } from '../config.ts';
 import { Loop } from '../api-server/loop.ts';
 import { ObservedObject } from '../api-server/observed-object.ts';
 import { isOlder } from '../api-server/resource.ts';
@@ -24,7 +23,6 @@ import { LeaseConflict, leaseLock, type ElectionLock } from '../election/lease-l
 import { recordOf, type LeaseRecord, type StoredLease } from '../election/record.ts';
 import { messageOf } from '../errors.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
-import type { Metrics } from '../metrics/metrics.ts';
 import type { Log } from '../records/logger.ts';
 import {
   afterFailure,
@@ -52,11 +50,11 @@ export interface CanaryProof {
 }
 
 export interface HeartbeatOptions {
-  readonly config: Pick<ServeConfig, 'namespace' | 'replicaName'>;
+  readonly config: { readonly namespace: string; readonly replicaName: string };
   readonly controls?: { readonly isTurnedOff: boolean };
   readonly memories: LockMemories;
   readonly serverTime: { readonly bounds: ServerNow | null };
-  readonly metrics: Pick<Metrics, 'heartbeat'>;
+  readonly metrics: { readonly heartbeat: Readonly<Record<'renewals' | 'failures', { inc(): void }>> };
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly sleep: Sleep;

@@ -7,7 +7,6 @@
 import type { Term } from '../election/term.ts';
 import { messageOf } from '../errors.ts';
 import type { Clock } from '../clock.ts';
-import type { ServeConfig } from '../config.ts';
 import type { Log } from '../records/logger.ts';
 import { timeoutMsDefault, type KubeClient } from '../api-server/client.ts';
 import { isKind, isUnserved, KubeError } from '../api-server/errors.ts';
@@ -29,7 +28,7 @@ import { Derived } from '../policy/derived.ts';
 import type { PolicyStore } from '../policy/store.ts';
 
 export interface StandInKeeperOptions {
-  readonly config: Pick<ServeConfig, 'namespace' | 'standIn' | 'generatePolicies'>;
+  readonly config: { readonly namespace: string; readonly standIn: boolean; readonly generatePolicies: boolean };
   readonly isStandalone: boolean;
   /** While lockwarden is turned off, the stand-in is made inert. So it stays off when the replicas stop. */
   readonly controls: { readonly isTurnedOff: boolean };
